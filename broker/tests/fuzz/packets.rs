@@ -21,7 +21,8 @@ fn decode_and_back(bytes: &[u8], version: Version) {
     let version = match &packet {
         Packet::Connect(connect) => {
             let seen = seen.unwrap();
-            assert_eq!(seen.level, connect.version as u8);
+            // A bridge of Mosquitto sets the highest bit of the protocol level.
+            assert_eq!(seen.level, connect.version as u8 | u8::from(connect.bridge) << 7);
             let taken = connect.properties.int(PropertyId::MaximumPacketSize).unwrap_or(u32::MAX);
             assert_eq!(seen.packet_bytes_max, (connect.version == Version::V5).then_some(taken));
             connect.version
