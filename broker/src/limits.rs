@@ -75,12 +75,15 @@ pub const PACKET_WORK: u64 = 4;
 pub const FRAMES_BYTES_MAX: usize = 8 << 10;
 /// How often a client is read before others have their turn.
 pub const TURN_READS_MAX: u32 = 4;
+/// Bytes that a worker reads and decodes in one turn from all clients that send [`LARGE_PACKET_BYTES_MIN`] or more at once. At the bound,
+/// these clients are read one in each turn.
+pub const TURN_LARGE_INPUT_BYTES_MAX: usize = 256 << 10;
 /// What a topic filter that is subscribed to, unsubscribed or restored counts for there, and once more for every 256 bytes.
 pub const FILTER_WORK: u64 = 16;
 /// Wills from this size on are large …
 pub const LARGE_WILL_BYTES_MIN: usize = 4 << 10;
 /// … and so many bytes of them are on their way from a worker to their shards. At the bound, further CONNECTs with large wills wait.
-pub const LARGE_WILLS_BYTES_MAX: usize = 512 << 10;
+pub const LARGE_WILLS_BYTES_MAX: usize = 128 << 10;
 /// So many bytes of them may wait in a worker. At the limit, CONNECT is refused: 0x89 Server busy.
 pub const WAITING_WILLS_BYTES_MAX: usize = 128 << 20;
 /// Subscriptions of ended sessions that a worker removes in one turn; fewer if they are long.
@@ -88,9 +91,9 @@ pub const LEAVING_FILTERS_MAX: usize = 512;
 /// Filters of one UNSUBSCRIBE that the session does not have, but of which its shard is told: it may still have one whose SUBSCRIBE
 /// got no certain answer.
 pub const UNKNOWN_FILTERS_MAX: usize = 256;
-/// Bytes that a worker writes to its clients in one go: some milliseconds. Beyond it, clients with more than
+/// Bytes that a worker writes to its clients in one go. Beyond it, clients with more than
 /// [`SMALL_OUTPUT_BYTES`] to get wait for their next turn.
-pub const FLUSH_BYTES_MAX: u64 = 8 << 20;
+pub const FLUSH_BYTES_MAX: u64 = 1 << 20;
 /// So much is written at once, however much others get.
 pub const SMALL_OUTPUT_BYTES: usize = 4 << 10;
 /// Milliseconds of one tick of a worker's timer, which is the precision of keep-alive and time-outs.

@@ -38,6 +38,8 @@ pub(crate) enum Chunk {
     End,
     /// This many bytes in the worker's buffer.
     Scratch(usize),
+    /// A part of a large packet, which is stored until the rest has arrived.
+    Part,
     /// One whole packet.
     Packet(Bytes),
 }
@@ -48,7 +50,13 @@ impl Input {
         self.0.is_some()
     }
 
-    /// Reads until there is data to process. Must not be called while there is [unprocessed](Input::keep_unprocessed)
+    /// Whether a large packet is arriving.
+    pub(crate) fn is_large(&self) -> bool {
+        matches!(self.0.as_deref(), Some(Buffered::Large(_)))
+    }
+
+    /// Reads once, into a `scratch` of at least [`LARGE_PACKET_BYTES_MIN`].
+    /// Must not be called while there is [unprocessed](Input::keep_unprocessed)
     /// data. Adds every received byte to `received`, including those of incomplete packets.
     pub(crate) fn poll_read(
         &mut self,
@@ -77,7 +85,7 @@ impl Input {
                 self.0 = None;
                 Poll::Ready(Ok(Chunk::Scratch(before + count)))
             }
-            Some(Buffered::Large(Large { buffer, total })) => loop {
+            Some(Buffered::Large(Large { buffer, total })) => {
                 let missing = (*total - buffer.len()).min(scratch.len());
                 let count = ready!(stream.poll_read(context, &mut scratch[..missing]))?;
                 if count == 0 {
@@ -85,12 +93,13 @@ impl Input {
                 }
                 *received += count;
                 buffer.extend_from_slice(&scratch[..count]);
-                if buffer.len() == *total {
-                    let packet = std::mem::take(buffer);
-                    self.0 = None;
-                    return Poll::Ready(Ok(Chunk::Packet(packet.into())));
+                if buffer.len() < *total {
+                    return Poll::Ready(Ok(Chunk::Part));
                 }
-            },
+                let packet = std::mem::take(buffer);
+                self.0 = None;
+                Poll::Ready(Ok(Chunk::Packet(packet.into())))
+            }
         }
     }
 

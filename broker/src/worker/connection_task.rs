@@ -14,7 +14,8 @@ use crate::auth::Verdict;
 use crate::client_log::Happened;
 use crate::connection::{Again, Chunk, Pauses, ProofStep, State};
 use crate::limits::{
-    AUTH_BYTES_MAX, EARLY_BYTES_MAX, PACKET_WORK, RATE_PAUSE_MS_MAX, SCRATCH_BYTES, TURN_READS_MAX, TURN_WORK_MAX,
+    AUTH_BYTES_MAX, EARLY_BYTES_MAX, LARGE_PACKET_BYTES_MIN, PACKET_WORK, RATE_PAUSE_MS_MAX, SCRATCH_BYTES,
+    TURN_LARGE_INPUT_BYTES_MAX, TURN_READS_MAX, TURN_WORK_MAX,
 };
 use crate::listener::{Accepted, ConnectionInfo, PendingConnection};
 use crate::protocol::{Packet, ReasonCode, Version, decode, frame};
@@ -171,12 +172,19 @@ impl Core {
 
     /// Reads once. False if the stream has ended.
     fn poll_read(&mut self, key: ConnectionKey, context: &mut Context<'_>) -> Poll<bool> {
-        let now = self.wheel.now();
+        let is_crowded = self.large_input_bytes >= TURN_LARGE_INPUT_BYTES_MAX;
+        if is_crowded && self.connections.get(key).is_some_and(|connection| connection.input.is_large()) {
+            self.end_turn(key);
+            return Poll::Pending;
+        }
+        // Only a read shows whether a client has sent much.
+        let most = if is_crowded { LARGE_PACKET_BYTES_MIN } else { SCRATCH_BYTES };
+        let (now, mut received) = (self.wheel.now(), 0);
         let mut scratch = std::mem::take(&mut self.scratch);
         let chunk = match self.connections.get(key) {
             Some(connection) => {
-                let mut received = 0;
-                let chunk = connection.input.poll_read(&mut connection.stream, context, &mut scratch, &mut received);
+                let chunk =
+                    connection.input.poll_read(&mut connection.stream, context, &mut scratch[..most], &mut received);
                 // A slow packet keeps the client alive ([MQTT-3.1.2-22]); but until CONNACK the time limit counts from
                 // accept.
                 if received > 0 && matches!(connection.state, State::Open(_)) {
@@ -192,7 +200,10 @@ impl Core {
             Poll::Ready(Ok(Chunk::Scratch(count))) => {
                 self.process(key, &scratch[..count], None);
                 self.turn_reads += 1;
-                if count == SCRATCH_BYTES || self.turn_reads >= TURN_READS_MAX {
+                if count >= LARGE_PACKET_BYTES_MIN {
+                    self.count_large_input(key, count);
+                }
+                if count == most || self.turn_reads >= TURN_READS_MAX {
                     // There is more data, or may be: of TLS and WebSocket, one read returns less. But other connections come first.
                     poll_after_others(context);
                     Poll::Pending
@@ -200,8 +211,13 @@ impl Core {
                     Poll::Ready(true)
                 }
             }
+            Poll::Ready(Ok(Chunk::Part)) => {
+                self.count_large_input(key, received);
+                Poll::Ready(true)
+            }
             Poll::Ready(Ok(Chunk::Packet(packet))) => {
                 self.process(key, &packet, Some(&packet));
+                self.count_large_input(key, packet.len());
                 poll_after_others(context);
                 Poll::Pending
             }
@@ -212,6 +228,14 @@ impl Core {
         };
         self.scratch = scratch;
         result
+    }
+
+    /// Counts input of a client that sends much, and ends its turn if such clients have had their share.
+    fn count_large_input(&mut self, key: ConnectionKey, bytes: usize) {
+        self.large_input_bytes += bytes;
+        if self.large_input_bytes >= TURN_LARGE_INPUT_BYTES_MAX {
+            self.end_turn(key);
+        }
     }
 
     /// Processes the packets in `bytes` and stores the rest. If `bytes` is a single packet with its own buffer, `whole`

@@ -55,6 +55,8 @@ pub(super) struct Core {
     pub(super) turn_ends: u64,
     /// How often the client whose turn it is was read.
     pub(super) turn_reads: u32,
+    /// Input since the last flush that counts for [`crate::limits::TURN_LARGE_INPUT_BYTES_MAX`].
+    pub(super) large_input_bytes: usize,
     /// Clients that wait for their next turn, each of which comes after a flush.
     pub(super) next_turns: VecDeque<ConnectionKey>,
     /// Clients that are not read until a tick, because they have sent more than they may in a second.
@@ -202,6 +204,7 @@ impl Core {
             wheel: Wheel::default(),
             turn_ends: 0,
             turn_reads: 0,
+            large_input_bytes: 0,
             next_turns: VecDeque::new(),
             paced: BinaryHeap::new(),
             large_outputs: LargeOutputs::default(),

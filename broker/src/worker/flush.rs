@@ -136,12 +136,14 @@ impl Core {
         let leaving = self.remove_some_routes();
         // Send the messages first, then the notifications about them.
         self.send_to_cluster();
+        // This includes the client whose turn begins now: the sockets of others are polled before it gets another.
+        let takes_turns = !self.next_turns.is_empty();
         self.begin_next_turn();
         self.connections.receipt_times.end_turn();
         if let Some(spans) = &mut self.spans {
             spans.end_turn();
         }
-        let waits = leaving || !self.next_turns.is_empty() || !self.large_outputs.is_empty();
+        let waits = leaving || takes_turns || !self.large_outputs.is_empty();
         let more = waits || self.has_told() || !self.connections.taken.borrow().is_empty();
         self.connections.turn.end(dirty, more, context);
         Poll::Pending
@@ -167,6 +169,7 @@ impl Core {
     /// One client at a time: however many cause much work, those who cause little wait for one of them. What was caused before
     /// is written first, so that it does not pile up.
     fn begin_next_turn(&mut self) {
+        self.large_input_bytes = 0;
         if !self.next_turns.is_empty()
             && self.large_outputs.gone_through(&mut self.next_turn_after)
             && let Some(next) = self.next_turns.pop_front()

@@ -357,3 +357,37 @@ fn k13_an_acknowledgement_passes_very_many_messages_of_others() {
         client.expect_payload("").await;
     });
 }
+
+#[test]
+fn k13_a_small_packet_does_not_wait_for_all_large_ones_that_arrive_with_it() {
+    const LARGE: usize = 40;
+    run_test(async {
+        let node = Node::start(1);
+        node.route(crate::cluster_messages::RouteOwner::Shard(crate::identity::ShardId(0)), "kept");
+        let mut packet = Vec::new();
+        publish(QoS::AtLeastOnce, 1, "kept", &"x".repeat(100_000)).encode(Version::V5, &mut packet);
+        let (most, last) = packet.split_at(packet.len() - 1);
+        let mut clients = Vec::new();
+        for number in 0..LARGE {
+            let mut client = node.connect(0, Version::V5, &format!("large {number}")).await;
+            client.send_bytes(most).await;
+            clients.push(client);
+        }
+        let mut small = node.connect(0, Version::V5, "small").await;
+        small.expect_nothing().await;
+        for client in &mut clients {
+            client.send_bytes(last).await;
+        }
+        small.publish(QoS::AtLeastOnce, 1, "kept", "").await;
+        let sizes = |cluster: &Cluster| -> Vec<usize> {
+            let size = |told: &ToCluster| match told {
+                ToCluster::Publish { message, .. } => Some(message.payload.len()),
+                _ => None,
+            };
+            cluster.told.iter().filter_map(size).collect()
+        };
+        node.until("all are passed on", |cluster| sizes(cluster).len() == LARGE + 1).await;
+        let before = sizes(&node.cluster.borrow()).iter().take_while(|size| **size > 0).count();
+        assert!(before < LARGE / 4, "{before} large ones came first");
+    });
+}
