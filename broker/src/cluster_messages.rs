@@ -19,6 +19,23 @@ pub(crate) type Targets = SmallVec<[RouteOwner; 4]>;
 /// The members of shared subscriptions that get a message; mostly empty.
 pub(crate) type Recipients = Vec<Recipient>;
 
+/// The two kinds of publishes. Each has windows of its own on its way to other nodes, so that neither waits for a flood of the other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Flow {
+    /// QoS 0.
+    Unacknowledged = 0,
+    /// QoS 1 and 2.
+    Acknowledged = 1,
+}
+
+impl Flow {
+    pub(crate) const BOTH: [Flow; 2] = [Flow::Acknowledged, Flow::Unacknowledged];
+
+    pub(crate) fn of(message: &Message) -> Flow {
+        if message.qos == QoS::AtMostOnce { Flow::Unacknowledged } else { Flow::Acknowledged }
+    }
+}
+
 /// A member of a shared subscription that gets a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recipient {
@@ -254,6 +271,7 @@ pub enum ToCluster {
     /// Publishes of so many bytes stand before this. Answered by [`ToWorker::TookPublishes`] when there is room for as many more.
     Published {
         worker: u16,
+        flow: Flow,
         /// Since this was last said.
         bytes: usize,
     },
@@ -338,7 +356,7 @@ pub enum ToWorker {
         messages: Vec<(u32, Message)>,
     },
     /// The answer to [`ToCluster::Published`].
-    TookPublishes { bytes: usize },
+    TookPublishes { flow: Flow, bytes: usize },
     /// Messages from another worker for this worker's connected subscribers. Answered by [`ToWorker::PeerTook`].
     FromPeer {
         /// Number of the other worker.

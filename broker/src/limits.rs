@@ -138,7 +138,7 @@ pub const COMMANDS_FRAME_BYTES_MAX: usize = 64 << 10;
 pub const LARGE_SESSION_BYTES_MIN: usize = 64 << 10;
 /// Changes of routes that a worker applies at once. Each counts once more for every 64 bytes.
 pub const ROUTE_CHANGES_MAX: usize = 1024;
-/// Bytes of a list in one frame or command: routes, results, deliveries, forwarded messages. A longer list goes in several; a
+/// Bytes of a list in one frame or command: routes, results, deliveries. A longer list goes in several; a
 /// single larger item goes alone.
 pub const LIST_BYTES_MAX: usize = 256 << 10;
 /// The largest packet that a client can be allowed to send (`limits.packet_bytes_max`).
@@ -155,13 +155,15 @@ pub const LINK_WINDOW_BYTES: usize = 2 << 20;
 /// stored; forwarded messages have a window of their own.
 pub const LINK_QUEUE_BYTES_MAX: usize = 4 << 20;
 
-/// Bytes of forwarded messages on their way to another node that its workers have not gone through. At the bound further ones
-/// wait at the sender, and with them the acknowledgements to their publishers. Whatever else is for that node waits for these.
-pub const FORWARD_WINDOW_BYTES: usize = 1 << 20;
-/// Bytes of forwarded messages of QoS 0 that wait for that. At the bound the oldest is dropped.
+/// Bytes of forwarded messages on their way to another node that its workers have not gone through, at QoS 0 and as many above it. At
+/// the bound further ones wait at the sender, and with them their publishers.
+pub const FORWARD_WINDOW_BYTES: usize = 256 << 10;
+/// Bytes of forwarded messages in one frame. A single larger message goes alone.
+pub const FORWARD_BATCH_BYTES_MAX: usize = 64 << 10;
+/// Bytes of forwarded messages of QoS 0 that wait for a node. At the bound the oldest is dropped.
 pub const FORWARDS_QOS0_BYTES_MAX: usize = 4 << 20;
-/// Bytes of publishes that a worker has passed to the cluster thread and that it has not taken. At the bound the publishers of more
-/// are not read.
+/// Bytes of publishes that a worker has passed to the cluster thread and that it has not taken, at QoS 0 and as many above it.
+/// At the bound the publishers of more are not read.
 pub const PUBLISH_WINDOW_BYTES: usize = 1 << 20;
 /// So much a client may publish while others have filled that, and is read all the same.
 pub const SMALL_PUBLISHER_BYTES: usize = 64 << 10;

@@ -48,7 +48,7 @@ use crate::cluster::transport::links::{LinkEvents, Links};
 use crate::cluster::transport::net::Net;
 use crate::cluster::transport::pace::Pace;
 use crate::cluster::transport::tasks::Tasks;
-use crate::cluster_messages::{ToCluster, ToWorker};
+use crate::cluster_messages::{Flow, ToCluster, ToWorker};
 use crate::identity::{ConnectionId, GroupId, NodeId, NodeIncarnation};
 use crate::limits::{ANSWER_WITHIN, CATCH_UP_BYTES_PER_SECOND, PUBLISHES_BYTES_MAX};
 use crate::message::Message;
@@ -140,7 +140,7 @@ pub(super) struct ClusterNode {
     to_workers: RefCell<Vec<Vec<ToWorker>>>,
     connections: RefCell<BTreeMap<u16, u32>>,
     /// Workers that wait until there is room for more publishes, and for how many bytes of them.
-    checkpoints: RefCell<Vec<(u16, usize)>>,
+    checkpoints: RefCell<Vec<(u16, Flow, usize)>>,
     work: Notify,
 
     /// Commands that this node has proposed to the control group, by number.
@@ -354,6 +354,7 @@ impl ClusterNode {
         self.every(beat, rebuild::REBUILDING_TURN, ClusterNode::receiving_turn);
         self.every(beat, Duration::from_millis(100), ClusterNode::publish_status);
         self.every(beat, Duration::from_millis(100), ClusterNode::settlements_turn);
+        self.every(beat, Duration::from_millis(100), ClusterNode::publishers_turn);
         let renewals = self.clone();
         self.tasks.spawn(async move { renewals.lease_loop().await });
         let joins = self.clone();
@@ -392,12 +393,17 @@ impl ClusterNode {
         }
     }
 
-    /// Refuses requests that have waited too long for routes to be known everywhere: two nodes may not reach each other
-    /// while both reach the control leader (K3).
-    fn settlements_turn(self: &Rc<Self>) {
+    /// Lets publishers go on that wait for a node or a shard which has stopped answering.
+    fn publishers_turn(self: &Rc<Self>) {
+        self.forwards.borrow_mut().tick();
         if !self.checkpoints.borrow().is_empty() {
             self.work.notify_one();
         }
+    }
+
+    /// Refuses requests that have waited too long for routes to be known everywhere: two nodes may not reach each other
+    /// while both reach the control leader (K3).
+    fn settlements_turn(self: &Rc<Self>) {
         let now = Instant::now();
         let over = self.routes.borrow_mut().take_waiters(|wait| match wait {
             Wait::Worker { since, .. } => now.duration_since(*since) >= ANSWER_WITHIN,
@@ -455,7 +461,7 @@ impl ClusterNode {
             ToCluster::RoutesApplied { worker, number } => self.routes.borrow_mut().worker_applied(worker, number),
             ToCluster::Took { batch, held } => self.inbound.borrow_mut().took(batch, held),
             ToCluster::Taken(places) => self.inbound.borrow_mut().taken(places),
-            ToCluster::Published { worker, bytes } => self.checkpoints.borrow_mut().push((worker, bytes)),
+            ToCluster::Published { worker, flow, bytes } => self.checkpoints.borrow_mut().push((worker, flow, bytes)),
             ToCluster::Connections { worker, connections } => {
                 self.connections.borrow_mut().insert(worker, connections);
             }
@@ -561,9 +567,12 @@ impl ClusterNode {
         if checkpoints.is_empty() || self.forwards.borrow().waiting_bytes() + unanswered() >= PUBLISHES_BYTES_MAX {
             return;
         }
-        for (worker, bytes) in checkpoints.drain(..) {
+        let is_behind = self.forwards.borrow().is_behind_at_qos0();
+        for (worker, flow, bytes) in
+            checkpoints.extract_if(.., |(_, flow, _)| *flow == Flow::Acknowledged || !is_behind)
+        {
             if let Some(batch) = self.to_workers.borrow_mut().get_mut(usize::from(worker)) {
-                batch.push(ToWorker::TookPublishes { bytes });
+                batch.push(ToWorker::TookPublishes { flow, bytes });
             }
         }
     }

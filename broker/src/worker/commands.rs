@@ -12,7 +12,7 @@ use super::subscribe::filter_work;
 use super::wheel::{ConnectionKey, ticks};
 use crate::auth::Client;
 use crate::client_log::Happened;
-use crate::cluster_messages::{RouteChange, RouteOwner, ToCluster, ToWorker};
+use crate::cluster_messages::{Flow, RouteChange, RouteOwner, ToCluster, ToWorker};
 use crate::connection::{Form, Pauses, State, packet_bytes};
 use crate::faults::{self, Bug};
 use crate::identity::{ClientId, ConnectionId, Principal};
@@ -20,6 +20,9 @@ use crate::limits::{COMMANDS_WORK_MAX, CUT_OFF_MS};
 use crate::message::Message;
 use crate::protocol::{PacketType, ReasonCode, Version};
 use crate::shard::{Delivery, Evicted, Outcome, Refusal};
+
+/// Batches of QoS 0 behind which a worker looks for one that may pass them.
+const PASSED_BATCHES_MAX: usize = 32;
 
 /// Commands that are not carried out yet.
 ///
@@ -33,6 +36,8 @@ pub(super) struct Commands {
     messages_first: bool,
     /// The last turn was not enough for the others.
     others_left: bool,
+    /// The last messages have passed a batch of QoS 0, whose turn it is now.
+    has_passed: bool,
 }
 
 impl Commands {
@@ -56,9 +61,23 @@ impl Commands {
             return self.others.pop_front();
         }
         if self.messages_first {
-            return self.messages.pop_front().or_else(|| self.others.pop_front());
+            return self.next_messages().or_else(|| self.others.pop_front());
         }
-        self.others.pop_front().or_else(|| self.messages.pop_front())
+        self.others.pop_front().or_else(|| self.next_messages())
+    }
+
+    /// The next messages. Batches from other nodes whose publishers wait take turns with those of QoS 0 before them: K5 promises
+    /// no order between the two.
+    fn next_messages(&mut self) -> Option<ToWorker> {
+        let is_batch_of = |command: &ToWorker, flow| match command {
+            ToWorker::ForwardBatch { messages, .. } => messages.iter().all(|(_, message)| Flow::of(message) == flow),
+            _ => false,
+        };
+        let near = self.messages.iter().take(PASSED_BATCHES_MAX);
+        let at = near.take_while(|command| is_batch_of(command, Flow::Unacknowledged)).count();
+        let is_awaited = |command| is_batch_of(command, Flow::Acknowledged);
+        self.has_passed = !self.has_passed && at > 0 && self.messages.get(at).is_some_and(is_awaited);
+        self.messages.remove(if self.has_passed { at } else { 0 })
     }
 
     /// Ends a turn, in which these messages were begun and not finished.
@@ -151,7 +170,7 @@ impl Core {
                 ToWorker::FromPeer { peer, messages } => {
                     begun = self.forward_from_peer(peer, messages, ends);
                 }
-                ToWorker::TookPublishes { bytes } => self.took_publishes(bytes),
+                ToWorker::TookPublishes { flow, bytes } => self.took_publishes(flow, bytes),
                 ToWorker::PeerTook { peer, batches, taken } => self.peer_took(peer, batches, taken),
                 ToWorker::LeaseOut { lease, message } => self.lease_out(lease, message),
                 ToWorker::Routes { number, changes } => self.apply_routes(number, &changes),

@@ -104,7 +104,8 @@ pub(super) struct Core {
     told: Vec<ToCluster>,
     pub(super) cluster: mpsc::UnboundedSender<Vec<ToCluster>>,
     /// What it was given of publishes and has not taken.
-    pub(super) publish_window: PublishWindow,
+    /// One for each [`Flow`](crate::cluster_messages::Flow).
+    pub(super) publish_windows: [PublishWindow; 2],
     pub(super) peers: Vec<PeerWorker>,
     /// Number of route changes that this worker has sent.
     pub(super) routes_sent: u64,
@@ -232,7 +233,7 @@ impl Core {
             retained_later: VecDeque::new(),
             told: Vec::new(),
             cluster,
-            publish_window: PublishWindow::default(),
+            publish_windows: Default::default(),
             peers,
             routes_sent: 0,
             routes_settled: 0,

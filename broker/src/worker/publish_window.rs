@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::core::Core;
 use super::wheel::ConnectionKey;
-use crate::cluster_messages::ToCluster;
+use crate::cluster_messages::{Flow, ToCluster};
 use crate::connection::Pauses;
 use crate::limits::{PUBLISH_WINDOW_BYTES, SMALL_PUBLISHER_BYTES, SMALL_PUBLISHERS_BYTES_MAX};
 use crate::message::Message;
@@ -69,26 +69,29 @@ impl Core {
     /// Counts a publish that the cluster thread is told of.
     pub(super) fn count_publish(&mut self, publisher: ConnectionKey, message: &Message) {
         let bytes = OVERHEAD_BYTES + message.topic.len() + message.payload.len() + message.properties.len();
-        if self.publish_window.add(publisher, bytes)
+        let window = &mut self.publish_windows[Flow::of(message) as usize];
+        if window.add(publisher, bytes)
             && let Some(connection) = self.connections.get(publisher)
             && !connection.pauses.has(Pauses::CLUSTER)
         {
             connection.pauses.set(Pauses::CLUSTER);
             self.connections.counters.publishers_slowed += 1;
-            self.publish_window.paused.push(publisher);
+            window.paused.push(publisher);
         }
     }
 
     /// Asks the cluster thread to say when it has taken what it is told in this turn.
     pub(super) fn ask_for_room(&mut self) {
-        if let Some(bytes) = self.publish_window.ask() {
-            self.tell(ToCluster::Published { worker: self.index, bytes });
+        for flow in Flow::BOTH {
+            if let Some(bytes) = self.publish_windows[flow as usize].ask() {
+                self.tell(ToCluster::Published { worker: self.index, flow, bytes });
+            }
         }
     }
 
     /// The cluster thread has taken so much.
-    pub(super) fn took_publishes(&mut self, bytes: usize) {
-        for publisher in self.publish_window.taken(bytes) {
+    pub(super) fn took_publishes(&mut self, flow: Flow, bytes: usize) {
+        for publisher in self.publish_windows[flow as usize].taken(bytes) {
             self.connections.lift(publisher, Pauses::CLUSTER);
         }
     }

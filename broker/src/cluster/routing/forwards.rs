@@ -2,8 +2,8 @@
 //!
 //! Messages for one node go in numbered batches, and only as many as its workers keep up with: the rest waits here. Batches
 //! above QoS 0 are kept until its subscribers have taken them, and sent again over a new link to the same run of it. They are
-//! given up when that run is over: then its subscribers are no longer connected. At QoS 0 the oldest is dropped when too much
-//! waits.
+//! given up when that run is over: then its subscribers are no longer connected. Publishers of QoS 0 wait for a node that is
+//! behind only while it makes progress; the oldest of their messages is dropped when too much waits.
 //!
 //! Pure: frames come out, links are told to it.
 
@@ -14,8 +14,11 @@ use crate::cluster::transport::frames::Frame;
 use crate::encoded_size::encoded_bytes;
 use crate::faults::{self, Bug};
 use crate::identity::{Incarnation, NodeId, NodeIncarnation};
-use crate::limits::{FORWARD_WINDOW_BYTES, FORWARDS_QOS0_BYTES_MAX, LIST_BYTES_MAX};
+use crate::limits::{FORWARD_BATCH_BYTES_MAX, FORWARD_WINDOW_BYTES, FORWARDS_QOS0_BYTES_MAX};
 use crate::message::Message;
+
+/// Calls of [`Forwards::tick`] without an answer of a node, after which publishers of QoS 0 no longer wait for it.
+const STALLED_TICKS: u32 = 5;
 
 /// The messages in transit to each other node, and the last batches received from them.
 #[derive(Default)]
@@ -46,10 +49,10 @@ struct Outgoing {
     awaited: Queue,
     /// QoS 0 messages, and messages that no client waits for.
     unawaited: Queue,
-    /// The blobs, by number.
+    /// The batches, by number.
     unacknowledged: VecDeque<Batch>,
-    /// Bytes of batches that the node's workers have not gone through.
-    in_flight_bytes: usize,
+    /// Calls of [`Forwards::tick`] for which messages of QoS 0 have been on their way, and the node has answered nothing.
+    silent_ticks: u32,
 }
 
 /// Messages that are not sent yet, in order. Once there are more than go into a batch, those that somebody waits for are in a
@@ -59,6 +62,8 @@ struct Queue {
     messages: VecDeque<Waiting>,
     bytes: usize,
     behind: FairQueue,
+    /// Bytes of the batches from this queue that the node's workers have not gone through.
+    in_flight_bytes: usize,
 }
 
 struct Batch {
@@ -103,7 +108,7 @@ impl Forwards {
     pub(crate) fn withdraw(&mut self, keys: &[u64]) {
         let keys: BTreeSet<u64> = keys.iter().copied().collect();
         for outgoing in self.outgoing.values_mut() {
-            let Queue { messages, bytes, behind } = &mut outgoing.awaited;
+            let Queue { messages, bytes, behind, .. } = &mut outgoing.awaited;
             let mut is_wanted = |waiting: &Waiting| {
                 let wanted = waiting.key.is_none_or(|key| !keys.contains(&key));
                 *bytes -= if wanted { 0 } else { waiting.bytes };
@@ -118,13 +123,8 @@ impl Forwards {
     pub(crate) fn flush(&mut self) -> Vec<(NodeId, Frame)> {
         let mut frames = Vec::new();
         for (&node, outgoing) in self.outgoing.iter_mut().filter(|(_, outgoing)| outgoing.linked) {
-            let mut awaited = true;
-            while outgoing.in_flight_bytes < FORWARD_WINDOW_BYTES
-                && !(outgoing.awaited.is_empty() && outgoing.unawaited.is_empty())
-            {
-                // In turn, so that neither waits for all of the other.
-                frames.extend(outgoing.next_batch(awaited).map(|frame| (node, frame)));
-                awaited = !awaited;
+            for awaited in [true, false] {
+                frames.extend(std::iter::from_fn(|| outgoing.next_batch(awaited)).map(|frame| (node, frame)));
             }
         }
         frames
@@ -133,6 +133,19 @@ impl Forwards {
     /// Bytes of messages that somebody waits for and that are not sent.
     pub(crate) fn waiting_bytes(&self) -> usize {
         self.outgoing.values().map(|outgoing| outgoing.awaited.bytes).sum()
+    }
+
+    /// Whether publishers of QoS 0 should wait: a node takes their messages, but not as fast as they come.
+    pub(crate) fn is_behind_at_qos0(&self) -> bool {
+        let is_behind = |to: &Outgoing| to.unawaited.bytes >= FORWARD_WINDOW_BYTES && to.silent_ticks < STALLED_TICKS;
+        self.outgoing.values().any(is_behind)
+    }
+
+    /// Called every 100 ms.
+    pub(crate) fn tick(&mut self) {
+        for to in self.outgoing.values_mut() {
+            to.silent_ticks = if to.unawaited.in_flight_bytes > 0 { to.silent_ticks.saturating_add(1) } else { 0 };
+        }
     }
 
     /// Handles a new link: returns the frames that the same incarnation has not acknowledged; messages for an earlier
@@ -146,7 +159,7 @@ impl Forwards {
             outgoing.run = Some(peer.incarnation);
         }
         outgoing.linked = true;
-        outgoing.in_flight_bytes = outgoing.unacknowledged.iter().map(Batch::in_flight_bytes).sum();
+        outgoing.awaited.in_flight_bytes = outgoing.unacknowledged.iter().map(Batch::in_flight_bytes).sum();
         outgoing.unacknowledged.iter().map(Batch::frame).collect()
     }
 
@@ -192,7 +205,9 @@ impl Forwards {
             && let Some(batch) = outgoing.unacknowledged.get_mut(at)
             && batch.state != BatchState::Arrived
         {
-            outgoing.in_flight_bytes = outgoing.in_flight_bytes.saturating_sub(batch.in_flight_bytes());
+            outgoing.silent_ticks = 0;
+            let queue = if batch.keys.is_empty() { &mut outgoing.unawaited } else { &mut outgoing.awaited };
+            queue.in_flight_bytes = queue.in_flight_bytes.saturating_sub(batch.in_flight_bytes());
             batch.state = BatchState::Arrived;
             let keys = batch.keys.iter().enumerate().filter(|(place, _)| held.contains(&(*place as u32)));
             self.arrived.extend(keys.filter_map(|(_, key)| *key));
@@ -271,7 +286,7 @@ impl Queue {
     }
 
     fn push_fairly(&mut self, waiting: Waiting) {
-        if self.behind.is_empty() && self.bytes < LIST_BYTES_MAX {
+        if self.behind.is_empty() && self.bytes < FORWARD_BATCH_BYTES_MAX {
             return self.push(waiting);
         }
         self.bytes += waiting.bytes;
@@ -294,23 +309,24 @@ impl Queue {
 }
 
 impl Outgoing {
-    /// The next batch, of messages that somebody waits for or of others; `None` if there are none of them.
+    /// The next batch, of messages that somebody waits for or of others; `None` if there are none of them, or their window is full.
     fn next_batch(&mut self, awaited: bool) -> Option<Frame> {
         let queue = if awaited { &mut self.awaited } else { &mut self.unawaited };
-        let (mut messages, mut keys, mut bytes) = (Vec::new(), Vec::new(), 0);
+        if queue.is_empty() || queue.in_flight_bytes >= FORWARD_WINDOW_BYTES {
+            return None;
+        }
+        let expected = queue.messages.len().min(FORWARD_BATCH_BYTES_MAX / queue.front()?.bytes);
+        let (mut messages, mut keys, mut bytes) = (Vec::with_capacity(expected), Vec::new(), 0);
         while let Some(first) = queue.front()
-            && (messages.is_empty() || bytes + first.bytes <= LIST_BYTES_MAX)
+            && (messages.is_empty() || bytes + first.bytes <= FORWARD_BATCH_BYTES_MAX)
             && let Some(Waiting { message, key, bytes: message_bytes }) = queue.pop()
         {
             bytes += message_bytes;
             keys.extend(key.map(Some));
             messages.push(message);
         }
-        if messages.is_empty() {
-            return None;
-        }
         self.sent += 1;
-        self.in_flight_bytes += bytes;
+        queue.in_flight_bytes += bytes;
         let frame = Frame::Forward { number: self.sent, messages };
         let kept = match &frame {
             Frame::Forward { messages, .. } if awaited => messages.clone(),
@@ -338,7 +354,6 @@ impl Outgoing {
             }
         }
         self.unawaited = Queue::default();
-        self.in_flight_bytes = 0;
     }
 }
 
@@ -451,7 +466,7 @@ mod tests {
     }
 
     fn large() -> Message {
-        Message { payload: vec![0; LIST_BYTES_MAX].into(), ..Message::default() }
+        Message { payload: vec![0; FORWARD_BATCH_BYTES_MAX].into(), ..Message::default() }
     }
 
     #[test]
@@ -463,7 +478,7 @@ mod tests {
         }
         let mut sent = numbers(&flush(&mut forwards));
         let window = sent.len();
-        assert!(window <= FORWARD_WINDOW_BYTES / LIST_BYTES_MAX + 1);
+        assert!(window <= FORWARD_WINDOW_BYTES / FORWARD_BATCH_BYTES_MAX + 1);
         assert!(flush(&mut forwards).is_empty());
         // Subscribers that do not keep up are their publishers' matter alone.
         for number in 1..=100 {
@@ -524,7 +539,7 @@ mod tests {
         }
         forwards.forward(NodeId(2), message("newest"), None);
         let dropped = forwards.dropped();
-        assert!(dropped >= 100 - (FORWARDS_QOS0_BYTES_MAX / LIST_BYTES_MAX) as u64);
+        assert!(dropped >= 100 - (FORWARDS_QOS0_BYTES_MAX / FORWARD_BATCH_BYTES_MAX) as u64);
         let mut messages = Vec::new();
         for frame in std::iter::from_fn(|| {
             let frames = flush(&mut forwards);
@@ -541,5 +556,34 @@ mod tests {
         assert_eq!(messages.len() as u64, 101 - dropped);
         assert_eq!(messages.last(), Some(&message("newest")));
         assert!(forwards.link_up(origin(2, 1)).is_empty(), "they are not sent twice");
+    }
+
+    /// More messages of QoS 0 wait for node 2 than may be on their way.
+    fn flooded() -> Forwards {
+        let mut forwards = Forwards::default();
+        forwards.link_up(origin(2, 1));
+        (0..20).for_each(|_| forwards.forward(NodeId(2), large(), None));
+        flush(&mut forwards);
+        forwards
+    }
+
+    #[test]
+    fn k13_a_flood_at_qos_0_leaves_the_window_of_acknowledged_messages_open() {
+        let mut forwards = flooded();
+        forwards.forward(NodeId(2), message("awaited"), Some(1));
+        let [Frame::Forward { messages, .. }] = &flush(&mut forwards)[..] else { panic!("one batch") };
+        assert_eq!(messages[..], [message("awaited")]);
+    }
+
+    #[test]
+    fn publishers_of_qos_0_wait_for_a_node_only_while_it_makes_progress() {
+        let mut forwards = flooded();
+        assert!(forwards.is_behind_at_qos0());
+        (0..STALLED_TICKS).for_each(|_| forwards.tick());
+        assert!(!forwards.is_behind_at_qos0());
+        forwards.acknowledged(NodeId(2), 1, &[]);
+        assert!(forwards.is_behind_at_qos0());
+        forwards.link_down(NodeId(2));
+        assert!(!forwards.is_behind_at_qos0());
     }
 }

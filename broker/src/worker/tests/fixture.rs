@@ -150,7 +150,11 @@ impl Node {
     }
 
     pub(super) fn command(&self, worker: u16, what: ToWorker) {
-        self.workers[usize::from(worker)].commands.send(vec![what]).unwrap();
+        self.commands(worker, vec![what]);
+    }
+
+    pub(super) fn commands(&self, worker: u16, batch: Vec<ToWorker>) {
+        self.workers[usize::from(worker)].commands.send(batch).unwrap();
     }
 
     pub(super) fn command_all(&self, what: impl Fn() -> ToWorker) {

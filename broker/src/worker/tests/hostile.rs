@@ -391,3 +391,21 @@ fn k13_a_small_packet_does_not_wait_for_all_large_ones_that_arrive_with_it() {
         assert!(before < LARGE / 4, "{before} large ones came first");
     });
 }
+
+#[test]
+fn k13_messages_whose_publishers_wait_take_turns_with_a_flood_of_qos_0_from_other_nodes() {
+    run_test(async {
+        let node = Node::start(1);
+        let mut client = node.connect(0, Version::V5, "client").await;
+        client.subscribe("a", QoS::AtMostOnce, 0).await;
+        let (flood, awaited) = (QoS::AtMostOnce, QoS::AtLeastOnce);
+        let batches = (0..).zip([flood, flood, flood, awaited, awaited]).map(|(batch, qos): (u64, QoS)| {
+            let message = Message { topic: "a".into(), payload: batch.to_string().into(), qos, ..Message::default() };
+            ToWorker::ForwardBatch { batch, messages: vec![(0, message)] }
+        });
+        node.commands(0, batches.collect());
+        for batch in ["3", "0", "4", "1", "2"] {
+            client.expect_payload(batch).await;
+        }
+    });
+}
