@@ -38,6 +38,8 @@ pub(super) struct Shared {
     /// The queue has become shorter.
     progress: Notify,
     abandoned: Cell<bool>,
+    /// A task is removing old segments.
+    is_deleting: Cell<bool>,
 }
 
 impl Shared {
@@ -49,6 +51,7 @@ impl Shared {
             work: Notify::new(),
             progress: Notify::new(),
             abandoned: Cell::new(false),
+            is_deleting: Cell::new(false),
         })
     }
 
@@ -90,6 +93,12 @@ impl Shared {
     pub(super) fn abandon(&self) {
         self.abandoned.set(true);
         self.work.notify_one();
+    }
+
+    /// The oldest segment, if it is no longer needed.
+    fn deletable(&self) -> Option<u64> {
+        let state = self.state.borrow();
+        state.segments.deletable(state.queue.durable())
     }
 
     /// Reads entries from the segments and checks them.
@@ -142,7 +151,10 @@ pub(super) async fn run(shared: Rc<Shared>) {
             continue;
         }
         marked = !shared.disk.keeps_segments();
-        delete_oldest(&shared).await;
+        // Freeing a segment may take as long as hundreds of syncs: acknowledgements do not wait for it.
+        if shared.deletable().is_some() && !shared.is_deleting.replace(true) {
+            tokio::task::spawn_local(delete_oldest(shared.clone()));
+        }
         rewrite_oldest(&shared).await;
     }
 }
@@ -261,19 +273,15 @@ fn tell(verdicts: Verdicts) {
 }
 
 /// Removes segments that are no longer needed, oldest first and one at a time, so that a power failure leaves no gap.
-async fn delete_oldest(shared: &Shared) {
-    loop {
-        let deletable = {
-            let state = shared.state.borrow();
-            state.segments.deletable(state.queue.durable())
-        };
-        let Some(number) = deletable else { return };
+async fn delete_oldest(shared: Rc<Shared>) {
+    while let Some(number) = shared.deletable() {
         if let Err(error) = shared.disk.remove(FileName::Segment(number)).await {
             tracing::warn!(%error, segment = number, "cannot remove an old segment of the log");
-            return;
+            break;
         }
         shared.state.borrow_mut().segments.deleted(number);
     }
+    shared.is_deleting.set(false);
 }
 
 /// Rewrites some live entries of the oldest segment when the log has become wasteful.

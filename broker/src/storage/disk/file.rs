@@ -31,6 +31,8 @@ const SPILL_FILE: &str = "spill";
 const SPILL_FILE_BYTES: usize = 16 << 20;
 /// Smaller buffers are combined into one write.
 const GATHER_BYTES_MAX: usize = 16 << 10;
+/// A snapshot is synced whenever it has grown by so much. Syncs of the log would wait for one sync of all of it.
+const UNSYNCED_BYTES_MAX: u64 = 512 << 10;
 /// What the kernel reads in at least, and what a read past its cache is aligned to.
 const PAGE_BYTES: usize = 4 << 10;
 
@@ -285,7 +287,7 @@ impl Files {
         durability: Durability,
     ) -> Result<(), WriteError> {
         let opened = self.open_to_write(file).map_err(WriteError::Open)?;
-        let mut rest = buffers;
+        let (mut rest, begin) = (buffers, offset);
         while let Some(first) = rest.first() {
             let small = rest.iter().take_while(|buffer| buffer.len() < GATHER_BYTES_MAX).count();
             let written = if small > 1 {
@@ -298,7 +300,8 @@ impl Files {
             rest = &rest[count..];
             offset += bytes as u64;
         }
-        if durability != Durability::None {
+        let is_due = matches!(file, FileName::Partial(..)) && begin / UNSYNCED_BYTES_MAX != offset / UNSYNCED_BYTES_MAX;
+        if durability != Durability::None || is_due {
             opened.sync_data().map_err(WriteError::Sync)?;
         }
         if durability == Durability::DataAndName {

@@ -1,6 +1,7 @@
 //! Tests that reach every limit of the log.
 
 use std::rc::Rc;
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -158,5 +159,24 @@ fn whoever_opens_a_log_hears_how_far_it_is_read() {
             Log::open_telling(copy, options, &mut |read, total| told.push((read, total))).await.unwrap();
         assert!(told.len() > 2 && told.is_sorted(), "{told:?}");
         assert_eq!(told.last(), Some(&(recovered.bytes, recovered.bytes)));
+    });
+}
+
+#[test]
+fn an_append_does_not_wait_while_old_segments_are_removed() {
+    simulate(async {
+        let delay_max = Duration::from_millis(10);
+        let disk = SimulatedDisk::new(1, Faults { delay_max, ..Faults::default() });
+        let (log, _) = open(&disk).await;
+        let group = log.group(GroupId(1));
+        while log.usage().segments < 50 {
+            append(&group, vec![7; 100]).await.unwrap();
+        }
+        group.purge_to(group.next_index());
+        append(&group, "with the purge").await.unwrap();
+        append(&group, "after it").await.unwrap();
+        assert!(log.usage().segments > 25, "it has waited for most of them");
+        tokio::time::sleep(200 * delay_max).await;
+        assert!(log.usage().segments <= 2);
     });
 }
