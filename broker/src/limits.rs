@@ -555,8 +555,9 @@ pub const RETAINED_RETRY_TICKS: u32 = 5;
 /// forgotten, and its older message may follow the newer one.
 pub const RETAINED_SEEN_MAX: usize = 10_000;
 
-/// Bytes a second of snapshots that a node sends to members that catch up, in all; more wait.
-pub const CATCH_UP_BYTES_PER_SECOND: u64 = 64 << 20;
+/// Bytes a second of snapshots and missed entries that a node sends to members that catch up, in all, beyond the growth of its own log;
+/// more wait. A member without which its group has no majority is not slowed down.
+pub const CATCH_UP_BYTES_PER_SECOND: u64 = 16 << 20;
 
 /// Clients that each worker disconnects per second while the node drains.
 pub const DRAIN_RATE: u32 = 500;

@@ -101,7 +101,7 @@ pub(super) struct ClusterNode {
     recovers: Cell<bool>,
     /// A person has decided that it founds an empty cluster.
     begins_anew: Cell<bool>,
-    /// Of snapshots for members that catch up.
+    /// Of snapshots and entries for members that catch up.
     pace: Pace,
     /// Of the snapshots that this node gets, and what was last said about them.
     receiving: RefCell<Progress>,

@@ -22,6 +22,7 @@ use tokio::sync::oneshot;
 
 use super::raft::{LogId, Snapshot, SnapshotMeta, Types, Vote, decode, encode};
 use super::snapshot::Data;
+use crate::encoded_size::encoded_bytes;
 use crate::identity::{GroupId, NodeId};
 
 /// Number of append requests in transit to one follower.
@@ -31,6 +32,8 @@ const ENTRIES_DEADLINE: Duration = Duration::from_secs(1);
 /// How long the news that an entry is committed waits for the next entry, which takes it along: on its own it would cost as much.
 /// Only the leader answers for its group, so the others need not know at once.
 const COMMIT_WAITS: Duration = Duration::from_millis(50);
+/// Entries from this size on give way to other groups.
+const BULK_BYTES_MIN: usize = 200 << 10;
 /// The largest snapshot that a node accepts.
 pub(super) const SNAPSHOT_BYTES_MAX: u64 = 16 << 30;
 
@@ -61,8 +64,8 @@ pub enum Urgency {
     Heartbeat,
     /// For heartbeats: entries.
     Entries,
-    /// For everything else: a piece of a snapshot.
-    Snapshot,
+    /// For everything else: a piece of a snapshot, or large entries.
+    Bulk,
 }
 
 /// Sends calls to other nodes.
@@ -78,8 +81,9 @@ pub trait Transport {
         deadline: Duration,
     ) -> LocalFuture<Result<Bytes, TransportError>>;
 
-    /// Waits until so many bytes of a snapshot may go out: whoever catches up takes no more than its share of the network.
-    fn pace(&self, bytes: usize) -> LocalFuture<()>;
+    /// Waits until so many bytes of a snapshot or of missed entries may go to a member of `group`: a member that catches up takes no
+    /// more than its share of network, disk and processor.
+    fn pace(&self, to: NodeId, group: GroupId, bytes: usize) -> LocalFuture<()>;
 
     /// A member has lost entries that it had acknowledged, up to `index`: it must be told, and be rebuilt.
     fn log_went_back(&self, member: NodeId, group: GroupId, index: u64);
@@ -126,6 +130,7 @@ impl RaftNetworkFactory<Types> for Network {
             to: NodeId(target),
             network: self.clone(),
             appending: Rc::default(),
+            appends_in_bulk: Cell::new(false),
             acknowledged: Cell::new(None),
             riders: RefCell::default(),
         }
@@ -138,6 +143,8 @@ pub(super) struct PeerClient {
     network: Network,
     /// Calls with entries that are not answered. What follows them must not overtake them.
     appending: Rc<Cell<usize>>,
+    /// The last of these went as [`Urgency::Bulk`].
+    appends_in_bulk: Cell<bool>,
     /// The last entry that the member has said it has, to this leadership.
     acknowledged: Cell<Option<u64>>,
     /// Requests without entries that wait for one with entries, and are answered when that is.
@@ -188,21 +195,39 @@ impl PeerClient {
         Ok(())
     }
 
+    /// Lets a request wait whose entries the member has missed: later ones were committed without it.
+    async fn paced(&self, rpc: AppendEntriesRequest<Types>) -> AppendEntriesRequest<Types> {
+        let Network { group, transport } = &self.network;
+        let missed = rpc.entries.last().is_some_and(|last| Some(last.log_id) < rpc.leader_commit);
+        if missed && group.shard().is_some() {
+            transport.pace(self.to, *group, encoded_bytes(&rpc.entries)).await;
+        }
+        rpc
+    }
+
+    /// The urgency of so many bytes of entries. Small ones stay behind large ones: the member would refuse them if they came first.
+    fn urgency_of_entries(&self, bytes: usize) -> Urgency {
+        let is_bulk = bytes >= BULK_BYTES_MIN || (self.appending.get() > 0 && self.appends_in_bulk.get());
+        self.appends_in_bulk.set(is_bulk);
+        if is_bulk { Urgency::Bulk } else { Urgency::Entries }
+    }
+
     fn call(
         &self,
         request: &Request,
         deadline: Duration,
     ) -> impl Future<Output = Result<Answer, RPCError<Types>>> + use<> {
+        let appends = matches!(request, Request::Append(rpc) if !rpc.entries.is_empty() || self.appending.get() > 0);
         let urgency = match request {
-            Request::Append(rpc) if !rpc.entries.is_empty() || self.appending.get() > 0 => Urgency::Entries,
+            Request::Append(rpc) if appends => self.urgency_of_entries(encoded_bytes(&rpc.entries)),
             Request::Append(_) | Request::Vote(_) | Request::PreVote(_) | Request::TransferLeader(_) => {
                 Urgency::Heartbeat
             }
-            Request::Snapshot { .. } => Urgency::Snapshot,
+            Request::Snapshot { .. } => Urgency::Bulk,
         };
         // It is in the log of the peer when it answers, and the disk may be slow: to send it again would make that worse.
-        let deadline = if urgency == Urgency::Entries { deadline.max(ENTRIES_DEADLINE) } else { deadline };
-        let appending = (urgency == Urgency::Entries).then(|| Appending::begin(&self.appending));
+        let deadline = if appends { deadline.max(ENTRIES_DEADLINE) } else { deadline };
+        let appending = appends.then(|| Appending::begin(&self.appending));
         let Network { group, transport } = &self.network;
         let call = encode(request).map(|request| transport.call(self.to, *group, urgency, request, deadline));
         async move {
@@ -260,6 +285,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         // A heartbeat is a stream of its own. The members of the control group have to know its state at once.
         let (mut is_first, may_wait) = (true, peer.network.group.shard().is_some());
         let results = input
+            .then(move |rpc| peer.paced(rpc))
             .map(move |rpc| {
                 let prev = rpc.prev_log_id;
                 let last = rpc.entries.last().map(|entry| entry.log_id).or(prev);
@@ -354,7 +380,7 @@ impl RaftNetworkV2<Types> for PeerClient {
                 tracing::error!(group = %self.network.group, %error, "cannot send a snapshot");
                 streaming_error(RPCError::Unreachable(Unreachable::new(&error)))
             })?;
-            self.network.transport.pace(chunk.len()).await;
+            self.network.transport.pace(self.to, self.network.group, chunk.len()).await;
             let request = Request::Snapshot { vote, meta: meta.clone(), offset: offset as u64, total, chunk };
             let answer = tokio::select! {
                 biased;

@@ -48,9 +48,13 @@ impl ReplicationStatus {
             _ => false,
         }
     }
-}
 
-impl ReplicationStatus {
+    /// On a leader: whether a majority of the voters has all applied entries, among those for which `counts` is true.
+    pub fn has_majority_of(&self, counts: impl Fn(NodeId) -> bool) -> bool {
+        let is_behind = |node: NodeId| self.matched.iter().any(|(of, last)| *of == node && *last < self.applied_index);
+        2 * self.voters.iter().filter(|voter| counts(**voter) && !is_behind(**voter)).count() > self.voters.len()
+    }
+
     /// On a leader: for each voter, the last committed entry that it has reported as durable. The voter must never have
     /// less again.
     pub fn promised(&self) -> BTreeMap<NodeId, u64> {

@@ -65,6 +65,10 @@ struct Nodes {
     watched: Rc<Cell<bool>>,
     /// How often one node has called another.
     calls: Rc<Cell<u64>>,
+    /// The urgency of each call that was no heartbeat.
+    urgencies: Rc<RefCell<Vec<Urgency>>>,
+    /// Bytes that were paced, by receiver.
+    paced: Rc<RefCell<BTreeMap<NodeId, usize>>>,
 }
 
 struct Wire {
@@ -73,7 +77,8 @@ struct Wire {
 }
 
 impl Transport for Wire {
-    fn pace(&self, _bytes: usize) -> LocalFuture<()> {
+    fn pace(&self, to: NodeId, _group: GroupId, bytes: usize) -> LocalFuture<()> {
+        *self.nodes.paced.borrow_mut().entry(to).or_default() += bytes;
         Box::pin(std::future::ready(()))
     }
 
@@ -85,12 +90,13 @@ impl Transport for Wire {
         &self,
         to: NodeId,
         group: GroupId,
-        _urgency: Urgency,
+        urgency: Urgency,
         request: Bytes,
         _deadline: Duration,
     ) -> LocalFuture<Result<Bytes, TransportError>> {
         let (nodes, from) = (self.nodes.clone(), self.from);
         nodes.calls.set(nodes.calls.get() + 1);
+        nodes.urgencies.borrow_mut().extend((urgency != Urgency::Heartbeat).then_some(urgency));
         let (answer, wait) = tokio::sync::oneshot::channel();
         tokio::task::spawn_local(async move {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -860,4 +866,36 @@ fn the_same_seed_gives_the_same_history_and_another_one_another() {
 fn unrepeated(mut history: Vec<String>) -> Vec<String> {
     history.dedup();
     history
+}
+
+#[test]
+fn missed_entries_are_paced_and_new_ones_are_not() {
+    simulate(60, async |nodes| {
+        let leader = three(&nodes).await;
+        let away = set(1..=3).into_iter().find(|node| *node != leader.inner_node()).unwrap();
+        nodes.kill(away.0).await;
+        for _ in 0..4 {
+            nodes.write(&"x".repeat(100_000)).await;
+        }
+        assert!(nodes.paced.take().keys().all(|node| *node == away));
+        let status = leader.replication_status();
+        assert!(status.has_majority_of(|node| node != away));
+        assert!(!status.has_majority_of(|node| node == away || node == leader.inner_node()), "it is behind");
+        let back = nodes.start(away.0).await;
+        within(5, || (history(&back).len() == 4).then_some(())).await;
+        assert!(nodes.paced.borrow()[&away] >= 200_000);
+    });
+}
+
+#[test]
+fn a_small_entry_does_not_overtake_a_large_one() {
+    simulate(61, async |nodes| {
+        let leader = three(&nodes).await;
+        nodes.write("first").await;
+        within(5, || set(1..=3).iter().all(|node| leader.replication_status().in_sync(*node, 0)).then_some(())).await;
+        nodes.urgencies.take();
+        let (large, small) = (leader.propose(vec![b'x'; 300_000].into()), leader.propose("small".into()));
+        assert_eq!(tokio::join!(biased; large, small), (Ok(()), Ok(())));
+        assert_eq!(nodes.urgencies.take()[..4], [Urgency::Bulk; 4], "two entries for two followers");
+    });
 }

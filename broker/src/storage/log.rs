@@ -254,6 +254,11 @@ impl Log {
         self.hold.shared.state.borrow().writes_without_space
     }
 
+    /// Bytes that were appended since the log was opened, for all groups.
+    pub fn appended_bytes(&self) -> u64 {
+        self.hold.shared.state.borrow().queue.accepted_bytes()
+    }
+
     /// How long writes took until they were synced, since the log was opened.
     pub fn sync_latencies(&self) -> Latencies {
         self.hold.shared.state.borrow().syncs

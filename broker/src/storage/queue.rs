@@ -24,6 +24,8 @@ pub(super) struct Queue {
     bytes: usize,
     /// Number of items ever accepted, which is the number of the newest.
     accepted: u64,
+    /// Their bytes.
+    accepted_bytes: u64,
     /// Number of items ever written or refused.
     dealt_with: u64,
     /// Where the durable part of the log ends.
@@ -86,6 +88,7 @@ impl Queue {
 
     pub(super) fn push(&mut self, item: Item) {
         self.accepted += 1;
+        self.accepted_bytes += item.bytes() as u64;
         self.bytes += item.bytes();
         self.items.push_back(item);
     }
@@ -106,6 +109,10 @@ impl Queue {
 
     pub(super) fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    pub(super) fn accepted_bytes(&self) -> u64 {
+        self.accepted_bytes
     }
 
     pub(super) fn is_durable(&self, place: Place) -> bool {

@@ -101,7 +101,7 @@ impl LinkEvents for Node {
 struct Calls(Links);
 
 impl Transport for Calls {
-    fn pace(&self, _bytes: usize) -> LocalFuture<()> {
+    fn pace(&self, _to: NodeId, _group: GroupId, _bytes: usize) -> LocalFuture<()> {
         Box::pin(std::future::ready(()))
     }
 
@@ -119,7 +119,7 @@ impl Transport for Calls {
         let lane = match urgency {
             Urgency::Heartbeat => Lane::Control,
             Urgency::Entries => Lane::Usual,
-            Urgency::Snapshot => Lane::Bulk,
+            Urgency::Bulk => Lane::Bulk,
         };
         let call = self.0.call(to, lane, deadline, |call| Frame::Raft { call, group, request });
         Box::pin(async move {

@@ -183,8 +183,13 @@ impl Workers for ClusterNode {
 }
 
 impl Transport for ClusterNode {
-    fn pace(&self, bytes: usize) -> LocalFuture<()> {
-        Box::pin(self.pace.wait_for(bytes))
+    fn pace(&self, to: NodeId, group: GroupId, bytes: usize) -> LocalFuture<()> {
+        let status = self.replicas.borrow().get(&group).map(|replica| replica.replication_status()).unwrap_or_default();
+        if !status.has_majority_of(|node| node == self.myself().node || (node != to && self.links.hears(node))) {
+            // Clients wait for this very member.
+            return Box::pin(std::future::ready(()));
+        }
+        Box::pin(self.pace.wait_for(bytes, self.log.appended_bytes()))
     }
 
     fn log_went_back(&self, member: NodeId, group: GroupId, index: u64) {
@@ -213,8 +218,8 @@ impl Transport for ClusterNode {
             Urgency::Heartbeat => Lane::Control,
             // Who is a member, and who leads what, concerns everybody.
             Urgency::Entries if group == GroupId::CONTROL => Lane::Control,
-            Urgency::Entries if request.len() < BULK_BYTES_MIN => Lane::Usual,
-            Urgency::Entries | Urgency::Snapshot => Lane::Bulk,
+            Urgency::Entries => Lane::Usual,
+            Urgency::Bulk => Lane::Bulk,
         };
         let call = self.links.call(to, lane, deadline, |call| Frame::Raft { call, group, request });
         Box::pin(async move {
@@ -226,6 +231,3 @@ impl Transport for ClusterNode {
         })
     }
 }
-
-/// Entries from this size on are for a follower that is behind, and give way to others. Raft repairs it if later ones overtake them.
-const BULK_BYTES_MIN: usize = 200 << 10;

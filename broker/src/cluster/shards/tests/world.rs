@@ -634,7 +634,7 @@ impl Workers for Wire {
 }
 
 impl Transport for Wire {
-    fn pace(&self, _bytes: usize) -> LocalFuture<()> {
+    fn pace(&self, _to: NodeId, _group: GroupId, _bytes: usize) -> LocalFuture<()> {
         Box::pin(std::future::ready(()))
     }
 
