@@ -24,8 +24,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
-use tokio::sync::{Notify, mpsc, oneshot, watch};
-use tokio::time::{Instant, MissedTickBehavior, interval_at};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 
 use self::founding::Claim;
 use self::identity::Identity;
@@ -47,7 +47,7 @@ use crate::cluster::transport::link::Lane;
 use crate::cluster::transport::links::{LinkEvents, Links};
 use crate::cluster::transport::net::Net;
 use crate::cluster::transport::pace::Pace;
-use crate::cluster::transport::tasks::Tasks;
+use crate::cluster::transport::tasks::{EndOfTurn, Tasks};
 use crate::cluster_messages::{Flow, ToCluster, ToWorker};
 use crate::identity::{ConnectionId, GroupId, NodeId, NodeIncarnation};
 use crate::limits::{ANSWER_WITHIN, CATCH_UP_BYTES_PER_SECOND, PUBLISHES_BYTES_MAX};
@@ -58,6 +58,9 @@ use crate::shard::{Open, Outcome, Refusal};
 use crate::shared_subscription::Member;
 use crate::storage::Log;
 use crate::trie::Trie;
+
+/// All periodic work of a node falls on the same moments: waking the thread costs more than most of it.
+const BEAT: Duration = Duration::from_millis(100);
 
 /// A request that waits until all members know certain routes.
 pub(super) enum Wait {
@@ -141,7 +144,7 @@ pub(super) struct ClusterNode {
     connections: RefCell<BTreeMap<u16, u32>>,
     /// Workers that wait until there is room for more publishes, and for how many bytes of them.
     checkpoints: RefCell<Vec<(u16, Flow, usize)>>,
-    work: Notify,
+    end_of_turn: EndOfTurn,
 
     /// Commands that this node has proposed to the control group, by number.
     proposals: RefCell<BTreeMap<u64, oneshot::Sender<ControlAnswer>>>,
@@ -197,6 +200,8 @@ pub(super) struct ClusterNode {
     /// disk.
     full_writes_seen: Cell<u64>,
     full_until: Cell<Option<Instant>>,
+    /// Periodic work is done at multiples of [`BEAT`] from here.
+    first_beat: Instant,
     /// How often this node has looked after its groups.
     looks: Cell<u64>,
     status: watch::Sender<Status>,
@@ -271,7 +276,7 @@ impl ClusterNode {
                 workers,
                 connections: RefCell::default(),
                 checkpoints: RefCell::default(),
-                work: Notify::new(),
+                end_of_turn: EndOfTurn::default(),
                 proposals: RefCell::default(),
                 next_proposal: Cell::new(1),
                 ended_told: RefCell::default(),
@@ -300,6 +305,7 @@ impl ClusterNode {
                 heard_at: Cell::new(None),
                 full_writes_seen: Cell::new(0),
                 full_until: Cell::new(None),
+                first_beat: Instant::now(),
                 looks: Cell::default(),
                 status,
                 tasks,
@@ -344,17 +350,15 @@ impl ClusterNode {
         if let Some(listen) = &self.config.listen {
             self.links.start(listen).await?;
         }
-        // All groups send their heartbeats at the same moment: waking the thread costs more than most heartbeats.
-        let beat = Instant::now();
-        self.every(beat, Duration::from_millis(100), ClusterNode::membership_turn);
-        self.every(beat, Duration::from_millis(100), ClusterNode::hosting_turn);
-        self.every(beat, Duration::from_millis(100), ClusterNode::duties_turn);
-        self.every(beat, LOOK, ClusterNode::leaders_turn);
-        self.every(beat, rebuild::REBUILDING_TURN, ClusterNode::rebuilding_turn);
-        self.every(beat, rebuild::REBUILDING_TURN, ClusterNode::receiving_turn);
-        self.every(beat, Duration::from_millis(100), ClusterNode::publish_status);
-        self.every(beat, Duration::from_millis(100), ClusterNode::settlements_turn);
-        self.every(beat, Duration::from_millis(100), ClusterNode::publishers_turn);
+        self.every(BEAT, ClusterNode::membership_turn);
+        self.every(BEAT, ClusterNode::hosting_turn);
+        self.every(BEAT, ClusterNode::duties_turn);
+        self.every(LOOK, ClusterNode::leaders_turn);
+        self.every(rebuild::REBUILDING_TURN, ClusterNode::rebuilding_turn);
+        self.every(rebuild::REBUILDING_TURN, ClusterNode::receiving_turn);
+        self.every(BEAT, ClusterNode::publish_status);
+        self.every(BEAT, ClusterNode::settlements_turn);
+        self.every(BEAT, ClusterNode::publishers_turn);
         let renewals = self.clone();
         self.tasks.spawn(async move { renewals.lease_loop().await });
         let joins = self.clone();
@@ -362,25 +366,30 @@ impl ClusterNode {
         let turns = self.clone();
         self.tasks.spawn(async move {
             loop {
-                turns.work.notified().await;
-                // Everything that is ready to run now belongs to this turn.
-                tokio::task::yield_now().await;
+                turns.end_of_turn.reached().await;
                 turns.flush();
             }
         });
         Ok(())
     }
 
-    fn every(self: &Rc<Self>, start: Instant, period: Duration, act: impl Fn(&Rc<ClusterNode>) + 'static) {
+    fn every(self: &Rc<Self>, period: Duration, act: impl Fn(&Rc<ClusterNode>) + 'static) {
         let this = self.clone();
         self.tasks.spawn(async move {
-            let mut beats = interval_at(start, period);
+            let mut beats = interval_at(this.first_beat, period);
             beats.set_missed_tick_behavior(MissedTickBehavior::Skip);
             loop {
                 beats.tick().await;
                 act(&this);
             }
         });
+    }
+
+    /// Sleeps until the next multiple of `period`, together with other periodic work.
+    async fn next_beat(&self, period: Duration) {
+        let now = Instant::now();
+        let passed = (now - self.first_beat).as_nanos() % period.as_nanos();
+        sleep_until(now + period - Duration::from_nanos(passed as u64)).await;
     }
 
     /// Tells all replicas which nodes this one hears.
@@ -397,7 +406,7 @@ impl ClusterNode {
     fn publishers_turn(self: &Rc<Self>) {
         self.forwards.borrow_mut().tick();
         if !self.checkpoints.borrow().is_empty() {
-            self.work.notify_one();
+            self.end_of_turn.ask();
         }
     }
 
@@ -476,7 +485,7 @@ impl ClusterNode {
                 }
             }
         }
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     /// Ends a turn: sends everything that the turn has produced.
@@ -484,7 +493,7 @@ impl ClusterNode {
         let mut leaders = Vec::new();
         let out = self.routes.borrow_mut().flush(|node| self.links.is_crowded(node));
         if self.routes.borrow().has_more() {
-            self.work.notify_one();
+            self.end_of_turn.ask();
         }
         for out in out {
             match out {
@@ -581,7 +590,7 @@ impl ClusterNode {
         if let Some(batch) = self.to_workers.borrow_mut().get_mut(usize::from(worker)) {
             batch.push(message);
         }
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     fn to_all_workers(&self, message: impl Fn() -> ToWorker) {
@@ -662,7 +671,7 @@ impl LinkEvents for ClusterNode {
         if let Some(shards) = self.shards() {
             shards.link_up(peer.origin);
         }
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     fn down(&self, peer: &Peer) {
@@ -679,11 +688,11 @@ impl LinkEvents for ClusterNode {
             let closed = replica.peer_closed(node);
             self.tasks.spawn(closed);
         }
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     fn has_room(&self, peer: &Peer) {
-        self.work.notify_one();
+        self.end_of_turn.ask();
         if let Some(shards) = self.shards() {
             shards.link_has_room(peer.origin);
         }
@@ -698,7 +707,8 @@ impl LinkEvents for ClusterNode {
             Frame::Ping | Frame::Answer { .. } => {}
             Frame::GivenUp { recoveries } => self.was_given_up(recoveries),
             Frame::Known { incarnation, process, promised } => self.compare(peer, incarnation, process, promised),
-            Frame::Raft { call, group, request } => self.raft(node, call, group, request),
+            // It leaves nothing for the end of the turn.
+            Frame::Raft { call, group, request } => return self.raft(node, call, group, request),
             Frame::Ask { call, request } => {
                 let Some(this) = self.me.upgrade() else { return };
                 let ask = postcard::from_bytes::<ControlRequest>(&request);
@@ -744,7 +754,7 @@ impl LinkEvents for ClusterNode {
             Frame::Forwarded { number, held } => self.forwards.borrow_mut().acknowledged(node, number, &held),
             Frame::Taken { number, places } => self.forwards.borrow_mut().taken(node, number, &places),
         }
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 }
 

@@ -33,7 +33,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::oneshot;
 
 use self::admin::{Inspection, Listing};
 use self::arrivals::Arrivals;
@@ -51,6 +51,7 @@ use crate::cluster::shards::retained::WorkersAsked;
 use crate::cluster::shards::retained_barrier::{Barriers, PendingAnswers};
 use crate::cluster::shards::retained_reads::{PageAnswer, PageRequest, PendingPage, Reader, Reads};
 use crate::cluster::shards::spans::Traced;
+use crate::cluster::transport::tasks::EndOfTurn;
 use crate::cluster_messages::{ToCluster, ToWorker};
 use crate::encoded_size::pieces;
 use crate::faults::{self, Bug};
@@ -129,7 +130,7 @@ pub(super) struct ShardHost {
     /// Frames of this node to itself, handled before the turn ends.
     inbox: RefCell<VecDeque<ShardFrame>>,
     commits: Cell<Latencies>,
-    work: Notify,
+    end_of_turn: EndOfTurn,
 }
 
 /// A replica on this node.
@@ -200,14 +201,12 @@ impl ShardHost {
             large_answers: RefCell::default(),
             inbox: RefCell::default(),
             commits: Cell::default(),
-            work: Notify::new(),
+            end_of_turn: EndOfTurn::default(),
         });
         let turns = host.clone();
         host.deps.tasks.spawn(async move {
             loop {
-                turns.work.notified().await;
-                // Everything that is ready to run now belongs to this turn.
-                tokio::task::yield_now().await;
+                turns.end_of_turn.reached().await;
                 turns.turn();
             }
         });
@@ -246,14 +245,14 @@ impl ShardHost {
             client.leader = self.deps.directory.leader(shard);
         }
         client.push(shard, command, bytes, reply_to);
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     /// Sends a frame to a node, which may be this one.
     fn send(&self, to: NodeId, frame: ShardFrame) {
         if to == self.deps.mesh.me().node {
             self.inbox.borrow_mut().push_back(frame);
-            self.work.notify_one();
+            self.end_of_turn.ask();
         } else {
             // If there is no link, the frame is sent again when the link is back.
             let _ = self.deps.mesh.send_shard(to, frame.encode());
@@ -360,7 +359,7 @@ impl ShardHost {
                 self.relay(shard, to);
             }
         }
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     fn handle(&self, from: NodeIncarnation, frame: ShardFrame) {
@@ -379,7 +378,7 @@ impl ShardHost {
                 if let Some(client) = self.clients.borrow_mut().get_mut(&shard) {
                     client.rewind_to(seq);
                 }
-                self.work.notify_one();
+                self.end_of_turn.ask();
             }
             ShardFrame::NotLeader { shard, leader } => self.not_leader(shard, from.node, leader),
             ShardFrame::Deliver { connection, epoch, deliveries } => {
@@ -510,7 +509,7 @@ impl Shards for ShardHost {
             ToCluster::Echoed { token } => {
                 self.echoed(token);
                 self.workers_answered(token);
-                self.work.notify_one();
+                self.end_of_turn.ask();
             }
             ToCluster::Chosen { token, chosen } => self.chosen(token, chosen),
             ToCluster::MessageLeases(ended) => self.loans_ended(ended),
@@ -627,7 +626,7 @@ impl Shards for ShardHost {
             self.relay(shard, Destination::Node(peer));
             self.relay(shard, Destination::LeaseHolder(peer));
         }
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     fn link_down(&self, peer: NodeIncarnation) {
@@ -649,7 +648,7 @@ impl Shards for ShardHost {
             self.relay(shard, Destination::Node(peer));
             self.relay(shard, Destination::LeaseHolder(peer));
         }
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     fn frame(&self, from: NodeIncarnation, frame: Bytes) {
@@ -661,7 +660,7 @@ impl Shards for ShardHost {
 
     fn leader_known(&self, shard: ShardId, leader: NodeId, term: u64) {
         self.clients.borrow_mut().entry(shard).or_default().leader_known(leader, term);
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     fn ended(&self, origins: &[NodeIncarnation]) {
@@ -718,7 +717,7 @@ impl Shards for ShardHost {
         if let Some(pending) = self.publishes.borrow_mut().get_mut(&key) {
             pending.held += 1;
         }
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     fn forward_out_of_sight(&self, key: u64) {

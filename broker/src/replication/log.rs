@@ -101,9 +101,11 @@ impl RaftLogReader<Types> for RaftLog {
                 return Ok(None);
             }
             let entries = log.read(from, to, READ_BYTES_MAX).await?;
-            // A restart applies thousands of entries: let other groups send their heartbeats.
-            tokio::task::yield_now().await;
             let next = from + entries.len() as u64;
+            // A restart applies thousands of entries: let other groups send their heartbeats.
+            if next < to || entries.len() > 1 {
+                tokio::task::yield_now().await;
+            }
             Ok::<_, io::Error>((next > from).then(|| (stream::iter(entries.into_iter().map(Ok)), (log, next))))
         });
         pieces.try_flatten()

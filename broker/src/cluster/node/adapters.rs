@@ -109,7 +109,7 @@ impl Directory for ClusterNode {
 impl Forwarder for ClusterNode {
     fn forward(&self, to: NodeId, message: Message, key: Option<u64>) {
         self.forwards.borrow_mut().forward(to, message, key);
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     fn give_up(&self, keys: &[u64]) {
@@ -120,17 +120,17 @@ impl Forwarder for ClusterNode {
 impl RouteAnnouncer for ClusterNode {
     fn lead(&self, shard: ShardId, term: u64) {
         self.routes.borrow_mut().lead(shard, term, self.myself().node);
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     fn list(&self, shard: ShardId, term: u64, filters: &[Arc<str>], ends: bool) {
         self.routes.borrow_mut().led_list(shard, term, filters, ends);
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     fn change(&self, shard: ShardId, term: u64, filter: Arc<str>, wanted: bool) {
         self.routes.borrow_mut().shard_wants(shard, term, &filter, wanted);
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     fn resign(&self, shard: ShardId, term: u64) {
@@ -145,7 +145,7 @@ impl RouteAnnouncer for ClusterNode {
                 let counted_since = this.counts_members_since();
                 let (done, wait) = oneshot::channel();
                 this.routes.borrow_mut().settle(Wait::Leader(done));
-                this.work.notify_one();
+                this.end_of_turn.ask();
                 drop(this);
                 let (Ok(()), Some(this)) = (wait.await, me.upgrade()) else { break };
                 if counted_since.is_some() && this.counts_members_since() == counted_since {

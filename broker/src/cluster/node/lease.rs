@@ -13,7 +13,7 @@ use crate::cluster::control::rpc::{ControlRequest, ControlResponse};
 use crate::cluster::control::state::{Answered, ControlAnswer, Joiner};
 use crate::cluster::control::status::{Lag, Report, ShardReport};
 use crate::cluster::control::time::{self, ClusterTime, TimeReport};
-use crate::cluster::node::ClusterNode;
+use crate::cluster::node::{BEAT, ClusterNode};
 use crate::cluster::transport::frames::{Frame, RouteFrame};
 use crate::cluster::transport::link::Lane;
 use crate::cluster_messages::ToWorker;
@@ -58,8 +58,7 @@ impl ClusterNode {
                 Some(FoundingStep::Wait(why)) => Some(why),
                 _ => None,
             });
-            let wait = if cluster == 0 { 20 } else { 100 };
-            sleep(Duration::from_millis(wait)).await;
+            self.next_beat(if cluster == 0 { BEAT / 5 } else { BEAT }).await;
         }
     }
 
@@ -248,7 +247,7 @@ impl ClusterNode {
                 }
                 self.membership_turn();
             }
-            sleep(if self.serving.get() { RENEWAL } else { Duration::from_millis(50) }).await;
+            self.next_beat(if self.serving.get() { RENEWAL } else { BEAT / 2 }).await;
         }
     }
 
@@ -408,7 +407,7 @@ impl ClusterNode {
             self.syncs.borrow_mut().remove(&node);
             self.routes.borrow_mut().answer_sync(node, asked);
         }
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     /// Reacts to a change of the control state.
@@ -467,7 +466,7 @@ impl ClusterNode {
             shards.ended(&news);
         }
         self.answer_syncs();
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     /// The report that this node sends to the control leader.

@@ -19,7 +19,7 @@ impl ShardHost {
         let answer = self.clients.borrow_mut().get_mut(&shard).and_then(|client| client.answer(seq));
         let Some((command, reply_to)) = answer else { return };
         if !self.under_way_asked.borrow().is_empty() || !self.arrivals.borrow().is_idle() {
-            self.work.notify_one();
+            self.end_of_turn.ask();
         }
         match reply_to {
             ReplyTo::Nobody => {
@@ -236,7 +236,7 @@ impl ShardHost {
         let Some(PendingPublish { origin, stored, refused, exactly_once, .. }) = publishes.remove(&key) else { return };
         drop(publishes);
         if !self.arrivals.borrow().is_idle() {
-            self.work.notify_one();
+            self.end_of_turn.ask();
         }
         let outcome = refused.map_or(Outcome::Stored(stored), Outcome::Refused);
         self.answer_publish(origin, outcome, exactly_once);

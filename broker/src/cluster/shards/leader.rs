@@ -75,7 +75,7 @@ impl ShardHost {
         for client_id in acknowledged {
             self.deliver(shard, &client_id);
         }
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     /// Proposes the collected commands, if it is time.
@@ -112,7 +112,7 @@ impl ShardHost {
                         if result.is_ok() { leader.proposed() } else { leader.lost() }
                     }
                 });
-                host.work.notify_one();
+                host.end_of_turn.ask();
             });
         }
     }
@@ -126,7 +126,7 @@ impl ShardHost {
             for shard in host.led() {
                 host.with_led(shard, |_, leader| leader.hurry());
             }
-            host.work.notify_one();
+            host.end_of_turn.ask();
         });
     }
 

@@ -102,7 +102,7 @@ impl ShardHost {
         for (lease, end) in ended.into_iter().filter(|(lease, _)| lease.run == run) {
             self.ended_loans.borrow_mut().put(lease, end);
         }
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     /// Reports ended leases to their shards. Called each turn.

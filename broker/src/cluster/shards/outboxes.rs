@@ -166,7 +166,7 @@ impl ShardHost {
     /// Records, at the end of the turn, that a destination has received messages.
     pub(super) fn has_arrived(&self, shard: ShardId, relayed: Relayed) {
         self.arrived.borrow_mut().entry(shard).or_default().push(relayed);
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     /// Handles a message for the connected subscribers of this incarnation. Each number is accepted once, even if the

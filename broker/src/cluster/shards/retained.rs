@@ -118,7 +118,7 @@ impl ShardHost {
         let clients = self.clients.borrow();
         let under_way = clients.iter().filter_map(|(shard, client)| Some((*shard, client.last_retained(scope)?)));
         self.under_way_asked.borrow_mut().push(from, number, scope, under_way.collect());
-        self.work.notify_one();
+        self.end_of_turn.ask();
     }
 
     /// Answers the nodes whose commands are complete. Called each turn.

@@ -349,17 +349,24 @@ impl Links {
                     links.dialled(&address, outcome);
                 });
             }
-            let _ = timeout(Duration::from_millis(DIAL_TURN_MS), self.inner.turn.notified()).await;
+            if self.inner.addresses.borrow().values().all(|address| self.is_reached(address)) {
+                self.inner.turn.notified().await;
+            } else {
+                let _ = timeout(Duration::from_millis(DIAL_TURN_MS), self.inner.turn.notified()).await;
+            }
         }
     }
 
+    /// Whether an address is that of this node or of a linked one.
+    fn is_reached(&self, address: &Address) -> bool {
+        address.node.is_some_and(|node| node == self.me().node || self.inner.live.borrow().contains_key(&node))
+    }
+
     fn due(&self) -> Vec<String> {
-        let (now, me) = (Instant::now(), self.me().node);
-        let live = self.inner.live.borrow();
+        let now = Instant::now();
         let mut due = Vec::new();
         for (name, address) in self.inner.addresses.borrow_mut().iter_mut() {
-            let reached = |node| node == me || live.contains_key(&node);
-            if address.busy || address.due > now || address.node.is_some_and(reached) {
+            if address.busy || address.due > now || self.is_reached(address) {
                 continue;
             }
             address.busy = true;

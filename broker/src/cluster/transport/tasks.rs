@@ -1,7 +1,9 @@
 //! The tasks of one node on the cluster thread, which end together.
 
+use std::cell::Cell;
 use std::future::Future;
 
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 /// Spawns tasks onto the current `LocalSet`; [`Tasks::end`] ends all of them. Clones share the same tasks.
@@ -32,5 +34,28 @@ impl Tasks {
     /// Waits until [`Tasks::end`] is called.
     pub async fn until_end(&self) {
         self.token.cancelled().await;
+    }
+}
+
+/// Wakes a task once at the end of a turn, however many others have work for it.
+#[derive(Debug, Default)]
+pub struct EndOfTurn {
+    asked: Cell<bool>,
+    wake: Notify,
+}
+
+impl EndOfTurn {
+    /// There is work for the end of this turn.
+    pub fn ask(&self) {
+        if !self.asked.replace(true) {
+            self.wake.notify_one();
+        }
+    }
+
+    /// Waits until there is work, and everything that was ready to run has run. For one task.
+    pub async fn reached(&self) {
+        self.wake.notified().await;
+        tokio::task::yield_now().await;
+        self.asked.set(false);
     }
 }
