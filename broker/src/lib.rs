@@ -35,7 +35,7 @@ pub mod storage;
 // The building blocks of the modules above.
 mod client_log;
 pub mod clock;
-mod encoded_size;
+mod encoding;
 mod http_client;
 pub mod identity;
 pub mod latency;

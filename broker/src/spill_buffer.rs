@@ -13,6 +13,8 @@ use bytes::Bytes;
 use serde::Serialize;
 use tokio::sync::Notify;
 
+use crate::encoding::encoded;
+
 /// Bytes in a [`SpillBuffer`]. They never change, but may move between memory and a file.
 pub struct Blob {
     bytes: RefCell<Bytes>,
@@ -102,7 +104,6 @@ struct Account {
     oldest: RefCell<VecDeque<Weak<Blob>>>,
     /// The limit is exceeded.
     over: Notify,
-    scratch: RefCell<Vec<u8>>,
 }
 
 /// Entries of [`Account::oldest`] that are no longer in memory are removed when they outnumber the others by this many.
@@ -116,15 +117,7 @@ impl SpillBuffer {
 
     /// Encodes and stores a value.
     pub fn keep(&self, value: &impl Serialize) -> Rc<Blob> {
-        let mut scratch = self.account.scratch.take();
-        scratch.clear();
-        // Encoding plain data to memory cannot fail.
-        let scratch = postcard::to_extend(value, scratch).unwrap_or_default();
-        let bytes = Bytes::copy_from_slice(&scratch);
-        if scratch.capacity() <= SCRATCH_BYTES_MAX {
-            self.account.scratch.replace(scratch);
-        }
-        self.put(bytes, true)
+        self.put(encoded(value), true)
     }
 
     /// Adds bytes that are already in a file.
@@ -208,9 +201,6 @@ impl SpillBuffer {
         }
     }
 }
-
-/// A larger encoding buffer is freed after use.
-const SCRATCH_BYTES_MAX: usize = 64 << 10;
 
 /// Numbers blobs from 0, in the order in which they are first seen.
 #[derive(Default)]

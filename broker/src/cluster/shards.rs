@@ -53,7 +53,7 @@ use crate::cluster::shards::retained_reads::{PageAnswer, PageRequest, PendingPag
 use crate::cluster::shards::spans::Traced;
 use crate::cluster::transport::tasks::EndOfTurn;
 use crate::cluster_messages::{ToCluster, ToWorker};
-use crate::encoded_size::pieces;
+use crate::encoding::pieces;
 use crate::faults::{self, Bug};
 use crate::identity::{ClientId, ConnectionId, GroupId, Incarnation, NodeId, NodeIncarnation, ShardId};
 use crate::latency::Latencies;

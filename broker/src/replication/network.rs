@@ -22,7 +22,7 @@ use tokio::sync::oneshot;
 
 use super::raft::{LogId, Snapshot, SnapshotMeta, Types, Vote, decode, encode};
 use super::snapshot::Data;
-use crate::encoded_size::encoded_bytes;
+use crate::encoding::encoded_bytes;
 use crate::identity::{GroupId, NodeId};
 
 /// Number of append requests in transit to one follower.

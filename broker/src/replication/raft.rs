@@ -4,6 +4,7 @@ use std::fmt;
 use std::io;
 
 use bytes::Bytes;
+use postcard::ser_flavors::Size;
 use serde::{Deserialize, Serialize};
 
 use super::runtime::SeededRuntime;
@@ -40,17 +41,13 @@ pub(super) type Snapshot = openraft::type_config::alias::SnapshotOf<Types, super
 /// The first byte of everything that this module writes to a log or sends to a node.
 const FORMAT: u8 = 1;
 
-/// Smaller values are copied to free the unused part of their buffer.
-const SMALL_BYTES_MAX: usize = 1024;
-
 /// Encodes for the log and for other nodes.
 pub(super) fn encode<T: Serialize>(value: &T) -> io::Result<Bytes> {
-    let mut bytes = postcard::to_extend(value, vec![FORMAT]).map_err(io::Error::other)?;
-    // Many of these stay in memory, each with the unused capacity of its buffer.
-    if bytes.len() <= SMALL_BYTES_MAX {
-        bytes.shrink_to_fit();
-    }
-    Ok(Bytes::from(bytes))
+    // Many of these stay in memory, so the buffer has exactly their size.
+    let size: usize = postcard::serialize_with_flavor(value, Size::default()).map_err(io::Error::other)?;
+    let mut bytes = Vec::with_capacity(1 + size);
+    bytes.push(FORMAT);
+    postcard::to_io(value, bytes).map(Bytes::from).map_err(io::Error::other)
 }
 
 /// Decodes what [`encode`] has encoded. An error names `what`.

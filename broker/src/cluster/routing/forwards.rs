@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use crate::cluster::routing::fair_queue::{FairQueue, Waiting};
 use crate::cluster::transport::frames::Frame;
-use crate::encoded_size::encoded_bytes;
+use crate::encoding::encoded_bytes;
 use crate::faults::{self, Bug};
 use crate::identity::{Incarnation, NodeId, NodeIncarnation};
 use crate::limits::{FORWARD_BATCH_BYTES_MAX, FORWARD_WINDOW_BYTES, FORWARDS_QOS0_BYTES_MAX};

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::cluster::shards::TICK;
 use crate::cluster::shards::retained_barrier::Scope;
-use crate::encoded_size::encoded_bytes;
+use crate::encoding::encoded_bytes;
 use crate::identity::{ClientId, ConnectionId, NodeId, ShardId};
 use crate::limits;
 use crate::message::Message;

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::shards::retained_barrier::Scope;
-use crate::encoded_size::{encoded_bytes, pieces};
+use crate::encoding::{encoded, encoded_bytes, pieces};
 use crate::identity::{ClientId, ConnectionId, Incarnation, NodeId, ShardId};
 use crate::limits::LIST_BYTES_MAX;
 use crate::message::{Message, Subscription};
@@ -103,7 +103,7 @@ impl ShardFrame {
 
     /// Encodes the frame in postcard, which cannot fail for plain data.
     pub(super) fn encode(&self) -> Bytes {
-        Bytes::from(postcard::to_stdvec(self).unwrap_or_default())
+        encoded(self)
     }
 
     /// Decodes a frame; `None` if this version does not know it.

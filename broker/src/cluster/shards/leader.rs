@@ -17,6 +17,7 @@ use crate::cluster::shards::redistribution::MemberSelection;
 use crate::cluster::shards::retained_reads::PageRequest;
 use crate::cluster::shards::{CONFIRM_TIMEOUT, Hosted, ShardHost};
 use crate::cluster_messages::ToWorker;
+use crate::encoding::encoded;
 use crate::faults::{self, Bug};
 use crate::identity::{ClientId, NodeIncarnation, Principal, ShardId};
 use crate::limits::{
@@ -94,8 +95,7 @@ impl ShardHost {
             });
             let Some(Some((group, term, entry))) = next else { return };
             let Some(host) = self.me.upgrade() else { return };
-            // Postcard cannot fail for plain data.
-            let bytes = Bytes::from(postcard::to_stdvec(&entry).unwrap_or_default());
+            let bytes = encoded(&entry);
             self.deps.tasks.spawn(async move {
                 let begun = Instant::now();
                 let result = group.propose(bytes).await;

@@ -8,7 +8,7 @@ use crate::cluster::shards::command_stream::ReplyTo;
 use crate::cluster::shards::frames::ShardFrame;
 use crate::cluster::shards::outboxes::take_next;
 use crate::cluster_messages::{Fallback, LeaseEnd, Recipient, RouteOwner};
-use crate::encoded_size::pieces;
+use crate::encoding::pieces;
 use crate::identity::{Incarnation, NodeIncarnation, ShardId};
 use crate::limits::LIST_BYTES_MAX;
 use crate::message::Message;

@@ -43,6 +43,8 @@ const PROCESSED: u32 = 3;
 
 /// Bytes of one chunk.
 const CHUNK_BYTES_MAX: usize = 64 << 10;
+/// Room that a queued frame begins with: enough for an answer, a heartbeat, or an entry with one small message.
+const SMALL_FRAME_BYTES: usize = 512;
 /// Bytes that are processed before the sender is told.
 const PROCESSED_BYTES: usize = 64 << 10;
 /// Bytes of frames that are processed before other tasks of the thread have their turn.
@@ -123,7 +125,7 @@ impl Outbound {
     pub fn send(&self, frame: &Frame, lane: Lane, call: Option<u64>) {
         let mut queue = self.queues[lane as usize].borrow_mut();
         if call.is_some() || queue.back().is_none_or(|last| last.call.is_some()) {
-            queue.push_back(Queued { bytes: BytesMut::new(), call });
+            queue.push_back(Queued { bytes: BytesMut::with_capacity(SMALL_FRAME_BYTES), call });
         }
         let Some(last) = queue.back_mut() else { return };
         let before = last.bytes.len();
@@ -279,6 +281,18 @@ impl Chunks<'_> {
         self.out.len() - self.header_at - HEADER_BYTES
     }
 
+    #[cold]
+    fn extend_across_chunks(&mut self, bytes: &[u8]) {
+        self.out.reserve(bytes.len() + CHUNK_BYTES_MAX);
+        let (now, later) = bytes.split_at(CHUNK_BYTES_MAX - self.length());
+        self.out.extend_from_slice(now);
+        for chunk in later.chunks(CHUNK_BYTES_MAX) {
+            self.end(GOES_ON);
+            self.begin();
+            self.out.extend_from_slice(chunk);
+        }
+    }
+
     fn end(&mut self, goes_on: u32) {
         let header = self.lane | goes_on | self.length() as u32;
         self.out[self.header_at..self.header_at + HEADER_BYTES].copy_from_slice(&header.to_be_bytes());
@@ -288,21 +302,21 @@ impl Chunks<'_> {
 impl postcard::ser_flavors::Flavor for Chunks<'_> {
     type Output = ();
 
+    #[inline]
     fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
         self.try_extend(&[byte])
     }
 
-    fn try_extend(&mut self, mut bytes: &[u8]) -> postcard::Result<()> {
-        loop {
-            let (now, later) = bytes.split_at(bytes.len().min(CHUNK_BYTES_MAX - self.length()));
-            self.out.extend_from_slice(now);
-            if later.is_empty() {
-                return Ok(());
-            }
-            self.end(GOES_ON);
-            self.begin();
-            bytes = later;
+    #[inline]
+    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+        match bytes {
+            [] => {}
+            _ if self.length() + bytes.len() > CHUNK_BYTES_MAX => self.extend_across_chunks(bytes),
+            // Most numbers take one byte, which is not worth a call of `memcpy`.
+            [byte] => self.out.extend_from_slice(&[*byte]),
+            _ => self.out.extend_from_slice(bytes),
         }
+        Ok(())
     }
 
     fn finalize(mut self) -> postcard::Result<()> {

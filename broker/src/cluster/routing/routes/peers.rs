@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use crate::cluster::transport::frames::{RouteFrame, RouteSource};
-use crate::encoded_size::encoded_bytes;
+use crate::encoding::encoded_bytes;
 use crate::limits::LIST_BYTES_MAX;
 
 /// A linked node.

@@ -1,7 +1,7 @@
 //! The routes of several nodes; the test decides when frames are delivered.
 
 use super::*;
-use crate::encoded_size::encoded_bytes;
+use crate::encoding::encoded_bytes;
 use crate::limits::{FILTER_BYTES_MAX, LIST_BYTES_MAX, ROUTE_CHANGES_MAX};
 
 /// The routes that a worker knows.

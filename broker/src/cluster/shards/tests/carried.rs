@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use crate::cluster::shards::command_stream::{ReplyTo, ShardClient, command_bytes};
 use crate::cluster::shards::frames::{SessionPart, ShardFrame};
 use crate::cluster::shards::leadership::ShardLeader;
-use crate::encoded_size::encoded_bytes;
+use crate::encoding::encoded_bytes;
 use crate::identity::{ConnectionId, Incarnation, NodeId, NodeIncarnation, Principal, ShardId};
 use crate::limits::*;
 use crate::message::{Message, QoS, Subscription, SubscriptionOptions};

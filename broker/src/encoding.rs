@@ -1,8 +1,9 @@
-//! The size of values as they are carried: in frames between nodes and in entries of the log, both in postcard.
+//! Values as they are carried, and their size: in frames between nodes and in entries of the log, both in postcard.
 //!
 //! Whatever is carried is cut by this size before it is proposed or sent, never by an estimate or by a count of items.
 
-use postcard::ser_flavors::Size;
+use bytes::Bytes;
+use postcard::ser_flavors::{Flavor, Size};
 use serde::Serialize;
 
 /// Bytes that `value` takes in postcard. A value that cannot be encoded is larger than every bound.
@@ -10,16 +11,52 @@ pub(crate) fn encoded_bytes<T: Serialize + ?Sized>(value: &T) -> usize {
     postcard::serialize_with_flavor(value, Size::default()).unwrap_or(usize::MAX >> 8)
 }
 
+/// Encodes `value` into a buffer of exactly its size.
+pub(crate) fn encoded(value: &impl Serialize) -> Bytes {
+    let mut bytes = Vec::with_capacity(postcard::serialize_with_flavor(value, Size::default()).unwrap_or(0));
+    // Postcard fails only on sequences of unknown length, and nothing that is carried has one.
+    let encoded = postcard::serialize_with_flavor(value, Appending(&mut bytes));
+    debug_assert!(encoded.is_ok(), "plain data is always encodable");
+    bytes.into()
+}
+
+/// Postcard into a vector. Most numbers take one byte, which is not worth a call of `memcpy`.
+struct Appending<'a>(&'a mut Vec<u8>);
+
+impl Flavor for Appending<'_> {
+    type Output = ();
+
+    #[inline]
+    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+        self.0.push(byte);
+        Ok(())
+    }
+
+    #[inline]
+    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+        match bytes {
+            [] => {}
+            [byte] => self.0.push(*byte),
+            _ => self.0.extend_from_slice(bytes),
+        }
+        Ok(())
+    }
+
+    fn finalize(self) -> postcard::Result<()> {
+        Ok(())
+    }
+}
+
 /// Cuts a list into pieces of at most `bytes_max` encoded bytes, without the length in front of each. An item that is larger is
 /// a piece of its own.
 pub(crate) fn pieces<T: Serialize>(items: Vec<T>, bytes_max: usize) -> Vec<Vec<T>> {
-    let sizes: Vec<usize> = items.iter().map(encoded_bytes).collect();
-    if sizes.iter().sum::<usize>() <= bytes_max {
+    if items.iter().map(encoded_bytes).sum::<usize>() <= bytes_max {
         return if items.is_empty() { Vec::new() } else { vec![items] };
     }
     let mut pieces: Vec<Vec<T>> = Vec::new();
     let mut room = 0;
-    for (item, size) in items.into_iter().zip(sizes) {
+    for item in items {
+        let size = encoded_bytes(&item);
         match pieces.last_mut() {
             Some(piece) if size <= room => {
                 piece.push(item);
