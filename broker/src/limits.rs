@@ -131,7 +131,7 @@ pub const MEMORY_LARGE_BYTES: usize = 16 * 1024;
 // What is carried between nodes and written to the log is measured as it is encoded, and cut into pieces.
 
 /// Bytes of a log entry with several commands. A single larger command is an entry of its own.
-pub const ENTRY_BYTES_MAX: usize = 16 << 10;
+pub const ENTRY_BYTES_MAX: usize = 64 << 10;
 /// Bytes of several commands in one frame to the leader of their shard. A single larger command has a frame of its own.
 pub const COMMANDS_FRAME_BYTES_MAX: usize = 64 << 10;
 /// Sessions whose subscriptions take so many bytes are large: of those that clients return to, a node gets one at a time.

@@ -563,8 +563,10 @@ impl ClusterNode {
         self.take_more_publishes();
         for (worker, batch) in self.to_workers.borrow_mut().iter_mut().enumerate() {
             if !batch.is_empty() {
+                // The next turn is likely to have as many.
+                let next = Vec::with_capacity(batch.len());
                 // If the worker has ended, so have its connections.
-                let _ = self.workers[worker].send(std::mem::take(batch));
+                let _ = self.workers[worker].send(std::mem::replace(batch, next));
             }
         }
     }
@@ -620,7 +622,8 @@ impl ClusterNode {
 
     /// Groups messages by the workers whose subscribers want them, each with its place in the batch.
     fn by_worker(&self, messages: Vec<Message>) -> Vec<(u16, Vec<(u32, Message)>)> {
-        let mut batches: Vec<Vec<(u32, Message)>> = self.workers.iter().map(|_| Vec::new()).collect();
+        let expected = messages.len() / self.workers.len().max(1);
+        let mut batches: Vec<Vec<(u32, Message)>> = self.workers.iter().map(|_| Vec::with_capacity(expected)).collect();
         let interest = self.interest.borrow();
         for (place, message) in (0..).zip(messages) {
             if let Some(recipient) = &message.recipient {

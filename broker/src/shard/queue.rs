@@ -12,6 +12,9 @@ use crate::limits;
 use crate::message::{Message, QoS};
 use crate::sparse::EmptyValue;
 
+/// Deliveries for which there is room before it is known how large they are.
+const DELIVERIES_EXPECTED: usize = 64;
+
 /// A queued message. All queues of the shard share the message itself.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Queued {
@@ -370,7 +373,8 @@ impl Queue {
     pub(super) fn deliveries(&self, from: u64, count: usize, bytes_max: usize, dup_to: u64) -> Vec<Delivery> {
         let skip = usize::try_from(from.saturating_sub(self.first)).unwrap_or(usize::MAX);
         let mut bytes = 0;
-        let mut deliveries = Vec::new();
+        let mut deliveries =
+            Vec::with_capacity(count.min(self.items.len().saturating_sub(skip)).min(DELIVERIES_EXPECTED));
         for (place, item) in self.items.iter().enumerate().skip(skip) {
             let Some(queued) = item else { continue };
             bytes += queued.message.size();

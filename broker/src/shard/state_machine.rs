@@ -25,7 +25,7 @@ use crate::shard::shared_subscriptions::Strays;
 use crate::shard::stored::Stored;
 use crate::shard::streams::{Expected, Streams};
 use crate::shard::subscriptions::{
-    LeftBehind, QUOTA_EXCEEDED, Request, Rest, SESSION_WORK, SUCCESS, filter_work, set_matching,
+    LeftBehind, Match, QUOTA_EXCEEDED, Request, Rest, SESSION_WORK, SUCCESS, filter_work, set_matching,
 };
 use crate::shard::wills::Wills;
 use crate::shared_subscription::shared_filter;
@@ -149,6 +149,8 @@ impl Shard {
     /// that ends.
     pub(super) fn apply_some(&mut self, effects: &mut Vec<Effect>) {
         let before = effects.len();
+        // A publish has an answer and mostly one receiver.
+        effects.reserve(2 * self.unapplied.len());
         self.apply_commands(effects);
         for effect in effects.iter().skip(before) {
             match effect {
@@ -579,25 +581,10 @@ impl Shard {
             }
             return self.dispatch(message, effects);
         }
-        let mut matched: BTreeMap<&ClientId, (QoS, bool, Vec<u32>)> = BTreeMap::new();
-        let mut matches = 0;
-        let steps = self.matching.for_each_match(&message.topic, |_, subscribers| {
-            matches += subscribers.len();
-            for (client_id, options) in subscribers {
-                if options.no_local && **client_id == *message.publisher {
-                    continue;
-                }
-                let (qos, retain, identifiers) = matched.entry(client_id).or_default();
-                *qos = (*qos).max(options.qos.min(message.qos));
-                *retain |= options.retain_as_published && message.retain;
-                identifiers.extend(options.identifier);
-            }
-        });
-        let matched: Vec<_> = matched.into_iter().map(|(client_id, how)| (client_id.clone(), how)).collect();
-        self.work += steps + matches;
+        let (matched, matches) = self.sessions_for(&message);
         let mut kept: Option<Stored> = None;
         let (mut stored, mut full) = (0, 0);
-        for (client_id, (qos, retain, mut identifiers)) in matched {
+        for Match { client_id, qos, retain, mut identifiers } in matched {
             let Some(session) = self.sessions.get_mut(&client_id) else { continue };
             if message.retain
                 && let Some(retained_backlog) = session.retained_backlog_if_any()

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, btree_map, vec_deque};
 use std::sync::Arc;
 use std::vec;
 
+use smallvec::SmallVec;
+
 use super::command::{Effect, Numbered, Outcome, Owner};
 use super::ended_runs::EndedRun;
 use super::queue::Queued;
@@ -13,7 +15,7 @@ use super::shared_subscriptions::set_member;
 use super::state_machine::{Shard, held};
 use crate::identity::{ClientId, NodeIncarnation};
 use crate::limits;
-use crate::message::{QoS, Subscription, SubscriptionOptions};
+use crate::message::{Message, QoS, Subscription, SubscriptionOptions};
 use crate::shared_subscription::shared_filter;
 use crate::trie::Trie;
 
@@ -44,6 +46,14 @@ pub(super) struct Request {
     pub codes: Vec<u8>,
 }
 
+/// How a session gets a message, by all its subscriptions that match.
+pub(super) struct Match {
+    pub client_id: ClientId,
+    pub qos: QoS,
+    pub retain: bool,
+    pub identifiers: Vec<u32>,
+}
+
 /// What a deleted session has left.
 pub(super) struct LeftBehind {
     pub client_id: ClientId,
@@ -61,6 +71,38 @@ pub(super) fn filter_work(filter: &str) -> usize {
 }
 
 impl Shard {
+    /// The sessions that get a message, by client id, and the number of subscriptions that match it.
+    pub(super) fn sessions_for(&mut self, message: &Message) -> (SmallVec<[Match; 1]>, usize) {
+        let (mut matched, mut matches) = (SmallVec::<[Match; 1]>::new(), 0);
+        let steps = self.matching.for_each_match(&message.topic, |_, subscribers| {
+            matches += subscribers.len();
+            for (client_id, options) in subscribers.iter() {
+                if !options.no_local || *client_id != message.publisher {
+                    matched.push(Match {
+                        client_id: client_id.clone(),
+                        qos: options.qos.min(message.qos),
+                        retain: options.retain_as_published && message.retain,
+                        identifiers: Vec::from_iter(options.identifier),
+                    });
+                }
+            }
+        });
+        self.work += steps + matches;
+        // The subscribers of each filter are sorted already, so this only merges.
+        matched.sort_by(|left, right| left.client_id.cmp(&right.client_id));
+        matched.dedup_by(|next, first| {
+            let is_same = next.client_id == first.client_id;
+            if is_same {
+                // [MQTT-3.3.4-2], [MQTT-3.3.4-4]
+                first.qos = first.qos.max(next.qos);
+                first.retain |= next.retain;
+                first.identifiers.append(&mut next.identifiers);
+            }
+            is_same
+        });
+        (matched, matches)
+    }
+
     /// Goes on with a command.
     pub(super) fn go_on_with(&mut self, rest: Rest, effects: &mut Vec<Effect>) {
         let (origin, seq, outcome) = match rest {

@@ -312,7 +312,9 @@ impl Core {
 
     /// Removes and returns the messages to the cluster thread.
     pub(super) fn take_told(&mut self) -> Vec<ToCluster> {
-        std::mem::take(&mut self.told)
+        // The next turn is likely to have as many.
+        let next = Vec::with_capacity(self.told.len());
+        std::mem::replace(&mut self.told, next)
     }
 
     /// Announces the first subscriber of a filter on this worker, or the end of the last one.

@@ -3,6 +3,7 @@
 use std::cell::OnceCell;
 
 use bytes::Bytes;
+use smallvec::SmallVec;
 
 use super::connections::Outgoing;
 use super::core::Core;
@@ -339,7 +340,7 @@ impl Core {
         };
         let version = session.params.version;
         let mut refused = false;
-        let mut settled = Vec::new();
+        let mut settled = SmallVec::<[_; 4]>::new();
         while let Some(Settled { packet_id, qos, reason, read_us }) = session.receipts.next_complete() {
             let reason = ReasonCode(reason);
             if reason.is_error() && version != Version::V5 {

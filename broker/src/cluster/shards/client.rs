@@ -1,5 +1,6 @@
 //! This node as the client of every shard: its commands to their leaders, and the answers.
 
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use crate::cluster::shards::command_stream::{CommandFate, Overdue, ReplyTo, ShardClient, ticks_of, undo_of};
@@ -142,11 +143,13 @@ impl ShardHost {
         if keep {
             self.retain(message.clone(), epoch, counted.then_some(key));
         }
-        for target in targets {
-            self.give(counted.then_some(key), *target, message.clone());
+        // The last receiver, which is mostly the only one, gets the message itself.
+        let mut copies = std::iter::repeat_n(message, targets.len() + recipients.len());
+        for (target, message) in targets.iter().zip(&mut copies) {
+            self.give(counted.then_some(key), *target, message);
         }
-        for recipient in recipients {
-            self.give_member(counted.then_some(key), recipient, message.clone());
+        for (recipient, message) in recipients.into_iter().zip(copies) {
+            self.give_member(counted.then_some(key), recipient, message);
         }
         if counted {
             self.publish_part(key, 0, None);
@@ -222,7 +225,8 @@ impl ShardHost {
     /// Records the answer to one part of a publish; the last one answers the publisher (K1).
     pub(super) fn publish_part(&self, key: u64, stored: u32, refused: Option<Refusal>) {
         let mut publishes = self.publishes.borrow_mut();
-        let Some(pending) = publishes.get_mut(&key) else { return };
+        let Entry::Occupied(mut entry) = publishes.entry(key) else { return };
+        let pending = entry.get_mut();
         pending.stored += stored;
         if let (None, Some(refusal)) = (pending.refused, refused) {
             pending.refused = Some(refusal);
@@ -233,7 +237,7 @@ impl ShardHost {
         if pending.outstanding > 0 {
             return;
         }
-        let Some(PendingPublish { origin, stored, refused, exactly_once, .. }) = publishes.remove(&key) else { return };
+        let PendingPublish { origin, stored, refused, exactly_once, .. } = entry.remove();
         drop(publishes);
         if !self.arrivals.borrow().is_idle() {
             self.end_of_turn.ask();

@@ -104,6 +104,8 @@ fn publisher_of(command: &Command) -> Option<&ClientId> {
     }
 }
 
+/// About so many small messages fill a frame.
+const FRAME_COMMANDS: usize = limits::COMMANDS_FRAME_BYTES_MAX / 128;
 /// Calls of [`ShardClient::tick`] until a client's command is overdue.
 const ANSWER_TICKS: u32 = ticks_of(limits::ANSWER_WITHIN);
 /// Calls of [`ShardClient::tick`] until a shard without a leader counts as unserved.
@@ -206,7 +208,7 @@ impl ShardClient {
     /// The next commands that were not sent to the present leader, as many as go into one frame; empty when all were.
     pub(super) fn take_unsent(&mut self) -> Vec<(u64, Command)> {
         let mut bytes = 0;
-        let mut commands = Vec::new();
+        let mut commands = Vec::with_capacity(self.queue.len().saturating_sub(self.sent).min(FRAME_COMMANDS));
         while let Some(place) = self.queue.get(self.sent) {
             // An answered command was applied, so leaving it out creates no gap.
             if let Some(waiting) = place {

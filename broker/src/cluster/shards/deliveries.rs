@@ -156,15 +156,16 @@ impl Deliveries {
         deliveries.retain(|delivery| delivery.seq < attached.send_bound);
         let Some(last_seq) = deliveries.last().map(|delivery| delivery.seq) else { return Vec::new() };
         cursor.next = Some(last_seq + 1);
-        let (expired, live): (Vec<Delivery>, Vec<Delivery>) = deliveries.into_iter().partition(|delivery| {
+        let has_expired = |delivery: &mut Delivery| {
             let expired = delivery.message.expires_at_ms.is_some_and(|at| at <= now_ms);
             // An exchange that the client has begun is completed even if the message has expired.
             expired && !delivery.dup && !delivery.received
-        });
-        cursor.unacknowledged.extend(live.iter().map(|delivery| delivery.seq));
+        };
+        let expired: Vec<Delivery> = deliveries.extract_if(.., has_expired).collect();
+        cursor.unacknowledged.extend(deliveries.iter().map(|delivery| delivery.seq));
         let mut say = Vec::new();
-        if !live.is_empty() {
-            say.push(DeliveryAction::Deliver(cursor.holder, cursor.epoch, live));
+        if !deliveries.is_empty() {
+            say.push(DeliveryAction::Deliver(cursor.holder, cursor.epoch, deliveries));
         }
         if !expired.is_empty() {
             let acks = expired.iter().map(|delivery| Ack::Done(delivery.seq)).collect();

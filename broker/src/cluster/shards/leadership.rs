@@ -130,7 +130,8 @@ impl ShardLeader {
         if self.gathered.is_empty() || self.outstanding >= OUTSTANDING_MAX || (self.outstanding > 0 && !full) {
             return None;
         }
-        let (mut commands, mut entry_bytes) = (Vec::new(), 0);
+        let expected = self.gathered.len().div_ceil(self.gathered_bytes.div_ceil(ENTRY_BYTES_MAX));
+        let (mut commands, mut entry_bytes) = (Vec::with_capacity(expected), 0);
         while let Some((numbered, bytes)) =
             self.gathered.pop_front_if(|(_, bytes)| commands.is_empty() || entry_bytes + *bytes <= ENTRY_BYTES_MAX)
         {
@@ -220,7 +221,7 @@ mod tests {
     #[test]
     fn entries_grow_while_one_is_under_way_and_few_are_outstanding() {
         let (mut leader, shard) = (ShardLeader::new(1), Shard::default());
-        let publish = Command::Publish(Message { payload: vec![0; 1000].into(), ..Message::default() });
+        let publish = Command::Publish(Message { payload: vec![0; ENTRY_BYTES_MAX / 16].into(), ..Message::default() });
         leader.take(&shard, ORIGIN, vec![(1, publish.clone())]);
         assert_eq!(leader.next_entry(0).unwrap().commands.len(), 1);
         leader.take(&shard, ORIGIN, vec![(2, publish.clone())]);
