@@ -21,6 +21,7 @@ mod session;
 mod session_shares;
 mod shared_subscriptions;
 mod shares;
+mod small_map;
 mod snapshot;
 mod state_machine;
 mod stored;

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::command::{Effect, Evicted, Outcome};
 use super::session::{Session, SessionPlace};
+use super::small_map::SmallMap;
 use super::state_machine::Shard;
 use crate::identity::{ClientId, ShardId};
 use crate::limits::{ADMIN_GROUP_MEMBERS_MAX, APPLY_WORK_MAX};
@@ -277,8 +278,8 @@ impl Shard {
             qos: options.qos as u8,
             connected: false,
         };
-        let mut add_all = |filter: Option<&Arc<str>>, subscribers: &BTreeMap<ClientId, SubscriptionOptions>| {
-            for (client_id, options) in subscribers {
+        let mut add_all = |filter: Option<&Arc<str>>, subscribers: &SmallMap<SubscriptionOptions>| {
+            for (client_id, options) in subscribers.iter() {
                 if found.takes(client_id) && away(client_id).is_some() {
                     found.add(subscribed(client_id, filter, options));
                 }
@@ -301,7 +302,8 @@ impl Shard {
                 }
             }
             SubscriptionsOf::Client(client_id) => {
-                for (filter, options) in away(client_id).into_iter().flat_map(|session| &session.durable.subscriptions)
+                for (filter, options) in
+                    away(client_id).into_iter().flat_map(|session| session.durable.subscriptions.iter())
                 {
                     found.add(subscribed(client_id, Some(filter), options));
                 }

@@ -4,7 +4,7 @@
 //! changes meanwhile, the session gets the new message when it is published, and must not get the older retained one
 //! after it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -14,6 +14,7 @@ use crate::limits;
 use crate::message::{Message, QoS};
 use crate::shard::command::{Effect, Outcome, RetainedPosition};
 use crate::shard::queue::Queued;
+use crate::shard::small_map::SmallMap;
 use crate::shard::state_machine::{Shard, held};
 use crate::shard::stored::Stored;
 use crate::sparse::EmptyValue;
@@ -21,13 +22,13 @@ use crate::sparse::EmptyValue;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct RetainedBacklog {
     /// Where to continue, by filter.
-    places: BTreeMap<Arc<str>, RetainedPosition>,
+    places: SmallMap<RetainedPosition>,
     /// Topics whose newer message is or was in the queue.
     newer: BTreeSet<Arc<str>>,
 }
 
 impl EmptyValue for RetainedBacklog {
-    const EMPTY: &'static Self = &RetainedBacklog { places: BTreeMap::new(), newer: BTreeSet::new() };
+    const EMPTY: &'static Self = &RetainedBacklog { places: SmallMap::Empty, newer: BTreeSet::new() };
 
     fn empty() -> Self {
         RetainedBacklog::default()

@@ -1,8 +1,5 @@
 //! A session, as its shard stores it.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
 use hashbrown::HashTable;
 
 use super::command::{Holder, Open, Owner, Will};
@@ -11,6 +8,7 @@ use super::queue::Queue;
 use super::retained_backlog::RetainedBacklog;
 use super::session_shares::filter_amount;
 use super::shares::Amount;
+use super::small_map::SmallMap;
 use crate::identity::{ClientId, keyed_hash};
 use crate::limits;
 use crate::message::SubscriptionOptions;
@@ -44,7 +42,7 @@ pub(super) struct Durable {
     pub will: Option<Box<Will>>,
     /// When the session expires; only while no client is connected.
     pub expires_at_ms: Option<u64>,
-    pub subscriptions: BTreeMap<Arc<str>, SubscriptionOptions>,
+    pub subscriptions: SmallMap<SubscriptionOptions>,
     /// What their filters count for.
     pub filters_bytes: usize,
     pub queue: Sparse<Queue>,
@@ -62,7 +60,7 @@ impl EmptyValue for Durable {
     const EMPTY: &'static Self = &Durable {
         will: None,
         expires_at_ms: None,
-        subscriptions: BTreeMap::new(),
+        subscriptions: SmallMap::Empty,
         filters_bytes: 0,
         queue: Sparse::NONE,
         sent_to: 0,
@@ -78,8 +76,8 @@ impl EmptyValue for Durable {
 
 impl Durable {
     /// The parts of a session with these subscriptions, and nothing else.
-    pub(super) fn subscribed(subscriptions: BTreeMap<Arc<str>, SubscriptionOptions>) -> Durable {
-        let filters_bytes = subscriptions.keys().map(|filter| filter_amount(filter).bytes).sum();
+    pub(super) fn subscribed(subscriptions: SmallMap<SubscriptionOptions>) -> Durable {
+        let filters_bytes = subscriptions.iter().map(|(filter, _)| filter_amount(filter).bytes).sum();
         Durable { subscriptions, filters_bytes, ..Durable::default() }
     }
 }

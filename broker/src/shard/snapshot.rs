@@ -19,6 +19,7 @@ use super::retained::Retained;
 use super::retained_backlog::RetainedBacklog;
 use super::session::{Durable, Session, SessionPlace};
 use super::shared_subscriptions::Strays;
+use super::small_map::SmallMap;
 use super::state_machine::Shard;
 use super::stored::{Stored, StoredRecord};
 use super::streams::{Stream, Streams};
@@ -68,7 +69,7 @@ struct SessionRecord {
     was_present: bool,
     owner: Option<Owner>,
     will: Option<Will>,
-    subscriptions: BTreeMap<Arc<str>, SubscriptionOptions>,
+    subscriptions: SmallMap<SubscriptionOptions>,
     first: u64,
     queue: Vec<Option<QueuedRecord>>,
     acknowledged_to: u64,

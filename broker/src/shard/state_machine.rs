@@ -1,6 +1,6 @@
 //! The state of a shard, and how each command changes it.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -22,6 +22,7 @@ use crate::shard::retained::{Page, Retained};
 use crate::shard::session::{Attached, Session, SessionPlace, Sessions, session_amount};
 use crate::shard::session_shares::SessionShares;
 use crate::shard::shared_subscriptions::Strays;
+use crate::shard::small_map::SmallMap;
 use crate::shard::stored::Stored;
 use crate::shard::streams::{Expected, Streams};
 use crate::shard::subscriptions::{
@@ -60,7 +61,7 @@ pub struct Shard {
     /// Sessions with shared subscriptions.
     pub(super) sharing: BTreeSet<ClientId>,
     /// Persistent subscriptions above QoS 0, by filter.
-    pub(super) matching: Trie<BTreeMap<ClientId, SubscriptionOptions>>,
+    pub(super) matching: Trie<SmallMap<SubscriptionOptions>>,
     /// All filters that this shard wants, in order.
     pub(super) wanted: BTreeSet<Arc<str>>,
     /// Sessions that will expire, by time.
@@ -555,7 +556,7 @@ impl Shard {
         self.session_shares.subtract(&session);
         if let Some(durable) = session.durable.if_any() {
             self.work += SESSION_WORK;
-            let filters = std::mem::take(&mut durable.subscriptions).into_keys();
+            let filters = durable.subscriptions.take().into_keys();
             let queue = durable.queue.if_any().map(Queue::take_all).unwrap_or_default().into_iter();
             let left = LeftBehind { client_id: session.client_id, owner: session.owner, filters, queue };
             self.forget(left, effects);
@@ -655,7 +656,7 @@ impl Shard {
         self.queued = QueueTotals::new(self.queue_policy.shares_out());
         self.session_shares.count_again(self.sessions.values());
         for session in self.sessions.values() {
-            for (filter, options) in &session.durable.subscriptions {
+            for (filter, options) in session.durable.subscriptions.iter() {
                 if shared_filter(filter).is_some() {
                     self.sharing.insert(session.client_id.clone());
                     continue;

@@ -1,7 +1,7 @@
 //! Subscriptions of persistent sessions, and the end of sessions. One command may have thousands of filters, and one session
 //! hundreds of thousands of messages: what is long goes on after others of the node have had their turn.
 
-use std::collections::{BTreeMap, btree_map, vec_deque};
+use std::collections::{btree_map, vec_deque};
 use std::sync::Arc;
 use std::vec;
 
@@ -12,6 +12,7 @@ use super::ended_runs::EndedRun;
 use super::queue::Queued;
 use super::session_shares::filter_amount;
 use super::shared_subscriptions::set_member;
+use super::small_map::SmallMap;
 use super::state_machine::{Shard, held};
 use crate::identity::{ClientId, NodeIncarnation};
 use crate::limits;
@@ -129,12 +130,15 @@ impl Shard {
         mut subscriptions: vec::IntoIter<Subscription>,
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
-        let client_id = &request.client_id;
-        let Some(session) = held(&mut self.sessions, client_id, request.epoch) else { return Some(Outcome::Stale) };
+        let Some(session) = held(&mut self.sessions, &request.client_id, request.epoch) else {
+            return Some(Outcome::Stale);
+        };
+        // Subscriptions share the text with their session.
+        let client_id = &session.client_id.clone();
         while self.work < limits::APPLY_WORK_MAX {
             let Some(subscription) = subscriptions.next() else { return Some(Outcome::Codes(request.codes)) };
             self.work += filter_work(&subscription.filter);
-            let known = session.durable.subscriptions.contains_key(&subscription.filter);
+            let known = session.durable.subscriptions.get(&subscription.filter).is_some();
             if !known {
                 let (owner, more) = (session.owner.as_ref(), filter_amount(&subscription.filter));
                 let is_full = session.durable.subscriptions.len() >= limits::SESSION_SUBSCRIPTIONS_MAX;
@@ -220,7 +224,7 @@ impl Shard {
 
 /// Adds, replaces or removes a subscription; reports when the shard starts or stops wanting the filter.
 pub(super) fn set_matching(
-    matching: &mut Trie<BTreeMap<ClientId, SubscriptionOptions>>,
+    matching: &mut Trie<SmallMap<SubscriptionOptions>>,
     filter: &Arc<str>,
     client_id: &ClientId,
     options: Option<SubscriptionOptions>,
@@ -228,7 +232,7 @@ pub(super) fn set_matching(
 ) {
     match options.filter(|options| options.qos > QoS::AtMostOnce) {
         Some(options) => {
-            let (_, subscribers, new) = matching.entry(filter, BTreeMap::new);
+            let (_, subscribers, new) = matching.entry(filter, SmallMap::default);
             subscribers.insert(client_id.clone(), options);
             if new {
                 effects.push(Effect::RouteAdded(filter.clone()));
