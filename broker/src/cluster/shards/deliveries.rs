@@ -118,8 +118,8 @@ impl Deliveries {
         }
     }
 
-    /// The connection has lost its client id.
-    pub(super) fn evicted(&mut self, client_id: &ClientId, epoch: u64) {
+    /// The connection has closed, or lost its client id.
+    pub(super) fn ended(&mut self, client_id: &ClientId, epoch: u64) {
         if self.cursors.get(client_id).is_some_and(|cursor| cursor.epoch == epoch) {
             self.cursors.remove(client_id);
         }

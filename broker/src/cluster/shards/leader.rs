@@ -293,7 +293,7 @@ impl ShardHost {
         for effect in effects {
             match effect {
                 Effect::Evict { client_id, holder, epoch, why } => {
-                    self.with_led(shard, |_, leader| leader.deliveries.evicted(&client_id, epoch));
+                    self.with_led(shard, |_, leader| leader.deliveries.ended(&client_id, epoch));
                     let frame = ShardFrame::Evict { connection: holder.connection, client_id, epoch, why };
                     self.send_to_run(holder.origin, frame);
                 }

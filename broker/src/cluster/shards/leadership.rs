@@ -97,8 +97,12 @@ impl ShardLeader {
             }
             if seq > taken {
                 self.taken.insert(origin, seq);
-                if let Command::Acknowledge { client_id, epoch, acks } = &command {
-                    self.deliveries.acknowledge(client_id, *epoch, acks);
+                match &command {
+                    Command::Acknowledge { client_id, epoch, acks } => {
+                        self.deliveries.acknowledge(client_id, *epoch, acks)
+                    }
+                    Command::Close(close) => self.deliveries.ended(&close.client_id, close.epoch),
+                    _ => {}
                 }
             } else if seq >= applied_next {
                 continue;
@@ -186,9 +190,9 @@ fn carried(command: Command) -> (Command, usize) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::identity::{Incarnation, NodeId};
+    use crate::identity::{ConnectionId, Incarnation, NodeId};
     use crate::message::Message;
-    use crate::shard::Ack;
+    use crate::shard::{Ack, Attached, Close, CloseCause, Holder};
 
     const ORIGIN: NodeIncarnation = NodeIncarnation { node: NodeId(1), incarnation: Incarnation(1) };
 
@@ -257,5 +261,31 @@ mod tests {
         leader.lost();
         assert_eq!(leader.take(&shard, ORIGIN, ticks([3])), Accepted::Expects(1));
         assert_eq!(leader.take(&shard, ORIGIN, ticks([1, 2, 3])), Accepted::All);
+    }
+
+    #[test]
+    fn k9_a_leader_keeps_nothing_of_a_connection_that_has_closed() {
+        let (mut leader, shard, client_id) = (ShardLeader::new(1), Shard::default(), ClientId::from("c"));
+        let holder = Holder { origin: ORIGIN, connection: ConnectionId { worker: 0, slot: 0, generation: 0 } };
+        leader.deliveries.opened(&Attached {
+            client_id: client_id.clone(),
+            holder,
+            epoch: 2,
+            receive_maximum: 1,
+            first: 1,
+            next: 1,
+            send_bound: 2,
+        });
+        for (epoch, node) in [(1, Some(ORIGIN.node)), (2, None)] {
+            let close = Close {
+                client_id: client_id.clone(),
+                epoch,
+                cause: CloseCause::Normal,
+                session_expiry_seconds: None,
+                sent_to: 0,
+            };
+            leader.take(&shard, ORIGIN, vec![(epoch, Command::Close(close))]);
+            assert_eq!(leader.deliveries.node_of(&client_id), node, "after the end of epoch {epoch}");
+        }
     }
 }
