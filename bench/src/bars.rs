@@ -29,6 +29,10 @@ const PER_CPU_SECOND_MIN: [(&str, f64); 3] =
 /// By what factor a message to another node may cost more than one on the same node.
 const FAR_TIMES_MAX: [(&str, &str, f64); 2] =
     [("cluster-far-qos0", "cluster-near-qos0", 2.0), ("cluster-far-qos1", "cluster-near-qos1", 2.2)];
+/// The latency of a durable message in `fdatasync`s of the same disk: the median …
+const MEDIAN_SYNCS_MAX: f64 = 2.5;
+/// … and that of 99 in 100.
+const P99_SYNCS_MAX: f64 = 6.0;
 const REST_PERCENT_MAX: f64 = 3.0;
 const TRIE_TIMES_MAX: f64 = 5.0;
 const TRIE_BYTES_MAX: f64 = 120.0;
@@ -133,6 +137,11 @@ fn clusters(report: &Report) -> Vec<Bar> {
         let times = cpu_ns(far).zip(cpu_ns(near)).map(|(far, near)| far / near);
         at_most(format!("{far}: times the CPU of {near}"), wanted, times)
     }));
+    for scenario in ["rate", "cluster-rate"] {
+        let (median, p99) = report.figure(scenario, OURS).and_then(Figure::latency_in_syncs).unzip();
+        bars.push(at_most(format!("{scenario}: median in fdatasyncs"), MEDIAN_SYNCS_MAX, median));
+        bars.push(at_most(format!("{scenario}: 99 of 100 within fdatasyncs"), P99_SYNCS_MAX, p99));
+    }
     bars
 }
 
@@ -180,6 +189,7 @@ mod tests {
 
     #[test]
     fn bars_read_the_report() {
+        let latency = |median_ns, p99_ns, sync_ns| Ok(Figure::Latency { median_ns, p99_ns, cpu_ns: 1e3, sync_ns });
         let report = report(&[
             ("pairs-qos0", "mosquitto", cpu(13_000)),
             ("pairs-qos0", "mqtt-broker", cpu(1_000)),
@@ -188,8 +198,9 @@ mod tests {
             ("cluster-far-qos0", "mqtt-broker", cpu(3_000)),
             ("cluster-near-qos0", "mqtt-broker", cpu(1_000)),
             ("cluster-rest", "mqtt-broker", Ok(Figure::Rest(0.031))),
-            ("latency", "mqtt-broker", Ok(Figure::Latency { median_ns: 20e3, p99_ns: 50e3, cpu_ns: 1e3 })),
-            ("latency", "mosquitto", Ok(Figure::Latency { median_ns: 19e3, p99_ns: 60e3, cpu_ns: 1e3 })),
+            ("latency", "mqtt-broker", latency(20e3, 50e3, None)),
+            ("latency", "mosquitto", latency(19e3, 60e3, None)),
+            ("cluster-rate", "mqtt-broker", latency(2e6, 7e6, Some(1e6))),
         ]);
         let bars = all(&report);
         let met = |what: &str| bars.iter().find(|bar| bar.what.starts_with(what)).expect("a bar").met();
@@ -198,6 +209,8 @@ mod tests {
         assert_eq!(met("latency: median"), Some(false));
         assert_eq!(met("latency: 99"), Some(true));
         assert_eq!(met("durable"), Some(true));
+        assert_eq!(met("cluster-rate: median"), Some(true));
+        assert_eq!(met("cluster-rate: 99"), Some(false));
         assert_eq!(met("idle"), None);
         assert_eq!(met("cluster-durable: messages"), Some(true));
         assert_eq!(met("cluster-far-qos0"), Some(false));

@@ -15,6 +15,8 @@ pub enum Figure {
         p99_ns: f64,
         /// CPU time of the broker per message.
         cpu_ns: f64,
+        /// What one `fdatasync` takes on the broker's disk, if messages wait for that.
+        sync_ns: Option<f64>,
     },
     /// Bytes of memory per idle connection.
     Memory(f64),
@@ -81,6 +83,16 @@ impl Figure {
             _ => None,
         }
     }
+
+    /// The median latency and that of 99 in 100, as multiples of one `fdatasync`, if messages wait for that.
+    pub fn latency_in_syncs(&self) -> Option<(f64, f64)> {
+        match self {
+            Figure::Latency { median_ns, p99_ns, sync_ns: Some(sync_ns), .. } => {
+                Some((median_ns / sync_ns, p99_ns / sync_ns))
+            }
+            _ => None,
+        }
+    }
 }
 
 /// The median of several rounds: for throughput the round with the median CPU time per message, otherwise the median of
@@ -97,11 +109,13 @@ pub fn median(rounds: &[Figure]) -> Option<Figure> {
         }
         Figure::Latency { .. } => {
             let all = each(rounds, |figure| match figure {
-                Figure::Latency { median_ns, p99_ns, cpu_ns } => Some([*median_ns, *p99_ns, *cpu_ns]),
+                Figure::Latency { median_ns, p99_ns, cpu_ns, sync_ns } => {
+                    Some([Some(*median_ns), Some(*p99_ns), Some(*cpu_ns), *sync_ns])
+                }
                 _ => None,
             })?;
-            let number = |place: usize| middle(all.iter().map(|numbers| numbers[place]));
-            Figure::Latency { median_ns: number(0)?, p99_ns: number(1)?, cpu_ns: number(2)? }
+            let number = |place: usize| middle(all.iter().filter_map(|numbers| numbers[place]));
+            Figure::Latency { median_ns: number(0)?, p99_ns: number(1)?, cpu_ns: number(2)?, sync_ns: number(3) }
         }
         Figure::Memory(_) => Figure::Memory(middle(
             each(rounds, |figure| match figure {
@@ -173,7 +187,8 @@ mod tests {
     #[test]
     fn the_median_round_counts() {
         assert_eq!(median(&[throughput(9), throughput(1), throughput(2)]), Some(throughput(2)));
-        let latency = |median_ns, p99_ns| Figure::Latency { median_ns, p99_ns, cpu_ns: p99_ns };
+        let latency =
+            |median_ns, p99_ns| Figure::Latency { median_ns, p99_ns, cpu_ns: p99_ns, sync_ns: Some(median_ns) };
         assert_eq!(median(&[latency(1.0, 30.0), latency(2.0, 10.0), latency(3.0, 20.0)]), Some(latency(2.0, 20.0)));
         assert_eq!(median(&[Figure::Memory(3.0), Figure::Memory(1.0), Figure::Memory(2.0)]), Some(Figure::Memory(2.0)));
         assert_eq!(median(&[]), None);

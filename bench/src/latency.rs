@@ -6,6 +6,7 @@
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -20,6 +21,8 @@ const SCRATCH_BYTES: usize = 64 * 1024;
 const TAIL_MAX: Duration = Duration::from_secs(5);
 /// Bytes of a payload that contain the message's number.
 const NUMBER_BYTES: usize = 8;
+/// Syncs that are timed to know the disk.
+const SYNCS: usize = 200;
 
 /// A constant stream of messages.
 #[derive(Clone, Copy, Debug)]
@@ -35,9 +38,11 @@ pub struct Rate {
 }
 
 /// Sends for `warm_up` and then for `measure`; only the messages of the latter count, and all of them must arrive. In a
-/// cluster, publisher and subscriber are at different nodes. `cpu` returns the brokers' CPU time so far.
+/// cluster, publisher and subscriber are at different nodes. `cpu` returns the brokers' CPU time so far, and `folder` is on
+/// their disk.
 pub fn run(
     nodes: &[SocketAddr],
+    folder: &Path,
     rate: Rate,
     warm_up: Duration,
     measure: Duration,
@@ -55,6 +60,8 @@ pub fn run(
     ensure!(total > uncounted, "{measure:?} is too short for {} a second", rate.per_second);
     let mut taken_ns = Vec::with_capacity((total - uncounted) as usize);
     let (mut scratch, mut partial, mut output) = (vec![0; SCRATCH_BYTES], Vec::new(), Vec::new());
+
+    let sync_ns = rate.persistent.then(|| sync_ns(folder, &publish)).transpose().context("timing the disk")?;
 
     let start = Instant::now();
     let due = |number: u64| start + interval * number as u32;
@@ -106,7 +113,21 @@ pub fn run(
     let cpu_ns = cpu()?.saturating_sub(cpu_before).as_nanos() as f64 / taken_ns.len() as f64;
     taken_ns.sort_unstable();
     let (median_ns, p99_ns) = (percentile(&taken_ns, 0.5) as f64, percentile(&taken_ns, 0.99) as f64);
-    Ok(Figure::Latency { median_ns, p99_ns, cpu_ns })
+    Ok(Figure::Latency { median_ns, p99_ns, cpu_ns, sync_ns })
+}
+
+/// The median time to append `bytes` to a file in `folder` and `fdatasync` it.
+fn sync_ns(folder: &Path, bytes: &[u8]) -> io::Result<f64> {
+    let mut file = tempfile::NamedTempFile::new_in(folder)?;
+    let mut taken_ns = Vec::with_capacity(SYNCS);
+    for _ in 0..SYNCS {
+        let begun = Instant::now();
+        file.write_all(bytes)?;
+        file.as_file().sync_data()?;
+        taken_ns.push(begun.elapsed().as_nanos() as u64);
+    }
+    taken_ns.sort_unstable();
+    Ok(percentile(&taken_ns, 0.5) as f64)
 }
 
 fn connect(nodes: &[SocketAddr], rate: Rate) -> Result<[TcpStream; 2]> {

@@ -60,6 +60,7 @@ impl Report {
         );
         self.throughputs(&mut out);
         self.latencies(&mut out);
+        self.latencies_in_syncs(&mut out);
         self.memories(&mut out);
         self.rests(&mut out);
         self.tries(&mut out);
@@ -96,12 +97,25 @@ impl Report {
             out,
             "| latency | broker | median µs | 99 of 100 within µs | CPU µs per message |\n| --- | --- | ---: | ---: | ---: |\n",
             |figure| match figure {
-                Figure::Latency { median_ns, p99_ns, cpu_ns } => Some((*median_ns, *p99_ns, *cpu_ns)),
+                Figure::Latency { median_ns, p99_ns, cpu_ns, .. } => Some((*median_ns, *p99_ns, *cpu_ns)),
                 _ => None,
             },
             |_, (median_ns, p99_ns, cpu_ns)| {
                 format!("{:.1} | {:.1} | {:.1}", median_ns / 1e3, p99_ns / 1e3, cpu_ns / 1e3)
             },
+        );
+    }
+
+    fn latencies_in_syncs(&self, out: &mut String) {
+        self.table(
+            out,
+            "| latency in fdatasyncs | broker | µs of one fdatasync | median | 99 of 100 within |\n\
+             | --- | --- | ---: | ---: | ---: |\n",
+            |figure| match figure {
+                Figure::Latency { sync_ns, .. } => sync_ns.zip(figure.latency_in_syncs()),
+                _ => None,
+            },
+            |_, (sync_ns, (median, p99))| format!("{:.1} | {median:.1} | {p99:.1}", sync_ns / 1e3),
         );
     }
 
@@ -241,7 +255,7 @@ pub(crate) mod tests {
 
     #[test]
     fn every_kind_of_figure_has_its_table() {
-        let latency = Figure::Latency { median_ns: 20_000.0, p99_ns: 61_500.0, cpu_ns: 7000.0 };
+        let latency = Figure::Latency { median_ns: 20_000.0, p99_ns: 61_500.0, cpu_ns: 7000.0, sync_ns: Some(5000.0) };
         let trie =
             Trie { few_ns: 50.0, many_ns: 200.0, many: 10_000_000, bytes_per_filter: 99.0, longest_insert_ms: 30.0 };
         let text = report(&[
@@ -252,6 +266,7 @@ pub(crate) mod tests {
         ])
         .markdown();
         assert!(text.contains("| 5,000 a second, QoS 1 | mqtt-broker | 20.0 | 61.5 | 7.0 |"), "{text}");
+        assert!(text.contains("| mqtt-broker | 5.0 | 4.0 | 12.3 |"), "{text}");
         assert!(text.contains("| mqtt-broker | 1234 |"), "{text}");
         assert!(text.contains("| 3 nodes without clients | mqtt-broker | 3.1 |"), "{text}");
         assert!(text.contains("| mqtt-broker | 10000000 | 50 | 200 | 99 | 30 |"), "{text}");

@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -87,6 +88,11 @@ impl Running {
             }
         }
         Ok(())
+    }
+
+    /// The folder that has its data.
+    pub fn folder(&self) -> &Path {
+        self.folder.path()
     }
 
     /// The last line of its log.

@@ -82,7 +82,7 @@ fn measure(broker: &Broker, scenario: &Scenario, plan: &Plan) -> Result<Figure> 
         }
         Kind::Rate(rate) => {
             let running = start()?;
-            latency::run(&running.nodes, rate, warm_up, plan.measure, || running.cpu_time())?
+            latency::run(&running.nodes, running.folder(), rate, warm_up, plan.measure, || running.cpu_time())?
         }
         Kind::Idle(connections) => {
             let running = start()?;
