@@ -15,13 +15,20 @@ pub struct Idle {
     pub before: usize,
     /// Connections whose memory is measured.
     pub connections: usize,
+    /// QoS of their subscriptions.
+    pub qos: u8,
+    /// They have persistent sessions.
+    pub persistent: bool,
 }
 
 /// Opens the connections and reads `memory` (in bytes) before and after, each time after a pause of `settle`.
 pub fn run(nodes: &[SocketAddr], idle: Idle, settle: Duration, memory: impl Fn() -> Result<u64>) -> Result<Figure> {
     ensure!(idle.connections > 0, "no connections, no memory of one");
     let clients: Vec<Client> = (0..idle.before + idle.connections)
-        .map(|number| Client::subscriber(format!("bench-idle-{number}"), format!("bench/idle/{number}"), 0))
+        .map(|number| Client {
+            persistent: idle.persistent,
+            ..Client::subscriber(format!("bench-idle-{number}"), format!("bench/idle/{number}"), idle.qos)
+        })
         .collect();
     let (before, measured) = clients.split_at(idle.before);
     let _before = client::open(nodes, before)?;

@@ -55,8 +55,9 @@ impl Kind {
 
 /// All scenarios, with this number of idle connections.
 pub fn all(idle_connections: usize) -> Vec<Scenario> {
-    let mut all = single(idle_connections);
-    all.extend(clusters());
+    let idle = Idle { before: idle_connections / 5, connections: idle_connections, qos: 0, persistent: false };
+    let mut all = single(idle);
+    all.extend(clusters(idle));
     all
 }
 
@@ -79,11 +80,10 @@ fn rate(per_second: u32, persistent: bool) -> Kind {
 }
 
 /// The scenarios of a single node.
-fn single(idle_connections: usize) -> Vec<Scenario> {
+fn single(idle: Idle) -> Vec<Scenario> {
     let closed = |name, title, shape, window, qos| scenario(name, title, Kind::Closed(small(shape, window, qos)));
     let scattered = Shape::Scattered { publishers: 100, subscribers: 2000 };
     let large = Load { payload: LARGE_PAYLOAD, ..small(Shape::Pairs(10), 4, 0) };
-    let idle = Idle { before: idle_connections / 5, connections: idle_connections };
     vec![
         closed("pairs-qos0", "100 pairs, QoS 0", Shape::Pairs(100), WINDOW, 0),
         closed("pairs-qos1", "100 pairs, QoS 1", Shape::Pairs(100), WINDOW, 1),
@@ -106,12 +106,17 @@ fn single(idle_connections: usize) -> Vec<Scenario> {
 }
 
 /// The scenarios of a cluster.
-fn clusters() -> Vec<Scenario> {
+fn clusters(idle: Idle) -> Vec<Scenario> {
     let closed = |name, title, load| scenario(name, title, Kind::Closed(load));
     let apart = |load| Load { apart: true, ..load };
     let passing = |qos| small(Shape::Pairs(100), WINDOW, qos);
     let all = [
         scenario("cluster-rest", "3 nodes without clients", Kind::Rest),
+        scenario(
+            "cluster-idle",
+            "3 nodes, idle, persistent sessions, QoS 1",
+            Kind::Idle(Idle { qos: 1, persistent: true, ..idle }),
+        ),
         scenario("cluster-rate", "3 nodes, 1,000 a second, synced, QoS 1, to another node", rate(1000, true)),
         closed(
             "cluster-durable",
