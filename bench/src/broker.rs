@@ -131,7 +131,7 @@ impl Broker {
             Broker::Ours(path) => {
                 let (commands, nodes) = cluster::ours(path, folder.path(), prefix)?;
                 let running = Running::start(self.name(), commands, nodes, folder)?;
-                cluster::wait_until_whole(&running.nodes)?;
+                cluster::wait_until_whole(&running.nodes, cluster::WHOLE_MAX)?;
                 Ok(running)
             }
             Broker::Peer(Peer::Rabbitmq) => {

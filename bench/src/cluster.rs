@@ -18,7 +18,7 @@ const PEERS: u16 = 2000;
 /// Ports of clusters start between these, below those that the kernel gives to connections.
 const PORTS: std::ops::Range<u16> = 21_000..30_000;
 /// How long a new cluster may take until it would survive the end of a node.
-const WHOLE_MAX: Duration = Duration::from_secs(60);
+pub(crate) const WHOLE_MAX: Duration = Duration::from_secs(60);
 const HTTP_MAX: Duration = Duration::from_secs(2);
 
 /// What to run, and the addresses of the nodes.
@@ -73,23 +73,45 @@ fn free_ports() -> Result<u16> {
 }
 
 /// Waits until every node of ours says that the cluster would survive the end of any one.
-pub(crate) fn wait_until_whole(nodes: &[SocketAddr]) -> Result<()> {
-    let deadline = Instant::now() + WHOLE_MAX;
+pub(crate) fn wait_until_whole(nodes: &[SocketAddr], patience: Duration) -> Result<()> {
+    wait_until_all_say(nodes, patience, is_whole).context("waiting for a whole cluster")
+}
+
+/// The number of shards in the cluster of `node`.
+pub(crate) fn shards(node: SocketAddr) -> Result<u16> {
+    let said = describe(node)?;
+    numbers(&said, "total").pop().with_context(|| format!("no number of shards in {said:?}"))
+}
+
+fn wait_until_all_say(nodes: &[SocketAddr], patience: Duration, is_wanted: fn(&str) -> bool) -> Result<()> {
+    let deadline = Instant::now() + patience;
     for node in nodes {
-        let admin = SocketAddr::new(node.ip(), node.port() + HTTP);
         loop {
-            let said = describe(admin);
-            if said.as_ref().is_ok_and(|said| said.contains("\"failover_ready\":true")) {
+            let said = describe(*node);
+            if said.as_deref().is_ok_and(is_wanted) {
                 break;
             }
-            ensure!(Instant::now() < deadline, "no whole cluster within {WHOLE_MAX:?}: {said:?}");
+            ensure!(Instant::now() < deadline, "after {patience:?}, {node} says {said:?}");
             std::thread::sleep(Duration::from_millis(50));
         }
     }
     Ok(())
 }
 
-fn describe(admin: SocketAddr) -> Result<String> {
+fn is_whole(said: &str) -> bool {
+    said.contains("\"failover_ready\":true")
+}
+
+/// The values of all fields with this name.
+fn numbers(said: &str, field: &str) -> Vec<u16> {
+    said.split(&format!("\"{field}\":"))
+        .skip(1)
+        .filter_map(|rest| rest.split([',', '}']).next()?.parse().ok())
+        .collect()
+}
+
+fn describe(node: SocketAddr) -> Result<String> {
+    let admin = SocketAddr::new(node.ip(), node.port() + HTTP);
     let mut stream = TcpStream::connect(admin)?;
     stream.set_read_timeout(Some(HTTP_MAX))?;
     write!(stream, "GET /api/v1/cluster HTTP/1.1\r\nHost: {admin}\r\nConnection: close\r\n\r\n")?;

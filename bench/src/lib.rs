@@ -19,6 +19,7 @@ pub mod latency;
 pub mod load;
 pub mod peers;
 pub mod plot;
+mod publisher;
 pub mod report;
 pub mod running;
 pub mod scale;

@@ -10,6 +10,8 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use mqtt_bench::broker::{self, Broker};
 use mqtt_bench::peers::{self, Peer};
 use mqtt_bench::report::Report;
+use mqtt_bench::running::Running;
+use mqtt_bench::scale::Growth;
 use mqtt_bench::scenario::{self, Kind, Scenario};
 use mqtt_bench::side_by_side::{self, LOAD_CORE, Plan};
 use mqtt_bench::{bars, floor, instructions, load, plot, running, scale, trie};
@@ -185,25 +187,7 @@ fn main() -> Result<()> {
             println!("{}", trie::to_line(&trie::run(filters, wildcards, running::own_memory)?));
             Ok(())
         }
-        What::Scale(asked) => {
-            let broker = Broker::Ours(our_broker(asked.broker)?);
-            if asked.sessions > 0 {
-                scale::sessions(&mut broker.start_cluster()?, asked.sessions)?;
-                println!();
-            }
-            if asked.queued > 0 {
-                scale::queued(&mut broker.start_cluster()?, asked.queued)?;
-                println!();
-            }
-            if asked.missed > 0 {
-                scale::missed(&mut broker.start_cluster()?, asked.missed)?;
-                println!();
-            }
-            if asked.connections > 0 {
-                scale::connections(&broker.start_one()?, asked.connections)?;
-            }
-            Ok(())
-        }
+        What::Scale(asked) => measure_growth(asked),
         What::Instructions(asked) => count_instructions(asked),
         What::Floor { port } => {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -222,6 +206,23 @@ fn our_broker(asked: Option<PathBuf>) -> Result<PathBuf> {
         Some(path) => path,
         None => std::env::current_exe()?.with_file_name("mqtt-broker"),
     })
+}
+
+fn measure_growth(asked: Scale) -> Result<()> {
+    type Start = fn(&Broker) -> Result<Running>;
+    type Measure = fn(&mut Running, usize) -> Result<Growth>;
+    let broker = Broker::Ours(our_broker(asked.broker)?);
+    let all: [(usize, Start, Measure); 4] = [
+        (asked.sessions, Broker::start_cluster, scale::sessions),
+        (asked.queued, Broker::start_cluster, scale::queued),
+        (asked.missed, Broker::start_cluster, scale::missed),
+        (asked.connections, Broker::start_one, scale::connections),
+    ];
+    println!("{}", scale::LEGEND);
+    for (size, start, measure) in all.into_iter().filter(|(size, ..)| *size > 0) {
+        measure(&mut start(&broker)?, size)?;
+    }
+    Ok(())
 }
 
 fn count_instructions(asked: Instructions) -> Result<()> {

@@ -1,17 +1,28 @@
 //! Measures how brokers grow: with persistent sessions, with queued messages, with what a node has missed, and with connections.
+//! Each is measured, and printed, at a hundredth, a tenth and all of its size.
 
-use std::fmt;
+mod growth;
+
 use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
+use mqtt_broker::limits::SESSION_QUEUE_ITEMS_MAX;
 
 use crate::client::{self, Client};
+use crate::figure::percentile;
+use crate::publisher::{self, Publisher};
 use crate::running::Running;
 use crate::{cluster, wire};
+
+use growth::Cell;
+pub use growth::Growth;
+
+/// Explains the headings of the results.
+pub const LEGEND: &str = "A wait is that of another client for the PUBACK of a stored message; p99: 99 of 100 within.";
 
 /// Clients that a thread connects before it closes their connections.
 const BATCH: usize = 1000;
@@ -23,96 +34,104 @@ const SETTLE: Duration = Duration::from_secs(2);
 const WINDOW: usize = 64;
 /// Persistent sessions that share the queued messages.
 const QUEUES: usize = 100;
+/// The topic of all of them, and the payload of its messages.
+const QUEUED_TOPIC: &str = "scale/all";
+const QUEUED_BYTES: usize = 64;
 /// Payload of the messages that a node misses.
 const MISSED_BYTES: usize = 16 << 10;
 /// Topics of the probe, enough to reach every shard.
 const PROBED_TOPICS: usize = 64;
 const PROBE_PAUSE: Duration = Duration::from_millis(5);
-const ANSWER_MAX: Duration = Duration::from_secs(30);
+/// How long the probe runs before a node returns, for waits to compare with.
+const PROBE_BEFORE: Duration = Duration::from_secs(10);
+/// How long a node may take to catch up, which the others slow down on purpose.
+const CATCH_UP_MAX: Duration = Duration::from_secs(600);
 
-/// Makes so many persistent sessions with a subscription each, whose clients are away, and prints a line at a hundredth, a
-/// tenth and all of them.
-pub fn sessions(cluster: &mut Running, count: usize) -> Result<()> {
-    println!("| persistent sessions | bytes each, all nodes | a second | {WAITS} | whole after SIGKILL of a node |");
-    println!("| ---: | ---: | ---: | ---: | ---: |");
-    let (empty, mut made) = (memory(cluster)?, 0);
-    for until in steps(count) {
-        let begun = Instant::now();
-        let (_, waits) = probing(&cluster.nodes, || make("scale", &cluster.nodes, made..until))?;
-        let rate = (until - made) as f64 / begun.elapsed().as_secs_f64();
-        made = until;
-        let each = memory(cluster)?.saturating_sub(empty) / made as u64;
-        println!("| {made} | {each} | {rate:.0} | {waits} | {} ms |", killed_and_whole(cluster)?.as_millis());
-    }
-    Ok(())
+/// Makes so many persistent sessions with a subscription each, whose clients are away.
+pub fn sessions(cluster: &mut Running, count: usize) -> Result<Growth> {
+    fill(cluster, "persistent sessions", steps(count), |nodes, numbers| make(nodes, numbers, own_topic))
 }
 
-/// Queues so many messages of 64 bytes for [`QUEUES`] persistent sessions whose clients are away, and prints a line at a hundredth, a
-/// tenth and all of them.
-pub fn queued(cluster: &mut Running, count: usize) -> Result<()> {
-    println!("| queued messages | bytes each, all nodes | a second | {WAITS} | whole after SIGKILL of a node |");
-    println!("| ---: | ---: | ---: | ---: | ---: |");
-    make("scale/all", &cluster.nodes, 0..QUEUES)?;
-    let (empty, mut queued) = (memory(cluster)?, 0);
-    for until in steps(count) {
-        let begun = Instant::now();
-        let publishes = (until - queued) / QUEUES;
-        let (_, waits) = probing(&cluster.nodes, || store(cluster.nodes[0], publishes, |_| "scale/all".into(), 64))?;
-        let rate = (publishes * QUEUES) as f64 / begun.elapsed().as_secs_f64();
-        queued += publishes * QUEUES;
-        let each = memory(cluster)?.saturating_sub(empty) / queued.max(1) as u64;
-        println!("| {queued} | {each} | {rate:.0} | {waits} | {} ms |", killed_and_whole(cluster)?.as_millis());
-    }
-    Ok(())
+/// Queues so many messages for [`QUEUES`] persistent sessions whose clients are away.
+pub fn queued(cluster: &mut Running, count: usize) -> Result<Growth> {
+    let most = QUEUES * SESSION_QUEUE_ITEMS_MAX;
+    ensure!(count <= most, "{QUEUES} queues would drop some of {count} messages: ask for at most {most}");
+    make(&cluster.nodes, 0..QUEUES, |_| QUEUED_TOPIC.into())?;
+    let sizes = steps(count.div_ceil(QUEUES)).into_iter().map(|publishes| publishes * QUEUES).collect();
+    fill(cluster, "queued messages", sizes, |nodes, numbers| {
+        store(nodes[0], numbers.len() / QUEUES, |_| QUEUED_TOPIC.into(), QUEUED_BYTES)
+    })
 }
 
-/// Stops a node, stores so many megabytes of queued messages without it, starts it again, and prints how long it takes to catch up
+/// Stops a node, stores so many megabytes of queued messages without it, starts it again, and measures how long it takes to catch up
 /// and how long others wait meanwhile.
-pub fn missed(cluster: &mut Running, megabytes: usize) -> Result<()> {
-    println!("| MB that a node missed | {WAITS}, before | {WAITS}, while it catches up | whole after |");
-    println!("| ---: | ---: | ---: | ---: |");
-    make("scale", &cluster.nodes, 0..QUEUES)?;
-    for megabytes in steps(megabytes) {
-        let away = cluster.nodes.len() - 1;
-        let others = cluster.nodes[..away].to_vec();
+pub fn missed(cluster: &mut Running, megabytes: usize) -> Result<Growth> {
+    make(&cluster.nodes, 0..QUEUES, own_topic)?;
+    let (node, away) = (cluster.nodes[0], cluster.nodes.len() - 1);
+    let to_all_shards = publisher::one_for_each_shard(node)?;
+    Growth::measure("MB that a node missed", steps(megabytes), |step| {
+        let publisher = Publisher::connect(node)?;
         cluster.stop(away)?;
-        wait_until_served(others[0])?;
-        store(
-            others[0],
-            (megabytes << 20) / MISSED_BYTES,
-            |number| format!("scale/{}", number % QUEUES),
-            MISSED_BYTES,
-        )?;
-        let (_, before) = probing(&others, || {
-            std::thread::sleep(SETTLE);
+        publisher.insist(&to_all_shards)?;
+        store(node, (step.end << 20) / MISSED_BYTES, |number| own_topic(number % QUEUES), MISSED_BYTES)?;
+        // What the nodes still do for those messages would flatter the comparison.
+        std::thread::sleep(SETTLE);
+        let before = probing(node, || {
+            std::thread::sleep(PROBE_BEFORE);
             Ok(())
         })?;
         cluster.start_again(away)?;
-        let (took, during) = probing(&others, || whole_after(cluster))?;
-        println!("| {megabytes} | {before} | {during} | {} ms |", took.as_millis());
-    }
-    Ok(())
+        let during = probing(node, || cluster::wait_until_whole(&cluster.nodes, CATCH_UP_MAX))?;
+        Ok(vec![
+            ("p99 wait before, ms", before.p99_ms),
+            ("p99 wait in catch-up, ms", during.p99_ms),
+            ("times the p99 before", during.p99_ms / before.p99_ms),
+            ("longest before, ms", before.longest_ms),
+            ("longest in catch-up, ms", during.longest_ms),
+            ("whole after, s", during.took.as_secs_f64()),
+        ])
+    })
 }
 
-/// Opens so many connections with a subscription each to one node, and prints a line at a hundredth, a tenth and all of them.
-pub fn connections(node: &Running, count: usize) -> Result<()> {
-    println!("| connections | bytes each | a second | {WAITS} |");
-    println!("| ---: | ---: | ---: | ---: |");
+/// Opens so many connections with a subscription each to one node.
+pub fn connections(node: &mut Running, count: usize) -> Result<Growth> {
     let (empty, mut open) = (memory(node)?, Vec::with_capacity(count));
-    for until in steps(count) {
-        let (begun, before) = (Instant::now(), open.len());
-        let (mut more, waits) = probing(&node.nodes, || {
-            in_parallel(before..until, |numbers| {
-                let subscriber = |number| Client::subscriber(format!("scale-{number}"), format!("scale/{number}"), 0);
-                client::open(&node.nodes, &numbers.map(subscriber).collect::<Vec<_>>())
-            })
-        })?;
-        let rate = (until - before) as f64 / begun.elapsed().as_secs_f64();
-        open.append(&mut more);
-        let each = memory(node)?.saturating_sub(empty) / until as u64;
-        println!("| {until} | {each} | {rate:.0} | {waits} |");
-    }
-    Ok(())
+    let subscriber = |number| Client::subscriber(format!("scale-{number}"), own_topic(number), 0);
+    let connect = |numbers: Range<usize>| client::open(&node.nodes, &numbers.map(subscriber).collect::<Vec<_>>());
+    Growth::measure("connections", steps(count), |step| {
+        cost(node, empty, step, |numbers| in_parallel(numbers, connect).map(|more| open.extend(more)))
+    })
+}
+
+/// Lets `add` fill a cluster to each of the sizes, and kills a node at each.
+fn fill(
+    cluster: &mut Running,
+    what: &'static str,
+    sizes: Vec<usize>,
+    add: impl Fn(&[SocketAddr], Range<usize>) -> Result<()>,
+) -> Result<Growth> {
+    let empty = memory(cluster)?;
+    Growth::measure(what, sizes, |step| {
+        let mut cells = cost(cluster, empty, step, |numbers| add(&cluster.nodes, numbers))?;
+        cells.push(("whole after SIGKILL, s", killed_and_whole(cluster)?.as_secs_f64()));
+        Ok(cells)
+    })
+}
+
+/// What it costs to `add` the things with these numbers to brokers that took `empty` bytes without any.
+fn cost(
+    brokers: &Running,
+    empty: u64,
+    numbers: Range<usize>,
+    add: impl FnOnce(Range<usize>) -> Result<()>,
+) -> Result<Vec<Cell>> {
+    let probed = probing(brokers.nodes[0], || add(numbers.clone()))?;
+    Ok(vec![
+        ("bytes each, all nodes", memory(brokers)?.saturating_sub(empty) as f64 / numbers.end as f64),
+        ("added a second", numbers.len() as f64 / probed.took.as_secs_f64()),
+        ("p99 wait, ms", probed.p99_ms),
+        ("longest wait, ms", probed.longest_ms),
+    ])
 }
 
 /// A hundredth, a tenth, and all, without zeros and repetitions.
@@ -129,23 +148,27 @@ fn memory(brokers: &Running) -> Result<u64> {
 
 fn killed_and_whole(cluster: &mut Running) -> Result<Duration> {
     cluster.restart(cluster.nodes.len() - 1)?;
-    whole_after(cluster)
-}
-
-fn whole_after(cluster: &Running) -> Result<Duration> {
     let begun = Instant::now();
-    cluster::wait_until_whole(&cluster.nodes)?;
+    cluster::wait_until_whole(&cluster.nodes, CATCH_UP_MAX)?;
     Ok(begun.elapsed())
 }
 
-/// Persistent sessions whose clients are away. Each is subscribed to `topic`, with its number if that is not one topic for all.
-fn make(topic: &str, nodes: &[SocketAddr], numbers: Range<usize>) -> Result<()> {
-    let filter = |number| if topic.contains('/') { topic.to_owned() } else { format!("{topic}/{number}") };
+fn own_topic(number: usize) -> String {
+    format!("scale/{number}")
+}
+
+/// Persistent sessions whose clients are away, each subscribed to the `topic` of its number.
+fn make(nodes: &[SocketAddr], numbers: Range<usize>, topic: fn(usize) -> String) -> Result<()> {
     let client =
-        |number| Client { persistent: true, ..Client::subscriber(format!("scale-{number}"), filter(number), 1) };
+        |number| Client { persistent: true, ..Client::subscriber(format!("scale-{number}"), topic(number), 1) };
     in_parallel(numbers, |numbers| {
-        for mut stream in client::open(nodes, &numbers.map(client).collect::<Vec<_>>())? {
+        let mut streams = client::open(nodes, &numbers.map(client).collect::<Vec<_>>())?;
+        for stream in &mut streams {
             stream.write_all(&wire::DISCONNECT)?;
+        }
+        // The end that closes first stays in TIME_WAIT. If that is the broker's, the client's port is free again at once.
+        for stream in &mut streams {
+            stream.read_to_end(&mut Vec::new()).context("waiting for the broker to close a connection")?;
         }
         Ok(Vec::<()>::new())
     })?;
@@ -176,86 +199,51 @@ fn in_parallel<T: Send>(numbers: Range<usize>, work: impl Fn(Range<usize>) -> Re
 
 /// Publishes so many messages of `bytes` bytes at QoS 1.
 fn store(node: SocketAddr, count: usize, topic: impl Fn(usize) -> String, bytes: usize) -> Result<()> {
-    let mut stream = publisher(&[node])?;
+    let mut publisher = Publisher::connect(node)?;
     let payload = vec![b'x'; bytes];
     for first in (0..count).step_by(WINDOW) {
         let window = first..count.min(first + WINDOW);
-        let packets: Vec<u8> = window.clone().flat_map(|number| wire::publish(&topic(number), 1, &payload)).collect();
-        stream.write_all(&packets)?;
-        for _ in window {
-            acknowledged(&mut stream)?;
-        }
+        publisher.store(&window.map(|number| wire::publish(&topic(number), 1, &payload)).collect::<Vec<_>>())?;
     }
     Ok(())
 }
 
-/// Waits until all queues take messages again after the loss of a node.
-fn wait_until_served(node: SocketAddr) -> Result<()> {
-    let deadline = Instant::now() + ANSWER_MAX;
-    while let Err(error) = store(node, QUEUES, |number| format!("scale/{number}"), 0) {
-        ensure!(Instant::now() < deadline, "not served within {ANSWER_MAX:?}: {error:#}");
-    }
-    Ok(())
+/// How long some work took, and how long the stored messages of another client waited for their PUBACKs meanwhile.
+struct Probed {
+    took: Duration,
+    p99_ms: f64,
+    longest_ms: f64,
 }
 
-fn publisher(nodes: &[SocketAddr]) -> Result<TcpStream> {
-    let id = format!("scale-publisher-{}", rand::random::<u32>());
-    let stream = client::open(nodes, &[Client::publisher(id)])?.pop().context("one client, one stream")?;
-    stream.set_read_timeout(Some(ANSWER_MAX))?;
-    Ok(stream)
-}
-
-fn acknowledged(stream: &mut TcpStream) -> Result<()> {
-    let mut answer = [0; 4];
-    stream.read_exact(&mut answer).context("waiting for a PUBACK")?;
-    ensure!(answer == wire::puback([0, 1]), "answered {answer:02x?} instead of a PUBACK");
-    Ok(())
-}
-
-/// How long stored messages waited for their PUBACKs.
-struct Waits {
-    p99: Duration,
-    longest: Duration,
-}
-
-/// The heading of a column of them.
-const WAITS: &str = "wait for a PUBACK: 99 of 100 within, longest";
-
-impl fmt::Display for Waits {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:.1} ms, {:.1} ms", self.p99.as_secs_f64() * 1e3, self.longest.as_secs_f64() * 1e3)
-    }
-}
-
-/// What another client experiences during `work`.
-fn probing<T>(nodes: &[SocketAddr], work: impl FnOnce() -> Result<T>) -> Result<(T, Waits)> {
-    let (stream, done) = (publisher(nodes)?, AtomicBool::new(false));
+/// What another client of `node` experiences during `work`.
+fn probing(node: SocketAddr, work: impl FnOnce() -> Result<()>) -> Result<Probed> {
+    let (begun, publisher, done) = (Instant::now(), Publisher::connect(node)?, AtomicBool::new(false));
     std::thread::scope(|threads| {
-        let probe = threads.spawn(|| probe(stream, &done));
-        let worked = work();
+        let probe = threads.spawn(|| probe(publisher, &done));
+        let worked = work().map(|()| begun.elapsed());
         done.store(true, Ordering::Relaxed);
-        let waits = probe.join().map_err(|_| anyhow::anyhow!("the probe panicked"))?;
-        Ok((worked?, waits?))
+        let took = worked?;
+        let waits_ns = probe.join().map_err(|_| anyhow::anyhow!("the probe panicked"))??;
+        let [p99_ms, longest_ms] = [0.99, 1.0].map(|share| percentile(&waits_ns, share) as f64 / 1e6);
+        Ok(Probed { took, p99_ms, longest_ms })
     })
 }
 
-/// Stores retained messages one by one, which replace each other, until `done`.
-fn probe(mut stream: TcpStream, done: &AtomicBool) -> Result<Waits> {
-    let mut waits = Vec::new();
+/// Stores retained messages one by one until `done`, and returns their waits in nanoseconds, sorted.
+fn probe(mut publisher: Publisher, done: &AtomicBool) -> Result<Vec<u64>> {
+    let mut waits_ns = Vec::new();
     for topic in (0..PROBED_TOPICS).cycle() {
-        let mut publish = wire::publish(&format!("scale-probe/{topic}"), 1, b"retained");
-        publish[0] |= wire::RETAIN;
+        let publish = publisher::retained(&format!("scale-probe/{topic}"));
         let begun = Instant::now();
-        stream.write_all(&publish)?;
-        acknowledged(&mut stream)?;
-        waits.push(begun.elapsed());
+        publisher.store(&[publish])?;
+        waits_ns.push(begun.elapsed().as_nanos() as u64);
         if done.load(Ordering::Relaxed) {
             break;
         }
         std::thread::sleep(PROBE_PAUSE);
     }
-    waits.sort_unstable();
-    Ok(Waits { p99: waits[waits.len() * 99 / 100], longest: waits[waits.len() - 1] })
+    waits_ns.sort_unstable();
+    Ok(waits_ns)
 }
 
 #[cfg(test)]
