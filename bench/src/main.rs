@@ -88,6 +88,9 @@ struct Scale {
     /// Connections to one node; more than the limit of descriptors needs `ulimit -n`
     #[arg(long, default_value_t = 15_000)]
     connections: usize,
+    /// Directory for the chart, scale.svg
+    #[arg(long)]
+    out: Option<PathBuf>,
 }
 
 #[derive(Args)]
@@ -219,8 +222,15 @@ fn measure_growth(asked: Scale) -> Result<()> {
         (asked.connections, Broker::start_one, scale::connections),
     ];
     println!("{}", scale::LEGEND);
+    let mut growths = Vec::new();
     for (size, start, measure) in all.into_iter().filter(|(size, ..)| *size > 0) {
-        measure(&mut start(&broker)?, size)?;
+        growths.push(measure(&mut start(&broker)?, size)?);
+        // After each, since the next may fail.
+        if let Some(folder) = &asked.out {
+            fs::create_dir_all(folder)
+                .and_then(|()| fs::write(folder.join("scale.svg"), scale::picture(&growths)))
+                .with_context(|| format!("writing to {}", folder.display()))?;
+        }
     }
     Ok(())
 }

@@ -14,8 +14,9 @@ const RIGHT: f64 = WIDTH - 90.0;
 const ROW: f64 = 18.0;
 const GAP: f64 = 12.0;
 const TOP: f64 = 44.0;
+pub(crate) const OUR_COLOUR: &str = "#1769aa";
 const COLOURS: [(&str, &str); 7] = [
-    ("mqtt-broker", "#1769aa"),
+    ("mqtt-broker", OUR_COLOUR),
     ("floor", "#9e9e9e"),
     ("mosquitto", "#c0392b"),
     ("rmqttd", "#e08e0b"),
@@ -93,11 +94,7 @@ fn chart(title: &str, groups: &[(&str, Vec<Bar>)]) -> Option<String> {
     }
     let rows: usize = groups.iter().map(|(_, bars)| bars.len()).sum();
     let height = TOP + rows as f64 * ROW + groups.len() as f64 * GAP;
-    let mut out = format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {height}\" font-family=\"sans-serif\" \
-         font-size=\"12\">\n<rect width=\"100%\" height=\"100%\" fill=\"white\"/>\n\
-         <text x=\"10\" y=\"24\" font-size=\"15\">{title}; logarithmic</text>\n"
-    );
+    let mut out = begin(WIDTH, height, &format!("{title}; logarithmic"));
     let mut y = TOP;
     for (title, bars) in groups {
         let _ = writeln!(out, "<text x=\"10\" y=\"{}\">{title}</text>", y + 13.0);
@@ -124,6 +121,15 @@ fn chart(title: &str, groups: &[(&str, Vec<Bar>)]) -> Option<String> {
     }
     out.push_str("</svg>\n");
     Some(out)
+}
+
+/// The beginning of a picture, up to its title.
+pub(crate) fn begin(width: f64, height: f64, title: &str) -> String {
+    format!(
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width} {height}\" font-family=\"sans-serif\" \
+         font-size=\"12\">\n<rect width=\"100%\" height=\"100%\" fill=\"white\"/>\n\
+         <text x=\"10\" y=\"24\" font-size=\"15\">{title}</text>\n"
+    )
 }
 
 /// Length of a bar between the lowest and the highest value.

@@ -2,6 +2,7 @@
 //! Each is measured, and printed, at a hundredth, a tenth and all of its size.
 
 mod growth;
+mod picture;
 
 use std::io::{Read as _, Write as _};
 use std::net::SocketAddr;
@@ -20,6 +21,7 @@ use crate::{cluster, wire};
 
 use growth::Cell;
 pub use growth::Growth;
+pub use picture::picture;
 
 /// Explains the headings of the results.
 pub const LEGEND: &str = "A wait is that of another client for the PUBACK of a stored message; p99: 99 of 100 within.";
