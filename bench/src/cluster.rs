@@ -77,6 +77,12 @@ pub(crate) fn wait_until_whole(nodes: &[SocketAddr], patience: Duration) -> Resu
     wait_until_all_say(nodes, patience, is_whole).context("waiting for a whole cluster")
 }
 
+/// Waits until the cluster is whole, and every node leads its share of the shards.
+pub(crate) fn wait_until_all_lead(nodes: &[SocketAddr]) -> Result<()> {
+    wait_until_all_say(nodes, WHOLE_MAX, |said| is_whole(said) && all_lead(said))
+        .context("waiting for a whole cluster in which every node leads its share")
+}
+
 /// The number of shards in the cluster of `node`.
 pub(crate) fn shards(node: SocketAddr) -> Result<u16> {
     let said = describe(node)?;
@@ -102,6 +108,12 @@ fn is_whole(said: &str) -> bool {
     said.contains("\"failover_ready\":true")
 }
 
+fn all_lead(said: &str) -> bool {
+    let led = numbers(said, "shards_led");
+    let share = led.iter().sum::<u16>() / NODES;
+    share > 0 && led.iter().all(|led| *led >= share)
+}
+
 /// The values of all fields with this name.
 fn numbers(said: &str, field: &str) -> Vec<u16> {
     said.split(&format!("\"{field}\":"))
@@ -123,6 +135,14 @@ fn describe(node: SocketAddr) -> Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_node_that_has_returned_must_lead_its_share() {
+        let said = |led: [u16; 3]| led.map(|led| format!(r#"{{"shards_led":{led},"replicas":16}}"#)).join(",");
+        assert!(all_lead(&said([5, 6, 5])));
+        assert!(!all_lead(&said([8, 7, 1])));
+        assert!(!all_lead(""));
+    }
 
     #[test]
     fn a_node_of_rabbitmq_knows_its_place_and_keeps_queues_on_a_majority() -> Result<()> {

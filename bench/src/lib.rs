@@ -3,7 +3,8 @@
 //! [`scenario`] names what is measured and [`side_by_side`] measures it; [`load`], [`latency`], [`idle`] and [`trie`]
 //! are the four kinds of measurement. [`broker`] starts the brokers, one node or three; [`running`] reads their CPU time and
 //! memory from `/proc`; [`peers`] builds those that Debian does not have, and [`floor`] is the least that a broker can do. [`report`],
-//! [`plot`] and [`bars`] show the results. [`scale`] shows how a cluster grows. [`instructions`] counts what a message costs, for CI. [`wire`] has its own encoder: a load generator must cost less than the
+//! [`plot`] and [`bars`] show the results. [`scale`] shows how a cluster grows, and [`failover`] how soon it gets over the loss of a node.
+//! [`instructions`] counts what a message costs, for CI. [`wire`] has its own encoder: a load generator must cost less than the
 //! broker, and must not share its bugs. This project's broker runs with its default settings, except for a single
 //! worker on its single core.
 
@@ -11,6 +12,7 @@ pub mod bars;
 pub mod broker;
 pub mod client;
 mod cluster;
+pub mod failover;
 pub mod figure;
 pub mod floor;
 pub mod idle;

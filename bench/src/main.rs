@@ -14,7 +14,7 @@ use mqtt_bench::running::Running;
 use mqtt_bench::scale::Growth;
 use mqtt_bench::scenario::{self, Kind, Scenario};
 use mqtt_bench::side_by_side::{self, LOAD_CORE, Plan};
-use mqtt_bench::{bars, floor, instructions, load, plot, running, scale, trie};
+use mqtt_bench::{bars, failover, floor, instructions, load, plot, running, scale, trie};
 
 /// The allocator of the broker, since the trie is measured in this process.
 #[global_allocator]
@@ -61,6 +61,15 @@ enum What {
     },
     /// Show how a cluster of three grows with its sessions and connections
     Scale(Scale),
+    /// Measure how soon a cluster of three stores messages again after a node is killed or frozen
+    Failover {
+        /// Path of this project's broker [default: beside this program]
+        #[arg(long)]
+        broker: Option<PathBuf>,
+        /// Number of SIGKILLs, and of SIGSTOPs
+        #[arg(long, default_value_t = 50)]
+        rounds: usize,
+    },
     /// Count the instructions that the broker executes for a message, and compare them with the record
     Instructions(Instructions),
     /// Run the minimal broker
@@ -191,6 +200,11 @@ fn main() -> Result<()> {
             Ok(())
         }
         What::Scale(asked) => measure_growth(asked),
+        What::Failover { broker, rounds } => {
+            let mut cluster = Broker::Ours(our_broker(broker)?).start_cluster()?;
+            print!("{}", bars::markdown(&failover::run(&mut cluster, rounds)?));
+            Ok(())
+        }
         What::Instructions(asked) => count_instructions(asked),
         What::Floor { port } => {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use tempfile::TempDir;
 
 use crate::{client, wire};
@@ -70,6 +70,30 @@ impl Running {
     pub fn start_again(&mut self, number: usize) -> Result<()> {
         self.processes[number] = self.commands[number].spawn()?;
         Ok(())
+    }
+
+    /// SIGSTOP of the process with this number; returns when all its threads stand still.
+    pub fn freeze(&mut self, number: usize) -> Result<()> {
+        let id = self.signal(number, libc::SIGSTOP)?;
+        let mut status = 0;
+        // SAFETY: `status` outlives the call.
+        let result = unsafe { libc::waitpid(id, &mut status, libc::WUNTRACED) };
+        ensure!(result == id && libc::WIFSTOPPED(status), "process {id} did not freeze: {}", self.last_words());
+        Ok(())
+    }
+
+    /// Lets it go on after [`Running::freeze`].
+    pub fn thaw(&mut self, number: usize) -> Result<()> {
+        self.signal(number, libc::SIGCONT).map(drop)
+    }
+
+    /// Sends a signal to the process with this number, and returns its process id.
+    fn signal(&self, number: usize, signal: libc::c_int) -> Result<libc::pid_t> {
+        let id = self.processes[number].id().try_into()?;
+        // SAFETY: the call takes nothing but numbers.
+        let result = unsafe { libc::kill(id, signal) };
+        ensure!(result == 0, "sending signal {signal} to process {id}: {}", std::io::Error::last_os_error());
+        Ok(id)
     }
 
     fn wait_until_all_accept(&mut self, name: &str) -> Result<()> {
