@@ -1,7 +1,8 @@
 //! Instructions that the broker executes for a message, counted by callgrind. Unlike a time, the number hardly changes when the machine is
 //! busy, so a test can hold it.
 
-use std::collections::BTreeMap;
+mod record;
+
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -14,6 +15,9 @@ use anyhow::{Context as _, Result, bail, ensure};
 use crate::client::{self, Client};
 use crate::wire;
 
+use record::total;
+pub use record::{Counts, from_text, to_text};
+
 /// Messages that a publisher writes at once, which the broker finds in one read.
 const BATCH: u16 = 50;
 /// Messages before the count begins: tables have grown and caches are filled by then.
@@ -22,8 +26,6 @@ const WARM_UP: u32 = 2_000;
 const COUNTED: u32 = 4_000;
 /// How long the broker may take to start under callgrind, and to write a count.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// From this much fewer on, the record has to be renewed, or the next growth would go unnoticed.
-const RECORD_IS_OLD: f64 = 0.9;
 
 /// One way of a message through the broker.
 struct Way {
@@ -47,45 +49,14 @@ const WAYS: [Way; 5] = [
     Way { name: "qos1-persistent", qos: 1, subscribers: 1, persistent: true, threads: 2, growth_max: 1.2 },
 ];
 
-/// Instructions per published message, by the name of the way.
-pub type Counts = BTreeMap<String, u64>;
-
 /// Counts all ways through the broker at `program`, a release build.
 pub fn count(program: &Path) -> Result<Counts> {
     WAYS.iter().map(|way| Ok((way.name.to_owned(), way.count(program).with_context(|| way.name.to_owned())?))).collect()
 }
 
-/// The counts as lines of `NAME COUNT`.
-pub fn to_text(counts: &Counts) -> String {
-    counts.iter().map(|(name, count)| format!("{name} {count}\n")).collect()
-}
-
-/// Reads what [`to_text`] wrote; lines that begin with `#` are ignored.
-pub fn from_text(text: &str) -> Result<Counts> {
-    let lines = text.lines().filter(|line| !line.starts_with('#') && !line.is_empty());
-    let pair = |line: &str| {
-        let (name, count) = line.split_once(' ')?;
-        Some((name.to_owned(), count.parse().ok()?))
-    };
-    lines.map(|line| pair(line).with_context(|| format!("expected 'NAME COUNT', found {line:?}"))).collect()
-}
-
-/// What is wrong with `counted`, one line for each way that costs more than recorded, or so much less that the record is of no use.
+/// What is wrong with `counted`, by the growth that each way is allowed.
 pub fn judge(counted: &Counts, recorded: &Counts) -> Vec<String> {
-    let growth_max = |name| WAYS.iter().find(|way| way.name == name).map_or(1.0, |way| way.growth_max);
-    let judged = counted.iter().filter_map(|(name, now)| {
-        let Some(before) = recorded.get(name) else {
-            return Some(format!("{name}: {now} instructions, and no record"));
-        };
-        let times = *now as f64 / *before as f64;
-        let what = match times {
-            _ if times > growth_max(name) => "more than recorded: find out what was added to each message",
-            _ if times < RECORD_IS_OLD => "fewer than recorded: renew the record",
-            _ => return None,
-        };
-        Some(format!("{name}: {now} instructions, {before} recorded, {what}"))
-    });
-    judged.collect()
+    record::judge(counted, recorded, |name| WAYS.iter().find(|way| way.name == name).map_or(1.0, |way| way.growth_max))
 }
 
 impl Way {
@@ -239,11 +210,6 @@ impl Counted {
             std::thread::sleep(Duration::from_millis(20));
         }
     }
-}
-
-/// The total of one of callgrind's files.
-fn total(text: &str) -> Option<u64> {
-    text.lines().rev().find_map(|line| line.strip_prefix("totals: "))?.trim().parse().ok()
 }
 
 impl Drop for Counted {
