@@ -10,17 +10,12 @@ pub(crate) fn split_level(text: &str) -> (&str, Option<&str>) {
 
 /// The levels of `filter` before its first wildcard (`None` if there are none), and the rest.
 pub(crate) fn literal_run(filter: &str) -> (Option<&str>, Option<&str>) {
-    let mut start = 0;
-    loop {
-        let (level, after) = split_level(&filter[start..]);
-        if level == "+" || level == "#" {
-            let run = start.checked_sub(1).map(|end| &filter[..end]);
-            return (run, Some(&filter[start..]));
-        }
-        match after {
-            Some(_) => start += level.len() + 1,
-            None => return (Some(filter), None),
-        }
+    let is_level = |at: &usize| (*at == 0 || filter[..*at].ends_with('/')) && split_level(&filter[*at..]).0.len() == 1;
+    // The search for one character goes through many bytes at a time.
+    let first = |wildcard| filter.match_indices(wildcard).map(|(at, _)| at).find(is_level);
+    match [first('+'), first('#')].into_iter().flatten().min() {
+        Some(start) => (start.checked_sub(1).map(|end| &filter[..end]), Some(&filter[start..])),
+        None => (Some(filter), None),
     }
 }
 
