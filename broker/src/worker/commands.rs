@@ -3,6 +3,8 @@
 use std::collections::VecDeque;
 use std::rc::Rc;
 
+use smallvec::SmallVec;
+
 use super::connections::{Outgoing, content_of, expired_content_of, name_topic};
 use super::core::{Core, Drain};
 use super::exactly_once::acknowledgement;
@@ -21,8 +23,8 @@ use crate::message::Message;
 use crate::protocol::{PacketType, ReasonCode, Version};
 use crate::shard::{Delivery, Evicted, Outcome, Refusal};
 
-/// Batches of QoS 0 behind which a worker looks for one that may pass them.
-const PASSED_BATCHES_MAX: usize = 32;
+/// Commands behind which a worker looks for one that may pass them.
+const PASSED_MAX: usize = 64;
 
 /// Commands that are not carried out yet.
 ///
@@ -73,11 +75,34 @@ impl Commands {
             ToWorker::ForwardBatch { messages, .. } => messages.iter().all(|(_, message)| Flow::of(message) == flow),
             _ => false,
         };
-        let near = self.messages.iter().take(PASSED_BATCHES_MAX);
+        let near = self.messages.iter().take(PASSED_MAX);
         let at = near.take_while(|command| is_batch_of(command, Flow::Unacknowledged)).count();
         let is_awaited = |command| is_batch_of(command, Flow::Acknowledged);
         self.has_passed = !self.has_passed && at > 0 && self.messages.get(at).is_some_and(is_awaited);
         self.messages.remove(if self.has_passed { at } else { 0 })
+    }
+
+    /// The next acknowledgement or delivery that waits only for routes, and for answers to other connections. Thousands of topic
+    /// filters take many turns; `restoring` is the connection whose filters are being added.
+    fn next_passing(&mut self, restoring: Option<ConnectionKey>) -> Option<ToWorker> {
+        let mut passed = SmallVec::<[ConnectionKey; 8]>::from_iter(restoring);
+        for (at, command) in self.others.iter().enumerate().take(PASSED_MAX) {
+            match command {
+                ToWorker::Published { connection, .. } | ToWorker::Deliver { connection, .. } => {
+                    if !passed.contains(&key_of(*connection)) {
+                        return self.others.remove(at);
+                    }
+                }
+                ToWorker::Opened { connection, .. }
+                | ToWorker::Attach { connection, .. }
+                | ToWorker::Subscribed { connection, .. }
+                | ToWorker::Settled { connection, .. }
+                | ToWorker::Enqueued { connection, .. } => passed.push(key_of(*connection)),
+                ToWorker::Routes { .. } => {}
+                _ => break,
+            }
+        }
+        None
     }
 
     /// Ends a turn, in which these messages were begun and not finished.
@@ -102,6 +127,13 @@ impl Core {
         if !written && self.commands.others_left {
             return true;
         }
+        if self.commands_wait {
+            let restoring = self.restoring.as_ref().map(|restoring| restoring.key);
+            for _ in 0..PASSED_MAX {
+                let Some(command) = self.commands.next_passing(restoring) else { break };
+                self.carry_out_one(command, u64::MAX);
+            }
+        }
         let ends = self.work() + COMMANDS_WORK_MAX;
         self.restore(ends);
         if self.restoring.is_some() {
@@ -110,86 +142,7 @@ impl Core {
         }
         let mut begun = None;
         while let Some(command) = self.commands.next(written) {
-            if self.tracer.is_some() {
-                self.trace_command(&command);
-            }
-            match command {
-                ToWorker::Opened { connection, outcome } => {
-                    self.open_answered(key_of(connection));
-                    self.opened(key_of(connection), outcome);
-                    self.restore(ends);
-                }
-                ToWorker::Subscribed { connection, token, outcome } => {
-                    self.subscribed(key_of(connection), token, outcome);
-                }
-                ToWorker::Published { connection, token, outcome } => {
-                    self.published(key_of(connection), token, &outcome);
-                    if let Outcome::Refused(_) = outcome {
-                        self.tell(ToCluster::HeardRefusal { connection, token });
-                    }
-                }
-                ToWorker::ExchangeEnded { connection, packet_id, outcome } => {
-                    self.exchange_ended(key_of(connection), packet_id, &outcome);
-                }
-                ToWorker::Acknowledged { connection, epoch, received } => {
-                    if self.holds(key_of(connection), epoch) {
-                        self.received(key_of(connection), &received);
-                    }
-                }
-                ToWorker::Settled { connection, token } => self.settled(key_of(connection), token),
-                ToWorker::Unsettled { connection, token } => self.unsettled(key_of(connection), token),
-                ToWorker::Overdue { connection, token } => {
-                    self.overdue(key_of(connection));
-                    self.tell(ToCluster::HeardRefusal { connection, token });
-                }
-                ToWorker::Arrived { connection, token } => self.arrived(key_of(connection), token),
-                ToWorker::Echo { token } => {
-                    for peer in &mut self.peers {
-                        peer.in_a_hurry = true;
-                    }
-                    self.tell(ToCluster::Echoed { token });
-                }
-                ToWorker::Deliver { connection, epoch, deliveries } => {
-                    if self.holds(key_of(connection), epoch) {
-                        self.deliver(key_of(connection), deliveries);
-                    }
-                }
-                ToWorker::Attach { connection, client_id, epoch } => {
-                    self.attach(key_of(connection), client_id, epoch);
-                }
-                ToWorker::Retained { connection, token, messages, next } => {
-                    self.retained(key_of(connection), token, messages, next);
-                }
-                ToWorker::Enqueued { connection, token, outcome } => {
-                    self.enqueued(key_of(connection), token, outcome);
-                }
-                ToWorker::Forward(messages) => begun = self.forward(messages, ends),
-                ToWorker::ForwardBatch { batch, messages } => {
-                    begun = self.forward_batch(batch, messages, ends);
-                }
-                ToWorker::FromPeer { peer, messages } => {
-                    begun = self.forward_from_peer(peer, messages, ends);
-                }
-                ToWorker::TookPublishes { flow, bytes } => self.took_publishes(flow, bytes),
-                ToWorker::PeerTook { peer, batches, taken } => self.peer_took(peer, batches, taken),
-                ToWorker::LeaseOut { lease, message } => self.lease_out(lease, message),
-                ToWorker::Routes { number, changes } => self.apply_routes(number, &changes),
-                ToWorker::Evict { connection, client_id, epoch, why } => {
-                    self.evict(key_of(connection), client_id, epoch, why);
-                }
-                ToWorker::Originate { token, message, author } => self.originate(token, message, &author),
-                ToWorker::Choose { token, wanted } => self.choose(token, &wanted),
-                ToWorker::Serving(serving) => self.serve(serving),
-                ToWorker::Fenced => {
-                    if !faults::has(Bug::IgnoreEviction) {
-                        self.close_sessions(Ending::Evicted);
-                    }
-                    self.connections.promises.fenced();
-                }
-                ToWorker::Drain { rate } => {
-                    self.draining = Some(Drain { rate: rate.max(1), credit: 0, next: 0 });
-                }
-            }
+            begun = self.carry_out_one(command, ends);
             if self.work() > ends {
                 break;
             }
@@ -198,6 +151,91 @@ impl Core {
         self.check_promises();
         self.commands_wait = !written || self.work() > ends;
         self.commands_wait || self.restoring.is_some() || !self.commands.is_empty()
+    }
+
+    /// Carries out a command. Returns the messages of it that are left when the work has reached `ends`.
+    fn carry_out_one(&mut self, command: ToWorker, ends: u64) -> Option<ToWorker> {
+        if self.tracer.is_some() {
+            self.trace_command(&command);
+        }
+        match command {
+            ToWorker::Opened { connection, outcome } => {
+                self.open_answered(key_of(connection));
+                self.opened(key_of(connection), outcome);
+                self.restore(ends);
+            }
+            ToWorker::Subscribed { connection, token, outcome } => {
+                self.subscribed(key_of(connection), token, outcome);
+            }
+            ToWorker::Published { connection, token, outcome } => {
+                self.published(key_of(connection), token, &outcome);
+                if let Outcome::Refused(_) = outcome {
+                    self.tell(ToCluster::HeardRefusal { connection, token });
+                }
+            }
+            ToWorker::ExchangeEnded { connection, packet_id, outcome } => {
+                self.exchange_ended(key_of(connection), packet_id, &outcome);
+            }
+            ToWorker::Acknowledged { connection, epoch, received } => {
+                if self.holds(key_of(connection), epoch) {
+                    self.received(key_of(connection), &received);
+                }
+            }
+            ToWorker::Settled { connection, token } => self.settled(key_of(connection), token),
+            ToWorker::Unsettled { connection, token } => self.unsettled(key_of(connection), token),
+            ToWorker::Overdue { connection, token } => {
+                self.overdue(key_of(connection));
+                self.tell(ToCluster::HeardRefusal { connection, token });
+            }
+            ToWorker::Arrived { connection, token } => self.arrived(key_of(connection), token),
+            ToWorker::Echo { token } => {
+                for peer in &mut self.peers {
+                    peer.in_a_hurry = true;
+                }
+                self.tell(ToCluster::Echoed { token });
+            }
+            ToWorker::Deliver { connection, epoch, deliveries } => {
+                if self.holds(key_of(connection), epoch) {
+                    self.deliver(key_of(connection), deliveries);
+                }
+            }
+            ToWorker::Attach { connection, client_id, epoch } => {
+                self.attach(key_of(connection), client_id, epoch);
+            }
+            ToWorker::Retained { connection, token, messages, next } => {
+                self.retained(key_of(connection), token, messages, next);
+            }
+            ToWorker::Enqueued { connection, token, outcome } => {
+                self.enqueued(key_of(connection), token, outcome);
+            }
+            ToWorker::Forward(messages) => return self.forward(messages, ends),
+            ToWorker::ForwardBatch { batch, messages } => {
+                return self.forward_batch(batch, messages, ends);
+            }
+            ToWorker::FromPeer { peer, messages } => {
+                return self.forward_from_peer(peer, messages, ends);
+            }
+            ToWorker::TookPublishes { flow, bytes } => self.took_publishes(flow, bytes),
+            ToWorker::PeerTook { peer, batches, taken } => self.peer_took(peer, batches, taken),
+            ToWorker::LeaseOut { lease, message } => self.lease_out(lease, message),
+            ToWorker::Routes { number, changes } => self.apply_routes(number, &changes),
+            ToWorker::Evict { connection, client_id, epoch, why } => {
+                self.evict(key_of(connection), client_id, epoch, why);
+            }
+            ToWorker::Originate { token, message, author } => self.originate(token, message, &author),
+            ToWorker::Choose { token, wanted } => self.choose(token, &wanted),
+            ToWorker::Serving(serving) => self.serve(serving),
+            ToWorker::Fenced => {
+                if !faults::has(Bug::IgnoreEviction) {
+                    self.close_sessions(Ending::Evicted);
+                }
+                self.connections.promises.fenced();
+            }
+            ToWorker::Drain { rate } => {
+                self.draining = Some(Drain { rate: rate.max(1), credit: 0, next: 0 });
+            }
+        }
+        None
     }
 
     /// Sets whether this node may serve. If it may not for too long, its clients are disconnected so that they try

@@ -421,7 +421,7 @@ impl Core {
 
 /// A session whose subscriptions are being restored.
 pub(super) struct Restoring {
-    key: ConnectionKey,
+    pub(super) key: ConnectionKey,
     subscriptions: std::vec::IntoIter<Subscription>,
     /// Its retained messages that are still to be sent, by filter.
     retained_backlog: Vec<(Arc<str>, RetainedPosition)>,

@@ -409,3 +409,32 @@ fn k13_messages_whose_publishers_wait_take_turns_with_a_flood_of_qos_0_from_othe
         }
     });
 }
+
+#[test]
+fn k13_an_acknowledgement_does_not_wait_for_the_filters_of_a_session_that_returns() {
+    run_test(async {
+        let node = Node::start(1);
+        let mut other = node.connect(0, Version::V5, "other").await;
+        node.route(crate::cluster_messages::RouteOwner::Shard(crate::identity::ShardId(0)), "kept");
+        node.cluster.borrow_mut().answers_publishes = false;
+        other.publish(QoS::AtLeastOnce, 7, "kept", "").await;
+        node.cluster.borrow_mut().told.clear();
+        node.cluster.borrow_mut().holds_openings = true;
+        let options = SubscriptionOptions::default();
+        let subscriptions = (10_000..19_000).map(|number| Subscription { filter: number.to_string().into(), options });
+        let (subscriptions, retained_backlog) = (subscriptions.collect(), Vec::new());
+        node.cluster.borrow_mut().next_opened =
+            Some(Outcome::Opened { epoch: 100, session_present: true, subscriptions, retained_backlog });
+        let mut client = node.open(0).await;
+        client.connect_with(Version::V5, "client", false, &PropertiesBuilder::new()).await;
+        let routes =
+            || node.cluster.borrow().told.iter().filter(|told| matches!(told, ToCluster::Route { .. })).count();
+        node.until("it is asked for", |cluster| matches!(cluster.told.last(), Some(ToCluster::Open(_)))).await;
+        node.cluster.borrow_mut().holds_openings = false;
+        node.answer_openings();
+        let (connection, _) = node.holder("other");
+        node.command(0, ToWorker::Published { connection, token: 0, outcome: Outcome::Stored(1) });
+        other.expect(puback(7)).await;
+        assert!((1..4_500).contains(&routes()), "it came after {} filters", routes());
+    });
+}
