@@ -109,20 +109,21 @@ impl Brokers {
     /// [too long](Cost::is_bearable). Once may be the fault of something else on this machine.
     #[track_caller]
     pub(crate) fn serve_others_during<T: Send>(&self, mut attack: impl FnMut() -> T + Send) -> T {
+        // Nobody attacks these: their clients show what it costs to share processors and disk with an attack.
+        let neighbours = std::env::var_os("NEIGHBOURS")
+            .map(|_| if self.nodes.len() == 1 { Brokers::one("") } else { Brokers::three("") });
         let mut tries = 0;
         let outcome = loop {
             tries += 1;
             let before = (self.elections(), self.lines(CUT_OFF));
-            let mut bystanders: Vec<Bystander> = self.addresses.iter().map(|node| Bystander::start(*node)).collect();
-            if let [first, .., last] = self.addresses[..] {
-                bystanders.push(Bystander::between(first, last));
-            }
+            let (bystanders, beside) = (self.bystanders(), neighbours.as_ref().map(Brokers::bystanders));
             std::thread::sleep(CALM);
             let begun = Instant::now();
             let outcome = from_elsewhere(&mut attack);
-            let costs: Vec<Cost> = bystanders.into_iter().map(|bystander| bystander.end(begun)).collect();
-            let worst = costs.into_iter().max_by(|a, b| a.ratio().total_cmp(&b.ratio())).unwrap();
-            println!("| {} | {worst} |", std::thread::current().name().unwrap_or_default());
+            let worst = Cost::worst(bystanders, begun);
+            let beside =
+                beside.map_or(String::new(), |beside| format!(" {:.1?} |", Cost::worst(beside, begun).attacked));
+            println!("| {} | {worst} |{beside}", std::thread::current().name().unwrap_or_default());
             let after = (self.elections(), self.lines(CUT_OFF));
             if worst.is_bearable() && after == before {
                 break outcome;
@@ -137,6 +138,15 @@ impl Brokers {
             assert!(node.ask("GET /readyz").contains(" 200 "));
         }
         outcome
+    }
+
+    /// A bystander at every node, and one between two nodes.
+    fn bystanders(&self) -> Vec<Bystander> {
+        let mut bystanders: Vec<Bystander> = self.addresses.iter().map(|node| Bystander::start(*node)).collect();
+        if let [first, .., last] = self.addresses[..] {
+            bystanders.push(Bystander::between(first, last));
+        }
+        bystanders
     }
 
     /// How many lines of all logs have one of these words.
@@ -194,6 +204,12 @@ pub(crate) struct Cost {
 }
 
 impl Cost {
+    /// Ends bystanders; the most that the attack which began then has cost one of them.
+    fn worst(bystanders: Vec<Bystander>, attacked: Instant) -> Cost {
+        let costs = bystanders.into_iter().map(|bystander| bystander.end(attacked));
+        costs.max_by(|a, b| a.ratio().total_cmp(&b.ratio())).unwrap()
+    }
+
     fn ratio(&self) -> f64 {
         self.attacked.as_secs_f64() / self.calm.as_secs_f64()
     }
