@@ -346,9 +346,9 @@ async fn queues(State(shared): State<Arc<Shared>>) -> Response {
 /// Sets the limits of the session queues for the whole cluster. Missing keys get their defaults.
 async fn set_queues(State(shared): State<Arc<Shared>>, body: String) -> Response {
     match serde_json::from_str::<QueuePolicy>(&body) {
-        Ok(queues) => match queues.fault() {
-            None => ask_queues(&shared, Some(queues)).await,
-            Some(fault) => refuse(StatusCode::UNPROCESSABLE_ENTITY, &fault),
+        Ok(queues) => match queues.check() {
+            Ok(()) => ask_queues(&shared, Some(queues)).await,
+            Err(error) => refuse(StatusCode::UNPROCESSABLE_ENTITY, &error.to_string()),
         },
         Err(error) => {
             let what = format!(

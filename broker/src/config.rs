@@ -22,7 +22,7 @@ use rustls_pki_types::ServerName;
 
 use crate::auth::{ClientIdRule, IssuerSettings, LoginServerSettings};
 use crate::cli::Run;
-use crate::limits::{self, ClientLimits, QUEUES_BYTES_MAX, QUEUES_MESSAGES_MAX};
+use crate::limits::{self, ClientLimits};
 use crate::log_format::LogFormat;
 use crate::shard::QueuePolicy;
 use crate::shared_subscription::Strategy;
@@ -256,18 +256,17 @@ impl Config {
 }
 
 fn queues(file: file::Queues) -> Result<QueuePolicy, ConfigError> {
-    let file::Queues { overflow, messages_max, bytes_max } = file;
+    let file::Queues { overflow, messages_max, bytes_max, classes, per_shard } = file;
     let default = QueuePolicy::default();
-    let within = |key: &str, value: Option<u64>, default: u64, max: u64| match value {
-        None => Ok(default),
-        Some(value) if (1..=max).contains(&value) => Ok(value),
-        Some(value) => Err(ConfigError::value(key, value, &format!("choose from 1 to {max}"))),
-    };
-    Ok(QueuePolicy {
+    let policy = QueuePolicy {
         overflow: overflow.unwrap_or_default(),
-        messages_max: within("queues.messages_max", messages_max, default.messages_max, QUEUES_MESSAGES_MAX)?,
-        bytes_max: within("queues.bytes_max", bytes_max, default.bytes_max, QUEUES_BYTES_MAX)?,
-    })
+        messages_max: messages_max.unwrap_or(default.messages_max),
+        bytes_max: bytes_max.unwrap_or(default.bytes_max),
+        classes: classes.unwrap_or_default().into(),
+        per_shard: per_shard.unwrap_or_default(),
+    };
+    policy.check().map_err(|error| ConfigError::value(&error.key, &error.value, &error.remedy))?;
+    Ok(policy)
 }
 
 /// An interval in seconds; `None` for 0, which means never.

@@ -301,7 +301,28 @@ pub const QUEUES_MESSAGES_MAX: u64 = 10_000_000;
 /// (`queues.bytes_max`), and [`QUEUE_ENTRY_BYTES`] for each message; policy as above.
 pub const SESSION_QUEUE_BYTES_MAX: usize = 64 << 20;
 /// Greatest value of `queues.bytes_max`.
-pub const QUEUES_BYTES_MAX: u64 = SHARD_QUEUE_BYTES_MAX as u64 / 2;
+pub const QUEUES_BYTES_MAX: u64 = 128 << 20;
+/// Entries of `queues.classes`.
+pub const QUEUE_CLASSES_MAX: usize = 32;
+/// Characters in the name of a class.
+pub const QUEUE_CLASS_NAME_LENGTH_MAX: usize = 63;
+/// Characters in a pattern of a class. The longest list of classes fits into [`ADMIN_BODY_BYTES_MAX`].
+pub const QUEUE_CLASS_PATTERN_LENGTH_MAX: usize = 128;
+/// Range of `queues.per_shard.sessions_max`.
+pub const SHARD_SESSIONS_RANGE: std::ops::RangeInclusive<u64> = 100..=8_000_000;
+/// Range of `queues.per_shard.sessions_bytes_max`.
+pub const SHARD_SESSIONS_BYTES_RANGE: std::ops::RangeInclusive<u64> = 1 << 20..=8 << 30;
+/// Range of `queues.per_shard.retained_messages_max`.
+pub const SHARD_RETAINED_ITEMS_RANGE: std::ops::RangeInclusive<u64> = 100..=5_000_000;
+/// Range of `queues.per_shard.retained_bytes_max`.
+pub const SHARD_RETAINED_BYTES_RANGE: std::ops::RangeInclusive<u64> = 1 << 20..=1 << 30;
+/// Range of `queues.per_shard.queue_bytes_max`. The three greatest sizes together leave 5 of the 16 GiB of a snapshot for
+/// everything else in a shard.
+pub const SHARD_QUEUE_BYTES_RANGE: std::ops::RangeInclusive<u64> = 16 << 20..=2 << 30;
+/// A full shard frees a sixteenth of its queues' limit at a time, but no more than this.
+pub const RELIEF_BYTES_MAX: usize = 16 << 20;
+/// Milliseconds before a full shard that found little to drop goes through its sessions again.
+pub const RELIEF_PAUSE_MS: u64 = 1_000;
 /// Milliseconds between two searches for expired messages in a full queue.
 pub const QUEUE_SWEEP_MS: u64 = 1_000;
 /// Milliseconds between two log lines about the full queue of one session.
@@ -316,14 +337,17 @@ pub const QUEUE_ENTRY_BYTES: usize = 64;
 /// Bytes in all queues of one shard, a message that stands in several counted once. At the bound the largest queues lose their
 /// oldest messages. Where `queues.overflow` lets none be lost, a queue grows no larger than half of what is left, and from half of
 /// the bound on, all queues of one user no larger than what is left: however many are full, there is room for others.
+/// Default of `queues.per_shard.queue_bytes_max`.
 pub const SHARD_QUEUE_BYTES_MAX: usize = 256 << 20;
 /// So much every queue may have, as long as there is room in the shard.
 pub const QUEUE_SHARE_BYTES_MIN: usize = 64 << 10;
 /// Client ids in one shard. More are refused: 0x97 Quota exceeded. From half of it on, so are new persistent sessions of a user who
 /// would then have more of them than he leaves to others.
+/// Default of `queues.per_shard.sessions_max`.
 pub const SHARD_SESSIONS_MAX: usize = 2_000_000;
 /// What persistent sessions and their topic filters take in one shard, as they are counted; new sessions and subscriptions are
 /// refused as above.
+/// Default of `queues.per_shard.sessions_bytes_max`.
 pub const SHARD_SESSIONS_BYTES_MAX: usize = 4 << 30;
 /// What a persistent session counts for beside its client id: about what it takes in memory …
 pub const SESSION_BYTES: usize = 1024;
@@ -525,8 +549,10 @@ pub const ADMIN_REQUEST_WAIT: std::time::Duration = std::time::Duration::from_se
 pub const HEARTBEAT_SILENCE_MAX: std::time::Duration = std::time::Duration::from_secs(30);
 /// Retained messages of one shard. At the limit, a new one is refused: 0x97 Quota exceeded. From half of it on, so are those of a
 /// user who would then have more than he leaves to others.
+/// Default of `queues.per_shard.retained_messages_max`.
 pub const SHARD_RETAINED_ITEMS_MAX: usize = 500_000;
 /// Bytes of topics, properties and payloads of the retained messages of one shard; same policy.
+/// Default of `queues.per_shard.retained_bytes_max`.
 pub const SHARD_RETAINED_BYTES_MAX: usize = 128 << 20;
 /// Clients for which a shard remembers the newest connection that has published a retained message. At the limit it
 /// forgets the one that has not changed for longest: then a late message of an older connection of that client could

@@ -408,7 +408,7 @@ fn cluster_config(config: &Config, store: Store, memory: Arc<MemoryUse>, spans: 
         is_memory_scarce: Box::new(move || memory.is_shared_out()),
         shards: config.shards,
         factor: config.replication_factor,
-        queues: config.queues,
+        queues: config.queues.clone(),
         repair_after: Duration::from_secs(u64::from(config.repair_after_seconds)),
         take_over: config.storage.is_shared().then(|| take_over(config)),
         settings: settings(config),

@@ -13,6 +13,7 @@ mod leases;
 mod overflow;
 mod publisher_epochs;
 mod queue;
+mod queue_policy;
 mod recovery;
 mod relay;
 mod retained;
@@ -40,7 +41,7 @@ pub use command::{
 pub use inspection::{
     SessionList, SharedGroup, SharedGroups, StoredSession, Subscribed, Subscribers, Subscriptions, SubscriptionsOf,
 };
-pub use overflow::{Overflow, QueuePolicy};
+pub use queue_policy::{Overflow, PolicyError, QueueClass, QueueLimits, QueuePolicy, ShardLimits};
 pub use retained::Page;
 pub use session::{Attached, SessionPlace};
 pub use shared_subscriptions::Unassigned;

@@ -65,7 +65,7 @@ paths:
     get:
       summary: >-
         the limits of the queues of persistent sessions in the whole cluster, and what happens at them: `overflow` (`drop_oldest`, `drop_newest`
-        or `refuse`), `messages_max`, `bytes_max`
+        or `refuse`), `messages_max`, `bytes_max`; the `classes` of sessions with other limits; and the limits `per_shard`
       responses: { '200': { description: the limits, content: { application/json: { schema: { $ref: '#/components/schemas/Queues' } } } }, default: { $ref: '#/components/responses/Error' } }
     put:
       summary: sets them at run time; the body has the same form, and what is left out is as by default
@@ -341,6 +341,28 @@ components:
         overflow: { enum: [drop_oldest, drop_newest, refuse] }
         messages_max: { type: integer }
         bytes_max: { type: integer }
+        classes:
+          type: array
+          maxItems: 32
+          description: The first class that matches a session applies. A missing limit is that of the cluster.
+          items:
+            type: object
+            required: [name]
+            properties:
+              name: { type: string }
+              user: { type: [string, 'null'], description: 'A pattern, with `*` for any text.' }
+              client_id: { type: [string, 'null'], description: 'A pattern, with `*` for any text.' }
+              overflow: { enum: [drop_oldest, drop_newest, refuse, null] }
+              messages_max: { type: [integer, 'null'] }
+              bytes_max: { type: [integer, 'null'] }
+        per_shard:
+          type: object
+          properties:
+            sessions_max: { type: integer }
+            sessions_bytes_max: { type: integer }
+            retained_messages_max: { type: integer }
+            retained_bytes_max: { type: integer }
+            queue_bytes_max: { type: integer }
     RecoveryPlan:
       type: object
       properties:
@@ -383,6 +405,7 @@ components:
         oldest_message_at_ms: { type: [integer, 'null'], description: 'When the oldest message in its queue was stored: milliseconds since 1970, to two seconds.' }
         dropped_messages: { type: integer }
         waits_for: { enum: [client, acknowledgements, delivery, null] }
+        queue_class: { type: [string, 'null'], description: The first of `queues.classes` that matches the session. }
     SessionOfNode:
       type: object
       properties:
@@ -396,6 +419,7 @@ components:
         oldest_message_at_ms: { type: [integer, 'null'], description: 'When the oldest message in its queue was stored: milliseconds since 1970, to two seconds.' }
         dropped_messages: { type: integer }
         waits_for: { enum: [client, acknowledgements, delivery, null] }
+        queue_class: { type: [string, 'null'], description: The first of `queues.classes` that matches the session. }
     Subscription:
       type: object
       properties:

@@ -34,6 +34,7 @@ fn stored_session(client_id: &str) -> StoredSession {
         oldest_message_at_ms: Some(1_800_000_000_000),
         dropped_messages: 0,
         waits_for: None,
+        queue_class: None,
     }
 }
 
@@ -1016,13 +1017,16 @@ async fn queues_are_set_for_the_cluster_and_what_is_wrong_is_named() {
         ask(address, "PUT /api/v1/queues", &headers).await
     };
     let (code, body) = ask(address, "GET /api/v1/queues", "").await;
-    let by_default = r#"{"overflow":"drop_oldest","messages_max":100000,"bytes_max":67108864}"#;
-    assert_eq!((code, body.as_str()), (200, by_default));
+    let by_default = r#"{"overflow":"drop_oldest","messages_max":100000,"bytes_max":67108864,"classes":[],"#;
+    assert!(code == 200 && body.starts_with(by_default), "{code} {body}");
     let (code, body) = set(r#"{"overflow":"refuse","messages_max":7}"#).await;
-    assert_eq!((code, body.as_str()), (200, r#"{"overflow":"refuse","messages_max":7,"bytes_max":67108864}"#));
+    let changed = r#"{"overflow":"refuse","messages_max":7,"bytes_max":67108864,"#;
+    assert!(code == 200 && body.starts_with(changed), "{code} {body}");
     for (wrong, named) in [
         (r#"{"overflow":"drop"}"#, "drop_oldest, drop_newest or refuse"),
         (r#"{"messages_max":0}"#, "queues.messages_max: 0: choose from 1"),
+        (r#"{"classes":[{"name":"a"}]}"#, "set user, client_id or both"),
+        (r#"{"per_shard":{"sessions_max":1}}"#, "queues.per_shard.sessions_max: 1: choose from 100"),
         (r#"{"bytes":1}"#, "bytes"),
     ] {
         let (code, body) = set(wrong).await;

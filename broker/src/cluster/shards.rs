@@ -332,10 +332,10 @@ impl ShardHost {
         for shard in self.led() {
             self.pass_time(shard);
             let now = self.with_led(shard, |group, _| group.with(Shard::queue_policy));
-            if let (Some(queues), Some(now)) = (queues, now)
+            if let (Some(queues), Some(now)) = (&queues, &now)
                 && queues != now
             {
-                self.push(shard, Command::SetQueues(queues), ReplyTo::Nobody);
+                self.push(shard, Command::SetQueues(queues.clone()), ReplyTo::Nobody);
             }
             let scarce = self.deps.directory.is_memory_scarce();
             if self.with_led(shard, |group, _| group.with(Shard::is_memory_scarce)).is_some_and(|now| now != scarce) {

@@ -12,7 +12,7 @@ use serde::Deserialize;
 use super::error::ConfigError;
 use crate::limits::ClientLimits;
 use crate::log_format::LogFormat;
-use crate::shard::Overflow;
+use crate::shard::{Overflow, QueueClass, ShardLimits};
 
 /// Parses a file.
 ///
@@ -381,6 +381,11 @@ pub struct Queues {
     /// Default: `67108864`.
     /// Range: 1 to 134217728.
     pub bytes_max: Option<u64>,
+    /// Up to 32 classes of sessions with other limits, by user or client id. The first class that matches a session applies.
+    /// Default: none.
+    pub classes: Option<Vec<QueueClass>>,
+    /// Limits of each shard. One user gets about half of the sessions and of the retained messages.
+    pub per_shard: Option<ShardLimits>,
 }
 
 /// The section `cluster`.

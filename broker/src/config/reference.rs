@@ -11,7 +11,7 @@ use crate::limits::ClientLimits;
 
 const FILE_SOURCE: &str = include_str!("file.rs");
 /// Sections whose types belong to another module.
-const QUEUES_SOURCE: &str = include_str!("../shard/overflow.rs");
+const QUEUES_SOURCE: &str = include_str!("../shard/queue_policy.rs");
 const LIMITS_SOURCE: &str = include_str!("../limits.rs");
 const RELOAD_SOURCE: &str = include_str!("../reload.rs");
 
@@ -139,6 +139,10 @@ fn file_with(path: &str, value: Option<&str>) -> String {
         format!("auth: {{jwt: [{{issuer: i, audience: [a], jwks_url: \"https://i/keys\", {pair}}}]}}")
     } else if path.starts_with("auth.http.") {
         format!("auth: {{http: {{url: \"https://i/login\", {pair}}}}}")
+    } else if path.starts_with("queues.classes[].") {
+        format!("queues: {{classes: [{{name: n, user: u, {pair}}}]}}")
+    } else if path.starts_with("queues.per_shard.") {
+        format!("queues: {{per_shard: {{{pair}}}}}")
     } else if path.starts_with("admin.") {
         format!("admin: {{listen: \"127.0.0.1:1\", {pair}}}")
     } else if let Some((section, _)) = path.split_once('.') {

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::identity::{ClientId, ConnectionId, NodeIncarnation, Principal, ShardId};
 use crate::message::{Message, Subscription};
-use crate::shard::overflow::QueuePolicy;
+use crate::shard::queue_policy::QueuePolicy;
 
 /// One entry of a shard's log: a batch of commands.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -174,7 +174,7 @@ pub enum Command {
         /// A persistent member of this shard, which gets the message if the member fails.
         fallback: Arc<str>,
     },
-    /// Sets the limits of the session queues. Queued messages stay.
+    /// Sets the limits of the session queues and of the shard. Queued messages stay.
     SetQueues(QueuePolicy),
     /// The results of leases to an incarnation of a node, by lease number.
     EndLoans {
@@ -312,6 +312,8 @@ pub struct Open {
     /// The new owner of the session. If both owners are known and differ, the CONNECT fails with [`Refusal::NotOwner`].
     /// `None`: any user may own it.
     pub owner: Option<Owner>,
+    /// The user of a session without an owner. It only selects the class of the queue.
+    pub user: Option<Arc<str>>,
 }
 
 /// The owner of a session: a user, or all clients without a user name, which share the empty name.

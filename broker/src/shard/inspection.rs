@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::command::{Effect, Evicted, Outcome};
+use super::queue_policy::QueuePolicy;
 use super::session::{Session, SessionPlace};
 use super::small_map::SmallMap;
 use super::state_machine::Shard;
@@ -44,10 +45,12 @@ pub struct StoredSession {
     pub dropped_messages: u64,
     /// What its messages wait for; `None` if there are none.
     pub waits_for: Option<WaitsFor>,
+    /// Name of its class in `queues.classes`; `None` if no class matches.
+    pub queue_class: Option<String>,
 }
 
 impl StoredSession {
-    fn of(session: &Session) -> StoredSession {
+    fn of(session: &Session, policy: &QueuePolicy) -> StoredSession {
         StoredSession {
             client_id: session.client_id.clone(),
             connected: session.holder.is_some(),
@@ -58,6 +61,7 @@ impl StoredSession {
             oldest_message_at_ms: session.durable.queue.oldest().map(|queued| queued.message.stored_at_ms()),
             dropped_messages: session.durable.dropped,
             waits_for: WaitsFor::of(session),
+            queue_class: policy.class(session.class).map(|class| class.name.clone()),
         }
     }
 }
@@ -266,7 +270,10 @@ impl Shard {
 
     /// The stored session of a client id.
     pub fn stored_session(&self, client_id: &str) -> Option<StoredSession> {
-        self.sessions.get(client_id).filter(|session| session.expiry_seconds > 0).map(StoredSession::of)
+        self.sessions
+            .get(client_id)
+            .filter(|session| session.expiry_seconds > 0)
+            .map(|session| StoredSession::of(session, &self.queue_policy))
     }
 
     /// Finds the subscriptions of sessions whose clients are away; by filter and by topic, only those above QoS 0.

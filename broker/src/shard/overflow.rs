@@ -1,75 +1,25 @@
-//! What happens to messages for a full queue. The policy belongs to the whole cluster and is set through the log, since
-//! it decides what every replica stores.
+//! What happens to messages for a full queue or a full shard, under the settings of `queue_policy`.
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
-
 use super::command::{Effect, Owner};
-use super::queue::Queued;
-use super::session::Session;
-use super::shares::Shares;
+use super::queue::{QueueTotals, Queued};
+use super::queue_policy::{Overflow, QueueLimits, QueuePolicy};
+use super::session::{Session, SessionPlace};
 use super::state_machine::Shard;
+use super::subscriptions::Rest;
 use crate::identity::ClientId;
 use crate::limits;
 use crate::message::QoS;
 
-/// What happens to a message for a full queue.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Overflow {
-    /// Remove the oldest messages that were not sent to the client.
-    #[default]
-    DropOldest,
-    /// Do not queue the new message; its publisher gets a success.
-    DropNewest,
-    /// Do not queue the new message. If no queue takes it, its publisher gets an error (0x97; clients before 5.0 are
-    /// disconnected).
-    Refuse,
-}
-
-/// The limits of the queue of one persistent session, and what happens at the limit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct QueuePolicy {
-    /// What happens to a message for a full queue: `drop_oldest` removes the oldest message of the queue, `drop_newest` does not
-    /// queue the new one, `refuse` refuses the publish (0x97).
-    /// Default: `drop_oldest`.
-    pub overflow: Overflow,
-    /// Messages in the queue of one persistent session. Messages that may have been sent to a connected client do not count.
-    /// Default: `100000`.
-    /// Range: 1 to 10000000.
-    pub messages_max: u64,
-    /// Size of their topics, properties and payloads together, with 64 bytes for each.
-    /// Default: `67108864`.
-    /// Range: 1 to 134217728.
-    pub bytes_max: u64,
-}
-
-impl Default for QueuePolicy {
-    fn default() -> Self {
-        QueuePolicy {
-            overflow: Overflow::default(),
-            messages_max: limits::SESSION_QUEUE_ITEMS_MAX as u64,
-            bytes_max: limits::SESSION_QUEUE_BYTES_MAX as u64,
-        }
-    }
-}
-
-impl QueuePolicy {
-    /// The error in the policy and its remedy; `None` if it is valid.
-    pub fn fault(&self) -> Option<String> {
-        let bounds = [
-            ("queues.messages_max", self.messages_max, limits::QUEUES_MESSAGES_MAX),
-            ("queues.bytes_max", self.bytes_max, limits::QUEUES_BYTES_MAX),
-        ];
-        let wrong = bounds.into_iter().find(|(_, value, max)| *value == 0 || value > max);
-        wrong.map(|(key, value, max)| format!("{key}: {value}: choose from 1 to {max}"))
-    }
-
-    /// Whether what is stored cannot be dropped to make room for others, so that nobody may have more than his share.
-    pub(super) fn shares_out(&self) -> bool {
-        self.overflow != Overflow::DropOldest
+impl QueueLimits {
+    /// The room in a shard that holds `others` bytes beside its queues. Queues that drop their oldest messages keep a shard nearly
+    /// full. They give way to a protected queue, so their bytes count as free for it, unless making room has failed.
+    fn free(&self, totals: &QueueTotals, others: usize, shard_max: usize) -> usize {
+        let stored = totals.distinct_bytes + others;
+        let displaces =
+            self.overflow != Overflow::DropOldest && stored.saturating_sub(shard_max) < relief_bytes(shard_max);
+        shard_max.saturating_sub(if displaces { stored - totals.droppable_bytes() } else { stored })
     }
 
     /// How large a queue may become in a shard with so much room. What may not be dropped again is not let in by one who would
@@ -104,42 +54,65 @@ fn droppable_from(session: &Session) -> u64 {
 impl Shard {
     /// The policy in force.
     pub fn queue_policy(&self) -> QueuePolicy {
-        self.queue_policy
+        self.queue_policy.clone()
     }
 
-    /// Sets the policy. What users have is counted only where they may have no more than their share.
+    /// The name of a session's class, if it has one, and the limits of its queue.
+    pub fn queue_limits(&self, client_id: &str) -> (Option<String>, QueueLimits) {
+        let number = self.sessions.get(client_id).map(|session| session.class).unwrap_or_default();
+        (self.queue_policy.class(number).map(|class| class.name.clone()), self.queue_policy.limits(number))
+    }
+
+    /// Sets the policy. The next command waits until every session has its new class.
     pub(super) fn set_queue_policy(&mut self, policy: QueuePolicy) {
-        self.queue_policy = policy;
-        if policy.shares_out() == self.queued.shares.is_some() {
-            return;
+        if policy.classes != self.queue_policy.classes || policy.protected() != self.queue_policy.protected() {
+            self.queued.reset_protected(policy.protected());
+            self.rest.push_back(Rest::Classify(SessionPlace::default()));
         }
-        self.queued.shares = policy.shares_out().then(|| {
-            let mut shares = Shares::default();
-            for session in self.sessions.values() {
-                if let Some(user) = session.owner.as_ref().and_then(Owner::user) {
-                    shares.add(Some(user), session.durable.queue.amount());
-                }
-            }
-            shares
-        });
+        self.queue_policy = policy;
+        self.next_relief_ms = 0;
     }
 
-    /// Adds a message to the queue of a session. If the queue has no room, counts the message and returns false.
-    pub(super) fn enqueue_for(&mut self, client_id: &ClientId, queued: Queued, effects: &mut Vec<Effect>) -> bool {
-        let (policy, now_ms) = (self.queue_policy, self.now_ms);
-        let free = limits::SHARD_QUEUE_BYTES_MAX.saturating_sub(self.stored_bytes());
-        let Some(session) = self.sessions.get_mut(client_id) else { return false };
-        let bytes = queued.size();
+    /// Finds the classes of some sessions and counts their queues. The order differs between replicas; the result does not.
+    pub(super) fn classify_some(&mut self, place: SessionPlace) {
+        self.work += SessionPlace::WORK;
+        let next = self.sessions.change_some(place, |session| {
+            session.classify(&self.queue_policy);
+            self.queued.add_protected(session.account(), session.durable.queue.amount());
+            self.work += self.queue_policy.classes.len();
+        });
+        if let Some(next) = next {
+            self.rest.push_front(Rest::Classify(next));
+        }
+    }
+
+    /// Adds a message to the queue of a session. If the queue has no room, counts the message and returns the queue's policy.
+    pub(super) fn enqueue_for(
+        &mut self,
+        client_id: &ClientId,
+        queued: Queued,
+        effects: &mut Vec<Effect>,
+    ) -> Result<(), Overflow> {
+        let (others, shard_max) =
+            (self.unassigned.bytes() + self.leases.bytes(), self.queue_policy.per_shard.queue_bytes());
+        let Some(session) = self.sessions.get_mut(client_id) else { return Err(self.queue_policy.overflow) };
+        let (policy, bytes) = (self.queue_policy.limits(session.class), queued.size());
+        let has_room = |session: &Session, totals: &QueueTotals| {
+            let free = policy.free(totals, others, shard_max);
+            !policy.is_full(session, bytes)
+                && policy.share(free) >= session.durable.queue.bytes() + bytes
+                && totals.admits(session.account(), bytes, free, shard_max)
+        };
         let mut dropped = 0;
-        let mut fits = true;
-        if policy.is_full(session, bytes) {
+        let mut fits = has_room(session, &self.queued);
+        if !fits {
             let from = droppable_from(session);
             // Expired messages do not count. They are removed once a second at most, since that goes through the whole
             // queue.
             let sent_to = session.durable.sent_to;
-            for expired in session.durable.queue.take_expired(from, sent_to, now_ms) {
+            for expired in session.durable.queue.take_expired(from, sent_to, self.now_ms) {
                 self.dropped_queue_expired += 1;
-                self.queued.subtract(session.owner.as_ref(), &expired);
+                self.queued.subtract(session.account(), &expired);
             }
             while policy.is_full(session, bytes) && policy.overflow == Overflow::DropOldest {
                 let span = session.durable.queue.next() - session.durable.queue.first();
@@ -149,18 +122,15 @@ impl Shard {
                     break;
                 }
                 let Some(oldest) = session.durable.queue.take_oldest(from, sent_to) else { break };
-                self.queued.subtract(session.owner.as_ref(), &oldest);
+                self.queued.subtract(session.account(), &oldest);
                 dropped += 1;
             }
-            fits = !policy.is_full(session, bytes);
+            fits = has_room(session, &self.queued);
         }
-        let user = session.owner.as_ref();
-        if fits && policy.share(free) >= session.durable.queue.bytes() + bytes && self.queued.admits(user, bytes, free)
-        {
-            self.queued.add(user, &queued);
+        if fits {
+            self.queued.add(session.account(), &queued);
             session.durable.queue.push(queued);
         } else {
-            fits = false;
             dropped += 1;
         }
         if dropped > 0 {
@@ -168,17 +138,44 @@ impl Shard {
             self.dropped_queue_full += dropped;
             effects.push(Effect::Overflowed(client_id.clone()));
         }
-        fits
+        if fits { Ok(()) } else { Err(policy.overflow) }
     }
 
-    /// If the policy allows it, frees memory of the shard by dropping the oldest messages of the largest queues of the users who
-    /// have most: many sessions are not many shares. It frees much at a time, since it has to check all sessions.
+    /// Makes room in a full shard. It frees much at a time, since it has to check all sessions, and pauses if there is little to drop.
     pub(super) fn relieve(&mut self, effects: &mut Vec<Effect>) {
-        if self.queue_policy.overflow != Overflow::DropOldest {
-            return;
+        let shard_max = self.queue_policy.per_shard.queue_bytes();
+        while self.queued.has_droppable() && self.now_ms >= self.next_relief_ms && !self.is_relieved() {
+            let before = self.queued.bytes;
+            self.shrink_largest(effects);
+            if !self.is_relieved() && before - self.queued.bytes <= relief_bytes(shard_max) / 2 {
+                self.next_relief_ms = self.now_ms.saturating_add(limits::RELIEF_PAUSE_MS);
+                return;
+            }
+            // After the limit was lowered, one round may not be enough.
+            if self.stored_bytes() < shard_max {
+                return;
+            }
         }
+    }
+
+    /// The size of the shard's queues at which enough room was made.
+    fn relieved_bytes(&self) -> usize {
+        let shard_max = self.queue_policy.per_shard.queue_bytes();
+        shard_max - relief_bytes(shard_max)
+    }
+
+    fn is_relieved(&self) -> bool {
+        self.stored_bytes() <= self.relieved_bytes()
+    }
+
+    /// Drops the oldest messages of the largest queues of the users with most bytes: many sessions are not many shares. Protected queues
+    /// stay as they are.
+    fn shrink_largest(&mut self, effects: &mut Vec<Effect>) {
+        self.work += self.sessions.len();
+        let protected = self.queue_policy.protected();
+        let may_shrink = |session: &&Session| session.durable.queue.bytes() > 0 && !protected.contains(session.class);
         let mut by_user: BTreeMap<Option<&Owner>, Queues> = BTreeMap::new();
-        for session in self.sessions.values().filter(|session| session.durable.queue.bytes() > 0) {
+        for session in self.sessions.values().filter(may_shrink) {
             let queue = (session.durable.queue.bytes(), session.client_id.clone());
             by_user.entry(session.owner.as_ref()).or_default().push(queue);
         }
@@ -217,7 +214,7 @@ impl Shard {
             // What may be in flight goes last, but before what others have: who acknowledges nothing holds up nobody.
             for in_flight in [false, true] {
                 self.shrink(client_id, keep, in_flight, effects);
-                if self.stored_bytes() <= ENOUGH {
+                if self.is_relieved() {
                     return true;
                 }
             }
@@ -228,13 +225,13 @@ impl Shard {
 
     /// Drops the oldest messages of a session until so many bytes are left, or there is enough room in the shard.
     fn shrink(&mut self, client_id: &ClientId, keep: usize, in_flight: bool, effects: &mut Vec<Effect>) {
-        let others = self.unassigned.bytes() + self.leases.bytes();
+        let (others, enough) = (self.unassigned.bytes() + self.leases.bytes(), self.relieved_bytes());
         let Some(session) = self.sessions.get_mut(client_id) else { return };
         let from = if in_flight { session.durable.queue.first() } else { droppable_from(session) };
         let (sent_to, mut dropped) = (session.durable.sent_to, 0);
-        while session.durable.queue.bytes() > keep && self.queued.distinct_bytes + others > ENOUGH {
+        while session.durable.queue.bytes() > keep && self.queued.distinct_bytes + others > enough {
             let Some(oldest) = session.durable.queue.take_oldest(from, sent_to) else { break };
-            self.queued.subtract(session.owner.as_ref(), &oldest);
+            self.queued.subtract(session.account(), &oldest);
             dropped += 1;
         }
         if dropped > 0 {
@@ -249,8 +246,10 @@ impl Shard {
 /// Queues of one user: their bytes, and whose they are.
 type Queues = Vec<(usize, ClientId)>;
 
-/// What a shard holds at most when room was made.
-const ENOUGH: usize = limits::SHARD_QUEUE_BYTES_MAX - limits::SHARD_QUEUE_BYTES_MAX / 16;
+/// The room that is made at a time in a shard with this limit.
+fn relief_bytes(shard_max: usize) -> usize {
+    (shard_max / 16).min(limits::RELIEF_BYTES_MAX)
+}
 
 /// Whether a message may leave a queue: not in the middle of a QoS 2 exchange ([MQTT-4.3.3-7]).
 pub(super) fn may_drop(queued: &Queued, number: u64, sent_to: u64) -> bool {

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::command::{Ack, Delivery, Owner};
 use super::overflow::may_drop;
+use super::queue_policy::{ClassNumber, ClassSet};
 use super::shares::{Amount, Shares};
 use super::stored::Stored;
 use crate::limits;
@@ -65,45 +66,77 @@ impl Queued {
 }
 
 /// What the queues of a shard hold together.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct QueueTotals {
     pub items: usize,
     pub bytes: usize,
     /// With each message counted once, however many queues it stands in.
     pub distinct_bytes: usize,
-    /// What each user's queues hold, where he may only have his share.
-    pub shares: Option<Shares>,
+    /// The classes whose queues never drop a stored message to make room.
+    protected_classes: ClassSet,
+    /// The content of those queues; a message counts once for each queue.
+    protected: Amount,
+    /// The same for each user with a name.
+    shares: Shares,
+}
+
+/// The user and the class for which a queue counts.
+#[derive(Clone, Copy)]
+pub(super) struct Account<'s> {
+    pub owner: Option<&'s Owner>,
+    pub class: ClassNumber,
 }
 
 impl QueueTotals {
-    /// Nothing yet; `shared_out`: a user may only have his share.
-    pub(super) fn new(shared_out: bool) -> QueueTotals {
-        QueueTotals { shares: shared_out.then(Shares::default), ..QueueTotals::default() }
+    /// Sets the protected classes. Every queue must be counted again by [`QueueTotals::add_protected`].
+    pub(super) fn reset_protected(&mut self, classes: ClassSet) {
+        self.protected_classes = classes;
+        self.protected = Amount::default();
+        self.shares = Shares::default();
     }
 
-    /// Whether a user's queues may have so many bytes more while so many are free in the shard: as in [`Shares`], but a message
-    /// that several of his queues have counts for each.
-    pub(super) fn admits(&self, user: Option<&Owner>, bytes: usize, free: usize) -> bool {
-        let (Some(shares), Some(user)) = (&self.shares, user.and_then(Owner::user)) else { return true };
-        free > limits::SHARD_QUEUE_BYTES_MAX / 2 || shares.of(Some(user)).bytes + bytes <= free
+    /// Whether any queue that is not protected has a message.
+    pub(super) fn has_droppable(&self) -> bool {
+        self.items > self.protected.items
     }
 
-    /// A queue has another owner now.
-    pub(super) fn pass(&mut self, from: Option<&Owner>, to: Option<&Owner>, queue: &Queue) {
-        let Some(shares) = &mut self.shares else { return };
-        if let Some(user) = from.and_then(Owner::user) {
-            shares.subtract(Some(user), queue.amount());
+    /// At least so many of `distinct_bytes` are in no protected queue.
+    pub(super) fn droppable_bytes(&self) -> usize {
+        self.distinct_bytes.saturating_sub(self.protected.bytes + self.protected.items * limits::QUEUE_ENTRY_BYTES)
+    }
+
+    /// Whether a user's queues may have so many bytes more while so many are free in the shard: as in [`Shares`], but only for
+    /// protected queues, and a message that several of them have counts for each.
+    pub(super) fn admits(&self, account: Account<'_>, bytes: usize, free: usize, shard_max: usize) -> bool {
+        if free > shard_max / 2 || !self.protected_classes.contains(account.class) {
+            return true;
         }
-        if let Some(user) = to.and_then(Owner::user) {
-            shares.add(Some(user), queue.amount());
+        account.owner.and_then(Owner::user).is_none_or(|user| self.shares.of(Some(user)).bytes + bytes <= free)
+    }
+
+    /// Counts messages of a queue, if it is protected.
+    pub(super) fn add_protected(&mut self, account: Account<'_>, amount: Amount) {
+        if self.protected_classes.contains(account.class) {
+            self.protected += amount;
+            if let Some(user) = account.owner.and_then(Owner::user) {
+                self.shares.add(Some(user), amount);
+            }
         }
     }
 
-    /// Something has come into a queue of this user.
-    pub(super) fn add(&mut self, user: Option<&Owner>, queued: &Queued) {
-        if let (Some(shares), Some(user)) = (&mut self.shares, user.and_then(Owner::user)) {
-            shares.add(Some(user), queued.amount());
+    /// Counts them no longer.
+    pub(super) fn subtract_protected(&mut self, account: Account<'_>, amount: Amount) {
+        if self.protected_classes.contains(account.class) {
+            self.protected -= amount;
+            if let Some(user) = account.owner.and_then(Owner::user) {
+                self.shares.subtract(Some(user), amount);
+            }
         }
+    }
+
+    /// A message has come into a queue.
+    pub(super) fn add(&mut self, account: Account<'_>, queued: &Queued) {
+        self.add_protected(account, queued.amount());
         self.items += 1;
         self.bytes += queued.size();
         self.distinct_bytes += queued.entry_size();
@@ -112,11 +145,9 @@ impl QueueTotals {
         }
     }
 
-    /// Something has left a queue of this user.
-    pub(super) fn subtract(&mut self, user: Option<&Owner>, queued: &Queued) {
-        if let (Some(shares), Some(user)) = (&mut self.shares, user.and_then(Owner::user)) {
-            shares.subtract(Some(user), queued.amount());
-        }
+    /// A message has left a queue.
+    pub(super) fn subtract(&mut self, account: Account<'_>, queued: &Queued) {
+        self.subtract_protected(account, queued.amount());
         self.items -= 1;
         self.bytes -= queued.size();
         self.distinct_bytes -= queued.entry_size();

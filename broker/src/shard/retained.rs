@@ -29,9 +29,6 @@ struct RetainedEntry {
     epoch: u64,
 }
 
-/// What there is room for.
-const MOST: Amount = Amount { items: limits::SHARD_RETAINED_ITEMS_MAX, bytes: limits::SHARD_RETAINED_BYTES_MAX };
-
 fn amount(message: &Message) -> Amount {
     Amount { items: 1, bytes: size(message) }
 }
@@ -47,14 +44,14 @@ pub struct Page {
 
 impl Retained {
     /// Replaces the message of its topic; an empty payload deletes it ([MQTT-3.3.1-6]).
-    pub(super) fn put(&mut self, message: Message, epoch: u64) -> Result<(), Full> {
+    pub(super) fn put(&mut self, message: Message, epoch: u64, most: Amount) -> Result<(), Full> {
         let topic = message.topic.clone();
         if message.payload.is_empty() {
             self.remove(&topic);
             return Ok(());
         }
         let present = self.messages.get(&topic).map(|kept| (kept.message.author.as_ref(), amount(&kept.message)));
-        self.shares.admit(message.author.as_ref(), amount(&message), present, MOST)?;
+        self.shares.admit(message.author.as_ref(), amount(&message), present, most)?;
         self.remove(&topic);
         self.add(message, epoch);
         Ok(())
@@ -136,7 +133,7 @@ impl Retained {
 impl Shard {
     /// Retains a message that was published with RETAIN ([MQTT-3.3.1-5]) on a connection of this epoch; 0 if unknown.
     pub(super) fn retain(&mut self, message: Message, epoch: u64) -> Outcome {
-        match self.retained.put(message, epoch) {
+        match self.retained.put(message, epoch, self.queue_policy.per_shard.retained()) {
             Ok(()) => Outcome::Stored(0),
             Err(why) => {
                 let count = match why {

@@ -99,10 +99,11 @@ impl Shard {
             return Outcome::Pending(None);
         };
         let Some(options) = session.durable.subscriptions.get(filter).copied() else { return Outcome::Pending(None) };
+        let policy = self.queue_policy.limits(session.class);
         // The other half of the queue stays free for new messages.
-        let half_full = session.durable.queue.len() as u64 > self.queue_policy.messages_max / 2
-            || session.durable.queue.bytes() as u64 > self.queue_policy.bytes_max / 2
-            || stored_bytes > limits::SHARD_QUEUE_BYTES_MAX / 2;
+        let half_full = session.durable.queue.len() as u64 > policy.messages_max / 2
+            || session.durable.queue.bytes() as u64 > policy.bytes_max / 2
+            || stored_bytes > self.queue_policy.per_shard.queue_bytes() / 2;
         if half_full && !messages.is_empty() {
             return Outcome::Pending(Some(place));
         }
@@ -119,7 +120,8 @@ impl Shard {
         }
         session.durable.retained_backlog.go_on(filter, next);
         for queued in wanted {
-            self.enqueue_for(client_id, queued, effects);
+            // A message without room is counted, and no publisher waits for it.
+            let _ = self.enqueue_for(client_id, queued, effects);
         }
         effects.push(Effect::Deliverable(client_id.clone()));
         let Some(session) = held(&mut self.sessions, client_id, epoch) else { return Outcome::Stale };

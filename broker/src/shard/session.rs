@@ -1,10 +1,13 @@
 //! A session, as its shard stores it.
 
+use std::sync::Arc;
+
 use hashbrown::HashTable;
 
 use super::command::{Holder, Open, Owner, Will};
 use super::exchanges::OpenExchanges;
-use super::queue::Queue;
+use super::queue::{Account, Queue};
+use super::queue_policy::{ClassNumber, QueuePolicy};
 use super::retained_backlog::RetainedBacklog;
 use super::session_shares::filter_amount;
 use super::shares::Amount;
@@ -28,6 +31,8 @@ pub(super) struct Session {
     pub was_present: bool,
     /// The owner of the session; `None`: any user.
     pub owner: Option<Owner>,
+    /// The class of its queue. It follows from the policy, so no snapshot has it.
+    pub class: ClassNumber,
     /// The parts that may outlive the connection. Most sessions end with their connection and have no will, so they
     /// need none.
     pub durable: Sparse<Durable>,
@@ -54,6 +59,8 @@ pub(super) struct Durable {
     pub retained_backlog: Sparse<RetainedBacklog>,
     /// Messages lost because the queue was full.
     pub dropped: u64,
+    /// The user of the latest connection, if the session has no owner.
+    pub user: Option<Arc<str>>,
 }
 
 impl EmptyValue for Durable {
@@ -67,6 +74,7 @@ impl EmptyValue for Durable {
         exchanges: Sparse::NONE,
         retained_backlog: Sparse::NONE,
         dropped: 0,
+        user: None,
     };
 
     fn empty() -> Self {
@@ -117,6 +125,21 @@ impl Sessions {
         let to = from + SessionPlace::STEP;
         let next = (to < self.table.num_buckets()).then_some(SessionPlace { at: to, moves: self.moves });
         ((from..to).filter_map(|at| self.table.get_bucket(at)).map(|session| &**session), next)
+    }
+
+    /// Changes some sessions from a place on, and returns the next place. No session may be added during such a walk.
+    pub(super) fn change_some(
+        &mut self,
+        place: SessionPlace,
+        mut change: impl FnMut(&mut Session),
+    ) -> Option<SessionPlace> {
+        let to = place.at + SessionPlace::STEP;
+        for at in place.at..to {
+            if let Some(session) = self.table.get_bucket_mut(at) {
+                change(session);
+            }
+        }
+        (to < self.table.num_buckets()).then_some(SessionPlace { at: to, moves: self.moves })
     }
 
     /// Notes that the table grows, or is put in order, if it has no room for one more.
@@ -200,6 +223,7 @@ impl Session {
             receive_maximum: 0,
             was_present: false,
             owner: None,
+            class: ClassNumber::default(),
             durable: Sparse::default(),
         }
     }
@@ -217,6 +241,24 @@ impl Session {
     /// What the session counts for, with its topic filters.
     pub(super) fn amount(&self) -> Amount {
         session_amount(&self.client_id, self.durable.filters_bytes)
+    }
+
+    /// Records the owner and the user of a new connection.
+    pub(super) fn set_user(&mut self, owner: Option<Owner>, user: Option<Arc<str>>) {
+        self.owner = owner;
+        if self.has_queue() && self.durable.user != user {
+            self.durable.user = user;
+        }
+    }
+
+    /// Finds the class of the session's queue.
+    pub(super) fn classify(&mut self, policy: &QueuePolicy) {
+        let user = self.owner.as_ref().and_then(Owner::user).or(self.durable.user.as_ref());
+        self.class = policy.classify(user.map(|user| &**user), &self.client_id);
+    }
+
+    pub(super) fn account(&self) -> Account<'_> {
+        Account { owner: self.owner.as_ref(), class: self.class }
     }
 
     /// Sets the will and returns the previous one.

@@ -6,9 +6,6 @@ use super::session::Session;
 use super::shares::{Amount, Full, Shares};
 use crate::limits;
 
-/// What there is room for.
-const MOST: Amount = Amount { items: limits::SHARD_SESSIONS_MAX, bytes: limits::SHARD_SESSIONS_BYTES_MAX };
-
 /// The persistent sessions of each user, and their topic filters. Clients without a user name count as one user.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct SessionShares {
@@ -28,10 +25,10 @@ impl SessionShares {
         self.shares.all().items
     }
 
-    /// Whether a user may have so much more.
-    pub(super) fn admit(&self, owner: Option<&Owner>, more: Amount) -> Result<(), Full> {
+    /// Whether a user may have so much more, of `most` in all.
+    pub(super) fn admit(&self, owner: Option<&Owner>, more: Amount, most: Amount) -> Result<(), Full> {
         let user = owner.and_then(Owner::user);
-        self.shares.admit(user, more, None, MOST)?;
+        self.shares.admit(user, more, None, most)?;
         let (his, all) = (self.shares.of(user).bytes + more.bytes, self.shares.all().bytes + more.bytes);
         let takes_most = his > limits::SESSIONS_SHARE_BYTES_MIN && his > all / 2;
         if self.memory_is_scarce && takes_most { Err(Full::Share) } else { Ok(()) }
@@ -63,6 +60,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
+    use crate::shard::ShardLimits;
     use crate::shard::session::session_amount;
 
     #[test]
@@ -74,7 +72,7 @@ mod tests {
             let many = Amount { items: 1_000, bytes: 1_000 * one.bytes };
             let owner = owner(user);
             let count = (0..).take_while(|_| {
-                let fits = shares.admit(owner.as_ref(), many).is_ok();
+                let fits = shares.admit(owner.as_ref(), many, ShardLimits::default().sessions()).is_ok();
                 if fits {
                     shares.shares.add(owner.as_ref().and_then(Owner::user), many);
                 }

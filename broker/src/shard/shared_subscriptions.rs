@@ -17,8 +17,8 @@ use crate::limits;
 use crate::message::{Message, QoS};
 use crate::shard::command::{Ack, Destination, Effect, NewOwner, Outcome, Redistribute, Refusal};
 use crate::shard::exchanges::{OnBehalfOf, OutboxEntry};
-use crate::shard::overflow::Overflow;
 use crate::shard::queue::{Queued, size};
+use crate::shard::queue_policy::Overflow;
 use crate::shard::session::Session;
 use crate::shard::state_machine::Shard;
 use crate::shard::stored::Stored;
@@ -137,8 +137,8 @@ impl Shard {
         let message = Stored::new(&self.spill_buffer, &message, self.now_ms);
         let (client_id, is_held) = (session.client_id.clone(), session.holder.is_some());
         let queued = Queued { message, qos, retain, received: false, identifiers };
-        if !self.enqueue_for(&client_id, queued, effects) {
-            return match self.queue_policy.overflow {
+        if let Err(overflow) = self.enqueue_for(&client_id, queued, effects) {
+            return match overflow {
                 Overflow::Refuse => Outcome::Refused(Refusal::Quota),
                 Overflow::DropOldest | Overflow::DropNewest => Outcome::Stored(0),
             };
@@ -227,7 +227,7 @@ impl Shard {
             return None;
         }
         let queued = session.durable.queue.acknowledge(Ack::Done(number))?;
-        self.queued.subtract(session.owner.as_ref(), &queued);
+        self.queued.subtract(session.account(), &queued);
         Some(queued.message.message())
     }
 }

@@ -91,13 +91,14 @@ impl Shares {
         }
         all += new;
         his += new;
-        let judge = |all: usize, before: usize, his: usize, most: usize| match most.checked_sub(all) {
-            None => Err(Full::Everything),
-            Some(left) if all > most / 2 && his > left && his > before => Err(Full::Share),
-            Some(_) => Ok(()),
+        // After a limit was lowered there may be more than `most`. Then only growth is refused.
+        let judge = |part: fn(Amount) -> usize| match part(most).checked_sub(part(all)) {
+            None if part(all) > part(self.all) => Err(Full::Everything),
+            Some(left) if part(all) > part(most) / 2 && part(his) > left.max(part(before)) => Err(Full::Share),
+            _ => Ok(()),
         };
-        judge(all.items, before.items, his.items, most.items)?;
-        judge(all.bytes, before.bytes, his.bytes, most.bytes)
+        judge(|amount| amount.items)?;
+        judge(|amount| amount.bytes)
     }
 }
 

@@ -12,9 +12,9 @@ use super::command::{Destination, Effect, Entry, Holder, Owner, Will};
 use super::evictions::Evictions;
 use super::exchanges::{Exchange, OnBehalfOf, Outbox, OutboxEntry, Outboxes, Source};
 use super::leases::{LeaseRecord, MessageLeases};
-use super::overflow::QueuePolicy;
 use super::publisher_epochs::PublisherEpochs;
 use super::queue::{Queue, Queued};
+use super::queue_policy::{ClassNumber, QueuePolicy};
 use super::retained::Retained;
 use super::retained_backlog::RetainedBacklog;
 use super::session::{Durable, Session, SessionPlace};
@@ -32,7 +32,7 @@ use crate::replication::{Image, StateMachine};
 use crate::spill_buffer::{BlobIndex, SpillBuffer};
 
 /// The first byte of a snapshot. A broker that does not know the version stops the replica and logs it.
-const VERSION: u8 = 4;
+const VERSION: u8 = 5;
 
 /// What [`Draft`] writes.
 #[derive(Deserialize)]
@@ -41,6 +41,7 @@ struct State {
     streams: Streams,
     epochs: u64,
     queue_policy: QueuePolicy,
+    next_relief_ms: u64,
     memory_is_scarce: bool,
     dropped_queue_full: u64,
     wills: Wills,
@@ -68,6 +69,7 @@ struct SessionRecord {
     receive_maximum: u16,
     was_present: bool,
     owner: Option<Owner>,
+    user: Option<Arc<str>>,
     will: Option<Will>,
     subscriptions: SmallMap<SubscriptionOptions>,
     first: u64,
@@ -130,7 +132,7 @@ impl Shard {
             .collect();
         let leases = self.leases.records(|message| messages.place(message));
         let mut bytes = vec![VERSION];
-        write(&mut bytes, &(self.now_ms, &self.streams, self.epochs, self.queue_policy));
+        write(&mut bytes, &(self.now_ms, &self.streams, self.epochs, &self.queue_policy, self.next_relief_ms));
         write(
             &mut bytes,
             &(self.session_shares.memory_is_scarce, self.dropped_queue_full, &self.wills, &self.evictions),
@@ -217,6 +219,7 @@ impl StateMachine for Shard {
         }
         shard.epochs = state.epochs;
         shard.queue_policy = state.queue_policy;
+        shard.next_relief_ms = state.next_relief_ms;
         shard.session_shares.memory_is_scarce = state.memory_is_scarce;
         shard.dropped_queue_full = state.dropped_queue_full;
         shard.wills = state.wills;
@@ -225,7 +228,8 @@ impl StateMachine for Shard {
         shard.unassigned = state.unassigned;
         shard.publisher_epochs = PublisherEpochs::restored(state.publisher_epochs);
         for record in state.sessions {
-            let session = session(record, &messages).ok_or_else(|| invalid("a message is missing".into()))?;
+            let mut session = session(record, &messages).ok_or_else(|| invalid("a message is missing".into()))?;
+            session.classify(&shard.queue_policy);
             shard.sessions.insert(session);
         }
         let missing = || invalid("a message is missing".into());
@@ -325,6 +329,7 @@ fn record(session: &Session, messages: &mut Messages) -> SessionRecord {
         receive_maximum: session.receive_maximum,
         was_present: session.was_present,
         owner: session.owner.clone(),
+        user: session.durable.user.clone(),
         will: session.durable.will.as_deref().cloned(),
         subscriptions: session.durable.subscriptions.clone(),
         first: session.durable.queue.first(),
@@ -358,6 +363,7 @@ fn session(record: SessionRecord, messages: &[Stored]) -> Option<Session> {
         queue: Queue::restored(record.first, items.collect::<Option<_>>()?, record.acknowledged_to, record.swept_ms)
             .into(),
         dropped: record.dropped,
+        user: record.user,
         sent_to: record.sent_to,
         exchanges: record.exchanges.into(),
         retained_backlog: record.retained_backlog.into(),
@@ -371,6 +377,7 @@ fn session(record: SessionRecord, messages: &[Stored]) -> Option<Session> {
         receive_maximum: record.receive_maximum,
         was_present: record.was_present,
         owner: record.owner,
+        class: ClassNumber::default(),
         durable: durable.into(),
     })
 }

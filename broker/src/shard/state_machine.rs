@@ -14,9 +14,9 @@ use crate::shard::command::*;
 use crate::shard::evictions::Evictions;
 use crate::shard::exchanges::Outboxes;
 use crate::shard::leases::MessageLeases;
-use crate::shard::overflow::{Overflow, QueuePolicy};
 use crate::shard::publisher_epochs::PublisherEpochs;
 use crate::shard::queue::{Queue, QueueTotals, Queued, size};
+use crate::shard::queue_policy::{Overflow, QueuePolicy};
 use crate::shard::relay::abandon;
 use crate::shard::retained::{Page, Retained};
 use crate::shard::session::{Attached, Session, SessionPlace, Sessions, session_amount};
@@ -47,6 +47,8 @@ pub struct Shard {
     pub(super) wills: Wills,
     pub(super) evictions: Evictions,
     pub(super) queue_policy: QueuePolicy,
+    /// Before this time, the shard does not try again to make room for messages.
+    pub(super) next_relief_ms: u64,
     pub(super) dropped_queue_full: u64,
     /// Counted since this replica started.
     pub(super) dropped_queue_expired: u64,
@@ -253,7 +255,7 @@ impl Shard {
                 self.work += acks.len();
                 for ack in acks {
                     if let Some(queued) = session.durable.queue.acknowledge(ack) {
-                        self.queued.subtract(session.owner.as_ref(), &queued);
+                        self.queued.subtract(session.account(), &queued);
                     }
                 }
                 // More messages may be sent now.
@@ -404,15 +406,16 @@ impl Shard {
         if !has_expired && self.sessions.get(&client_id).is_some_and(|session| session.is_denied_to(&open)) {
             return Some(Outcome::Refused(Refusal::NotOwner));
         }
+        let most = self.queue_policy.per_shard.sessions();
         let full = match self.sessions.get(&client_id) {
-            None => self.sessions.len() >= limits::SHARD_SESSIONS_MAX,
+            None => self.sessions.len() >= most.items,
             Some(session) => session.holder.is_some() && self.evictions.is_full(),
         };
         // A session that is already there counts already.
         let is_new = self.sessions.get(&client_id).is_none_or(|session| session.expiry_seconds == 0);
         if is_new && open.session_expiry_seconds > 0 {
             let has = self.sessions.get(&client_id).map_or(0, |session| session.durable.filters_bytes);
-            if self.session_shares.admit(open.owner.as_ref(), session_amount(&client_id, has)).is_err() {
+            if self.session_shares.admit(open.owner.as_ref(), session_amount(&client_id, has), most).is_err() {
                 return Some(Outcome::Refused(Refusal::Share));
             }
         }
@@ -439,10 +442,10 @@ impl Shard {
         session.expiry_seconds = open.session_expiry_seconds;
         session.receive_maximum = open.receive_maximum.max(1);
         session.was_present = was_present;
-        if session.owner != open.owner {
-            self.queued.pass(session.owner.as_ref(), open.owner.as_ref(), &session.durable.queue);
-            session.owner = open.owner;
-        }
+        self.queued.subtract_protected(session.account(), session.durable.queue.amount());
+        session.set_user(open.owner, open.user);
+        session.classify(&self.queue_policy);
+        self.queued.add_protected(session.account(), session.durable.queue.amount());
         if let Some(will) = &open.will {
             self.wills.hold(will);
         }
@@ -558,18 +561,19 @@ impl Shard {
             self.work += SESSION_WORK;
             let filters = durable.subscriptions.take().into_keys();
             let queue = durable.queue.if_any().map(Queue::take_all).unwrap_or_default().into_iter();
-            let left = LeftBehind { client_id: session.client_id, owner: session.owner, filters, queue };
+            let left =
+                LeftBehind { client_id: session.client_id, owner: session.owner, class: session.class, filters, queue };
             self.forget(left, effects);
         }
     }
 
-    /// What queues and the like hold, of [`limits::SHARD_QUEUE_BYTES_MAX`].
+    /// What queues and the like hold, of `queues.per_shard.queue_bytes_max`.
     pub(super) fn stored_bytes(&self) -> usize {
         self.queued.distinct_bytes + self.unassigned.bytes() + self.leases.bytes()
     }
 
     fn has_room_for(&self, message: &Message) -> bool {
-        self.stored_bytes() + size(message) <= limits::SHARD_QUEUE_BYTES_MAX
+        self.stored_bytes() + size(message) <= self.queue_policy.per_shard.queue_bytes()
     }
 
     pub(super) fn publish(&mut self, message: Message, effects: &mut Vec<Effect>) -> Outcome {
@@ -584,7 +588,7 @@ impl Shard {
         }
         let (matched, matches) = self.sessions_for(&message);
         let mut kept: Option<Stored> = None;
-        let (mut stored, mut full) = (0, 0);
+        let (mut stored, mut refusing) = (0, false);
         for Match { client_id, qos, retain, mut identifiers } in matched {
             let Some(session) = self.sessions.get_mut(&client_id) else { continue };
             if message.retain
@@ -596,8 +600,8 @@ impl Shard {
             identifiers.sort_unstable();
             let kept = kept.get_or_insert_with(|| Stored::new(&self.spill_buffer, &message, self.now_ms)).clone();
             let queued = Queued { message: kept, qos, retain, received: false, identifiers: identifiers.into() };
-            if !self.enqueue_for(&client_id, queued, effects) {
-                full += 1;
+            if let Err(overflow) = self.enqueue_for(&client_id, queued, effects) {
+                refusing |= overflow == Overflow::Refuse;
                 continue;
             }
             stored += 1;
@@ -605,9 +609,9 @@ impl Shard {
                 effects.push(Effect::Deliverable(client_id));
             }
         }
-        // One session that does not read must not keep the message from the others. But if the policy is to refuse, the
+        // One session that does not read must not keep the message from the others. But if its policy is to refuse, the
         // publisher must not get a success for a message that no queue has (K1, K9).
-        let refused = self.queue_policy.overflow == Overflow::Refuse && stored == 0 && full > 0;
+        let refused = refusing && stored == 0;
         match (refused, stored) {
             (true, _) => Outcome::Refused(Refusal::Quota),
             (false, 0) => Outcome::Stored(0),
@@ -653,7 +657,8 @@ impl Shard {
         self.expiries.clear();
         self.sharing.clear();
         self.wanted.clear();
-        self.queued = QueueTotals::new(self.queue_policy.shares_out());
+        self.queued = QueueTotals::default();
+        self.queued.reset_protected(self.queue_policy.protected());
         self.session_shares.count_again(self.sessions.values());
         for session in self.sessions.values() {
             for (filter, options) in session.durable.subscriptions.iter() {
@@ -671,7 +676,7 @@ impl Shard {
                 self.expiries.insert((at, session.client_id.clone()));
             }
             for queued in session.durable.queue.items().iter().flatten() {
-                self.queued.add(session.owner.as_ref(), queued);
+                self.queued.add(session.account(), queued);
             }
         }
         self.wills.count_again(self.sessions.values().filter_map(|session| session.durable.will.as_deref()));

@@ -9,7 +9,9 @@ use smallvec::SmallVec;
 
 use super::command::{Effect, Numbered, Outcome, Owner};
 use super::ended_runs::EndedRun;
-use super::queue::Queued;
+use super::queue::{Account, Queued};
+use super::queue_policy::ClassNumber;
+use super::session::SessionPlace;
 use super::session_shares::filter_amount;
 use super::shared_subscriptions::set_member;
 use super::small_map::SmallMap;
@@ -31,6 +33,8 @@ pub(super) enum Rest {
     Subscribe(Request, vec::IntoIter<Subscription>),
     Unsubscribe(Request, vec::IntoIter<Arc<str>>),
     Forget(LeftBehind),
+    /// The sessions from this place on need their classes under a new policy.
+    Classify(SessionPlace),
     EndRun(EndedRun),
     /// What has fallen due, as much of it as this counts for.
     PassTime(usize),
@@ -59,6 +63,7 @@ pub(super) struct Match {
 pub(super) struct LeftBehind {
     pub client_id: ClientId,
     pub owner: Option<Owner>,
+    pub class: ClassNumber,
     pub filters: btree_map::IntoKeys<Arc<str>, SubscriptionOptions>,
     pub queue: vec_deque::IntoIter<Option<Queued>>,
 }
@@ -113,6 +118,7 @@ impl Shard {
             Rest::Unsubscribe(request, filters) => {
                 (request.origin, request.seq, self.unsubscribe(request, filters, effects))
             }
+            Rest::Classify(place) => return self.classify_some(place),
             Rest::Forget(left) => return self.forget(left, effects),
             Rest::EndRun(run) => return self.go_on_ending(run, effects),
             Rest::PassTime(left) => return self.pass_time(left, effects),
@@ -143,7 +149,10 @@ impl Shard {
                 let (owner, more) = (session.owner.as_ref(), filter_amount(&subscription.filter));
                 let is_full = session.durable.subscriptions.len() >= limits::SESSION_SUBSCRIPTIONS_MAX;
                 let stays = session.expiry_seconds > 0;
-                if is_full || (stays && self.session_shares.admit(owner, more).is_err()) {
+                if is_full
+                    || (stays
+                        && self.session_shares.admit(owner, more, self.queue_policy.per_shard.sessions()).is_err())
+                {
                     request.codes.push(QUOTA_EXCEEDED);
                     continue;
                 }
@@ -212,7 +221,7 @@ impl Shard {
             } else if let Some(queued) = left.queue.next() {
                 self.work += 1;
                 if let Some(queued) = queued {
-                    self.queued.subtract(left.owner.as_ref(), &queued);
+                    self.queued.subtract(Account { owner: left.owner.as_ref(), class: left.class }, &queued);
                 }
             } else {
                 return;

@@ -5,6 +5,7 @@ mod inspection;
 mod leases;
 mod model;
 mod overflow;
+mod queue_policy;
 mod retained;
 mod session_shares;
 mod shares;
@@ -111,7 +112,7 @@ impl Given {
     }
 
     fn queues(&mut self, overflow: Overflow, messages_max: u64, bytes_max: u64) {
-        let policy = QueuePolicy { overflow, messages_max, bytes_max };
+        let policy = QueuePolicy { overflow, messages_max, bytes_max, ..QueuePolicy::default() };
         assert_eq!(self.say(NODE_A, Command::SetQueues(policy)), Outcome::Done);
     }
 
@@ -154,6 +155,7 @@ fn durable(client_id: &str, slot: u32) -> Open {
         receive_maximum: 10,
         will: None,
         owner: None,
+        user: None,
     }
 }
 
@@ -749,6 +751,7 @@ fn any_command() -> impl Strategy<Value = (u8, Command)> {
         (client.clone(), any::<bool>(), 0..3_u32, any::<bool>(), 0..9_u32).prop_map(
             |(client_id, clean_start, expiry, will, slot)| Command::Open(Open {
                 owner: None,
+                user: None,
                 client_id,
                 connection: connection(slot),
                 clean_start,

@@ -113,6 +113,7 @@ impl Core {
             session_expiry_seconds: opening.session_expiry_seconds,
             receive_maximum: opening.receive_maximum,
             owner: self.policy.client_id.is_exclusive().then(|| Owner::of(principal.user.as_ref())),
+            user: if self.policy.client_id.is_exclusive() { None } else { principal.user.clone() },
             will: request::will(&connect, &opening.client_id, principal),
         };
         let judged = self.policy.acl.is_some();

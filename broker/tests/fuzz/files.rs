@@ -103,6 +103,7 @@ pub(crate) fn lived() -> Entry {
     let will = Will { message: message("will"), delay_seconds: 3, expiry_seconds: None, author: Principal::default() };
     let open = Open {
         owner: Some(Owner::of(Some(&"ann".into()))),
+        user: None,
         client_id: "c".into(),
         connection: ConnectionId { worker: 0, slot: 1, generation: 2 },
         clean_start: false,

@@ -79,6 +79,7 @@ fn shard_apply() {
             receive_maximum: 10,
             will: None,
             owner: None,
+            user: None,
         })
     };
     let opened = apply(&mut shard, &entries(&mut seq, (0..SESSIONS).map(open)));

@@ -238,7 +238,7 @@ impl Control {
     pub fn apply(&mut self, command: &ControlCommand) -> ControlAnswer {
         let changed = match command {
             ControlCommand::Found { cluster, shards, factor, queues, founder } => {
-                self.found(*cluster, *shards, *factor, *queues, founder)
+                self.found(*cluster, *shards, *factor, queues.clone(), founder)
             }
             ControlCommand::Join(joiner) => self.join(joiner),
             ControlCommand::Activate(origin) => self.with(*origin, |member| {
@@ -251,7 +251,7 @@ impl Control {
             ControlCommand::Leave { name, leaving } => self.leave(name, *leaving),
             ControlCommand::Remove(node) => self.remove(*node),
             ControlCommand::Place { version, shards } => self.place(*version, shards),
-            ControlCommand::SetQueues(queues) => Ok(std::mem::replace(&mut self.queues, *queues) != *queues),
+            ControlCommand::SetQueues(queues) => Ok(std::mem::replace(&mut self.queues, queues.clone()) != *queues),
             ControlCommand::SetFactor(factor) => Ok(std::mem::replace(&mut self.factor, *factor) != *factor),
             ControlCommand::SetWallOffset(offset_ms) => {
                 self.wall_offset_ms = *offset_ms;

@@ -90,7 +90,7 @@ impl Directory for ClusterNode {
     }
 
     fn queues(&self) -> Option<QueuePolicy> {
-        self.with_control(|control| control.queues)
+        self.with_control(|control| control.queues.clone())
     }
 
     fn is_memory_scarce(&self) -> bool {

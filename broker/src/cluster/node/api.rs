@@ -417,14 +417,14 @@ impl ClusterNode {
                 let _ = answer.send(result);
             }
             ClusterRequest::Queues { set, answer } => {
-                let done = match set {
+                let done = match set.clone() {
                     None => true,
                     Some(queues) => matches!(
                         self.ask(ControlRequest::SetQueues(queues)).await,
                         Some(ControlResponse::Control(ControlAnswer::Done(_)))
                     ),
                 };
-                let known = self.with_control(|control| control.queues);
+                let known = self.with_control(|control| control.queues.clone());
                 let result = set.or(known).filter(|_| done).ok_or(LeaveError::Unavailable);
                 // The requester may have gone.
                 let _ = answer.send(result);

@@ -134,7 +134,7 @@ impl ClusterNode {
             cluster,
             shards: self.config.shards,
             factor: self.config.factor,
-            queues: self.config.queues,
+            queues: self.config.queues.clone(),
             founder: self.joiner(),
         };
         match self.propose(command).await {

@@ -556,6 +556,7 @@ mod tests {
     fn open() -> Command {
         Command::Open(crate::shard::Open {
             owner: None,
+            user: None,
             client_id: "c".into(),
             connection: ConnectionId { worker: 0, slot: 1, generation: 1 },
             clean_start: true,

@@ -229,6 +229,7 @@ mod tests {
             let mut given = Given { shard: Shard::on(spill_buffer.clone()), spill_buffer, client_id: "c".into() };
             given.say(Command::Open(Open {
                 owner: None,
+                user: None,
                 client_id: "c".into(),
                 connection: ConnectionId::default(),
                 clean_start: true,

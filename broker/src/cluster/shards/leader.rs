@@ -275,10 +275,11 @@ impl ShardHost {
                 told.clear();
             }
             told.insert(client_id.clone(), now_ms);
-            let queues = group.with(Shard::queue_policy);
+            let (class, queues) = group.with(|state| state.queue_limits(client_id));
             tracing::warn!(
                 shard = shard.0,
                 %client_id,
+                class = class.as_deref(),
                 messages_max = queues.messages_max,
                 bytes_max = queues.bytes_max,
                 overflow = ?queues.overflow,

@@ -79,6 +79,7 @@ fn a_session_with_more_than_a_frame_may_have_goes_on_at_another_node() {
                 receive_maximum: 10,
                 will: None,
                 owner: None,
+                user: None,
             })
         };
         let opened = |node: &Node, slot| match node.told.borrow().opened.get(&slot) {

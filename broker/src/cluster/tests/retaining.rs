@@ -12,6 +12,7 @@ fn connection(slot: u32) -> ConnectionId {
 pub(super) fn open(node: &Node, slot: u32, client_id: &str, will: Option<Message>) {
     node.say(ToCluster::Open(Open {
         owner: None,
+        user: None,
         client_id: client_id.into(),
         connection: connection(slot),
         clean_start: true,

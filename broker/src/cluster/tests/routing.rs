@@ -93,6 +93,7 @@ fn k6_a_node_that_restarts_while_a_shard_has_no_leader_serves_and_knows_its_filt
         for slot in 0..SESSIONS {
             cluster.node("a").say(ToCluster::Open(Open {
                 owner: None,
+                user: None,
                 client_id: format!("client-{slot}").into(),
                 connection: ConnectionId { slot, ..CONNECTION },
                 clean_start: false,

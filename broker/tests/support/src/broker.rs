@@ -91,9 +91,15 @@ impl Broker {
 
     /// The complete answer of the admin server; empty if there is none.
     pub fn ask(&self, what: &str) -> String {
+        self.ask_with(what, "")
+    }
+
+    /// The same for a request with a body.
+    pub fn ask_with(&self, request: &str, body: &str) -> String {
         let mut answer = String::new();
         if let Ok(mut stream) = TcpStream::connect(self.admin) {
-            let _ = write!(stream, "{what} HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
+            let headers = format!("host: x\r\nconnection: close\r\ncontent-length: {}", body.len());
+            let _ = write!(stream, "{request} HTTP/1.1\r\n{headers}\r\n\r\n{body}");
             let _ = stream.read_to_string(&mut answer);
         }
         answer

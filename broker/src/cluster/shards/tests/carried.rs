@@ -82,6 +82,7 @@ fn open() -> impl Strategy<Value = Command> {
             receive_maximum: u16::MAX,
             will,
             owner: Some(Owner::of(Some(&user))),
+            user: None,
         })
     })
 }

@@ -339,6 +339,7 @@ impl World {
         self.0.clients.borrow_mut().insert(slot, client);
         self.0.node(at).unwrap().host.worker(ToCluster::Open(Open {
             owner: None,
+            user: None,
             client_id: client_id.into(),
             connection: connection(slot),
             clean_start: false,
