@@ -979,6 +979,12 @@ spec:
                   bytesMax: 67108864
                   messagesMax: 100000
                   overflow: DropOldest
+                  perShard:
+                    queueBytesMax: 268435456
+                    retainedBytesMax: 134217728
+                    retainedMessagesMax: 500000
+                    sessionsBytesMax: 4294967296
+                    sessionsMax: 2000000
                 description: Queues of persistent sessions.
                 properties:
                   bytesMax:
@@ -988,6 +994,64 @@ spec:
                     maximum: 134217728.0
                     minimum: 1.0
                     type: integer
+                  classes:
+                    description: Up to 32 classes of sessions with other limits, by user or client id. The first class that matches a session applies.
+                    items:
+                      description: Sessions whose queues have limits of their own.
+                      properties:
+                        bytesMax:
+                          description: Size of those messages together. Defaults to `queues.bytesMax`.
+                          format: int64
+                          maximum: 134217728.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        clientId:
+                          description: Pattern for the client id, in the same form. A class needs at least one pattern; with two, both must match.
+                          maxLength: 128
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        messagesMax:
+                          description: Messages in one queue. Defaults to `queues.messagesMax`.
+                          format: int64
+                          maximum: 10000000.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        name:
+                          description: Name of the class in the sessions API and in the log.
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                          x-kubernetes-validations:
+                          - message: 'queues.classes: a name must hold only letters, digits, ''-'' and ''_'''
+                            rule: self.matches('^[A-Za-z0-9_-]+$')
+                        overflow:
+                          description: What happens at the limit of a queue.
+                          enum:
+                          - DropOldest
+                          - DropNewest
+                          - Refuse
+                          nullable: true
+                          type: string
+                        user:
+                          description: Pattern for the user of the session's latest connection, with `*` for any text. Anonymous clients never match.
+                          maxLength: 128
+                          minLength: 1
+                          nullable: true
+                          type: string
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: 'queues.classes: a class needs a pattern, set user, clientId or both'
+                        rule: has(self.user) || has(self.clientId)
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-validations:
+                    - message: 'queues.classes: two of them have the same name, give each a name of its own'
+                      rule: self.all(a, self.exists_one(b, b.name == a.name))
                   memoryBytes:
                     description: |-
                       Memory of each broker for queued messages; beyond it, the oldest are in files of its volume. Defaults to a quarter of
@@ -1012,6 +1076,51 @@ spec:
                     - DropNewest
                     - Refuse
                     type: string
+                  perShard:
+                    default:
+                      queueBytesMax: 268435456
+                      retainedBytesMax: 134217728
+                      retainedMessagesMax: 500000
+                      sessionsBytesMax: 4294967296
+                      sessionsMax: 2000000
+                    description: Limits of each shard. One user gets about half of the sessions and of the retained messages.
+                    properties:
+                      queueBytesMax:
+                        default: 268435456
+                        description: Size of all queues of one shard; a message in several queues counts once.
+                        format: int64
+                        maximum: 2147483648.0
+                        minimum: 16777216.0
+                        type: integer
+                      retainedBytesMax:
+                        default: 134217728
+                        description: Size of the retained messages of one shard, with topics and properties.
+                        format: int64
+                        maximum: 1073741824.0
+                        minimum: 1048576.0
+                        type: integer
+                      retainedMessagesMax:
+                        default: 500000
+                        description: Retained messages in one shard. Further ones are refused (0x97).
+                        format: int64
+                        maximum: 5000000.0
+                        minimum: 100.0
+                        type: integer
+                      sessionsBytesMax:
+                        default: 4294967296
+                        description: 'Size of the persistent sessions of one shard: client ids and topic filters, with 1024 bytes for each.'
+                        format: int64
+                        maximum: 8589934592.0
+                        minimum: 1048576.0
+                        type: integer
+                      sessionsMax:
+                        default: 2000000
+                        description: 'Client ids in one shard: persistent sessions and connected clients. Further ones are refused (0x97).'
+                        format: int64
+                        maximum: 8000000.0
+                        minimum: 100.0
+                        type: integer
+                    type: object
                 type: object
               replicas:
                 default: 3

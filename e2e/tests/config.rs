@@ -42,6 +42,7 @@ fn the_broker_takes_every_setting_of_the_resource() {
     let config = load(&config_file("full.yaml")).unwrap();
     let tls: Vec<bool> = config.listeners.iter().map(|listener| listener.tls.is_some()).collect();
     assert_eq!(tls, [false, true, false, true, true]);
+    assert_eq!((config.queues.classes.len(), config.queues.per_shard.sessions_max), (1, 4_000_000));
 }
 
 /// What brokers can do to clients can be said in the resource, in the same words and with the same bounds.
@@ -61,7 +62,10 @@ fn the_resource_has_every_limit_of_the_broker() {
         if !["limits", "queues", "log", "shared_subscriptions"].contains(&section) {
             continue;
         }
-        let field = &spec[camel_case(section)]["properties"][camel_case(key)];
+        let field = key.split('.').fold(&spec[camel_case(section)], |above, key| match key.strip_suffix("[]") {
+            Some(list) => &above["properties"][camel_case(list)]["items"],
+            None => &above["properties"][camel_case(key)],
+        });
         assert!(!field.is_null(), "the resource has no field for {name}");
         if let Some((min, max)) = range.split_once(" to ") {
             let bounds = (field["minimum"].as_f64(), field["maximum"].as_f64());

@@ -17,7 +17,7 @@ mod user;
 
 pub use access::{AclsSecret, Auth, PasswordsSecret, ServiceAccounts};
 pub use availability::DisruptionBudget;
-pub use behaviour::{Limits, Log, LogFormat, Overflow, Queues, SharedSubscriptions, Strategy};
+pub use behaviour::{Limits, Log, LogFormat, Overflow, QueueClass, Queues, ShardLimits, SharedSubscriptions, Strategy};
 pub use issuer::IssuerRef;
 pub use listeners::{
     ClientCa, ClientCertificates, ClientService, ExternalTrafficPolicy, IpFamily, IpFamilyPolicy, LISTENER_NAME_MAX,

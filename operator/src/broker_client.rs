@@ -4,6 +4,8 @@
 //! counts: a suspended or disconnected broker delays nothing. Deliberately absent: retries, which are up to the next
 //! reconcile.
 
+mod queues;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt, io,
@@ -17,11 +19,13 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::{Method, Request, StatusCode, body::Bytes, header};
 use hyper_util::rt::TokioIo;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, de::DeserializeOwned};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::TcpStream,
 };
+
+pub use queues::{ClassLimits, QueueLimits, ShardLimits};
 
 /// How long one request to one broker may take.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
@@ -152,17 +156,6 @@ pub struct Shards {
     /// Shards without a leader.
     #[serde(default)]
     pub without_leader: u32,
-}
-
-/// What the queues of persistent sessions hold, in the whole cluster.
-#[derive(Clone, Debug, Deserialize, Serialize, PartialEq, Eq)]
-pub struct QueueLimits {
-    /// What happens at a limit.
-    pub overflow: String,
-    /// Messages in one queue.
-    pub messages_max: i64,
-    /// Size of those messages.
-    pub bytes_max: i64,
 }
 
 /// How many connections users have to the whole cluster.

@@ -455,17 +455,14 @@ async fn keep_queues(
     if observed.known_cluster().is_err() {
         return Ok(());
     }
-    let queues = &valid.spec.queues;
-    let wanted = QueueLimits {
-        overflow: queues.overflow.of_broker().to_owned(),
-        messages_max: queues.messages_max,
-        bytes_max: queues.bytes_max,
-    };
+    let wanted = QueueLimits::from(&valid.spec.queues);
     let told = context.brokers.keep_queues(&observed.brokers(), &credentials.admin_token, &wanted).await;
     if told.map_err(|error| format!("the brokers can't be told what queues may hold: {error}"))? {
-        let QueueLimits { overflow, messages_max, bytes_max } = wanted;
-        let words =
-            format!("queues hold up to {messages_max} messages and {bytes_max} bytes, at the limit: {overflow}");
+        let QueueLimits { overflow, messages_max, bytes_max, classes, .. } = wanted;
+        let words = format!(
+            "queues hold up to {messages_max} messages and {bytes_max} bytes, at the limit: {overflow}; classes: {}",
+            classes.len()
+        );
         let event = Event::normal("QueuesChanged", words);
         context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
     }

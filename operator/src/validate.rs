@@ -6,6 +6,7 @@
 mod listeners;
 mod login;
 mod pod_template;
+mod queues;
 mod storage;
 
 use std::{
@@ -123,6 +124,7 @@ pub fn validate(broker: &Arc<MqttBroker>) -> Result<ValidBroker, Invalid> {
     check_image(spec, &mut report);
     listeners::check(&name, spec, &mut report);
     storage::check(spec, &mut report);
+    queues::check(&spec.queues, &mut report);
     login::check(&spec.auth, &mut report);
     let auth = &spec.auth;
     if auth.service_accounts.is_some() && (auth.anonymous() || auth.passwords.is_some() || auth.acls.is_some()) {

@@ -105,6 +105,19 @@ pub struct Queues {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 1_099_511_627_776i64))]
     pub memory_bytes: Option<i64>,
+
+    /// Up to 32 classes of sessions with other limits, by user or client id. The first class that matches a session applies.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32))]
+    #[x_kube(
+        validation = Rule::new("self.all(a, self.exists_one(b, b.name == a.name))")
+            .message("queues.classes: two of them have the same name, give each a name of its own")
+    )]
+    pub classes: Vec<QueueClass>,
+
+    /// Limits of each shard. One user gets about half of the sessions and of the retained messages.
+    #[serde(default)]
+    pub per_shard: ShardLimits,
 }
 
 impl Default for Queues {
@@ -114,6 +127,86 @@ impl Default for Queues {
             messages_max: default_messages_max(),
             bytes_max: default_bytes_max(),
             memory_bytes: None,
+            classes: Vec::new(),
+            per_shard: ShardLimits::default(),
+        }
+    }
+}
+
+/// Sessions whose queues have limits of their own.
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(
+    validation = Rule::new("has(self.user) || has(self.clientId)")
+        .message("queues.classes: a class needs a pattern, set user, clientId or both")
+)]
+pub struct QueueClass {
+    /// Name of the class in the sessions API and in the log.
+    #[schemars(length(min = 1, max = 63))]
+    #[x_kube(
+        validation = Rule::new("self.matches('^[A-Za-z0-9_-]+$')")
+            .message("queues.classes: a name must hold only letters, digits, '-' and '_'")
+    )]
+    pub name: String,
+
+    /// Pattern for the user of the session's latest connection, with `*` for any text. Anonymous clients never match.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 128))]
+    pub user: Option<String>,
+
+    /// Pattern for the client id, in the same form. A class needs at least one pattern; with two, both must match.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 128))]
+    pub client_id: Option<String>,
+
+    /// What happens at a limit. Defaults to `queues.overflow`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub overflow: Option<Overflow>,
+
+    /// Messages in one queue. Defaults to `queues.messagesMax`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 10_000_000))]
+    pub messages_max: Option<i64>,
+
+    /// Size of those messages together. Defaults to `queues.bytesMax`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 134_217_728))]
+    pub bytes_max: Option<i64>,
+}
+
+/// Limits of each shard.
+#[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ShardLimits {
+    /// Client ids in one shard: persistent sessions and connected clients. Further ones are refused (0x97).
+    #[schemars(range(min = 100, max = 8_000_000))]
+    pub sessions_max: i64,
+
+    /// Size of the persistent sessions of one shard: client ids and topic filters, with 1024 bytes for each.
+    #[schemars(range(min = 1_048_576, max = 8_589_934_592i64))]
+    pub sessions_bytes_max: i64,
+
+    /// Retained messages in one shard. Further ones are refused (0x97).
+    #[schemars(range(min = 100, max = 5_000_000))]
+    pub retained_messages_max: i64,
+
+    /// Size of the retained messages of one shard, with topics and properties.
+    #[schemars(range(min = 1_048_576, max = 1_073_741_824))]
+    pub retained_bytes_max: i64,
+
+    /// Size of all queues of one shard; a message in several queues counts once.
+    #[schemars(range(min = 16_777_216, max = 2_147_483_648i64))]
+    pub queue_bytes_max: i64,
+}
+
+impl Default for ShardLimits {
+    fn default() -> Self {
+        Self {
+            sessions_max: 2_000_000,
+            sessions_bytes_max: 4 << 30,
+            retained_messages_max: 500_000,
+            retained_bytes_max: 128 << 20,
+            queue_bytes_max: 256 << 20,
         }
     }
 }

@@ -14,6 +14,7 @@ use super::{
 use crate::api::{
     CA_KEY, ClientCertificates, Database, ListenerTls, LogFormat, MqttBrokerSpec, Served, TlsVersion, UserFrom,
 };
+use crate::broker_client::QueueLimits;
 use crate::cluster_record::ClusterRecord;
 use crate::names::{ADMIN_PORT, Names, PEER_PORT, PROBE_PORT};
 use crate::quantity;
@@ -134,10 +135,13 @@ fn behaviour(spec: &MqttBrokerSpec) -> [(&'static str, Map<String, Value>); 5] {
         LogFormat::Json => json!("json"),
     });
     let strategy = spec.shared_subscriptions.strategy.map(|strategy| json!(strategy.of_broker()));
+    let QueueLimits { overflow, messages_max, bytes_max, classes, per_shard } = QueueLimits::from(&spec.queues);
     let queues = [
-        ("overflow", Some(json!(spec.queues.overflow.of_broker()))),
-        ("messages_max", Some(json!(spec.queues.messages_max))),
-        ("bytes_max", Some(json!(spec.queues.bytes_max))),
+        ("overflow", Some(json!(overflow))),
+        ("messages_max", Some(json!(messages_max))),
+        ("bytes_max", Some(json!(bytes_max))),
+        ("classes", (!classes.is_empty()).then(|| json!(classes))),
+        ("per_shard", Some(json!(per_shard))),
     ];
     [
         ("node", set([("queue_memory_bytes", queue_memory(spec).map(|bytes| json!(bytes)))])),

@@ -139,7 +139,11 @@ replication: {factor: 5, shards: 32, repairAfterSeconds: 60}
 persistence: {size: 10Gi, storageClassName: fast, deletionPolicy: Delete}
 resources: {requests: {cpu: 2, memory: 1Gi}, limits: {memory: 2Gi}}
 limits: {connectionsMax: 1000, memoryBytes: 1000000000}
-queues: {overflow: Refuse, messagesMax: 1000}
+queues:
+  overflow: Refuse
+  messagesMax: 1000
+  classes: [{name: meters, user: plant, clientId: 'meter-*', overflow: DropOldest, messagesMax: 10, bytesMax: 4096}]
+  perShard: {sessionsMax: 4000000}
 sharedSubscriptions: {strategy: HashTopic}
 log: {format: Json, filter: debug}
 config: {sys_interval_seconds: 60}

@@ -136,8 +136,7 @@ fn admin_api(
         true => (StatusCode::UNPROCESSABLE_ENTITY, r#"{"error":"unknown field no_such_key"}"#),
         false => (StatusCode::NO_CONTENT, ""),
     };
-    let queues =
-        Arc::new(Mutex::new(json!({"overflow": "drop_oldest", "messages_max": 100_000, "bytes_max": 64 << 20})));
+    let queues = Arc::new(Mutex::new(json!(QueueLimits::from(&crate::api::Queues::default()))));
     let set = {
         let queues = queues.clone();
         move |wanted: String| {
@@ -390,10 +389,22 @@ async fn a_resource_that_is_being_deleted_is_let_go() {
 #[tokio::test]
 async fn the_queues_of_a_running_cluster_follow_the_resource() {
     let mut stage = Stage::settled().await;
-    let spec = broker("{image: i, replicas: 3, queues: {overflow: Refuse, messagesMax: 10}}").spec.clone();
+    let spec = "{image: i, replicas: 3, queues: {overflow: Refuse, messagesMax: 10, perShard: {sessionsMax: 500},
+        classes: [{name: meters, clientId: 'meter-*', overflow: DropNewest}]}}";
+    let spec = broker(spec).spec.clone();
     stage.broker = Arc::new(MqttBroker { spec, ..(*stage.broker).clone() });
     stage.reconcile().await.unwrap();
-    let wanted = |messages_max| QueueLimits { overflow: "refuse".to_owned(), messages_max, bytes_max: 64 << 20 };
+    let wanted = |messages_max: i64| -> QueueLimits {
+        let answer = json!({
+            "overflow": "refuse", "messages_max": messages_max, "bytes_max": 64 << 20,
+            "classes": [{"name": "meters", "user": null, "client_id": "meter-*", "overflow": "drop_newest"}],
+            "per_shard": {
+                "sessions_max": 500, "sessions_bytes_max": 4_i64 << 30, "retained_messages_max": 500_000,
+                "retained_bytes_max": 128 << 20, "queue_bytes_max": 256 << 20,
+            },
+        });
+        serde_json::from_value(answer).unwrap()
+    };
     let (brokers, address) = (&stage.context.brokers, ["127.0.0.1".parse().unwrap()]);
     assert!(!brokers.keep_queues(&address, "", &wanted(10)).await.unwrap(), "they hold it already");
     assert!(brokers.keep_queues(&address, "", &wanted(11)).await.unwrap(), "another number is news");

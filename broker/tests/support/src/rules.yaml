@@ -217,3 +217,15 @@
       listeners: [{ name: a, type: mqtts, tls: { secretName: a, issuerRef: { name: b }, dnsNames: [c] } }]
   rejects: { spec: { replicas: 3, listeners: [{ name: a, type: mqtts, tls: { secretName: a, dnsNames: [c] } }] } }
   says: "listeners: tls.dnsNames are for the certificate"
+- rule: a class of queues has a pattern
+  accepts: { spec: { replicas: 3, queues: { classes: [{ name: a, clientId: "c*" }] } } }
+  rejects: { spec: { replicas: 3, queues: { classes: [{ name: a }] } } }
+  says: "queues.classes: a class needs a pattern"
+- rule: the name of a class of queues is plain
+  accepts: { spec: { replicas: 3, queues: { classes: [{ name: a-1, user: u }] } } }
+  rejects: { spec: { replicas: 3, queues: { classes: [{ name: "a 1", user: u }] } } }
+  says: "queues.classes: a name must hold only"
+- rule: classes of queues have different names
+  accepts: { spec: { replicas: 3, queues: { classes: [{ name: a, user: u }, { name: b, user: v }] } } }
+  rejects: { spec: { replicas: 3, queues: { classes: [{ name: a, user: u }, { name: a, user: v }] } } }
+  says: "queues.classes: two of them have the same name"

@@ -199,8 +199,21 @@ data:
       queue_memory_bytes: 536870912
     queues:
       bytes_max: 67108864
+      classes:
+      - bytes_max: 4096
+        client_id: meter-*
+        messages_max: 10
+        name: meters
+        overflow: drop_oldest
+        user: plant
       messages_max: 1000
       overflow: refuse
+      per_shard:
+        queue_bytes_max: 268435456
+        retained_bytes_max: 134217728
+        retained_messages_max: 500000
+        sessions_bytes_max: 4294967296
+        sessions_max: 4000000
     replication:
       factor: 5
       repair_after_seconds: 60

@@ -155,6 +155,12 @@ data:
       bytes_max: 67108864
       messages_max: 100000
       overflow: drop_oldest
+      per_shard:
+        queue_bytes_max: 268435456
+        retained_bytes_max: 134217728
+        retained_messages_max: 500000
+        sessions_bytes_max: 4294967296
+        sessions_max: 2000000
     replication:
       shards: 16
 metadata:
