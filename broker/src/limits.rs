@@ -325,6 +325,8 @@ pub const RELIEF_BYTES_MAX: usize = 16 << 20;
 pub const RELIEF_PAUSE_MS: u64 = 1_000;
 /// Milliseconds between two searches for expired messages in a full queue.
 pub const QUEUE_SWEEP_MS: u64 = 1_000;
+/// Between two such searches in all queues of a shard, a millisecond more passes for so many of its sessions and messages.
+pub const SWEPT_ITEMS_PER_MS: u64 = 10;
 /// Milliseconds between two log lines about the full queue of one session.
 pub const OVERFLOW_LOG_MS: u64 = 60_000;
 /// Sessions of one shard for which the last such log line is remembered. At the limit, all are forgotten.

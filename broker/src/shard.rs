@@ -28,6 +28,7 @@ mod state_machine;
 mod stored;
 mod streams;
 mod subscriptions;
+mod sweep;
 mod wills;
 
 #[cfg(test)]

@@ -714,7 +714,7 @@ async fn metrics_are_well_formed_and_each_is_explained_once() {
 /// The reasons that are not counted by workers.
 const CLUSTER_REASONS: [(&str, &str); 5] = [
     ("node_not_reached", "The link to the node of a connected subscriber was down or full"),
-    ("queue_expired", "The message had expired in a queue that was full"),
+    ("queue_expired", "The message had expired in a queue that was full, or whose shard was filling up"),
     ("queue_full", "The queue of a persistent session, or of its shard, was full"),
     ("retained_full", "The shard had no capacity for another retained message"),
     (

@@ -51,6 +51,16 @@ fn droppable_from(session: &Session) -> u64 {
     if session.holder.is_some() { session.send_bound() } else { session.durable.queue.first() }
 }
 
+/// Removes the expired messages of a queue and counts them: once a second at most, since that goes through the whole queue.
+pub(super) fn remove_expired(session: &mut Session, totals: &mut QueueTotals, now_ms: u64) -> u64 {
+    let (from, sent_to) = (droppable_from(session), session.durable.sent_to);
+    let expired = session.durable.queue.take_expired(from, sent_to, now_ms);
+    for queued in &expired {
+        totals.subtract(session.account(), queued);
+    }
+    expired.len() as u64
+}
+
 impl Shard {
     /// The policy in force.
     pub fn queue_policy(&self) -> QueuePolicy {
@@ -76,7 +86,7 @@ impl Shard {
     /// Finds the classes of some sessions and counts their queues. The order differs between replicas; the result does not.
     pub(super) fn classify_some(&mut self, place: SessionPlace) {
         self.work += SessionPlace::WORK;
-        let next = self.sessions.change_some(place, |session| {
+        let next = self.sessions.change_some(place, SessionPlace::STEP, |session| {
             session.classify(&self.queue_policy);
             self.queued.add_protected(session.account(), session.durable.queue.amount());
             self.work += self.queue_policy.classes.len();
@@ -93,6 +103,7 @@ impl Shard {
         queued: Queued,
         effects: &mut Vec<Effect>,
     ) -> Result<(), Overflow> {
+        self.plan_sweep(queued.message.expires_at_ms());
         let (others, shard_max) =
             (self.unassigned.bytes() + self.leases.bytes(), self.queue_policy.per_shard.queue_bytes());
         let Some(session) = self.sessions.get_mut(client_id) else { return Err(self.queue_policy.overflow) };
@@ -106,14 +117,8 @@ impl Shard {
         let mut dropped = 0;
         let mut fits = has_room(session, &self.queued);
         if !fits {
-            let from = droppable_from(session);
-            // Expired messages do not count. They are removed once a second at most, since that goes through the whole
-            // queue.
-            let sent_to = session.durable.sent_to;
-            for expired in session.durable.queue.take_expired(from, sent_to, self.now_ms) {
-                self.dropped_queue_expired += 1;
-                self.queued.subtract(session.account(), &expired);
-            }
+            let (from, sent_to) = (droppable_from(session), session.durable.sent_to);
+            self.dropped_queue_expired += remove_expired(session, &mut self.queued, self.now_ms);
             while policy.is_full(session, bytes) && policy.overflow == Overflow::DropOldest {
                 let span = session.durable.queue.next() - session.durable.queue.first();
                 // If the oldest messages stay in flight for long, dropping those behind them leaves gaps.

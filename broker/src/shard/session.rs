@@ -108,7 +108,7 @@ pub struct SessionPlace {
 
 impl SessionPlace {
     /// Places that are looked at in one go.
-    const STEP: usize = 256;
+    pub(super) const STEP: usize = 256;
     /// What that counts for in [`limits::APPLY_WORK_MAX`].
     pub(super) const WORK: usize = Self::STEP / 8;
 }
@@ -127,13 +127,14 @@ impl Sessions {
         ((from..to).filter_map(|at| self.table.get_bucket(at)).map(|session| &**session), next)
     }
 
-    /// Changes some sessions from a place on, and returns the next place. No session may be added during such a walk.
+    /// Changes the sessions at so many places from one on, and returns the next place. No session may be added during such a walk.
     pub(super) fn change_some(
         &mut self,
         place: SessionPlace,
+        places: usize,
         mut change: impl FnMut(&mut Session),
     ) -> Option<SessionPlace> {
-        let to = place.at + SessionPlace::STEP;
+        let to = place.at + places;
         for at in place.at..to {
             if let Some(session) = self.table.get_bucket_mut(at) {
                 change(session);

@@ -42,6 +42,7 @@ struct State {
     epochs: u64,
     queue_policy: QueuePolicy,
     next_relief_ms: u64,
+    next_sweep_ms: Option<u64>,
     memory_is_scarce: bool,
     dropped_queue_full: u64,
     wills: Wills,
@@ -132,7 +133,10 @@ impl Shard {
             .collect();
         let leases = self.leases.records(|message| messages.place(message));
         let mut bytes = vec![VERSION];
-        write(&mut bytes, &(self.now_ms, &self.streams, self.epochs, &self.queue_policy, self.next_relief_ms));
+        write(
+            &mut bytes,
+            &(self.now_ms, &self.streams, self.epochs, &self.queue_policy, self.next_relief_ms, self.next_sweep_ms),
+        );
         write(
             &mut bytes,
             &(self.session_shares.memory_is_scarce, self.dropped_queue_full, &self.wills, &self.evictions),
@@ -220,6 +224,7 @@ impl StateMachine for Shard {
         shard.epochs = state.epochs;
         shard.queue_policy = state.queue_policy;
         shard.next_relief_ms = state.next_relief_ms;
+        shard.next_sweep_ms = state.next_sweep_ms;
         shard.session_shares.memory_is_scarce = state.memory_is_scarce;
         shard.dropped_queue_full = state.dropped_queue_full;
         shard.wills = state.wills;

@@ -49,6 +49,8 @@ pub struct Shard {
     pub(super) queue_policy: QueuePolicy,
     /// Before this time, the shard does not try again to make room for messages.
     pub(super) next_relief_ms: u64,
+    /// From this time on, a sweep may find expired messages.
+    pub(super) next_sweep_ms: Option<u64>,
     pub(super) dropped_queue_full: u64,
     /// Counted since this replica started.
     pub(super) dropped_queue_expired: u64,
@@ -93,7 +95,7 @@ pub struct Totals {
     pub queued_bytes: usize,
     /// Messages that were dropped or refused because a queue was full.
     pub dropped_queue_full: u64,
-    /// Messages that had expired in a full queue, since this replica started.
+    /// Messages that had expired in a queue, since this replica started.
     pub dropped_queue_expired: u64,
     /// Retained messages.
     pub retained_items: usize,
@@ -275,6 +277,7 @@ impl Shard {
             }
             Command::FireWill { client_id, epoch, fanout } => self.fire_will(&client_id, epoch, fanout, effects),
             Command::Tick => {
+                self.begin_sweep();
                 self.pass_time(limits::TICK_DUE_MAX, effects);
                 Outcome::Done
             }
@@ -774,10 +777,16 @@ impl Shard {
     /// When a [`Command::Tick`] will have something to do, in milliseconds of the shard's clock.
     pub fn next_due_ms(&self) -> Option<u64> {
         let expiry = self.expiries.first().map(|(at, _)| *at);
-        [expiry, self.wills.next_due_ms(), self.evictions.next_due_ms(), self.retained.next_due_ms()]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            expiry,
+            self.sweep_due_ms(),
+            self.wills.next_due_ms(),
+            self.evictions.next_due_ms(),
+            self.retained.next_due_ms(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     /// Whether the shard was told that memory is scarce.

@@ -16,6 +16,7 @@ use super::session_shares::filter_amount;
 use super::shared_subscriptions::set_member;
 use super::small_map::SmallMap;
 use super::state_machine::{Shard, held};
+use super::sweep::Sweep;
 use crate::identity::{ClientId, NodeIncarnation};
 use crate::limits;
 use crate::message::{Message, QoS, Subscription, SubscriptionOptions};
@@ -36,6 +37,7 @@ pub(super) enum Rest {
     /// The sessions from this place on need their classes under a new policy.
     Classify(SessionPlace),
     EndRun(EndedRun),
+    Sweep(Sweep),
     /// What has fallen due, as much of it as this counts for.
     PassTime(usize),
     /// The first command of a new incarnation, once the one before it has ended.
@@ -121,6 +123,7 @@ impl Shard {
             Rest::Classify(place) => return self.classify_some(place),
             Rest::Forget(left) => return self.forget(left, effects),
             Rest::EndRun(run) => return self.go_on_ending(run, effects),
+            Rest::Sweep(sweep) => return self.go_on_sweeping(sweep),
             Rest::PassTime(left) => return self.pass_time(left, effects),
             Rest::Next(numbered) => return self.next_command(numbered, effects),
         };

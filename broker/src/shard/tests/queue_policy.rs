@@ -201,3 +201,24 @@ fn expired_messages_do_not_count_towards_the_share_of_their_queue() {
     given.now_ms = 5_000;
     assert_eq!(given.publish("c", "x"), Outcome::Stored(1));
 }
+
+#[test]
+fn expired_messages_of_forgotten_sessions_take_no_room_from_others() {
+    let mut given = Given::default();
+    given.policy(&format!("{{overflow: refuse, per_shard: {{queue_bytes_max: {MIB}}}}}"));
+    let payload = "x".repeat(300 << 10);
+    for (client_id, expires_at_ms) in [("soon", Some(5_000)), ("later", Some(60_000))] {
+        given.absent(client_id, client_id);
+        let large = Message { expires_at_ms, ..message(client_id, &payload) };
+        assert_eq!(given.say(NODE_B, Command::Publish(large)), Outcome::Stored(1));
+    }
+    given.absent("c", "ann");
+    assert_eq!(given.publish("c", &payload), REFUSED);
+    given.restart();
+    assert_eq!(given.shard.next_due_ms(), Some(5_000));
+    given.now_ms = 5_000;
+    given.say(NODE_A, Command::Tick);
+    assert_eq!(given.publish("c", &payload), Outcome::Stored(1));
+    assert_eq!(["soon", "later"].map(|client_id| given.queue(client_id).len()), [0, 1]);
+    assert_eq!(given.shard.sweep_due_ms(), Some(60_000));
+}
