@@ -210,6 +210,21 @@ fn a_balancer_says_whom_it_speaks_for() {
     });
 }
 
+#[test]
+fn a_proxy_header_counts_only_from_a_listed_balancer() {
+    let (listed, unlisted) = (free_address(), free_address());
+    let listener =
+        |address, from| format!("{{ url: 'mqtt://{address}', proxy_protocol: true, proxy_protocol_from: [{from}] }}");
+    let config = format!("listeners: [{}, {}]", listener(listed, "127.0.0.1/32"), listener(unlisted, "127.0.0.9/32"));
+    let broker = Broker::start(tempfile::tempdir().unwrap(), &config);
+    let _honest = connect_through(listed, b"PROXY TCP4 192.0.2.7 127.0.0.1 4242 1883\r\n", "one");
+    let forger = connect_through(unlisted, b"PROXY TCP4 192.0.2.8 127.0.0.1 4242 1883\r\n", "two");
+    broker.until("the forger keeps its own address", || {
+        let clients = broker.ask("GET /api/v1/clients");
+        clients.contains("192.0.2.7:4242") && clients.contains(&forger.local_addr().unwrap().to_string())
+    });
+}
+
 fn connect_through(address: SocketAddr, header: &[u8], client_id: &str) -> TcpStream {
     let mut stream = TcpStream::connect(address).unwrap();
     let mut connect = b"\x10\x0f\x00\x04MQTT\x04\x02\x00\x3c\x00\x03".to_vec();

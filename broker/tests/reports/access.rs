@@ -55,6 +55,9 @@ fn clients_never_get_the_last_descriptors() {
     let folder = tempfile::tempdir().unwrap();
     let config = format!("node: {{ workers: 1 }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]\ndata_dir: FOLDER/data");
     let broker = Broker::start_limited(folder, &config, 200);
+    let limits = std::fs::read_to_string(format!("/proc/{}/limits", broker.process_id())).unwrap();
+    let files = limits.lines().find_map(|line| line.strip_prefix("Max open files")).unwrap();
+    assert_eq!(files.split_whitespace().next(), Some("200"), "the soft limit is raised to the hard one");
     let silent: Vec<TcpStream> = (0..180).filter_map(|_| TcpStream::connect(address).ok()).collect();
     broker.until("some are refused", || {
         let log = std::fs::read_to_string(broker.path("log")).unwrap();

@@ -50,10 +50,10 @@ impl Broker {
         broker
     }
 
-    /// The same with a limit of file descriptors.
+    /// The same with a hard limit of file descriptors, and a lower soft one that the broker has to raise.
     pub fn start_limited(folder: tempfile::TempDir, config: &str, descriptors: u32) -> Broker {
         let mut command = Command::new("prlimit");
-        command.arg(format!("--nofile={descriptors}:{descriptors}")).arg(program());
+        command.arg(format!("--nofile={}:{descriptors}", descriptors / 2)).arg(program());
         let broker = Broker::spawn_by(command, folder, config);
         broker.until("it is ready", || broker.ask("GET /readyz").contains(" 200 "));
         broker
