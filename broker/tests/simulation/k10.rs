@@ -114,5 +114,11 @@ fn disks_that_lie_about_their_syncs_are_found_out() {
                 violations.iter().any(|found| matches!(found, Violation::Lost { .. } | Violation::SessionLost { .. }))
             })
     };
-    assert!((1..6).any(lost), "nobody noticed");
+    // If all of them have lost an entry that was applied, the comparison of the replicas is the first to notice.
+    let is_noticed = |seed| match std::panic::catch_unwind(|| lost(seed)) {
+        Ok(is_lost) => is_lost,
+        Err(panic) if panic.downcast_ref::<String>().is_some_and(|why| why.starts_with("replicas disagree")) => true,
+        Err(panic) => std::panic::resume_unwind(panic),
+    };
+    assert!((1..6).any(is_noticed), "nobody noticed");
 }
