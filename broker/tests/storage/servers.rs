@@ -120,16 +120,22 @@ impl Server for Postgres {
     }
 
     fn run(&mut self) {
-        let process = unprivileged(&programs().join("postgres"), self.folder.path())
+        let folder = self.folder.path().to_owned();
+        let mut command = unprivileged(&programs().join("postgres"), &folder);
+        command
             .args(["-D", "data", "-h", "127.0.0.1", "-p", &self.address.port().to_string(), "-k", ""])
             .args(["-c", "max_connections=60", "-c", "shared_buffers=16MB"])
             .args(self.settings)
             .stdout(Stdio::null())
             .stderr(log(self.folder.path()))
-            .process_group(0)
-            .spawn();
-        self.process = Some(process.expect("postgres"));
-        until_it_answers(self.folder.path(), || self.try_ask("SELECT 1").is_some());
+            .process_group(0);
+        until_it_answers(&folder, || {
+            // The processes of a killed server leave its group and end a moment later. Until then, a new server refuses to start.
+            if self.process.as_mut().is_none_or(|process| matches!(process.try_wait(), Ok(Some(_)))) {
+                self.process = Some(command.spawn().expect("postgres"));
+            }
+            self.try_ask("SELECT 1").is_some()
+        });
     }
 
     fn start_with_tls() -> Postgres {
