@@ -335,6 +335,10 @@ impl ShardClient {
 
     /// The leader has nothing from `seq` on: sends the stream again from there.
     pub(super) fn rewind_to(&mut self, seq: u64) {
+        if seq <= self.answered {
+            // That command is gone. Sending the others at once would get the same answer at once, without end.
+            return self.rewind_at_next_tick();
+        }
         let place = usize::try_from(seq.saturating_sub(self.answered + 1)).unwrap_or(usize::MAX);
         self.sent = self.sent.min(place);
     }
@@ -487,6 +491,8 @@ mod tests {
         }
         client.take_unsent();
         client.answer(1);
+        client.rewind_to(1);
+        assert!(!client.has_unsent(), "an answered command cannot be sent again");
         client.rewind_to(3);
         assert_eq!(numbers(&client.take_unsent()), [3, 4, 5]);
     }
