@@ -197,6 +197,11 @@ impl Cluster {
         self.script("node").args([verb]).args(args).deadline(UP_DEADLINE).output().await
     }
 
+    /// Kills the API server of the local cluster, and waits until a new one is ready.
+    pub async fn restart_api_server(&self) -> Result<()> {
+        self.script("restart-api-server").deadline(UP_DEADLINE).output().await.map(drop)
+    }
+
     /// The address of a Service's port: its cluster IP, or that of a node from outside of the cluster's network.
     pub async fn endpoint(&self, namespace: &str, service: &str) -> Result<Endpoint> {
         let path =

@@ -36,6 +36,8 @@ pub struct Pod {
     pub restarts: u64,
     /// Whether it is ready.
     pub ready: bool,
+    /// Whether it is being deleted.
+    pub terminating: bool,
     /// Its namespace.
     namespace: String,
     /// The IP address of the pod, once it has one.
@@ -44,6 +46,13 @@ pub struct Pod {
     pub node: String,
     /// The id of its container on the node.
     container: Option<String>,
+}
+
+impl Pod {
+    /// Whether this is the same pod, and its container was not restarted in between.
+    pub fn is_same_process(&self, other: &Pod) -> bool {
+        (&self.uid, self.restarts) == (&other.uid, other.restarts)
+    }
 }
 
 /// An installation on a cluster.
@@ -293,6 +302,7 @@ fn pod(json: &Value) -> Option<Pod> {
         uid: json["metadata"]["uid"].as_str()?.to_owned(),
         restarts: status["containerStatuses"][0]["restartCount"].as_u64().unwrap_or(0),
         ready: status["containerStatuses"][0]["ready"] == true,
+        terminating: json["metadata"]["deletionTimestamp"].is_string(),
         namespace: json["metadata"]["namespace"].as_str()?.to_owned(),
         address: status["podIP"].as_str().and_then(|address| address.parse().ok()),
         node: json["spec"]["nodeName"].as_str().unwrap_or_default().to_owned(),

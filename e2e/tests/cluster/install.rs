@@ -113,16 +113,21 @@ async fn another_takes_over_from_a_killed_one(cluster: &Cluster) -> Result<()> {
     another_leads(cluster, &leader, TRAFFIC_DEADLINE).await
 }
 
+/// Waits until an operator renews the lease, and returns that operator.
+pub(crate) async fn lease_is_renewed(cluster: &Cluster) -> Result<Leader> {
+    let before = leader(cluster).await?;
+    wait::until("the lease is renewed", LEASE_DURATION, async || {
+        let now = leader(cluster).await?;
+        Ok(if now.renewed != before.renewed { Seen::Yes(now) } else { Seen::NotYet(now.renewed) })
+    })
+    .await
+}
+
 /// The leader stops and releases its lease, so that the next one does not have to wait.
 async fn another_takes_over_at_once_from_one_that_ends(cluster: &Cluster) -> Result<()> {
     let rollout = ["rollout", "status", "deployment/mqtt-operator", "-n", OPERATOR_NAMESPACE, "--timeout=60s"];
     cluster.kubectl(rollout).deadline(TRAFFIC_DEADLINE).output().await.context("two operators run again")?;
-    let before = leader(cluster).await?;
-    let fresh = wait::until("the lease is renewed", LEASE_DURATION, async || {
-        let now = leader(cluster).await?;
-        Ok(if now.renewed == before.renewed { Seen::NotYet(now.renewed) } else { Seen::Yes(now) })
-    })
-    .await?;
+    let fresh = lease_is_renewed(cluster).await?;
     let delete = ["delete", "pod", &fresh.name, "-n", OPERATOR_NAMESPACE, "--wait=false"];
     cluster.kubectl(delete).output().await?;
     let ended = Instant::now();
@@ -141,7 +146,7 @@ async fn another_leads(cluster: &Cluster, before: &Leader, deadline: Duration) -
 
 /// The holder of the lease, and the time of its renewal.
 #[derive(Debug)]
-struct Leader {
+pub(crate) struct Leader {
     name: String,
     renewed: String,
 }
@@ -157,9 +162,11 @@ pub(crate) async fn no_right_is_unused_or_missing(cluster: &Cluster) -> Result<(
     let installation = Installation::on(cluster);
     let user = installation.operator_user().await?;
     let requests = Audit::whole(cluster).await?.requests_of(&user)?;
+    // An API server that has just started refuses everything until it has read the roles.
+    let granted: BTreeSet<String> = requests.iter().filter(|one| (200..300).contains(&one.code)).map(right).collect();
     let refused: Vec<_> = requests
         .iter()
-        .filter(|one| one.code == 403 && !one.object.contains("mqtt-side"))
+        .filter(|one| one.code == 403 && !one.object.contains("mqtt-side") && !granted.contains(&right(one)))
         .map(|one| one.to_string())
         .collect();
     ensure!(refused.is_empty(), "the operator lacks a right: {refused:?}");
@@ -174,10 +181,14 @@ pub(crate) async fn no_right_is_unused_or_missing(cluster: &Cluster) -> Result<(
     Ok(())
 }
 
+/// The right that a request needs.
+fn right(request: &Request) -> String {
+    format!("{} {}/{}", request.verb, request.group, request.resource)
+}
+
 /// The verbs of a role that no request needed.
 fn unused(role: &Value, requests: &[Request]) -> Vec<String> {
-    let used: BTreeSet<String> =
-        requests.iter().map(|one| format!("{} {}/{}", one.verb, one.group, one.resource)).collect();
+    let used: BTreeSet<String> = requests.iter().map(right).collect();
     let words = |value: &Value| -> Vec<String> {
         value.as_array().into_iter().flatten().filter_map(|one| one.as_str().map(str::to_owned)).collect()
     };

@@ -3,7 +3,7 @@
 //! resource is compared with what its pods and clients see.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::rc::Rc;
 use std::time::Duration;
@@ -21,17 +21,18 @@ use mqtt_test_support::ledger::retained::Keepers;
 use mqtt_test_support::ledger::sharing::{Members, Sharing};
 use mqtt_test_support::ledger::wills::Wills;
 use rand::rngs::StdRng;
+use rand::seq::SliceRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
 use tokio::task::LocalSet;
 use tokio::time::{Instant, sleep};
 
-use super::TRAFFIC_DEADLINE;
 use super::side::{self, GONE_DEADLINE, SIDE, small};
+use super::{TRAFFIC_DEADLINE, install};
 
 const NAME: &str = "random";
-/// How long the clients are busy, unless `MQTT_E2E_MINUTES` says otherwise.
-const MINUTES: u64 = 3;
+/// Without `MQTT_E2E_MINUTES`, each operation happens once, in the order that this seed gives.
+const SEED: u64 = 1;
 /// How long everything may take to be whole again after an operation.
 const MENDED: Duration = Duration::from_secs(400);
 /// How long the status may lag behind the world.
@@ -48,12 +49,14 @@ enum Operation {
     Scale,
     RestartAll,
     RestartOperator,
+    RestartKubelet,
+    RestartApiServer,
     LoseVolume,
     DeleteStatefulSet,
     MakeAgain,
 }
 
-const OPERATIONS: [Operation; 11] = [
+const OPERATIONS: [Operation; 13] = [
     Operation::DeletePod,
     Operation::KillBroker,
     Operation::CutNode,
@@ -62,15 +65,25 @@ const OPERATIONS: [Operation; 11] = [
     Operation::Scale,
     Operation::RestartAll,
     Operation::RestartOperator,
+    Operation::RestartKubelet,
+    Operation::RestartApiServer,
     Operation::LoseVolume,
     Operation::DeleteStatefulSet,
     Operation::MakeAgain,
 ];
 
+impl Operation {
+    /// Whether the broker that the operation is aimed at has to start again.
+    fn ends_the_broker(self) -> bool {
+        use Operation::{DeletePod, DeleteStatefulSet, KillBroker, LoseVolume, MakeAgain, PowerOffNode, RestartAll};
+        matches!(self, DeletePod | KillBroker | PowerOffNode | RestartAll | LoseVolume | DeleteStatefulSet | MakeAgain)
+    }
+}
+
 pub(crate) async fn operations_lose_nothing(cluster: &Cluster) -> Result<()> {
     let from_environment = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let seed = from_environment("MQTT_E2E_SEED").unwrap_or_else(rand::random);
-    let minutes = from_environment("MQTT_E2E_MINUTES").unwrap_or(MINUTES);
+    let minutes = from_environment("MQTT_E2E_MINUTES");
+    let seed = from_environment("MQTT_E2E_SEED").unwrap_or_else(|| minutes.map_or(SEED, |_| rand::random()));
     println!("MQTT_E2E_SEED={seed} repeats these operations");
     side::make(cluster).await?;
     let broker = Resource::named(cluster, SIDE, NAME);
@@ -83,7 +96,7 @@ pub(crate) async fn operations_lose_nothing(cluster: &Cluster) -> Result<()> {
     cluster.kubectl(["apply", "-f", "-"]).input(service.to_string()).output().await?;
     // It outlives the resource, which is made again.
     let endpoint = cluster.endpoint(SIDE, "by-hand").await?;
-    let time = Duration::from_secs(60 * minutes);
+    let time = Duration::from_secs(60 * minutes.unwrap_or(0));
     LocalSet::new().run_until(under_load(cluster, &broker, endpoint, seed, time)).await?;
     side::delete(cluster).await
 }
@@ -119,16 +132,21 @@ async fn under_load(
     let mut counts = BTreeMap::new();
     let operations = async {
         let mut replicas = 3;
-        while began.elapsed() < time {
-            let operation = OPERATIONS[rng.random_range(0..OPERATIONS.len())];
-            if operation == Operation::LoseVolume {
-                until_certainly_whole(broker, replicas).await?;
+        let mut pods = until_whole(cluster, broker, replicas, None).await?;
+        let mut order = OPERATIONS;
+        for step in (0..).take_while(|step| *step < OPERATIONS.len() || began.elapsed() < time) {
+            if step % order.len() == 0 {
+                order.shuffle(&mut rng);
             }
+            let operation = order[step % order.len()];
+            let pod = pods.swap_remove(rng.random_range(0..pods.len()));
             let before = Instant::now();
-            carry_out(operation, cluster, broker, &mut replicas, &mut rng)
+            carry_out(operation, cluster, broker, &pod, &mut replicas, &mut rng)
                 .await
                 .with_context(|| format!("{operation:?} after {:?}", began.elapsed()))?;
-            broker.available(replicas, MENDED).await.with_context(|| format!("after {operation:?}"))?;
+            let ended = operation.ends_the_broker().then_some(&pod);
+            pods =
+                until_whole(cluster, broker, replicas, ended).await.with_context(|| format!("after {operation:?}"))?;
             println!("{operation:?}: whole again after {:.0} s", before.elapsed().as_secs_f64());
             *counts.entry(operation).or_insert(0) += 1;
             sleep(Duration::from_millis(rng.random_range(0..3_000))).await;
@@ -175,13 +193,23 @@ async fn under_load(
     Ok(())
 }
 
-/// Waits until the resource says that everything is whole, and still says so when its status can't be from before the last operation: the
-/// operator may have been down as well. A second volume that is lost too early takes messages with it.
-async fn until_certainly_whole(broker: &Resource<'_>, replicas: i64) -> Result<()> {
-    wait::until("everything is certainly whole", MENDED, async || {
-        broker.available(replicas, MENDED).await?;
-        sleep(LAG).await;
-        broker.available(replicas, Duration::ZERO).await.map(Seen::Yes)
+/// Waits until a broker that has `ended` runs again and everything is whole; returns the pods.
+///
+/// What the API server says right after an operation is from before it: the kubelet or the operator that would correct it may have been hit
+/// too. So everything must be whole both before and after a sign of life of the operator.
+async fn until_whole(cluster: &Cluster, broker: &Resource<'_>, replicas: i64, ended: Option<&Pod>) -> Result<Vec<Pod>> {
+    let installation = Installation::on(cluster);
+    let whole = async || {
+        let pods = installation.pods_of(SIDE, NAME).await?;
+        let runs = |pod: &Pod| pod.ready && !pod.terminating && ended.is_none_or(|ended| !pod.is_same_process(ended));
+        ensure!(pods.len() as i64 == replicas && pods.iter().all(runs), "the pods: {pods:?}");
+        broker.available(replicas, Duration::ZERO).await?;
+        Ok(pods)
+    };
+    wait::until("everything is whole", MENDED, async || {
+        whole().await?;
+        install::lease_is_renewed(cluster).await?;
+        whole().await.map(Seen::Yes)
     })
     .await
 }
@@ -200,12 +228,11 @@ async fn carry_out(
     operation: Operation,
     cluster: &Cluster,
     broker: &Resource<'_>,
+    pod: &Pod,
     replicas: &mut i64,
     rng: &mut StdRng,
 ) -> Result<()> {
     let installation = Installation::on(cluster);
-    let pods = installation.pods_of(SIDE, NAME).await?;
-    let pod = &pods[rng.random_range(0..pods.len())];
     let delete = async |kind: &str, name: &str| {
         let delete = ["delete", kind, name, "-n", SIDE, "--wait=false"];
         cluster.kubectl(delete).output().await.map(drop)
@@ -223,10 +250,11 @@ async fn carry_out(
             cluster.node("start", &[&pod.node]).await.map(drop)
         }
         Operation::DrainNode => {
+            let pods = installation.pods_of(SIDE, NAME).await?;
             let drained = cluster.node("drain", &[&pod.node, "--timeout=60s"]).await;
             cluster.node("uncordon", &[&pod.node]).await?;
             // If the node has two brokers, the second one stays: the first can't come back to its volume meanwhile.
-            if pods.len() > 3 { Ok(()) } else { drained.map(drop) }
+            if pods.iter().filter(|other| other.node == pod.node).count() > 1 { Ok(()) } else { drained.map(drop) }
         }
         Operation::Scale => {
             *replicas = if *replicas == 3 { rng.random_range(4..=5) } else { 3 };
@@ -240,6 +268,8 @@ async fn carry_out(
             let delete = ["delete", "pod", "-n", OPERATOR_NAMESPACE, "--all", "--wait=false"];
             cluster.kubectl(delete).output().await.map(drop)
         }
+        Operation::RestartKubelet => cluster.node("restart-kubelet", &[&pod.node]).await.map(drop),
+        Operation::RestartApiServer => cluster.restart_api_server().await,
         Operation::LoseVolume => {
             delete("pvc", &format!("data-{}", pod.name)).await?;
             delete("pod", &pod.name).await
@@ -265,7 +295,9 @@ async fn carry_out(
 #[derive(Default)]
 struct Truth {
     samples: u64,
-    /// Since when a pod has been missing or not ready.
+    /// The names of the ready pods.
+    ready: BTreeSet<String>,
+    /// Since when the pod of a member has been missing or not ready, and no pod has come back.
     hurt: Option<Instant>,
     /// The number of acknowledged messages, and since when it has not changed.
     acknowledged: Option<(usize, Instant)>,
@@ -276,9 +308,12 @@ impl Truth {
     fn compare(&mut self, resource: &Value, pods: &[Pod], acknowledged: usize) {
         self.samples += 1;
         let now = Instant::now();
-        let is_whole =
-            pods.iter().filter(|pod| pod.ready).count() as i64 == resource["spec"]["replicas"].as_i64().unwrap_or(3);
-        self.hurt = if is_whole { None } else { self.hurt.or(Some(now)) };
+        let ready: BTreeSet<String> = pods.iter().filter(|pod| pod.ready).map(|pod| pod.name.clone()).collect();
+        let members = resource["status"]["members"].as_u64().unwrap_or(0).max(3);
+        // In a roll, all pods may be ready only between two samples.
+        let hurt = self.hurt.filter(|_| ready.is_subset(&self.ready));
+        self.hurt = ((ready.len() as u64) < members).then(|| hurt.unwrap_or(now));
+        self.ready = ready;
         let (_, since) = self.acknowledged.filter(|(before, _)| *before == acknowledged).unwrap_or((acknowledged, now));
         self.acknowledged = Some((acknowledged, since));
 

@@ -105,7 +105,7 @@ async fn under_load(cluster: &Cluster, name: &str, break_and_mend: impl AsyncFnO
     ledger.more(500, TRAFFIC_DEADLINE).await.context("the majority must go on")?;
     wait::until("its broker was started again, and no other", BOOT_DEADLINE, async || {
         let now = broker.pods().await?;
-        let other_life = |pod: &Pod| now.iter().all(|one| (&one.uid, one.restarts) != (&pod.uid, pod.restarts));
+        let other_life = |pod: &Pod| now.iter().all(|one| !one.is_same_process(pod));
         let again: Vec<&str> = before.iter().filter(|pod| other_life(pod)).map(|pod| pod.name.as_str()).collect();
         let ready = now.iter().filter(|pod| pod.ready).count();
         Ok(seen(again == [&pod.name] && ready == before.len(), || format!("again: {again:?}, {ready} ready")))
