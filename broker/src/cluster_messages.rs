@@ -82,6 +82,33 @@ pub enum RouteOwner {
     Shard(ShardId),
 }
 
+/// Which of the messages that match its filter a route asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Interest {
+    /// All of them.
+    All,
+    /// Those published at QoS 0: the subscribers are persistent sessions, which get the others from their shards.
+    Qos0Only,
+}
+
+impl Interest {
+    /// Ends the routes of [`Interest::Qos0Only`]. No topic filter contains it ([MQTT-4.7.3-2]).
+    const MARK: char = '\0';
+
+    /// The string under which the route for `filter` is announced.
+    pub(crate) fn route(self, filter: &Arc<str>) -> Arc<str> {
+        match self {
+            Interest::All => filter.clone(),
+            Interest::Qos0Only => format!("{filter}{}", Interest::MARK).into(),
+        }
+    }
+
+    /// The filter and the interest of an announced route.
+    pub(crate) fn parse(route: &str) -> (&str, Interest) {
+        route.strip_suffix(Interest::MARK).map_or((route, Interest::All), |filter| (filter, Interest::Qos0Only))
+    }
+}
+
 /// A message of a shared subscription that needs another member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SelectionRequest {
@@ -193,7 +220,7 @@ pub enum ToCluster {
     /// Acknowledgements of a persistent session's client. Answered by [`ToWorker::Acknowledged`] if they include
     /// PUBRECs.
     Acknowledge { connection: ConnectionId, client_id: ClientId, epoch: u64, acks: Vec<Ack> },
-    /// The first subscriber of a filter on this worker has subscribed, or the last has gone.
+    /// The first subscriber with a filter and an [`Interest`] on this worker has subscribed, or the last has gone.
     Route { worker: u16, filter: Arc<str>, wanted: bool },
     /// Answered by [`ToWorker::Settled`] when every worker of every member that may accept publishes has applied all
     /// earlier [`ToCluster::Route`]s of this worker.

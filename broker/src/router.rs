@@ -10,11 +10,12 @@ mod subscribers;
 
 use std::sync::Arc;
 
-use crate::cluster_messages::{RouteChange, RouteOwner, Targets};
+use crate::cluster_messages::{Interest, RouteChange, RouteOwner};
+use crate::message::QoS;
 use crate::trie::{Trie, ValueId};
 
 pub(crate) use shared_subscriptions::{Choice, Chosen, Group};
-pub use subscribers::{Subscriber, Subscribers};
+pub use subscribers::{InterestChange, Subscriber, Subscribers};
 
 use cache::{Matches, TopicCache};
 use routes::RouteTable;
@@ -34,29 +35,26 @@ pub struct Router {
 }
 
 impl Router {
-    /// Adds or replaces a subscription of this worker. True if it is the first with its filter.
-    pub fn subscribe(&mut self, filter: &str, subscriber: Subscriber) -> bool {
+    /// Adds or replaces a subscription of this worker.
+    pub fn subscribe(&mut self, filter: &str, subscriber: Subscriber) -> InterestChange {
         let (_, subscribers, new) = self.subscribers.entry(filter, Subscribers::default);
-        subscribers.put(subscriber);
+        let change = subscribers.put(subscriber);
         if new {
             self.cache.changed(filter);
             self.forget_moved();
         }
-        new
+        change
     }
 
-    /// Removes a subscription of this worker. True if it was the last with its filter.
-    pub fn unsubscribe(&mut self, filter: &str, slot: u32) -> bool {
-        let Some(subscribers) = self.subscribers.get_mut(filter) else {
-            return false;
-        };
-        subscribers.remove(slot);
-        if !subscribers.is_empty() {
-            return false;
+    /// Removes a subscription of this worker. Returns its interest if no other subscriber of the filter has it.
+    pub fn unsubscribe(&mut self, filter: &str, slot: u32) -> Option<Interest> {
+        let subscribers = self.subscribers.get_mut(filter)?;
+        let lost = subscribers.remove(slot);
+        if subscribers.is_empty() {
+            self.subscribers.remove(filter);
+            self.cache.changed(filter);
         }
-        self.subscribers.remove(filter);
-        self.cache.changed(filter);
-        true
+        lost
     }
 
     /// Makes a subscriber of this worker a member of a shared subscription; `text` describes the member, and `owner` is
@@ -106,8 +104,8 @@ impl Router {
                 self.cache.changed(filter);
             }
             self.forget_moved();
-        } else if self.routes.apply(change) {
-            self.cache.changed(&change.filter);
+        } else if let Some(filter) = self.routes.apply(change) {
+            self.cache.changed(filter);
         }
     }
 
@@ -152,9 +150,9 @@ impl<'r> Found<'r> {
         &self.matches.topic
     }
 
-    /// All owners of routes outside of the worker, each once.
-    pub fn targets(&self) -> &'r [RouteOwner] {
-        &self.matches.targets
+    /// The owners of routes outside of the worker that want a message published at `qos`, each once.
+    pub fn targets(&self, qos: QoS) -> &'r [RouteOwner] {
+        self.matches.targets.at(qos)
     }
 
     /// The matching shared subscriptions, each of which gets one copy.
@@ -173,13 +171,6 @@ impl<'r> Found<'r> {
         let subscribers = self.subscribers;
         let filters = self.matches.local.iter();
         filters.map(|id| subscribers.value(*id).map_or(&[][..], Subscribers::as_slice))
-    }
-}
-
-/// Adds an owner, unless it is already there.
-fn add_target(targets: &mut Targets, owner: RouteOwner) {
-    if !targets.contains(&owner) {
-        targets.push(owner);
     }
 }
 

@@ -39,7 +39,7 @@ use crate::cluster::control::time::TimeReport;
 use crate::cluster::node::api::{ClusterConfig, Inquiry};
 use crate::cluster::routing::forwards::Forwards;
 use crate::cluster::routing::inbound::{Inbound, InboundAnswer, InboundNews};
-use crate::cluster::routing::interested_workers::Workers;
+use crate::cluster::routing::interested_workers::WorkerRoutes;
 use crate::cluster::routing::routes::{RouteOut, Routes};
 use crate::cluster::shards::ports::{BuildShards, ShardHostDeps, Shards};
 use crate::cluster::transport::frames::{Frame, Hello, PROTOCOL, PROTOCOL_MIN, Peer, RouteFrame};
@@ -57,7 +57,6 @@ use crate::replication::{Group, LOOK};
 use crate::shard::{Open, Outcome, Refusal};
 use crate::shared_subscription::Member;
 use crate::storage::Log;
-use crate::trie::Trie;
 
 /// All periodic work of a node falls on the same moments: waking the thread costs more than most of it.
 const BEAT: Duration = Duration::from_millis(100);
@@ -136,7 +135,7 @@ pub(super) struct ClusterNode {
     /// Messages forwarded by other nodes, until this node's subscribers have taken them.
     inbound: RefCell<Inbound>,
     /// Which workers want which filters, for messages from other nodes. Empty if there is only one worker.
-    interest: RefCell<Trie<Workers>>,
+    interest: RefCell<WorkerRoutes>,
     /// Members of shared subscriptions, and the worker each is connected to.
     members: RefCell<BTreeMap<Arc<str>, u16>>,
     workers: Vec<mpsc::UnboundedSender<Vec<ToWorker>>>,
@@ -443,7 +442,6 @@ impl ClusterNode {
     pub(super) fn worker(&self, message: ToCluster) {
         match message {
             ToCluster::Route { worker, filter, wanted } => {
-                let mut interest = self.interest.borrow_mut();
                 if Member::parse(&filter).is_some() {
                     let mut members = self.members.borrow_mut();
                     if wanted {
@@ -451,15 +449,8 @@ impl ClusterNode {
                     } else if members.get(&filter) == Some(&worker) {
                         members.remove(&filter);
                     }
-                } else if self.workers.len() == 1 {
-                    // With one worker there is nothing to choose.
-                } else if wanted {
-                    interest.entry(&filter, Workers::default).1.insert(worker);
-                } else if let Some(workers) = interest.get_mut(&filter) {
-                    workers.remove(worker);
-                    if workers.as_slice().is_empty() {
-                        interest.remove(&filter);
-                    }
+                } else if self.workers.len() > 1 {
+                    self.interest.borrow_mut().change(worker, &filter, wanted);
                 }
                 self.routes.borrow_mut().worker_wants(worker, filter, wanted);
             }
@@ -638,11 +629,11 @@ impl ClusterNode {
                 batch.push((place, message));
                 continue;
             }
-            let mut wanting = BTreeSet::new();
-            interest.for_each_match(&message.topic, |_, workers| wanting.extend(workers.as_slice().iter().copied()));
-            for worker in wanting {
+            let wanting = interest.wanting(&message);
+            let copies = std::iter::repeat_n(message, wanting.len());
+            for (worker, message) in wanting.into_iter().zip(copies) {
                 if let Some(batch) = batches.get_mut(usize::from(worker)) {
-                    batch.push((place, message.clone()));
+                    batch.push((place, message));
                 }
             }
         }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use smallvec::SmallVec;
 
 use super::ValueId;
-use crate::cluster_messages::Targets;
+use super::routes::MatchingOwners;
 use crate::identity::keyed_hash;
 use crate::limits::{TOPIC_CACHE_FILTERS_MAX, TOPIC_CACHE_TOPIC_BYTES_MAX, TOPIC_CACHE_TOPICS_MAX};
 use crate::trie::levels::{literal_run, split_level};
@@ -30,7 +30,7 @@ pub(super) struct Matches {
     /// The matching filters of this worker's own subscribers.
     pub(super) local: SmallVec<[ValueId; 4]>,
     /// All other owners of routes, each once.
-    pub(super) targets: Targets,
+    pub(super) targets: MatchingOwners,
     /// The matching shared subscriptions.
     pub(super) shared: SmallVec<[ValueId; 2]>,
     /// The number of the last change for which the result was found to be valid.
@@ -87,7 +87,7 @@ impl TopicCache {
             let mut matches = Box::new(Matches {
                 topic: topic.into(),
                 local: SmallVec::new(),
-                targets: Targets::new(),
+                targets: MatchingOwners::default(),
                 shared: SmallVec::new(),
                 checked: self.now,
                 parts: parts_of_topic(topic, hash),

@@ -2,6 +2,7 @@
 
 use smallvec::SmallVec;
 
+use crate::cluster_messages::Interest;
 use crate::message::{QoS, SubscriptionOptions};
 
 /// A connection's subscription to a filter, with the fields that deliveries need.
@@ -33,6 +34,20 @@ impl Subscriber {
             persistent,
         }
     }
+
+    /// The messages that the worker needs for this subscriber.
+    pub fn interest(&self) -> Interest {
+        if self.persistent && self.qos > QoS::AtMostOnce { Interest::Qos0Only } else { Interest::All }
+    }
+}
+
+/// How a new or changed subscription changes the routes of its worker.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct InterestChange {
+    /// No subscriber of the filter had this interest before.
+    pub gained: Option<Interest>,
+    /// None has this interest any more.
+    pub lost: Option<Interest>,
 }
 
 /// The subscribers of one filter, one entry per connection, ordered by slot.
@@ -41,18 +56,25 @@ pub struct Subscribers(SmallVec<[Subscriber; 1]>);
 
 impl Subscribers {
     /// Adds a subscriber, or replaces its options.
-    pub fn put(&mut self, subscriber: Subscriber) {
-        match self.position(subscriber.slot) {
-            Ok(at) => self.0[at] = subscriber,
-            Err(at) => self.0.insert(at, subscriber),
-        }
+    pub fn put(&mut self, subscriber: Subscriber) -> InterestChange {
+        let gained = self.missing_interest(&subscriber);
+        let lost = match self.position(subscriber.slot) {
+            Ok(at) => {
+                let replaced = std::mem::replace(&mut self.0[at], subscriber);
+                self.missing_interest(&replaced)
+            }
+            Err(at) => {
+                self.0.insert(at, subscriber);
+                None
+            }
+        };
+        InterestChange { gained, lost }
     }
 
-    /// Removes the subscriber at `slot`, if there is one.
-    pub fn remove(&mut self, slot: u32) {
-        if let Ok(at) = self.position(slot) {
-            self.0.remove(at);
-        }
+    /// Removes the subscriber at `slot`, if there is one. Returns its interest if no other has it.
+    pub fn remove(&mut self, slot: u32) -> Option<Interest> {
+        let removed = self.0.remove(self.position(slot).ok()?);
+        self.missing_interest(&removed)
     }
 
     /// Whether no subscriber is left.
@@ -63,6 +85,15 @@ impl Subscribers {
     /// All subscribers.
     pub fn as_slice(&self) -> &[Subscriber] {
         &self.0
+    }
+
+    /// The interest of `subscriber`, unless one in this list has it.
+    fn missing_interest(&self, subscriber: &Subscriber) -> Option<Interest> {
+        let interest = subscriber.interest();
+        // Clients that connected together are mostly alike, so the search begins at their slots.
+        let (before, after) = self.0.split_at(self.0.partition_point(|known| known.slot < subscriber.slot));
+        let mut known = before.last().into_iter().chain(after).chain(before);
+        known.all(|known| known.interest() != interest).then_some(interest)
     }
 
     fn position(&self, slot: u32) -> Result<usize, usize> {

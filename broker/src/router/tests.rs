@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::cluster_messages::RouteOwner;
 use crate::identity::{NodeId, ShardId};
-use crate::message::QoS;
+use crate::message::{QoS, SubscriptionOptions};
 use crate::trie::LevelMap;
 
 /// Section 4.7 taken literally, one filter at a time.
@@ -162,6 +162,37 @@ fn a_topic_of_the_greatest_depth_is_walked() {
     assert_eq!(matched(&trie, &"/".repeat(32_767)), vec![1, 2]);
 }
 
+proptest! {
+    /// One router has subscribers and announces routes, another follows them.
+    #[test]
+    fn k6_a_node_gets_exactly_the_messages_that_it_delivers_itself(
+        steps in proptest::collection::vec((0..2_usize, 0..4_u32, proptest::option::of(0..3_u8)), 0..40),
+    ) {
+        let (mut here, mut elsewhere) = (Router::default(), Router::default());
+        let owner = RouteOwner::Node(NodeId(2));
+        for (filter, slot, qos) in steps {
+            let filter: Arc<str> = ["a/b", "a/#"][filter].into();
+            let InterestChange { gained, lost } = match qos.and_then(QoS::from_bits) {
+                Some(qos) => {
+                    let options = SubscriptionOptions { qos, ..SubscriptionOptions::default() };
+                    here.subscribe(&filter, Subscriber::new(slot, &options, slot > 0))
+                }
+                None => InterestChange { gained: None, lost: here.unsubscribe(&filter, slot) },
+            };
+            for (interest, wanted) in [(gained, true), (lost, false)] {
+                if let Some(interest) = interest {
+                    elsewhere.apply(&RouteChange { owner, filter: interest.route(&filter), wanted });
+                }
+            }
+            for qos in [QoS::AtMostOnce, QoS::AtLeastOnce] {
+                let is_served = |one: &Subscriber| !one.persistent || one.qos.min(qos) == QoS::AtMostOnce;
+                let expected = here.find("a/b").local().flatten().any(is_served).then_some(owner);
+                prop_assert_eq!(elsewhere.find("a/b").targets(qos), expected.as_slice());
+            }
+        }
+    }
+}
+
 #[test]
 fn a_subscriber_is_held_once_and_by_its_own_slot() {
     let mut router = Router::default();
@@ -173,17 +204,17 @@ fn a_subscriber_is_held_once_and_by_its_own_slot() {
         retain_as_published: false,
         persistent: false,
     };
-    assert!(router.subscribe("a/+", subscriber(7, QoS::AtMostOnce)));
-    assert!(!router.subscribe("a/+", subscriber(3, QoS::AtMostOnce)));
-    assert!(!router.subscribe("a/+", subscriber(7, QoS::AtLeastOnce)));
+    assert_eq!(router.subscribe("a/+", subscriber(7, QoS::AtMostOnce)).gained, Some(Interest::All));
+    assert_eq!(router.subscribe("a/+", subscriber(3, QoS::AtMostOnce)).gained, None);
+    assert_eq!(router.subscribe("a/+", subscriber(7, QoS::AtLeastOnce)).gained, None);
     let found = router.find("a/b").local().next().unwrap();
     assert_eq!(
         found.iter().map(|s| (s.slot, s.qos)).collect::<Vec<_>>(),
         [(3, QoS::AtMostOnce), (7, QoS::AtLeastOnce)]
     );
-    assert!(!router.unsubscribe("a/+", 3));
-    assert!(!router.unsubscribe("a/+", 3));
-    assert!(router.unsubscribe("a/+", 7));
+    assert_eq!(router.unsubscribe("a/+", 3), None);
+    assert_eq!(router.unsubscribe("a/+", 3), None);
+    assert_eq!(router.unsubscribe("a/+", 7), Some(Interest::All));
     assert_eq!(router.find("a/b").local().len(), 0);
 }
 
@@ -277,8 +308,8 @@ proptest! {
                     .collect();
                 expected.sort();
                 prop_assert_eq!(slots, expected, "{}", topic);
-                let targets: BTreeSet<RouteOwner> = found.targets().iter().copied().collect();
-                prop_assert_eq!(targets.len(), found.targets().len());
+                let targets: BTreeSet<RouteOwner> = found.targets(QoS::AtLeastOnce).iter().copied().collect();
+                prop_assert_eq!(targets.len(), found.targets(QoS::AtLeastOnce).len());
                 let expected: BTreeSet<RouteOwner> = routes.iter()
                     .filter(|(filter, _)| matches_naively(filter, topic))
                     .map(|(_, owner)| *owner)

@@ -37,7 +37,7 @@ impl Core {
         let mut resolve_targets = FanoutResult { here, beyond: None, awaited: 0 };
         let mut beyond = Targets::new();
         let mut wait_for_peer = false;
-        for owner in found.targets() {
+        for owner in found.targets(source.qos) {
             match owner {
                 RouteOwner::Worker(worker) if worker == index => {}
                 RouteOwner::Worker(worker) => {
@@ -125,7 +125,7 @@ impl Core {
             |subscriber: &Subscriber| !subscriber.persistent || subscriber.qos.min(source.qos) == QoS::AtMostOnce;
         let mut here = found.local().flatten().any(served_here);
         let mut targets = Targets::new();
-        for owner in found.targets() {
+        for owner in found.targets(source.qos) {
             match owner {
                 RouteOwner::Worker(_) => here = true,
                 RouteOwner::Node(_) | RouteOwner::Shard(_) => targets.push(*owner),

@@ -435,7 +435,7 @@ fn takes_memory(pressure: Pressure, router: &mut Router, publish: &Publish<'_>) 
         || publish.properties.raw().len() + publish.payload.len() >= MEMORY_LARGE_BYTES
         // One without a payload frees what its topic kept.
         || (publish.retain && !publish.payload.is_empty())
-        || (publish.qos > QoS::AtMostOnce && router.find(publish.topic).targets().iter().any(stored))
+        || (publish.qos > QoS::AtMostOnce && router.find(publish.topic).targets(publish.qos).iter().any(stored))
 }
 
 /// Whether a client may publish this message at all; otherwise the reason code.

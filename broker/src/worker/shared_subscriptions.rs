@@ -7,12 +7,12 @@ use std::sync::Arc;
 use rand::rngs::SmallRng;
 
 use crate::cluster_messages::{
-    AwaitsTaking, LeaseEnd, PeerMessage, Recipients, RouteOwner, SelectionRequest, Targets, ToCluster,
+    AwaitsTaking, Interest, LeaseEnd, PeerMessage, Recipients, RouteOwner, SelectionRequest, Targets, ToCluster,
 };
 use crate::connection::{Content, Piece};
 use crate::identity::ConnectionId;
 use crate::message::{Message, QoS, Subscription};
-use crate::router::{Choice, Chosen, Subscriber};
+use crate::router::{Choice, Chosen, InterestChange, Subscriber};
 use crate::shared_subscription::{Kind, Member, MessageLease, Strategy, shared_filter};
 use crate::worker::connections::{Connections, Outgoing};
 use crate::worker::core::Core;
@@ -88,14 +88,19 @@ impl Core {
         let subscriber = Subscriber::new(slot, &subscription.options, persistent);
         let filter = &subscription.filter;
         if shared_filter(filter).is_none() {
-            if self.router.subscribe(filter, subscriber) {
-                self.announce(filter.clone(), true);
+            let InterestChange { gained, lost } = self.router.subscribe(filter, subscriber);
+            // In this order, so that messages of QoS 0 have a route all the time.
+            if let Some(interest) = gained {
+                self.announce(interest.route(filter), true);
+            }
+            if let Some(interest) = lost {
+                self.announce(interest.route(filter), false);
             }
             return;
         }
-        let (kind, other) = match persistent && subscriber.qos > QoS::AtMostOnce {
-            true => (Kind::Qos0Only, Kind::Ephemeral),
-            false => (Kind::Ephemeral, Kind::Qos0Only),
+        let (kind, other) = match subscriber.interest() {
+            Interest::Qos0Only => (Kind::Qos0Only, Kind::Ephemeral),
+            Interest::All => (Kind::Ephemeral, Kind::Qos0Only),
         };
         self.leave(slot, Member { subscription: filter, kind: other, client_id });
         let text = Member { subscription: filter, kind, client_id }.text();
@@ -107,8 +112,8 @@ impl Core {
     /// Removes the route of a subscription.
     pub(super) fn unroute(&mut self, slot: u32, client_id: &str, filter: &str) {
         if shared_filter(filter).is_none() {
-            if self.router.unsubscribe(filter, slot) {
-                self.announce(filter.into(), false);
+            if let Some(interest) = self.router.unsubscribe(filter, slot) {
+                self.announce(interest.route(&filter.into()), false);
             }
             return;
         }

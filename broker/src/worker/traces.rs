@@ -154,7 +154,7 @@ impl Core {
             return;
         }
         for followed in tracer.0.iter().filter(|followed| followed.wants("", &message.topic)) {
-            let what = format!("{whence}, {size}{}", self.receivers(&message.topic, false));
+            let what = format!("{whence}, {size}{}", self.receivers(&message.topic, QoS::AtMostOnce));
             followed.trace.add(&message.publisher, Way::Within, "PUBLISH", &message.topic, what);
         }
         self.trace_deliveries(
@@ -208,7 +208,7 @@ impl Core {
                 let what = format!("QoS {}, {} bytes", publish.qos as u8, publish.payload.len());
                 let retained = if publish.retain { ", to be retained" } else { "" };
                 let then = match self.may_publish(key, &topic) {
-                    true => self.receivers(&topic, publish.qos as u8 > 0),
+                    true => self.receivers(&topic, publish.qos),
                     false => format!(": {}", self.why_denied(key, &topic, false)),
                 };
                 ("PUBLISH", format!("{what}{retained}{then}"))
@@ -252,16 +252,18 @@ impl Core {
     }
 
     /// Who gets the messages of a topic, as this worker knows it.
-    fn receivers(&mut self, topic: &str, stored: bool) -> String {
+    fn receivers(&mut self, topic: &str, qos: QoS) -> String {
         let matching = self.router.find(topic);
         let slots: Vec<u32> = matching.local().flatten().map(|subscriber| subscriber.slot).collect();
         let mut places: Vec<String> = Vec::new();
-        for owner in matching.targets() {
+        for owner in matching.targets(qos) {
             match owner {
                 RouteOwner::Worker(worker) if *worker == self.index => {}
                 RouteOwner::Worker(worker) => places.push(format!("clients of worker {worker} of this node")),
                 RouteOwner::Node(node) => places.push(format!("clients of node {node}")),
-                RouteOwner::Shard(shard) if stored => places.push(format!("queues in shard {}", shard.0)),
+                RouteOwner::Shard(shard) if qos > QoS::AtMostOnce => {
+                    places.push(format!("queues in shard {}", shard.0))
+                }
                 RouteOwner::Shard(_) => {}
             }
         }

@@ -155,10 +155,11 @@ fn each_node_tells_opentelemetry_what_it_did_with_a_traced_message() {
     }
 
     for qos in 0..3 {
-        // Where somebody waits for the others, there are spans of the ways to them.
+        // Where somebody waits for the others, there are spans of the ways to them. The persistent session on node-2 gets the message
+        // from its shard, so nothing is forwarded there.
         let expected = match qos {
             0 => "node-0 publish, node-1 deliver, node-2 deliver",
-            _ => "node-0 forward, node-0 forward, node-0 publish, node-0 store, node-1 deliver, node-2 deliver",
+            _ => "node-0 forward, node-0 publish, node-0 store, node-1 deliver, node-2 deliver",
         };
         let names = || {
             let mut names: Vec<String> =
@@ -191,13 +192,13 @@ fn each_node_tells_opentelemetry_what_it_did_with_a_traced_message() {
                 let found = spans.iter().find(|span| span.attributes.get("mqtt.to_node").is_some_and(|to| to == node));
                 found.unwrap_or_else(|| panic!("nothing goes to {node}: {spans:?}"))
             };
-            for way in [forward_to("node-1"), forward_to("node-2"), find("node-0", "store")] {
+            for way in [forward_to("node-1"), find("node-0", "store")] {
                 assert!(publish.start <= way.start && way.end <= publish.end, "{publish:?} {way:?}");
             }
             assert!(find("node-1", "deliver").start <= forward_to("node-1").end, "{spans:?}");
         }
     }
-    assert_eq!(collector.seen.lock().unwrap().len(), 15, "and nothing of the others");
+    assert_eq!(collector.seen.lock().unwrap().len(), 13, "and nothing of the others");
 }
 
 /// The publisher of a trace sees why its message went nowhere.

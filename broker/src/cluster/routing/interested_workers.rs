@@ -2,6 +2,49 @@
 
 use std::slice;
 
+use smallvec::SmallVec;
+
+use crate::cluster_messages::Interest;
+use crate::message::{Message, QoS};
+use crate::trie::Trie;
+
+/// The routes of this node's workers, for messages from other nodes.
+#[derive(Default)]
+pub(in crate::cluster) struct WorkerRoutes {
+    all: Trie<Workers>,
+    qos0_only: Trie<Workers>,
+}
+
+impl WorkerRoutes {
+    /// A worker announces a route, or withdraws it.
+    pub(in crate::cluster) fn change(&mut self, worker: u16, route: &str, wanted: bool) {
+        let (filter, filters) = match Interest::parse(route) {
+            (filter, Interest::All) => (filter, &mut self.all),
+            (filter, Interest::Qos0Only) => (filter, &mut self.qos0_only),
+        };
+        if wanted {
+            filters.entry(filter, Workers::default).1.insert(worker);
+        } else if let Some(workers) = filters.get_mut(filter) {
+            workers.remove(worker);
+            if workers.as_slice().is_empty() {
+                filters.remove(filter);
+            }
+        }
+    }
+
+    /// The workers that want a message, each once.
+    pub(in crate::cluster) fn wanting(&self, message: &Message) -> SmallVec<[u16; 8]> {
+        let mut wanting = SmallVec::<[u16; 8]>::new();
+        let qos0_only = (message.qos == QoS::AtMostOnce).then_some(&self.qos0_only);
+        for filters in [&self.all].into_iter().chain(qos0_only) {
+            filters.for_each_match(&message.topic, |_, workers| wanting.extend_from_slice(workers.as_slice()));
+        }
+        wanting.sort_unstable();
+        wanting.dedup();
+        wanting
+    }
+}
+
 /// A sorted set of workers. Most filters are wanted by one worker, for which this allocates no memory: there is one
 /// such set for every filter in the tree.
 #[derive(Clone, Debug)]
@@ -74,5 +117,20 @@ mod tests {
         assert_eq!(workers.as_slice(), [2]);
         assert!(workers.remove(2) && workers.as_slice().is_empty());
         assert_eq!(size_of::<Workers>(), 16);
+    }
+
+    #[test]
+    fn a_worker_of_persistent_sessions_wants_only_messages_of_qos_0() {
+        let mut routes = WorkerRoutes::default();
+        let wanting = |routes: &WorkerRoutes| {
+            let at = |qos| routes.wanting(&Message { topic: "a/b".into(), qos, ..Message::default() }).to_vec();
+            [QoS::AtMostOnce, QoS::AtLeastOnce].map(at)
+        };
+        for (worker, interest) in [(0, Interest::Qos0Only), (1, Interest::Qos0Only), (1, Interest::All)] {
+            routes.change(worker, &interest.route(&"a/#".into()), true);
+        }
+        assert_eq!(wanting(&routes), [vec![0, 1], vec![1]]);
+        routes.change(1, "a/#", false);
+        assert_eq!(wanting(&routes), [vec![0, 1], vec![]]);
     }
 }
