@@ -469,7 +469,9 @@ pub const TOKEN_KEYS_PAUSE: std::time::Duration = std::time::Duration::from_secs
 pub const PEER_HANDSHAKES_MAX: usize = 256;
 /// Those of one address; same policy.
 pub const PEER_HANDSHAKES_PER_ADDRESS_MAX: usize = 64;
-/// Those that have shown it and wait for the cluster thread. At the limit, others wait.
+/// Connections that one address may open in a second. Further ones are closed before TLS begins.
+pub const PEER_HANDSHAKES_PER_SECOND_MAX: u32 = 100;
+/// Those that have shown a certificate and wait for the cluster thread. At the limit, others wait.
 pub const PEER_HANDSHAKES_READY_MAX: usize = 16;
 /// Milliseconds that a connection between nodes and its TLS handshake may take.
 pub const PEER_HANDSHAKE_MS: u64 = 3_000;

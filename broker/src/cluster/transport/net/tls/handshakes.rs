@@ -1,9 +1,10 @@
 //! TCP connections up to the point where the peer has shown a certificate of the cluster.
 //!
 //! This happens on a thread of its own, which gives way to all others: who has no certificate can keep it busy, and nothing else.
-//! A new connection takes the place of the oldest that is not finished, so that silent ones keep nobody out.
+//! A new connection takes the place of the oldest that is not finished, so that silent ones keep nobody out. Each address
+//! may begin only so many in a second.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -21,8 +22,10 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 use super::socket::Socket;
 use super::{Tls, TlsFiles};
 use crate::limits::{
-    ACCEPT_RETRY_MS, PEER_HANDSHAKE_MS, PEER_HANDSHAKES_MAX, PEER_HANDSHAKES_PER_ADDRESS_MAX, PEER_HANDSHAKES_READY_MAX,
+    ACCEPT_RETRY_MS, PEER_HANDSHAKE_MS, PEER_HANDSHAKES_MAX, PEER_HANDSHAKES_PER_ADDRESS_MAX,
+    PEER_HANDSHAKES_PER_SECOND_MAX, PEER_HANDSHAKES_READY_MAX,
 };
+use crate::log_rate::LogRate;
 
 /// How long files that were read stay in use, so that a renewed certificate is used without a restart.
 const FILES_MS: u64 = 1_000;
@@ -92,6 +95,8 @@ async fn in_time<T>(handshake: impl Future<Output = io::Result<T>>) -> io::Resul
 
 async fn accept(listener: TcpListener, identity: Arc<Identity>, ready: mpsc::Sender<TlsStream<Socket>>) {
     let mut places = Places::default();
+    let mut rate = HandshakeRate::default();
+    let mut log_rate = LogRate::new(1, Duration::from_secs(60));
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
@@ -105,6 +110,14 @@ async fn accept(listener: TcpListener, identity: Arc<Identity>, ready: mpsc::Sen
                 continue;
             }
         };
+        let now = Instant::now();
+        if !rate.admit(address, now) {
+            if log_rate.admit(now).is_some() {
+                let most = PEER_HANDSHAKES_PER_SECOND_MAX;
+                tracing::warn!(%address, most, "closing connections to the peer port: this address opens too many in a second");
+            }
+            continue;
+        }
         places.make_room(address);
         let (identity, ready) = (identity.clone(), ready.clone());
         let handshake = async move {
@@ -120,6 +133,25 @@ async fn accept(listener: TcpListener, identity: Arc<Identity>, ready: mpsc::Sen
             }
         });
         places.taken.push_back((address, task.abort_handle()));
+    }
+}
+
+/// The handshakes that each address has begun in the current second.
+#[derive(Default)]
+struct HandshakeRate {
+    second_ends: Option<Instant>,
+    begun: BTreeMap<IpAddr, u32>,
+}
+
+impl HandshakeRate {
+    /// Counts a connection; false if its address has had too many.
+    fn admit(&mut self, address: IpAddr, now: Instant) -> bool {
+        if self.second_ends.is_none_or(|ends| ends <= now) {
+            *self = HandshakeRate { second_ends: Some(now + Duration::from_secs(1)), begun: BTreeMap::new() };
+        }
+        let begun = self.begun.entry(address).or_default();
+        *begun += 1;
+        *begun <= PEER_HANDSHAKES_PER_SECOND_MAX
     }
 }
 

@@ -10,7 +10,7 @@ use tokio::task::{LocalSet, spawn_local};
 
 use super::handshakes::Identity;
 use super::*;
-use crate::limits::{PEER_HANDSHAKE_MS, PEER_HANDSHAKES_PER_ADDRESS_MAX};
+use crate::limits::{PEER_HANDSHAKE_MS, PEER_HANDSHAKES_PER_ADDRESS_MAX, PEER_HANDSHAKES_PER_SECOND_MAX};
 
 struct Ca {
     pem: String,
@@ -183,6 +183,37 @@ fn k13_who_connects_without_a_certificate_keeps_no_peer_out() {
         assert!(ended.expect("it makes room").is_err());
         let (outgoing, incoming) = tokio::join!(client.connect(&address), listener.accept());
         assert!(outgoing.is_ok() && incoming.is_ok());
+    });
+}
+
+#[test]
+fn k13_an_address_that_connects_too_often_is_refused_until_the_next_second() {
+    on_one_thread(async {
+        let ([a, b], ca) = (directories(), Ca::new());
+        let (server, client) = (net(ca.files(a.path(), &ca)), net(ca.files(b.path(), &ca)));
+        let address = free_address();
+        let mut listener = server.listen(&address).await.expect("a free address");
+        spawn_local(async move { while listener.accept().await.is_ok() {} });
+        let flood_from = async |source: &str| {
+            for _ in 0..PEER_HANDSHAKES_PER_SECOND_MAX {
+                let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
+                socket.bind(source.parse().expect("an address")).expect("loopback");
+                socket.connect(address.parse().expect("an address")).await.expect("the port is open");
+            }
+        };
+        flood_from("127.0.0.2:0").await;
+        assert!(client.connect(&address).await.is_ok(), "each address has a rate of its own");
+        let mut floods = 0..20;
+        while client.connect(&address).await.is_ok() {
+            // A new second may begin in the middle of a flood.
+            floods.next().expect("the address is refused");
+            flood_from("127.0.0.1:0").await;
+        }
+        let mut tries = 0..100;
+        while client.connect(&address).await.is_err() {
+            tries.next().expect("the address is let in again");
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
     });
 }
 
