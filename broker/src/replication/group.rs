@@ -32,9 +32,6 @@ const TRANSFER_PATIENCE: Duration = Duration::from_millis(2_400);
 /// A snapshot whose next piece takes longer does not arrive any more.
 const ARRIVING_FOR: Duration = Duration::from_secs(10);
 
-/// Greatest number of missing entries with which a member may become a voter.
-const PROMOTION_LAG_ENTRIES_MAX: u64 = 1_000;
-
 /// Why an entry may not be committed. Except after `NotLeader`, it may be committed all the same.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
@@ -228,12 +225,13 @@ impl<S: StateMachine> Group<S> {
     }
 
     /// Changes the voters to exactly these, by joint consensus; other voters leave the group. Does nothing unless the
-    /// new voters are almost [in sync](ReplicationStatus::in_sync): `openraft` itself would accept even an unreachable
+    /// new voters have [caught up](ReplicationStatus::has_caught_up): `openraft` itself would accept even an unreachable
     /// node.
     pub async fn change_voters(&self, voters: &BTreeSet<NodeId>) -> Result<(), ChangeError> {
         let replication_status = self.replication_status();
         let late = |node: &&NodeId| {
-            !replication_status.voters.contains(node) && !replication_status.in_sync(**node, PROMOTION_LAG_ENTRIES_MAX)
+            !replication_status.voters.contains(node)
+                && !replication_status.has_caught_up(**node, &self.inner.replica.parts.log)
         };
         if let Some(late) = voters.iter().find(late) {
             return Err(ChangeError(format!("node {late} is not in sync")));

@@ -6,6 +6,12 @@ use openraft::{RaftMetrics, ServerState};
 
 use crate::identity::NodeId;
 use crate::replication::raft::Types;
+use crate::storage::GroupLog;
+
+/// A member has caught up while its log is at most this many entries behind,
+const CAUGHT_UP_ENTRIES: u64 = 1_000;
+/// and lacks at most this many bytes of committed entries.
+const CAUGHT_UP_BYTES: u64 = 8 << 20;
 
 /// The leader of a group, as this replica knows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -42,11 +48,21 @@ pub struct ReplicationStatus {
 impl ReplicationStatus {
     /// Whether `node`'s log is at most `entries` behind. False on replicas that do not lead, since they cannot know.
     pub fn in_sync(&self, node: NodeId, entries: u64) -> bool {
-        let matched = self.matched.iter().find(|(member, _)| *member == node).and_then(|(_, matched)| *matched);
-        match (matched, self.last_index) {
+        match (self.matched_by(node), self.last_index) {
             (Some(matched), Some(last)) => matched + entries >= last,
             _ => false,
         }
+    }
+
+    /// Whether `node` lacks so little of the leader's `log`, in entries and in bytes, that it could take the place of a voter at once.
+    pub fn has_caught_up(&self, node: NodeId, log: &GroupLog) -> bool {
+        let next = |last: Option<u64>| last.map_or(0, |last| last + 1);
+        self.in_sync(node, CAUGHT_UP_ENTRIES)
+            && log.bytes_in(next(self.matched_by(node))..next(self.applied_index)) <= CAUGHT_UP_BYTES
+    }
+
+    fn matched_by(&self, node: NodeId) -> Option<u64> {
+        self.matched.iter().find(|(member, _)| *member == node)?.1
     }
 
     /// On a leader: whether a majority of the voters has all applied entries, among those for which `counts` is true.
@@ -100,5 +116,31 @@ impl ReplicationStatus {
             applied_index: metrics.last_applied.map(|id| id.index()),
             matched: matched.map(|(node, matched)| (NodeId(*node), matched.map(|id| id.index()))).collect(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::rc::Rc;
+
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::identity::GroupId;
+    use crate::storage::{Faults, Limits, Log, Options, SimulatedDisk};
+
+    #[tokio::test(start_paused = true)]
+    async fn k12_a_member_that_lacks_few_but_large_entries_has_not_caught_up() {
+        let test = async {
+            let disk = Rc::new(SimulatedDisk::new(1, Faults::default()));
+            let (log, _) = Log::open(disk, Options { identity: 1, limits: Limits::default() }).await.unwrap();
+            let log = log.group(GroupId(1));
+            log.append((0..4).map(|index| (index, Bytes::from(vec![0; CAUGHT_UP_BYTES as usize / 2]))), |_| {});
+            let matched = vec![(NodeId(2), Some(0)), (NodeId(3), Some(2))];
+            let status =
+                ReplicationStatus { last_index: Some(3), applied_index: Some(3), matched, ..Default::default() };
+            assert_eq!([2, 3].map(|node| status.has_caught_up(NodeId(node), &log)), [false, true]);
+        };
+        tokio::task::LocalSet::new().run_until(test).await;
     }
 }

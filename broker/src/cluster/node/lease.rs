@@ -479,7 +479,7 @@ impl ClusterNode {
             let replication_status = replica.replication_status();
             let in_sync = |node: &&NodeId| {
                 let linked = self.links.peer(**node).is_some();
-                **node == me || (linked && is_in_sync(&self.log.group(*group), &replication_status, **node))
+                **node == me || (linked && replication_status.has_caught_up(**node, &self.log.group(*group)))
             };
             leads.push(ShardReport {
                 shard,
@@ -520,38 +520,4 @@ fn lag(log: &GroupLog, replication_status: &ReplicationStatus) -> BTreeMap<NodeI
     let late = replication_status.matched.iter().map(|(node, matched)| (*node, matched.map_or(0, |last| last + 1)));
     let late = late.filter(|(_, has)| *has < next);
     late.map(|(node, has)| (node, Lag { entries: next - has, bytes: log.bytes_in(has..next) })).collect()
-}
-
-/// Whether a voter could take the place of another at once.
-fn is_in_sync(log: &GroupLog, replication_status: &ReplicationStatus, node: NodeId) -> bool {
-    let next = |last: Option<u64>| last.map_or(0, |last| last + 1);
-    let matched = replication_status.matched.iter().find(|(of, _)| *of == node).and_then(|(_, last)| *last);
-    replication_status.in_sync(node, IN_SYNC_ENTRIES)
-        && log.bytes_in(next(matched)..next(replication_status.applied_index)) <= IN_SYNC_BYTES
-}
-
-/// A voter counts as in sync while its log is at most this many entries behind,
-const IN_SYNC_ENTRIES: u64 = 1_000;
-/// and lacks at most this many bytes of committed entries.
-const IN_SYNC_BYTES: u64 = 8 << 20;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::storage::{Faults, Limits, Log, Options, SimulatedDisk};
-
-    #[tokio::test(start_paused = true)]
-    async fn k12_a_voter_that_lacks_few_but_large_entries_is_not_in_sync() {
-        let test = async {
-            let disk = Rc::new(SimulatedDisk::new(1, Faults::default()));
-            let (log, _) = Log::open(disk, Options { identity: 1, limits: Limits::default() }).await.unwrap();
-            let log = log.group(GroupId(1));
-            log.append((0..4).map(|index| (index, Bytes::from(vec![0; IN_SYNC_BYTES as usize / 2]))), |_| {});
-            let matched = vec![(NodeId(2), Some(0)), (NodeId(3), Some(2))];
-            let status =
-                ReplicationStatus { last_index: Some(3), applied_index: Some(3), matched, ..Default::default() };
-            assert_eq!([2, 3].map(|node| is_in_sync(&log, &status, NodeId(node))), [false, true]);
-        };
-        tokio::task::LocalSet::new().run_until(test).await;
-    }
 }
