@@ -151,7 +151,9 @@ impl Exchange {
         let (Some(user), Some(client_nonce)) = (user, client_nonce) else { return Err(ScramError::Malformed) };
         let found = find(&user);
         let known = found.is_some();
-        let verifier = found.unwrap_or_else(|| decoy(&user));
+        // Computed for known users too: otherwise the challenge of an unknown one would come later.
+        let decoy = std::hint::black_box(decoy(&user));
+        let verifier = found.unwrap_or(decoy);
         let nonce = format!("{client_nonce}{own_nonce}");
         let challenge = format!("r={nonce},s={},i={}", STANDARD.encode(&verifier.salt), verifier.iterations);
         let said = format!("{bare},{challenge}");
@@ -288,6 +290,19 @@ mod tests {
             "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096"
         );
         assert_eq!(exchange.finish(LAST), Ok("v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=".to_owned()));
+    }
+
+    #[test]
+    fn known_and_unknown_users_cost_the_same_steps() {
+        for found in [Some(verifier()), None] {
+            let mut decoys = 0;
+            let decoy = |user: &str| {
+                decoys += 1;
+                nobody(user)
+            };
+            Exchange::begin_with(FIRST, |_| found, decoy, OWN_NONCE).unwrap();
+            assert_eq!(decoys, 1);
+        }
     }
 
     #[test]
