@@ -1,5 +1,7 @@
 //! What administrators can see and do with the admin API.
 
+use std::process::Command;
+
 use crate::broker::{Broker, free_address};
 use crate::mosquitto::{end, mosquitto};
 
@@ -40,4 +42,22 @@ fn retained_messages_are_found_read_and_ended() {
     assert!(broker.ask("DELETE /api/v1/retained/home%2Fdoor").contains(" 404 "));
     let sees = mosquitto("sub", &broker, address, "-t home/# -F %t -W 1");
     assert_eq!(end(sees).1.lines().next(), Some("home/lamp"));
+}
+
+#[test]
+fn check_config_warns_of_an_admin_port_beyond_loopback_without_a_token() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("broker.yaml");
+    for (address, warns) in [("0.0.0.0:8080", true), ("127.0.0.1:8080", false)] {
+        let config = format!("listeners: [{{ url: \"mqtt://127.0.0.1:0\" }}]\nadmin: {{ listen: \"{address}\" }}");
+        std::fs::write(&file, config).unwrap();
+        let mut check = Command::new(env!("CARGO_BIN_EXE_mqtt-broker"));
+        let output = check.args(["--check-config", "--config"]).arg(&file).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!(
+            String::from_utf8_lossy(&output.stdout).contains("there is no admin.token_file"),
+            warns,
+            "{output:?}"
+        );
+    }
 }

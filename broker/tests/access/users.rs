@@ -3,6 +3,7 @@
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
+use crate::authority::Authority;
 use crate::broker::{Broker, free_address};
 use crate::client::Client;
 use crate::mosquitto::{end, mosquitto, receives};
@@ -130,4 +131,45 @@ fn the_broker_reports_under_sys() {
     assert!(ok && said.contains("mqtt-broker"), "{said}");
     let (_, said) = end(mosquitto("pub", &broker, address, "-V mqttv5 -q 1 -t $SYS/broker/uptime -m never"));
     assert!(said.contains("ot authorized"), "{said}");
+}
+
+#[test]
+fn with_optional_certificates_a_removed_user_loses_the_connections_that_came_by_password() {
+    let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
+    let authority = Authority::new(folder.path(), "ca");
+    authority.sign("server", &["localhost", "127.0.0.1"]);
+    authority.sign("ann", &["ann"]);
+    let users = folder.path().join("users");
+    passwd(&users, "ann", "right", &[]);
+    passwd(&users, "bob", "right", &[]);
+    let config = format!(
+        "
+auth: {{ password_file: FOLDER/users }}
+listeners:
+  - url: mqtts://{address}
+    tls:
+      certificates: [{{ cert_file: FOLDER/server.crt, key_file: FOLDER/server.key }}]
+      client_ca_file: FOLDER/ca.crt
+      client_certificates: optional
+      user_from: cn
+"
+    );
+    let broker = Broker::start(folder, &config);
+    let client = |which, words: &str| {
+        mosquitto(which, &broker, address, &format!("-V mqttv5 --cafile FOLDER/ca.crt -t news {words}"))
+    };
+    let by_password = client("sub", "-i by-password -u ann -P right -W 60");
+    let by_certificate = client("sub", "-i by-certificate --cert FOLDER/ann.crt --key FOLDER/ann.key -C 1 -W 60");
+    let connected = || {
+        let clients = broker.ask("GET /api/v1/clients");
+        ["by-password", "by-certificate"].map(|client_id| clients.contains(client_id))
+    };
+    broker.until("both are connected", || connected() == [true, true]);
+
+    passwd(&users, "ann", "", &["--delete"]);
+    assert!(broker.ask("POST /api/v1/reload").contains(" 200 "));
+    broker.until("only the client with a certificate is connected", || connected() == [false, true]);
+    let received = receives(&broker, by_certificate, || drop(end(client("pub", "-u bob -P right -m hello"))));
+    assert_eq!(received.trim(), "hello");
+    assert!(!end(by_password).1.contains("hello"));
 }

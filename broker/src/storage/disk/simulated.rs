@@ -68,6 +68,7 @@ struct Platter {
     syncs: u64,
     halt_at: Option<u64>,
     fail_next_sync: bool,
+    next_write_error: Option<WriteError>,
 }
 
 #[derive(Clone, Copy)]
@@ -205,6 +206,7 @@ impl SimulatedDisk {
             syncs: 0,
             halt_at: None,
             fail_next_sync: false,
+            next_write_error: None,
         };
         SimulatedDisk { platter: Rc::new(RefCell::new(platter)), life: 0 }
     }
@@ -229,6 +231,12 @@ impl SimulatedDisk {
     /// Changes the capacity. Existing data stays.
     pub fn set_capacity_bytes(&self, capacity_bytes: u64) {
         self.platter.borrow_mut().faults.capacity_bytes = capacity_bytes;
+    }
+
+    /// The next write reports this error, after its bytes were written.
+    #[cfg(test)]
+    pub(in crate::storage) fn fail_next_write(&self, error: io::Error) {
+        self.platter.borrow_mut().next_write_error = Some(WriteError::Write(error));
     }
 
     /// The next sync reports an error, once.
@@ -420,6 +428,9 @@ impl Disk for SimulatedDisk {
         self.operation(begin, move |platter, (inode, length, changes, full)| {
             if full {
                 return Err(WriteError::Write(io::ErrorKind::StorageFull.into()));
+            }
+            if let Some(error) = platter.next_write_error.take() {
+                return Err(error);
             }
             if durability == Durability::None {
                 return Ok(());

@@ -119,6 +119,25 @@ fn a_disk_that_fills_up_at_any_byte_loses_nothing_that_was_durable() {
 }
 
 #[test]
+fn the_log_goes_on_after_a_temporary_error_and_not_after_one_of_the_disk() {
+    for code in [libc::EINTR, libc::EMFILE, libc::ENFILE, libc::ENOMEM, libc::ENOSPC, libc::EIO] {
+        simulate(async move {
+            let disk = SimulatedDisk::new(3, Faults::default());
+            let (log, _) = open(&disk).await;
+            let group = log.group(GroupId(1));
+            append(&group, "before").await.unwrap();
+            disk.fail_next_write(io::Error::from_raw_os_error(code));
+            append(&group, "refused").await.unwrap_err();
+            let goes_on = append(&group, "after").await.is_ok();
+            assert_eq!(goes_on, code != libc::EIO, "errno {code}");
+            let (log, _) = open(&disk.crash(Crash::PowerCut)).await;
+            let expected: &[&str] = if goes_on { &["before", "after"] } else { &["before"] };
+            assert_eq!(payloads(&log.group(GroupId(1))).await, expected, "errno {code}");
+        });
+    }
+}
+
+#[test]
 fn a_failed_sync_is_never_believed_again() {
     simulate(async {
         let disk = SimulatedDisk::new(3, Faults::default());
