@@ -1,7 +1,8 @@
 //! Everything at once, drawn from a seed: how the cluster is founded, who uses it, and what befalls it.
 //!
 //! A run is short, so that thousands of seeds can be tried. In each, the clients' ledger judges K1, K2, K4, K5 and K6, and
-//! `replicas` what Raft promises; K7, K8 and shared subscriptions have judges of their own, one of them in each run.
+//! `replicas` what Raft promises; K7, K8 and shared subscriptions have judges of their own, one of them in each run. Every run
+//! has a hostile client.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -60,26 +61,24 @@ enum Others {
     Retained(Keepers),
     Wills(Wills),
     Sharing(Sharing),
-    Hostile(Hostile),
 }
 
 impl Others {
     async fn start(world: &World, dials: &[Dial], seed: u64) -> Others {
         let mut rng = StdRng::seed_from_u64(seed);
         let fork = || StdRng::from_rng(&mut rng);
-        match world.draw(0..4) {
+        match world.draw(0..3) {
             0 => Others::Retained(Keepers::start(dials.to_vec(), 1, fork)),
             1 => {
                 let wills = Wills::start(dials, 3, fork);
                 wills.until_watched().await.expect("somebody watches the wills");
                 Others::Wills(wills)
             }
-            2 => {
+            _ => {
                 let sharing = Sharing::start(dials, Members::Mixed, 1, 3, fork);
                 sharing.until_subscribed().await.expect("members of a shared subscription");
                 Others::Sharing(sharing)
             }
-            _ => Others::Hostile(Hostile::start(dials, 2, fork)),
         }
     }
 
@@ -88,7 +87,6 @@ impl Others {
             Others::Retained(keepers) => keepers.check().await.expect("K8"),
             Others::Wills(wills) => wills.check(1).await.expect("K7"),
             Others::Sharing(sharing) => sharing.check(SHARED_MIN).await.expect("K1"),
-            Others::Hostile(hostile) => hostile.end().await,
         }
     }
 }
@@ -105,6 +103,7 @@ pub(crate) fn run(seed: u64) -> (History, Vec<String>) {
         let load = Load::start(dials.clone(), SHAPE, seed);
         load.until_subscribed(SHAPE.persistent + SHAPE.passing, SETTLE_TIMEOUT).await.expect("subscribers");
         let others = Others::start(&world, &dials, seed).await;
+        let hostile = Hostile::start(&dials, StdRng::seed_from_u64(!seed));
         if let Some(lost) = lost {
             brokers.boot(lost);
             brokers.until_whole().await;
@@ -114,6 +113,7 @@ pub(crate) fn run(seed: u64) -> (History, Vec<String>) {
             world.wait_ms(0..1_000).await;
         }
         brokers.until_whole().await;
+        hostile.end().await;
         others.check().await;
         for (from, to) in world.stood_still.take() {
             load.stood_still(from, to);

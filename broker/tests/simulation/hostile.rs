@@ -25,47 +25,42 @@ const WILL_BYTES: usize = 48 << 10;
 const FILTERS: usize = 64;
 const USER_PROPERTIES: usize = 32;
 
-/// Hostile clients that come again and again.
+/// A hostile client that comes again and again.
 pub(crate) struct Hostile {
     go_on: Rc<Cell<bool>>,
-    tasks: Vec<JoinHandle<()>>,
+    task: JoinHandle<()>,
 }
 
 impl Hostile {
-    /// Starts so many on the current `LocalSet`.
-    pub(crate) fn start(nodes: &[Dial], count: u32, mut fork: impl FnMut() -> StdRng) -> Hostile {
+    /// Starts it on the current `LocalSet`.
+    pub(crate) fn start(nodes: &[Dial], mut rng: StdRng) -> Hostile {
         let go_on = Rc::new(Cell::new(true));
-        let tasks = (0..count).map(|number| {
-            let (nodes, go_on, mut rng) = (nodes.to_vec(), go_on.clone(), fork());
-            tokio::task::spawn_local(async move {
-                while go_on.get() {
-                    let node = &nodes[rng.random_range(0..nodes.len())];
-                    // It is refused, or its node dies: it comes again.
-                    let _ = harass(node, number, &mut rng).await;
-                    sleep(PACE).await;
-                }
-            })
+        let (nodes, goes_on) = (nodes.to_vec(), go_on.clone());
+        let task = tokio::task::spawn_local(async move {
+            while goes_on.get() {
+                let node = &nodes[rng.random_range(0..nodes.len())];
+                // It is refused, or its node dies: it comes again.
+                let _ = harass(node, &mut rng).await;
+                sleep(PACE).await;
+            }
         });
-        let tasks = tasks.collect();
-        Hostile { go_on, tasks }
+        Hostile { go_on, task }
     }
 
-    /// Ends them.
+    /// Ends it.
     pub(crate) async fn end(self) {
         self.go_on.set(false);
-        for task in self.tasks {
-            task.await.expect("a hostile client has no reason to panic");
-        }
+        self.task.await.expect("a hostile client has no reason to panic");
     }
 }
 
-async fn harass(node: &Dial, number: u32, rng: &mut StdRng) -> Result<()> {
+async fn harass(node: &Dial, rng: &mut StdRng) -> Result<()> {
     let mut wire = node().await?;
     if rng.random_bool(0.1) {
         let noise: Vec<u8> = (0..rng.random_range(1..500)).map(|_| rng.random()).collect();
         return Ok(wire.write_all(&noise).await?);
     }
-    let client_id = format!("hostile-{number}");
+    let client_id = format!("hostile-{}", rng.random_range(0..2));
     let will = "w".repeat(rng.random_range(0..WILL_BYTES));
     let properties = (0..USER_PROPERTIES).fold(PropertiesBuilder::new(), |properties, number| {
         properties.user(&format!("name-{number}"), &"value".repeat(20))
