@@ -14,7 +14,7 @@ use crate::shard::{Ack, Close, Delivery, Evicted, Open, Outcome, RetainedPositio
 use crate::shared_subscription::MessageLease;
 
 /// The receivers of a message besides the worker that has read it.
-pub(crate) type Targets = SmallVec<[RouteOwner; 4]>;
+pub(crate) type Targets = SmallVec<[RouteOwner; 2]>;
 
 /// The members of shared subscriptions that get a message; mostly empty.
 pub(crate) type Recipients = Vec<Recipient>;

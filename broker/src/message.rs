@@ -2,10 +2,11 @@
 //!
 //! A message here is independent of any connection: it has no packet id, no topic alias and no DUP flag.
 
+use std::ops::Deref;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// Quality of service of a message, or the maximum QoS of a subscription.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -32,9 +33,14 @@ impl QoS {
     }
 }
 
-/// An application message. Cloning copies no payload.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Message {
+/// An application message: one pointer to shared [`MessageFields`], since it is moved and cloned many times on its way through
+/// threads, queues and commands.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Message(Arc<MessageFields>);
+
+/// What a [`Message`] consists of.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct MessageFields {
     /// The topic name, without wildcards.
     pub topic: Arc<str>,
     /// The payload, unaltered.
@@ -58,6 +64,76 @@ pub struct Message {
     /// Distinguishes the message from all others above QoS 0, on whatever way it arrives; 0 if unknown. At QoS 0, only messages that
     /// are traced have one.
     pub serial: u64,
+}
+
+/// Encoded [`MessageFields`], read in place.
+#[derive(Deserialize)]
+pub(crate) struct EncodedFields<'m> {
+    topic: &'m str,
+    payload: &'m [u8],
+    qos: QoS,
+    retain: bool,
+    properties: &'m [u8],
+    expires_at_ms: Option<u64>,
+    publisher: &'m str,
+    author: Option<&'m str>,
+    recipient: Option<&'m str>,
+    serial: u64,
+}
+
+impl Message {
+    /// A message with these fields.
+    pub fn new(fields: MessageFields) -> Message {
+        Message(Arc::new(fields))
+    }
+
+    /// The fields, to make another message from them. Copies no payload.
+    pub fn into_fields(self) -> MessageFields {
+        Arc::unwrap_or_clone(self.0)
+    }
+
+    /// The fields, to change them. Clones of this message stay as they are.
+    pub fn fields_mut(&mut self) -> &mut MessageFields {
+        Arc::make_mut(&mut self.0)
+    }
+
+    /// The same message for this member of a shared subscription only.
+    pub fn with_recipient(mut self, recipient: Arc<str>) -> Message {
+        self.fields_mut().recipient = Some(recipient);
+        self
+    }
+}
+
+impl Deref for Message {
+    type Target = MessageFields;
+
+    fn deref(&self) -> &MessageFields {
+        &self.0
+    }
+}
+
+impl<'de> Deserialize<'de> for Message {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Message, D::Error> {
+        EncodedFields::deserialize(deserializer).map(|fields| fields.to_message(Bytes::copy_from_slice))
+    }
+}
+
+impl EncodedFields<'_> {
+    /// The message; `keep` copies its payload and its properties, or shares them with the buffer that they are in.
+    pub(crate) fn to_message(&self, keep: impl Fn(&[u8]) -> Bytes) -> Message {
+        Message::new(MessageFields {
+            topic: self.topic.into(),
+            payload: keep(self.payload),
+            qos: self.qos,
+            retain: self.retain,
+            properties: if self.properties.is_empty() { Bytes::new() } else { keep(self.properties) },
+            expires_at_ms: self.expires_at_ms,
+            publisher: self.publisher.into(),
+            author: self.author.map(Into::into),
+            recipient: self.recipient.map(Into::into),
+            serial: self.serial,
+        })
+    }
 }
 
 /// One subscription of a session.

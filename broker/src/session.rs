@@ -16,7 +16,6 @@ mod retained_reads;
 mod subscriptions;
 mod window;
 
-use std::rc::Rc;
 use std::sync::Arc;
 
 use crate::identity::ClientId;
@@ -385,7 +384,7 @@ impl Session {
 
     /// Remembers a message of a shared subscription that was sent with this packet id, in case the client disconnects
     /// without acknowledging it. A QoS 2 message goes to no other member once it was sent ([MQTT-4.8.2-5]).
-    pub(crate) fn lease_out(&mut self, packet_id: u16, qos: QoS, message: &Rc<Message>, lease: Option<MessageLease>) {
+    pub(crate) fn lease_out(&mut self, packet_id: u16, qos: QoS, message: &Message, lease: Option<MessageLease>) {
         if qos == QoS::AtLeastOnce {
             self.extras.leased.get_or_insert_default().put(packet_id, message.clone(), lease);
         }
@@ -402,7 +401,7 @@ impl Session {
     }
 
     /// The messages of shared subscriptions that the client leaves to other members, in order.
-    pub(crate) fn take_unfinished(&mut self) -> Vec<(Rc<Message>, Option<MessageLease>)> {
+    pub(crate) fn take_unfinished(&mut self) -> Vec<(Message, Option<MessageLease>)> {
         let leased = self.extras.if_any().and_then(|extras| extras.leased.take());
         let mut unfinished = leased.map(|leased| leased.into_messages()).unwrap_or_default();
         if let Some(backlog) = &mut self.backlog {

@@ -14,7 +14,7 @@ use crate::cluster::node::api::{ClusterHandle, ClusterRequest};
 use crate::identity::ShardId;
 use crate::latency::Latencies;
 use crate::limits::{ADMIN_REQUEST_WAIT, PROBE_KEPT};
-use crate::message::{Message, QoS};
+use crate::message::{Message, MessageFields, QoS};
 
 /// What the probe has found out since the start.
 #[derive(Debug, Default)]
@@ -99,14 +99,14 @@ async fn look(probe: &Probe, cluster: &ClusterHandle, clock: &Clock, place: &mut
             }
         }
     }
-    let message = Message {
+    let message = Message::new(MessageFields {
         topic: place.topic.as_str().into(),
         payload: number.to_string().into(),
         qos: QoS::AtLeastOnce,
         retain: true,
         expires_at_ms: Some(clock.cluster_ms() + PROBE_KEPT.as_millis() as u64),
-        ..Message::default()
-    };
+        ..Default::default()
+    });
     let (answer, wait) = oneshot::channel();
     let begun = Instant::now();
     cluster.requests.send(ClusterRequest::Retain { message, answer }).await.ok()?;

@@ -66,7 +66,7 @@ pub(super) async fn list(State(shared): State<Arc<Shared>>, page: Result<Query<P
             Err(refusal) => return refusal,
         };
     let retained = messages.into_iter().map(|message| RetainedMessage {
-        topic: message.topic,
+        topic: message.topic.clone(),
         qos: message.qos as u8,
         payload_bytes: message.payload.len(),
         expires_at_ms: message.expires_at_ms.map(|at_ms| shared.node.clock.wall_at_ms(at_ms)),
@@ -87,7 +87,7 @@ pub(super) async fn payload(State(shared): State<Arc<Shared>>, topic: Topic) -> 
         Ok(message) => {
             let headers =
                 [(header::CONTENT_TYPE, "application/octet-stream"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
-            (headers, message.payload).into_response()
+            (headers, message.payload.clone()).into_response()
         }
         Err(refusal) => refusal,
     }

@@ -12,7 +12,7 @@ use crate::cluster::control::status::{DamagedReplica, MemberStatus, Stage, Statu
 use crate::cluster::node::api::{self, BootstrapError, MemberAnswer};
 use crate::cluster::node::recovery::RecoveryPlan;
 use crate::identity::{GroupId, ShardId};
-use crate::message::{Message, QoS};
+use crate::message::{Message, MessageFields, QoS};
 use crate::reload::Report;
 use crate::shard::{Page, SessionList, SharedGroups, StoredSession, Subscribed, Totals};
 use crate::storage::Health;
@@ -44,12 +44,14 @@ fn retained(filter: &str, after: Option<&str>, count: usize) -> Page {
     let mut topics: Vec<&str> = topics.filter(|topic| after.is_none_or(|after| *topic > after)).collect();
     let more = topics.len() > count;
     topics.truncate(count);
-    let message = |topic: &&str| Message {
-        topic: (*topic).into(),
-        payload: "<b>".into(),
-        qos: QoS::AtLeastOnce,
-        expires_at_ms: Some(7),
-        ..Message::default()
+    let message = |topic: &&str| {
+        Message::new(MessageFields {
+            topic: (*topic).into(),
+            payload: "<b>".into(),
+            qos: QoS::AtLeastOnce,
+            expires_at_ms: Some(7),
+            ..Default::default()
+        })
     };
     Page {
         messages: topics.iter().map(message).collect(),

@@ -298,7 +298,7 @@ fn play_worker(
                         told.published.push((token, outcome));
                     }
                     ToWorker::ForwardBatch { batch, messages } => {
-                        told.forwarded.extend(messages.into_iter().map(|(_, message)| (worker, message.topic)));
+                        told.forwarded.extend(messages.into_iter().map(|(_, message)| (worker, message.topic.clone())));
                         let _ = to_cluster.send(vec![ToCluster::Took { batch, held: Vec::new() }]);
                     }
                     ToWorker::Echo { token } => {
@@ -307,7 +307,7 @@ fn play_worker(
                         let _ = to_cluster.send(batch);
                     }
                     ToWorker::Forward(messages) => {
-                        told.forwarded.extend(messages.into_iter().map(|message| (worker, message.topic)));
+                        told.forwarded.extend(messages.into_iter().map(|message| (worker, message.topic.clone())));
                     }
                     ToWorker::Opened { connection, outcome } => {
                         told.opened.insert(connection.slot, outcome);

@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use crate::client_log::Presence;
-use crate::message::Message;
+use crate::message::{Message, MessageFields};
 use crate::worker::{AdminRequest, Counters, WorkerHandle};
 
 /// Publishes reports until the workers have ended.
@@ -42,12 +42,12 @@ pub(super) async fn tell_presence(mut events: mpsc::Receiver<Presence>, workers:
 fn presence(event: &Presence) -> Message {
     let level = event.client_id.replace('%', "%25").replace('/', "%2F").replace('+', "%2B").replace('#', "%23");
     let what = if event.connected { "connected" } else { "disconnected" };
-    Message {
+    Message::new(MessageFields {
         topic: format!("$SYS/broker/clients/{level}/{what}").into(),
         // Plain data can always be JSON.
         payload: serde_json::to_vec(event).unwrap_or_default().into(),
-        ..Message::default()
-    }
+        ..Default::default()
+    })
 }
 
 fn messages(uptime: Duration, counters: &[Counters]) -> Vec<Message> {
@@ -67,10 +67,12 @@ fn messages(uptime: Duration, counters: &[Counters]) -> Vec<Message> {
         ("publish/messages/sent", sent.to_string()),
         ("publish/messages/dropped", dropped.to_string()),
     ];
-    let message = |(name, value): (&str, String)| Message {
-        topic: format!("$SYS/broker/{name}").into(),
-        payload: Bytes::from(value),
-        ..Message::default()
+    let message = |(name, value): (&str, String)| {
+        Message::new(MessageFields {
+            topic: format!("$SYS/broker/{name}").into(),
+            payload: Bytes::from(value),
+            ..Default::default()
+        })
     };
     figures.into_iter().map(message).collect()
 }

@@ -174,6 +174,11 @@ impl<S: StateMachine> Group<S> {
         term_of(&self.inner.replica.parts.log, index).await
     }
 
+    /// Whether the group [has stopped](Leadership::failed) on this node.
+    pub fn has_failed(&self) -> bool {
+        self.inner.replica.has_failed()
+    }
+
     /// Watches who leads the group.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.inner.replica.leadership()

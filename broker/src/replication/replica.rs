@@ -145,6 +145,10 @@ impl<S: StateMachine> Replica<S> {
         self.leadership.subscribe()
     }
 
+    pub(super) fn has_failed(&self) -> bool {
+        self.leadership.borrow().failed.is_some()
+    }
+
     /// See [`Group::is_settled`](super::Group::is_settled).
     pub(super) fn is_settled(&self) -> bool {
         self.is_sole_voter() && self.applied_index() == self.parts.log.next_index().checked_sub(1)

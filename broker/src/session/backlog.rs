@@ -12,7 +12,7 @@ use std::rc::Rc;
 use smallvec::SmallVec;
 
 use crate::cluster_messages::AwaitsTaking;
-use crate::message::{Message, QoS};
+use crate::message::{Message, MessageFields, QoS};
 use crate::shared_subscription::MessageLease;
 
 /// Subscription identifiers of the matching subscriptions.
@@ -45,7 +45,7 @@ impl Drop for Held {
 #[derive(Clone, Debug)]
 pub(crate) struct Waiting {
     /// The message, shared by all receivers.
-    pub message: Rc<Message>,
+    pub message: Message,
     /// The QoS at which to send it.
     pub qos: QoS,
     /// The RETAIN flag to send.
@@ -60,7 +60,7 @@ pub(crate) struct Waiting {
 
 impl Waiting {
     fn bytes(&self) -> usize {
-        let Message { topic, payload, properties, .. } = &*self.message;
+        let MessageFields { topic, payload, properties, .. } = &*self.message;
         topic.len() + payload.len() + properties.len() + size_of::<Waiting>()
     }
 }
@@ -162,7 +162,7 @@ impl Backlog {
     }
 
     /// Removes and returns the messages that other members of their shared subscriptions can get.
-    pub(crate) fn take_shared(&mut self) -> Vec<(Rc<Message>, Option<MessageLease>)> {
+    pub(crate) fn take_shared(&mut self) -> Vec<(Message, Option<MessageLease>)> {
         let (shared, rest) = std::mem::take(&mut self.acknowledged)
             .into_iter()
             .partition::<VecDeque<_>, _>(|waiting| waiting.message.recipient.is_some());
@@ -194,11 +194,11 @@ mod tests {
 
     fn waiting(payload: &str, qos: QoS) -> Waiting {
         Waiting {
-            message: Rc::new(Message {
+            message: Message::new(MessageFields {
                 topic: "t".into(),
                 payload: payload.to_owned().into(),
                 qos,
-                ..Message::default()
+                ..Default::default()
             }),
             qos,
             retain: false,

@@ -2,7 +2,7 @@
 //! QoS 1 or 2, which its shard serves ([MQTT-3.8.4-4]).
 //!
 //! During the change, both deliver messages so that none is lost, and a message is sent by whichever has it first.
-//! Serial numbers identify the messages ([`crate::message::Message::serial`]).
+//! Serial numbers identify the messages ([`crate::message::MessageFields::serial`]).
 
 use std::collections::{HashSet, VecDeque};
 

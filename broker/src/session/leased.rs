@@ -2,7 +2,6 @@
 //! disconnects, other members get them.
 
 use std::collections::VecDeque;
-use std::rc::Rc;
 
 use crate::message::Message;
 use crate::shared_subscription::MessageLease;
@@ -14,13 +13,13 @@ pub(super) struct Leased(VecDeque<SentMessage>);
 #[derive(Debug)]
 struct SentMessage {
     packet_id: u16,
-    message: Rc<Message>,
+    message: Message,
     lease: Option<MessageLease>,
 }
 
 impl Leased {
     /// A message was sent.
-    pub(super) fn put(&mut self, packet_id: u16, message: Rc<Message>, lease: Option<MessageLease>) {
+    pub(super) fn put(&mut self, packet_id: u16, message: Message, lease: Option<MessageLease>) {
         self.0.push_back(SentMessage { packet_id, message, lease });
     }
 
@@ -37,7 +36,7 @@ impl Leased {
     }
 
     /// Returns all messages.
-    pub(super) fn into_messages(self) -> Vec<(Rc<Message>, Option<MessageLease>)> {
+    pub(super) fn into_messages(self) -> Vec<(Message, Option<MessageLease>)> {
         self.0.into_iter().map(|sent| (sent.message, sent.lease)).collect()
     }
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::identity::{ClientId, Principal};
 use crate::limits::{CLIENT_ID_BYTES_MAX, ClientLimits};
-use crate::message::Message;
+use crate::message::{Message, MessageFields};
 use crate::protocol::{Connect, Explained, PropertyId, ReasonCode, ReasonString, Version};
 use crate::shard::Will;
 
@@ -90,7 +90,7 @@ pub(crate) fn will(connect: &Connect<'_>, client_id: &ClientId, author: Principa
     let mut properties = Vec::new();
     will.properties.forwarded_into(&mut properties);
     Some(Will {
-        message: Message {
+        message: Message::new(MessageFields {
             topic: will.topic.into(),
             payload: Bytes::copy_from_slice(will.payload),
             qos: will.qos,
@@ -102,7 +102,7 @@ pub(crate) fn will(connect: &Connect<'_>, client_id: &ClientId, author: Principa
             author: author.user.clone().filter(|_| will.retain),
             recipient: None,
             serial: 0,
-        },
+        }),
         delay_seconds: will.properties.int(PropertyId::WillDelayInterval).unwrap_or(0),
         expiry_seconds: will.properties.int(PropertyId::MessageExpiryInterval),
         author,

@@ -1,7 +1,5 @@
-use std::rc::Rc;
-
 use super::*;
-use crate::message::Message;
+use crate::message::{Message, MessageFields};
 
 const BOUNDS: BacklogBounds = BacklogBounds { items_max: 10, bytes_max: 10_000 };
 
@@ -23,7 +21,7 @@ fn session(persistent: bool, receive_maximum: u16) -> Session {
 
 fn waiting(qos: QoS) -> Waiting {
     Waiting {
-        message: Rc::new(Message::default()),
+        message: Message::default(),
         qos,
         retain: false,
         identifiers: Identifiers::new(),
@@ -123,8 +121,9 @@ fn an_alias_never_makes_a_packet_too_large() {
 #[test]
 fn what_was_sent_of_a_shared_subscription_is_left_to_others_until_it_is_acknowledged() {
     let mut session = session(false, 2);
-    let message =
-        |topic: &str| Rc::new(Message { topic: topic.into(), recipient: Some("m".into()), ..Message::default() });
+    let message = |topic: &str| {
+        Message::new(MessageFields { topic: topic.into(), recipient: Some("m".into()), ..Default::default() })
+    };
     let mut ids = Vec::new();
     for (topic, qos) in [("1", QoS::AtLeastOnce), ("2", QoS::ExactlyOnce)] {
         let Admission::Send(Some(packet_id)) = session.admit(qos, true) else { panic!("no room") };

@@ -308,7 +308,8 @@ pub struct Open {
     /// The client's Receive Maximum, 1 to 65,535.
     pub receive_maximum: u16,
     /// The will.
-    pub will: Option<Will>,
+    /// Boxed, because every [`Command`] is as large as the largest.
+    pub will: Option<Box<Will>>,
     /// The new owner of the session. If both owners are known and differ, the CONNECT fails with [`Refusal::NotOwner`].
     /// `None`: any user may own it.
     pub owner: Option<Owner>,

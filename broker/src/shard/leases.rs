@@ -203,7 +203,7 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Outcome {
         match fallback {
-            Some(fallback) => self.dispatch(Message { recipient: Some(fallback), ..message }, effects),
+            Some(fallback) => self.dispatch(message.with_recipient(fallback), effects),
             None => {
                 self.unassigned(message);
                 effects.push(Effect::Unassigned);

@@ -413,10 +413,12 @@ impl Queue {
                 break;
             }
             let seq = self.first + place as u64;
-            let mut message = Message { qos: queued.qos, retain: queued.retain, ..queued.message.message() };
+            let mut message = queued.message.message();
+            let fields = message.fields_mut();
+            (fields.qos, fields.retain) = (queued.qos, queued.retain);
             if queued.received {
                 // Only PUBREL is sent, which needs no content.
-                (message.payload, message.properties) = Default::default();
+                (fields.payload, fields.properties) = Default::default();
             }
             deliveries.push(Delivery {
                 seq,

@@ -88,7 +88,7 @@ impl Shard {
             copies.extend(destinations.into_iter().map(|to| (to, stored.clone())));
         }
         for (to, recipient) in recipients {
-            let copy = Message { recipient: Some(recipient), ..message.clone() };
+            let copy = message.clone().with_recipient(recipient);
             match to {
                 Some(to) => copies.push((to, Stored::new(&self.spill_buffer, &copy, self.now_ms))),
                 None => members_here.push(copy),

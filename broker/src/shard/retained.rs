@@ -67,7 +67,7 @@ impl Retained {
         let Some(RetainedEntry { message, .. }) = self.messages.remove(topic) else { return };
         self.shares.subtract(message.author.as_ref(), amount(&message));
         if let Some(at_ms) = message.expires_at_ms {
-            self.expiries.remove(&(at_ms, message.topic));
+            self.expiries.remove(&(at_ms, message.topic.clone()));
         }
     }
 

@@ -186,7 +186,7 @@ impl Shard {
             match to {
                 NewOwner::Nowhere => self.dropped_without_member += 1,
                 NewOwner::Here(recipient) => {
-                    let message = Message { recipient: Some(recipient), ..message };
+                    let message = message.with_recipient(recipient);
                     if let Outcome::Refused(_) = self.dispatch(message.clone(), effects) {
                         // The new member's queue is full: do not try again at once.
                         self.unassigned.put(message);
@@ -194,14 +194,10 @@ impl Shard {
                     }
                 }
                 NewOwner::To(Destination::LeaseHolder(run), recipient) => {
-                    self.lease_out(run, Message { recipient: Some(recipient), ..message }, None, effects);
+                    self.lease_out(run, message.with_recipient(recipient), None, effects);
                 }
                 NewOwner::To(destination, recipient) => {
-                    let message = Stored::new(
-                        &self.spill_buffer,
-                        &Message { recipient: Some(recipient), ..message },
-                        self.now_ms,
-                    );
+                    let message = Stored::new(&self.spill_buffer, &message.with_recipient(recipient), self.now_ms);
                     let entry = OutboxEntry { message, behalf: OnBehalfOf::Nobody };
                     self.traffic.put(destination, entry, self.recoveries());
                     effects.push(Effect::Relayable(destination));

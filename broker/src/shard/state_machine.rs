@@ -452,7 +452,7 @@ impl Shard {
         if let Some(will) = &open.will {
             self.wills.hold(will);
         }
-        session.set_will(open.will);
+        session.set_will(open.will.map(|will| *will));
         self.session_shares.add(session);
         session.tell_members(true, effects);
         let will_under_way = self.wills.under_way(&client_id);

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::queue::size;
-use crate::message::{Message, QoS};
+use crate::message::{EncodedFields, Message};
 use crate::spill_buffer::{Blob, SpillBuffer};
 
 /// An encoded message in the spill buffer. Cloning copies no data.
@@ -49,21 +49,6 @@ pub(super) struct StoredRecord {
     size: u32,
     marks: Marks,
     expires_at_ms: u64,
-}
-
-/// The fields of an encoded [`Message`], read in place.
-#[derive(Deserialize)]
-struct Fields<'m> {
-    topic: &'m str,
-    payload: &'m [u8],
-    qos: QoS,
-    retain: bool,
-    properties: &'m [u8],
-    expires_at_ms: Option<u64>,
-    publisher: &'m str,
-    author: Option<&'m str>,
-    recipient: Option<&'m str>,
-    serial: u64,
 }
 
 impl Stored {
@@ -123,19 +108,8 @@ impl Stored {
     /// Decodes the message without copying payload and properties. May wait for the disk.
     pub(super) fn message(&self) -> Message {
         let bytes = self.kept.bytes();
-        match postcard::from_bytes::<Fields<'_>>(&bytes) {
-            Ok(fields) => Message {
-                topic: fields.topic.into(),
-                payload: bytes.slice_ref(fields.payload),
-                qos: fields.qos,
-                retain: fields.retain,
-                properties: bytes.slice_ref(fields.properties),
-                expires_at_ms: fields.expires_at_ms,
-                publisher: fields.publisher.into(),
-                author: fields.author.map(Into::into),
-                recipient: fields.recipient.map(Into::into),
-                serial: fields.serial,
-            },
+        match postcard::from_bytes::<EncodedFields<'_>>(&bytes) {
+            Ok(fields) => fields.to_message(|part| bytes.slice_ref(part)),
             // The message was encoded by this node, or by the node that sent the snapshot.
             Err(error) => {
                 tracing::error!(%error, bytes = bytes.len(), "cannot decode a queued message; an empty message takes its place");
@@ -148,10 +122,11 @@ impl Stored {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::message::{MessageFields, QoS};
 
     #[test]
     fn a_message_is_read_back_as_it_was_kept_and_shares_its_bytes() {
-        let message = Message {
+        let message = Message::new(MessageFields {
             topic: "a/b".into(),
             payload: Bytes::from(vec![7; 300]),
             qos: QoS::ExactlyOnce,
@@ -162,14 +137,18 @@ mod tests {
             author: Some("u".into()),
             recipient: Some("$share/g/a/+".into()),
             serial: u64::MAX,
-        };
-        for message in [message.clone(), Message { recipient: None, ..message }, Message::default()] {
+        });
+        for message in [
+            message.clone(),
+            Message::new(MessageFields { recipient: None, ..message.into_fields() }),
+            Message::default(),
+        ] {
             let stored = Stored::new(&SpillBuffer::default(), &message, 1_800_000_001_999);
             assert_eq!(stored.message(), message);
             assert_eq!(stored.stored_at_ms(), 1_800_000_000_000);
             assert_eq!((stored.size(), stored.is_for_one()), (size(&message), message.recipient.is_some()));
             let bytes = stored.kept().bytes();
-            let payload = stored.message().payload;
+            let payload = stored.message().payload.clone();
             assert!(payload.is_empty() || bytes.as_ptr_range().contains(&payload.as_ptr()), "not a copy");
         }
     }

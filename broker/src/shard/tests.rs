@@ -20,7 +20,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::identity::{ClientId, ConnectionId, Incarnation, NodeId, NodeIncarnation, Principal, ShardId};
 use crate::limits;
-use crate::message::{Message, QoS, Subscription, SubscriptionOptions};
+use crate::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use crate::replication::StateMachine as _;
 use crate::spill_buffer::SpillBuffer;
 
@@ -134,12 +134,12 @@ impl Given {
 }
 
 fn message(topic: &str, payload: &str) -> Message {
-    Message {
+    Message::new(MessageFields {
         topic: topic.into(),
         payload: Bytes::copy_from_slice(payload.as_bytes()),
         qos: QoS::AtLeastOnce,
-        ..Message::default()
-    }
+        ..Default::default()
+    })
 }
 
 fn connection(slot: u32) -> ConnectionId {
@@ -245,12 +245,12 @@ fn k13_a_node_with_very_many_connections_ends_step_by_step_and_comes_to_the_same
     const COUNT: u32 = 10_000;
     let mut given = Given::default();
     let with_will = |number: u32| Open {
-        will: Some(Will {
+        will: Some(Box::new(Will {
             message: message("will", "w"),
             delay_seconds: 0,
             expiry_seconds: None,
             author: Principal::default(),
-        }),
+        })),
         session_expiry_seconds: number % 2 * 60,
         ..durable(&format!("c{number}"), number)
     };
@@ -319,7 +319,8 @@ fn a_snapshot_is_written_in_steps_and_has_everything() {
         let (epoch, _) = given.open(NODE_A, durable(&client_id, number));
         given.subscribe(&client_id, epoch, &client_id, QoS::AtLeastOnce);
         given.publish(&client_id, "x");
-        let message = Message { retain: true, ..message(&format!("$kept/{number}"), "x") };
+        let message =
+            Message::new(MessageFields { retain: true, ..message(&format!("$kept/{number}"), "x").into_fields() });
         given.say(NODE_A, Command::Retain { message, publisher_epoch: 0 });
     }
     let (mut draft, mut steps) = (Default::default(), 1);
@@ -510,12 +511,12 @@ fn a_filter_is_wanted_from_the_first_subscription_above_qos_0_to_the_last() {
 #[test]
 fn a_will_is_due_once_after_its_delay_and_not_after_a_normal_end() {
     let with_will = |slot, delay_seconds| Open {
-        will: Some(Will {
+        will: Some(Box::new(Will {
             message: message("will", "w"),
             delay_seconds,
             expiry_seconds: None,
             author: Principal::default(),
-        }),
+        })),
         ..durable("c", slot)
     };
     let mut given = Given::default();
@@ -554,7 +555,7 @@ fn a_node_that_is_gone_loses_its_connections_fires_its_wills_and_is_heard_no_mor
         expiry_seconds: None,
         author: Principal::default(),
     });
-    let (epoch, _) = given.open(NODE_A, Open { will, ..durable("c", 1) });
+    let (epoch, _) = given.open(NODE_A, Open { will: will.map(Box::new), ..durable("c", 1) });
     given.subscribe("c", epoch, "t", QoS::AtLeastOnce);
     given.publish("t", "x");
     given.say(NODE_B, Command::NodeGone(NODE_A));
@@ -601,7 +602,7 @@ fn no_local_keeps_a_client_from_its_own_messages() {
     let options = SubscriptionOptions { qos: QoS::AtLeastOnce, no_local: true, ..Default::default() };
     let subscriptions = vec![Subscription { filter: "t".into(), options }];
     given.say(NODE_A, Command::Subscribe { client_id: "c".into(), epoch, subscriptions });
-    let own = Message { publisher: "c".into(), ..message("t", "own") };
+    let own = Message::new(MessageFields { publisher: "c".into(), ..message("t", "own").into_fields() });
     assert_eq!(given.say(NODE_A, Command::Publish(own)), Outcome::Stored(0));
     assert_eq!(given.publish("t", "other"), Outcome::Stored(1));
 }
@@ -757,12 +758,12 @@ fn any_command() -> impl Strategy<Value = (u8, Command)> {
                 clean_start,
                 session_expiry_seconds: expiry * 10,
                 receive_maximum: 3,
-                will: will.then(|| Will {
+                will: will.then(|| Box::new(Will {
                     message: message("t", "will"),
                     delay_seconds: expiry,
                     expiry_seconds: None,
                     author: Principal::default()
-                }),
+                })),
             })
         ),
         (client.clone(), 0..12_u64, any::<bool>()).prop_map(|(client_id, epoch, normal)| {
@@ -788,13 +789,21 @@ fn any_command() -> impl Strategy<Value = (u8, Command)> {
             .prop_map(|(client_id, epoch)| Command::Released { client_id: client_id.into(), epoch }),
         (prop::sample::select(vec!["c", "d"]), 0..4_u64, prop::sample::select(vec!["", "x"])).prop_map(
             |(publisher, epoch, payload)| {
-                let message = Message { publisher: publisher.into(), retain: true, ..message("t", payload) };
+                let message = Message::new(MessageFields {
+                    publisher: publisher.into(),
+                    retain: true,
+                    ..message("t", payload).into_fields()
+                });
                 Command::Retain { message, publisher_epoch: epoch }
             }
         ),
         (prop::sample::select(vec!["c", "d"]), 0..4_u64, prop::sample::select(vec!["", "x"]), 0..4_u64).prop_map(
             |(publisher, epoch, payload, number)| {
-                let message = Message { publisher: publisher.into(), retain: true, ..message("t", payload) };
+                let message = Message::new(MessageFields {
+                    publisher: publisher.into(),
+                    retain: true,
+                    ..message("t", payload).into_fields()
+                });
                 match number {
                     0 => Command::Retain { message, publisher_epoch: epoch },
                     number => {

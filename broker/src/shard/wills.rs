@@ -161,7 +161,8 @@ impl Wills {
         let Waiting { mut message, due_ms, expiry_seconds, author } = self.waiting.remove(&key)?;
         self.by_time.remove(&(due_ms, key.clone()));
         // The expiry counts from the publication (section 3.1.3.2.4).
-        message.expires_at_ms = expiry_seconds.map(|seconds| now_ms.saturating_add(u64::from(seconds) * 1000));
+        message.fields_mut().expires_at_ms =
+            expiry_seconds.map(|seconds| now_ms.saturating_add(u64::from(seconds) * 1000));
         let due = Due { message, author };
         let effect = effect(&key, &due);
         self.due.insert(key, due);

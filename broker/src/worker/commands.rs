@@ -1,7 +1,6 @@
 //! Messages from the cluster thread to a worker.
 
 use std::collections::VecDeque;
-use std::rc::Rc;
 
 use smallvec::SmallVec;
 
@@ -269,7 +268,6 @@ impl Core {
     /// Finds the receivers of a message that the broker itself publishes, such as a will.
     fn originate(&mut self, token: u64, message: Message, author: &Principal) {
         let now_ms = self.now_ms();
-        let message = Rc::new(message);
         let client = Client { user: author.user.as_deref(), client_id: &message.publisher, granted: None };
         let permitted = self.policy.knows(author) && self.policy.may_keep(client, &message.topic);
         self.connections.counters.dropped_not_authorized += u64::from(!permitted);

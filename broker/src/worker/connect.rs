@@ -114,7 +114,7 @@ impl Core {
             receive_maximum: opening.receive_maximum,
             owner: self.policy.client_id.is_exclusive().then(|| Owner::of(principal.user.as_ref())),
             user: if self.policy.client_id.is_exclusive() { None } else { principal.user.clone() },
-            will: request::will(&connect, &opening.client_id, principal),
+            will: request::will(&connect, &opening.client_id, principal).map(Box::new),
         };
         let judged = self.policy.acl.is_some();
         if let Some(connection) = self.connections.get(key) {

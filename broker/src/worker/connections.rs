@@ -13,7 +13,7 @@ use crate::connection::{
 };
 use crate::identity::ConnectionId;
 use crate::limits::ClientLimits;
-use crate::message::{Message, QoS};
+use crate::message::{Message, MessageFields, QoS};
 use crate::router::Subscriber;
 use crate::session::{Admission, BacklogBounds, Held, Identifiers, Session, TakenList, Waiting};
 use crate::shared_subscription::MessageLease;
@@ -65,8 +65,8 @@ pub(super) struct Outgoing<'m> {
     /// The lease under which the member gets the message.
     pub(super) lease: Option<MessageLease>,
     /// The message in a form that can be stored, created when needed.
-    pub(super) kept: OnceCell<Rc<Message>>,
-    /// Distinguishes the message from others ([`Message::serial`]).
+    pub(super) kept: OnceCell<Message>,
+    /// Distinguishes the message from others ([`MessageFields::serial`]).
     pub(super) serial: u64,
     /// The sender that waits until subscribers have taken the message; `None` if there is none.
     pub(super) awaits: Option<AwaitsTaking>,
@@ -76,7 +76,7 @@ pub(super) struct Outgoing<'m> {
 
 impl<'m> Outgoing<'m> {
     /// A message for the subscribers of this worker; `None` if it has expired.
-    pub(super) fn of(message: &'m Rc<Message>, now_ms: u64) -> Option<Outgoing<'m>> {
+    pub(super) fn of(message: &'m Message, now_ms: u64) -> Option<Outgoing<'m>> {
         Some(Outgoing {
             content: content_of(message, now_ms)?,
             qos: message.qos,
@@ -97,9 +97,9 @@ impl<'m> Outgoing<'m> {
 
 impl Outgoing<'_> {
     /// The message in a form that can be stored; `topic` is its shared topic.
-    pub(super) fn keep(&self, topic: &Arc<str>) -> &Rc<Message> {
+    pub(super) fn keep(&self, topic: &Arc<str>) -> &Message {
         self.kept.get_or_init(|| {
-            Rc::new(Message {
+            Message::new(MessageFields {
                 topic: topic.clone(),
                 payload: self.content.payload.to_bytes(),
                 qos: self.qos,
@@ -349,7 +349,7 @@ impl Connections {
             let Some((waiting, packet_id)) = session.next_waiting() else {
                 return;
             };
-            let message = &*waiting.message;
+            let message = &waiting.message;
             let Some(content) = content_of(message, now_ms) else {
                 self.counters.dropped_expired += 1;
                 if let Some(packet_id) = packet_id {

@@ -1,6 +1,5 @@
 //! Delivers a message to all its receivers.
 
-use std::rc::Rc;
 use std::sync::Arc;
 
 use super::connections::{Connections, Outgoing};
@@ -42,7 +41,7 @@ impl Core {
                 RouteOwner::Worker(worker) if worker == index => {}
                 RouteOwner::Worker(worker) => {
                     if let Some(peer) = peers.get_mut(usize::from(*worker)) {
-                        let message = Message::clone(source.keep(found.topic()));
+                        let message = source.keep(found.topic()).clone();
                         peer.hand(PeerMessage { message, publisher: source.publisher_awaits() }, &mut connections.turn);
                         connections.counters.forwarded_to_workers += 1;
                         resolve_targets.here = true;
@@ -88,7 +87,7 @@ impl Core {
         // The shard of its topic retains it, even without subscribers.
         if !beyond.is_empty() || !recipients.is_empty() || source.retain {
             connections.counters.forwarded_to_cluster += 1;
-            resolve_targets.beyond = Some((Message::clone(source.keep(found.topic())), beyond, recipients));
+            resolve_targets.beyond = Some((source.keep(found.topic()).clone(), beyond, recipients));
         }
         let wait_for_receiver = connections.publisher_must_wait;
         if let Some(publisher) = source.publisher
@@ -107,7 +106,6 @@ impl Core {
         if !self.serving {
             return;
         }
-        let message = Rc::new(message);
         let now_ms = self.now_ms();
         let Some(source) = Outgoing::of(&message, now_ms) else { return };
         if let Some((message, targets, recipients)) = self.fan_out(&source).beyond {
@@ -139,7 +137,7 @@ impl Core {
             let chosen = group.choose(&mut choice(policy.strategy, source, random));
             recipients.extend(chosen.map(|chosen| chosen.recipient(*node)));
         }
-        (Message::clone(source.keep(found.topic())), targets, recipients)
+        (source.keep(found.topic()).clone(), targets, recipients)
     }
 
     /// Messages of the cluster thread for this worker's subscribers; nobody waits until they are taken. Gives what is left of
@@ -205,7 +203,6 @@ impl Core {
         if message.recipient.is_some() {
             return self.forward_to_member(message, awaits);
         }
-        let message = Rc::new(message);
         let Some(source) = Outgoing::of(&message, now_ms) else {
             self.connections.counters.dropped_expired += 1;
             return false;

@@ -9,7 +9,7 @@ use crate::cluster_messages::{LeaseEnd, ToCluster};
 use crate::connection::{Pauses, State};
 use crate::identity::{ClientId, ConnectionId};
 use crate::limits::{FILTER_WORK, LEAVING_FILTERS_MAX};
-use crate::message::{Message, Subscription};
+use crate::message::Subscription;
 use crate::protocol::{ConnAck, Disconnect, Explained, Packet, ReasonCode, Version, encode_explained};
 use crate::session::Session;
 use crate::shard::{Close, CloseCause};
@@ -242,7 +242,7 @@ impl Core {
         for (message, lease) in session.take_unfinished() {
             match lease {
                 Some(lease) => self.connections.turn.end_lease(lease, LeaseEnd::Returned),
-                None => self.pass_on(Message::clone(&message)),
+                None => self.pass_on(message),
             }
         }
         let (cause, session_expiry_seconds) = match ending {

@@ -4,15 +4,13 @@
 //! (K8). The next messages are read when the client has taken the last ones. Those above QoS 0 for a persistent session
 //! go through its shard's queue.
 
-use std::rc::Rc;
-
 use super::connections::Outgoing;
 use super::core::Core;
 use super::wheel::ConnectionKey;
 use crate::auth::{Client, Policy};
 use crate::cluster_messages::ToCluster;
 use crate::limits::RETAINED_RETRY_TICKS;
-use crate::message::{Message, QoS, SubscriptionOptions};
+use crate::message::{Message, MessageFields, QoS, SubscriptionOptions};
 use crate::router::Subscriber;
 use crate::session::RetainedRead;
 use crate::shard::{Outcome, RetainedPosition};
@@ -115,7 +113,7 @@ impl Core {
             }
             if persistent && message.qos.min(reading.options.qos) > QoS::AtMostOnce {
                 // A separate copy, whatever has reached the client before.
-                queued.push(Message { serial: 0, ..message });
+                queued.push(Message::new(MessageFields { serial: 0, ..message.into_fields() }));
             } else {
                 self.deliver_retained(slot, message, &reading.options);
             }
@@ -176,7 +174,6 @@ impl Core {
     /// Delivers a message with RETAIN set, whatever the subscription's options are ([MQTT-3.3.1-8]).
     fn deliver_retained(&mut self, slot: u32, message: Message, options: &SubscriptionOptions) {
         let now_ms = self.now_ms();
-        let message = Rc::new(message);
         let Some(source) = Outgoing::of(&message, now_ms) else {
             self.connections.counters.dropped_expired += 1;
             return;

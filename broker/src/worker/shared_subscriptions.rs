@@ -1,7 +1,6 @@
 //! Shared subscriptions: each message goes to one member, and to another if that one has gone.
 
 use std::cell::OnceCell;
-use std::rc::Rc;
 use std::sync::Arc;
 
 use rand::rngs::SmallRng;
@@ -11,7 +10,7 @@ use crate::cluster_messages::{
 };
 use crate::connection::{Content, Piece};
 use crate::identity::ConnectionId;
-use crate::message::{Message, QoS, Subscription};
+use crate::message::{Message, MessageFields, QoS, Subscription};
 use crate::router::{Choice, Chosen, InterestChange, Subscriber};
 use crate::shared_subscription::{Kind, Member, MessageLease, Strategy, shared_filter};
 use crate::worker::connections::{Connections, Outgoing};
@@ -28,7 +27,7 @@ pub(super) fn choice<'c>(strategy: Strategy, source: &Outgoing<'c>, random: &'c 
 
 /// A copy of the message for one member.
 pub(super) fn for_member(message: &Message, text: &Arc<str>) -> Message {
-    Message { recipient: Some(text.clone()), ..message.clone() }
+    message.clone().with_recipient(text.clone())
 }
 
 /// Delivers to a member on this worker. False if the member is not there; then `lease` stays open.
@@ -53,7 +52,7 @@ pub(super) fn deliver_to_member(
         return delivered;
     }
     // Stored until it is acknowledged.
-    let message = Rc::new(for_member(source.keep(topic), text));
+    let message = for_member(source.keep(topic), text);
     let Outgoing { content: Content { topic: name, properties, expiry_seconds, .. }, .. } = *source;
     let held = match source.held.get() {
         Some(held) => OnceCell::from(held.clone()),
@@ -171,7 +170,10 @@ impl Core {
             Some(Chosen { owner: RouteOwner::Worker(worker), text, fallback: None }) => {
                 let recipient = Some(text.clone());
                 if let Some(peer) = self.peers.get_mut(usize::from(worker)) {
-                    let message = PeerMessage { message: Message { recipient, ..message }, publisher: None };
+                    let message = PeerMessage {
+                        message: Message::new(MessageFields { recipient, ..message.into_fields() }),
+                        publisher: None,
+                    };
                     peer.hand(message, &mut self.connections.turn);
                 }
             }
@@ -217,7 +219,6 @@ impl Core {
         awaits: Option<AwaitsTaking>,
     ) -> Handed {
         let now_ms = self.now_ms();
-        let message = Rc::new(message);
         let Some(source) = Outgoing::of(&message, now_ms) else {
             self.connections.counters.dropped_expired += 1;
             if let Some(lease) = lease {

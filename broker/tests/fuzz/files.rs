@@ -8,7 +8,7 @@ use mqtt_broker::auth::{Acl, Client, Passwords};
 use mqtt_broker::cli::Run;
 use mqtt_broker::config::Config;
 use mqtt_broker::identity::{ConnectionId, GroupId, Incarnation, NodeId, NodeIncarnation, Principal};
-use mqtt_broker::message::{Message, QoS, Subscription, SubscriptionOptions};
+use mqtt_broker::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use mqtt_broker::shard::{Ack, Close, CloseCause, Command, Entry, Numbered, Open, Owner, Shard, Will};
 use mqtt_broker::storage::disk::FileName;
 use mqtt_broker::storage::{Faults, Limits, Log, Options, Recovered, SimulatedDisk};
@@ -92,13 +92,15 @@ pub(crate) fn lived() -> Entry {
     let origin = NodeIncarnation { node: NodeId(1), incarnation: Incarnation(1) };
     let options = SubscriptionOptions { qos: QoS::ExactlyOnce, identifier: Some(5), ..SubscriptionOptions::default() };
     let subscriptions = vec![Subscription { filter: "a/+".into(), options }];
-    let message = |payload: &'static str| Message {
-        topic: "a/b".into(),
-        payload: payload.into(),
-        qos: QoS::ExactlyOnce,
-        publisher: "p".into(),
-        expires_at_ms: Some(9_000),
-        ..Message::default()
+    let message = |payload: &'static str| {
+        Message::new(MessageFields {
+            topic: "a/b".into(),
+            payload: payload.into(),
+            qos: QoS::ExactlyOnce,
+            publisher: "p".into(),
+            expires_at_ms: Some(9_000),
+            ..Default::default()
+        })
     };
     let will = Will { message: message("will"), delay_seconds: 3, expiry_seconds: None, author: Principal::default() };
     let open = Open {
@@ -109,7 +111,7 @@ pub(crate) fn lived() -> Entry {
         clean_start: false,
         session_expiry_seconds: 60,
         receive_maximum: 10,
-        will: Some(will),
+        will: Some(Box::new(will)),
     };
     let close = Close {
         client_id: "c".into(),

@@ -8,7 +8,7 @@ use mqtt_broker::cluster::transport::frames::Frame;
 use mqtt_broker::cluster::transport::link::{Lane, LinkUser, Outbound, carry};
 use mqtt_broker::cluster::transport::net::memory::MemoryNet;
 use mqtt_broker::identity::{ConnectionId, GroupId, Incarnation, NodeId, NodeIncarnation};
-use mqtt_broker::message::{Message, QoS, Subscription, SubscriptionOptions};
+use mqtt_broker::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use mqtt_broker::protocol::{Packet, Properties, Publish, Version, decode};
 use mqtt_broker::replication::StateMachine as _;
 use mqtt_broker::shard::{Ack, Command, Effect, Entry, Numbered, Open, Outcome, Shard};
@@ -169,7 +169,12 @@ fn topic(number: usize) -> String {
 }
 
 fn message(number: usize) -> Message {
-    Message { topic: topic(number).into(), payload: PAYLOAD.into(), qos: QoS::AtLeastOnce, ..Message::default() }
+    Message::new(MessageFields {
+        topic: topic(number).into(),
+        payload: PAYLOAD.into(),
+        qos: QoS::AtLeastOnce,
+        ..Default::default()
+    })
 }
 
 /// The commands of one node, numbered after `seq`, as they are in the log: each entry with an index.

@@ -21,7 +21,7 @@ use crate::cluster::transport::net::Net;
 use crate::cluster::transport::tasks::Tasks;
 use crate::cluster_messages::{ToCluster, ToWorker};
 use crate::identity::NodeIncarnation;
-use crate::message::Message;
+use crate::message::{Message, MessageFields};
 use crate::replication::{LocalFuture, Settings};
 use crate::shard::{Page, QueuePolicy, SessionList, SharedGroups, StoredSession, Subscribed, Subscriptions};
 use crate::spans::Spans;
@@ -469,7 +469,10 @@ impl ClusterNode {
             ClusterRequest::Retain { message, answer } => self.set_retained(message, answer),
             // Like a publish with an empty payload ([MQTT-3.3.1-6]).
             ClusterRequest::DeleteRetained { topic, answer } => {
-                self.set_retained(Message { topic: topic.into(), retain: true, ..Message::default() }, answer);
+                self.set_retained(
+                    Message::new(MessageFields { topic: topic.into(), retain: true, ..Default::default() }),
+                    answer,
+                );
             }
             ClusterRequest::Drain { rate, patience, done } => {
                 self.drain(rate, patience).await;

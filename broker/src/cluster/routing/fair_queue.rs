@@ -89,10 +89,11 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::message::MessageFields;
 
     fn waiting(publisher: u8, number: u64, bytes: usize) -> Waiting {
         Waiting {
-            message: Message { publisher: publisher.to_string().into(), ..Message::default() },
+            message: Message::new(MessageFields { publisher: publisher.to_string().into(), ..Default::default() }),
             key: Some(number),
             bytes,
         }
@@ -115,7 +116,7 @@ mod tests {
         ) {
             let (mut queue, mut last, mut left) = (FairQueue::default(), BTreeMap::new(), 0);
             let mut check = |popped: Waiting| {
-                let before = last.insert(popped.message.publisher, popped.key);
+                let before = last.insert(popped.message.publisher.clone(), popped.key);
                 before.is_none_or(|before| before < popped.key)
             };
             for (number, (pushes, publisher, bytes)) in (0..).zip(steps) {

@@ -372,13 +372,14 @@ impl Batch {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::message::MessageFields;
 
     fn origin(node: u64, run: u64) -> NodeIncarnation {
         NodeIncarnation { node: NodeId(node), incarnation: Incarnation(run) }
     }
 
     fn message(topic: &str) -> Message {
-        Message { topic: topic.into(), ..Message::default() }
+        Message::new(MessageFields { topic: topic.into(), ..Default::default() })
     }
 
     fn numbers(frames: &[Frame]) -> Vec<u64> {
@@ -466,7 +467,7 @@ mod tests {
     }
 
     fn large() -> Message {
-        Message { payload: vec![0; FORWARD_BATCH_BYTES_MAX].into(), ..Message::default() }
+        Message::new(MessageFields { payload: vec![0; FORWARD_BATCH_BYTES_MAX].into(), ..Default::default() })
     }
 
     #[test]
@@ -494,11 +495,19 @@ mod tests {
         let mut forwards = Forwards::default();
         forwards.link_up(origin(2, 1));
         for key in 0..100 {
-            forwards.forward(NodeId(2), Message { publisher: format!("{key}").into(), ..large() }, Some(key));
+            forwards.forward(
+                NodeId(2),
+                Message::new(MessageFields { publisher: format!("{key}").into(), ..large().into_fields() }),
+                Some(key),
+            );
         }
         let mut sent = flush(&mut forwards).len() as u64;
-        forwards.forward(NodeId(2), Message { publisher: "little".into(), ..message("a") }, Some(100));
-        let is_little = |frame: &Frame| matches!(frame, Frame::Forward { messages, .. } if messages[0] == Message { publisher: "little".into(), ..message("a") });
+        forwards.forward(
+            NodeId(2),
+            Message::new(MessageFields { publisher: "little".into(), ..message("a").into_fields() }),
+            Some(100),
+        );
+        let is_little = |frame: &Frame| matches!(frame, Frame::Forward { messages, .. } if messages[0] == Message::new(MessageFields { publisher: "little".into(), ..message("a").into_fields() }));
         forwards.acknowledged(NodeId(2), 1, &[]);
         let next = flush(&mut forwards);
         assert!(next.iter().any(is_little), "it is next");
@@ -517,7 +526,11 @@ mod tests {
     fn what_waited_for_a_link_goes_in_batches_within_the_bound() {
         let mut forwards = Forwards::default();
         for key in 0..120 {
-            forwards.forward(NodeId(2), Message { payload: vec![0; 900_000].into(), ..Message::default() }, Some(key));
+            forwards.forward(
+                NodeId(2),
+                Message::new(MessageFields { payload: vec![0; 900_000].into(), ..Default::default() }),
+                Some(key),
+            );
         }
         forwards.link_up(origin(2, 1));
         let mut over = 0;

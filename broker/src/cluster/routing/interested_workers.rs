@@ -104,6 +104,7 @@ impl From<Vec<u16>> for Workers {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::message::MessageFields;
 
     #[test]
     fn workers_are_kept_once_and_in_order() {
@@ -123,7 +124,9 @@ mod tests {
     fn a_worker_of_persistent_sessions_wants_only_messages_of_qos_0() {
         let mut routes = WorkerRoutes::default();
         let wanting = |routes: &WorkerRoutes| {
-            let at = |qos| routes.wanting(&Message { topic: "a/b".into(), qos, ..Message::default() }).to_vec();
+            let at = |qos| {
+                routes.wanting(&Message::new(MessageFields { topic: "a/b".into(), qos, ..Default::default() })).to_vec()
+            };
             [QoS::AtMostOnce, QoS::AtLeastOnce].map(at)
         };
         for (worker, interest) in [(0, Interest::Qos0Only), (1, Interest::Qos0Only), (1, Interest::All)] {

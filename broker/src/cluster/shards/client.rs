@@ -12,6 +12,7 @@ use crate::faults::{self, Bug};
 use crate::identity::{ConnectionId, NodeId, ShardId};
 use crate::limits;
 use crate::message::{Message, QoS};
+use crate::replication::Group;
 use crate::shard::{Ack, Close, CloseCause, Command, Expected, Outcome, PublishOnce, Refusal, Shard};
 use crate::spans::What;
 
@@ -332,7 +333,7 @@ impl ShardHost {
         }
         let hosted = self.hosted.borrow();
         let group = hosted.get(&shard).and_then(|hosted| hosted.group.as_ref());
-        group.is_some_and(|group| group.leadership().borrow().failed.is_some())
+        group.is_some_and(Group::has_failed)
     }
 
     /// Refuses requests that wait for a shard whose disk refuses writes. Other replicas may have stored a request all

@@ -429,6 +429,7 @@ pub(super) fn command_bytes(command: &Command) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::message::MessageFields;
     use crate::shard::Fanout;
 
     const SHARD: ShardId = ShardId(0);
@@ -513,7 +514,10 @@ mod tests {
     fn a_stream_is_full_until_what_it_holds_is_answered() {
         let mut client = ShardClient::default();
         let payload = vec![0; limits::STREAM_BYTES_MAX / 2];
-        let publish = Command::Publish(crate::message::Message { payload: payload.into(), ..Default::default() });
+        let publish = Command::Publish(Message::new(crate::message::MessageFields {
+            payload: payload.into(),
+            ..Default::default()
+        }));
         push(&mut client, publish.clone(), ReplyTo::Nobody);
         assert!(!client.is_full());
         push(&mut client, publish, ReplyTo::Nobody);
@@ -526,7 +530,9 @@ mod tests {
     fn what_is_lost_leaves_the_stream_and_its_number_stays() {
         let mut client = ShardClient::default();
         client.leader_known(NodeId(1), 1);
-        let publish = |bytes| Command::Publish(Message { payload: vec![0; bytes].into(), ..Message::default() });
+        let publish = |bytes| {
+            Command::Publish(Message::new(MessageFields { payload: vec![0; bytes].into(), ..Default::default() }))
+        };
         push(&mut client, publish(100), ReplyTo::Publish(1));
         push(&mut client, publish(200), ReplyTo::Publish(2));
         push(&mut client, Command::Retain { message: Message::default(), publisher_epoch: 0 }, ReplyTo::Publish(3));
@@ -604,7 +610,9 @@ mod tests {
     #[test]
     fn k5_what_follows_a_refused_message_of_the_same_publisher_is_refused_with_it() {
         let mut client = ShardClient::default();
-        let publish = |publisher: &str| Command::Publish(Message { publisher: publisher.into(), ..Message::default() });
+        let publish = |publisher: &str| {
+            Command::Publish(Message::new(MessageFields { publisher: publisher.into(), ..Default::default() }))
+        };
         push(&mut client, publish("one"), ReplyTo::Publish(1));
         client.tick(false);
         for (key, publisher) in [(2, "one"), (3, "other"), (4, "one")] {

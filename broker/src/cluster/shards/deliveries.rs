@@ -209,7 +209,7 @@ fn cursor(attached: &Attached) -> Cursor {
 mod tests {
     use super::*;
     use crate::identity::{ConnectionId, Incarnation};
-    use crate::message::{Message, QoS, Subscription, SubscriptionOptions};
+    use crate::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
     use crate::shard::{Command, Entry, Expected, Numbered, Open};
     use crate::spill_buffer::SpillBuffer;
 
@@ -254,7 +254,13 @@ mod tests {
 
         fn publish(&mut self, expires_at_ms: Option<u64>) {
             let (topic, payload) = ("t".into(), Bytes::from_static(b"x"));
-            let message = Message { topic, payload, qos: QoS::AtLeastOnce, expires_at_ms, ..Message::default() };
+            let message = Message::new(MessageFields {
+                topic,
+                payload,
+                qos: QoS::AtLeastOnce,
+                expires_at_ms,
+                ..Default::default()
+            });
             self.say(Command::Publish(message));
         }
 

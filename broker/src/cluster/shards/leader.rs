@@ -24,7 +24,7 @@ use crate::limits::{
     self, ANSWER_WITHIN, RETAINED_PAGE_ITEMS_MAX, RETAINED_SEARCH_FREE, RETAINED_SEARCH_PAUSE_MAX,
     RETAINED_SEARCHES_SHARE,
 };
-use crate::message::Message;
+use crate::message::{Message, MessageFields};
 use crate::replication::{Group, Position};
 use crate::shard::{Command, Effect, Outcome, Page, Refusal, Shard};
 
@@ -374,7 +374,7 @@ impl ShardHost {
         }
         let token = self.next_key.get();
         self.next_key.set(token + 1);
-        let about = Message { payload: Bytes::new(), ..message.clone() };
+        let about = Message::new(MessageFields { payload: Bytes::new(), ..message.clone().into_fields() });
         self.selections.borrow_mut().insert(token, MemberSelection::Will { shard, client_id, epoch, about });
         self.deps.workers.send(0, ToWorker::Originate { token, message, author });
     }

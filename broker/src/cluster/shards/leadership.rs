@@ -191,7 +191,7 @@ fn carried(command: Command) -> (Command, usize) {
 mod tests {
     use super::*;
     use crate::identity::{ConnectionId, Incarnation, NodeId};
-    use crate::message::Message;
+    use crate::message::{Message, MessageFields};
     use crate::shard::{Ack, Attached, Close, CloseCause, Holder};
 
     const ORIGIN: NodeIncarnation = NodeIncarnation { node: NodeId(1), incarnation: Incarnation(1) };
@@ -225,7 +225,10 @@ mod tests {
     #[test]
     fn entries_grow_while_one_is_under_way_and_few_are_outstanding() {
         let (mut leader, shard) = (ShardLeader::new(1), Shard::default());
-        let publish = Command::Publish(Message { payload: vec![0; ENTRY_BYTES_MAX / 16].into(), ..Message::default() });
+        let publish = Command::Publish(Message::new(MessageFields {
+            payload: vec![0; ENTRY_BYTES_MAX / 16].into(),
+            ..Default::default()
+        }));
         leader.take(&shard, ORIGIN, vec![(1, publish.clone())]);
         assert_eq!(leader.next_entry(0).unwrap().commands.len(), 1);
         leader.take(&shard, ORIGIN, vec![(2, publish.clone())]);

@@ -55,12 +55,12 @@ impl ShardHost {
     /// Sends a message to a member of a shared subscription; `key` identifies the publish.
     pub(super) fn give_member(&self, key: Option<u64>, recipient: Recipient, message: Message) {
         let Recipient { owner, text, fallback } = recipient;
-        let message = Message { recipient: Some(text), ..message };
+        let message = message.with_recipient(text);
         match fallback {
             None => self.give(key, owner, message),
             Some(Fallback { shard, text: fallback }) => match self.holder(owner) {
                 Some(to) => self.store(key, shard, Command::LeaseOut { message, to, fallback }),
-                None => self.give(key, RouteOwner::Shard(shard), Message { recipient: Some(fallback), ..message }),
+                None => self.give(key, RouteOwner::Shard(shard), message.with_recipient(fallback)),
             },
         }
     }

@@ -206,9 +206,10 @@ impl PendingPage {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::message::MessageFields;
 
     fn page(topics: &[&str], next: Option<&str>) -> Page {
-        let message = |topic: &&str| Message { topic: (*topic).into(), ..Message::default() };
+        let message = |topic: &&str| Message::new(MessageFields { topic: (*topic).into(), ..Default::default() });
         Page { messages: topics.iter().map(message).collect(), next: next.map(Arc::from) }
     }
 

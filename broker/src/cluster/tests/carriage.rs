@@ -1,7 +1,7 @@
 //! What one node has for another is carried, however much it is, and nobody loses its lease meanwhile.
 
 use super::*;
-use crate::message::{Subscription, SubscriptionOptions};
+use crate::message::{MessageFields, Subscription, SubscriptionOptions};
 use crate::shard::{Close, CloseCause, Open};
 
 fn connection(slot: u32) -> ConnectionId {
@@ -11,7 +11,8 @@ fn connection(slot: u32) -> ConnectionId {
 /// Publishes so many bytes at QoS 1 to the connected subscribers of a node.
 fn publish(node: &Node, token: u64, bytes: usize, to: NodeId) {
     let payload = vec![0; bytes].into();
-    let message = Message { topic: "t".into(), payload, qos: QoS::AtLeastOnce, ..Message::default() };
+    let message =
+        Message::new(MessageFields { topic: "t".into(), payload, qos: QoS::AtLeastOnce, ..Default::default() });
     let (targets, recipients) = ([RouteOwner::Node(to)].into_iter().collect(), Vec::new());
     node.say(ToCluster::Publish { connection: connection(1), token, epoch: 0, message, targets, recipients });
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::identity::{Principal, ShardId};
+use crate::message::MessageFields;
 use crate::shard::{Close, CloseCause, Open, Will};
 
 /// A connection of this node's first worker.
@@ -19,8 +20,8 @@ pub(super) fn open(node: &Node, slot: u32, client_id: &str, will: Option<Message
         session_expiry_seconds: 0,
         receive_maximum: 10,
         will: will.map(|message| {
-            let message = Message { publisher: client_id.into(), ..message };
-            Will { message, delay_seconds: 0, expiry_seconds: None, author: Principal::default() }
+            let message = Message::new(MessageFields { publisher: client_id.into(), ..message.into_fields() });
+            Box::new(Will { message, delay_seconds: 0, expiry_seconds: None, author: Principal::default() })
         }),
     }));
 }
@@ -39,7 +40,13 @@ fn close(node: &Node, client_id: &str, epoch: u64) {
 
 fn retained(topic: &str, payload: &str) -> Message {
     let payload = payload.to_owned().into();
-    Message { topic: topic.into(), payload, qos: QoS::AtLeastOnce, retain: true, ..Message::default() }
+    Message::new(MessageFields {
+        topic: topic.into(),
+        payload,
+        qos: QoS::AtLeastOnce,
+        retain: true,
+        ..Default::default()
+    })
 }
 
 pub(super) fn retain(node: &Node, token: u64, client: (&str, u64), topic: &str, payload: &str) {
@@ -47,7 +54,7 @@ pub(super) fn retain(node: &Node, token: u64, client: (&str, u64), topic: &str, 
 }
 
 fn publication(token: u64, (client_id, epoch): (&str, u64), topic: &str, payload: &str) -> ToCluster {
-    let message = Message { publisher: client_id.into(), ..retained(topic, payload) };
+    let message = Message::new(MessageFields { publisher: client_id.into(), ..retained(topic, payload).into_fields() });
     let (targets, recipients) = Default::default();
     ToCluster::Publish { connection: connection(9), token, epoch, message, targets, recipients }
 }

@@ -3,7 +3,7 @@
 use super::retaining::epoch;
 use super::*;
 use crate::identity::ShardId;
-use crate::message::{Subscription, SubscriptionOptions};
+use crate::message::{MessageFields, Subscription, SubscriptionOptions};
 use crate::shard::Open;
 
 const CONNECTION: ConnectionId = ConnectionId { worker: 0, slot: 1, generation: 1 };
@@ -17,7 +17,7 @@ fn settle(node: &Node, token: u32) {
 }
 
 fn publish(node: &Node, token: u64, topic: &str, to: NodeId) {
-    let message = Message { topic: topic.into(), qos: QoS::AtLeastOnce, ..Message::default() };
+    let message = Message::new(MessageFields { topic: topic.into(), qos: QoS::AtLeastOnce, ..Default::default() });
     let targets = [RouteOwner::Node(to)].into_iter().collect();
     let recipients = Vec::new();
     node.say(ToCluster::Publish { connection: CONNECTION, token, epoch: 0, message, targets, recipients });

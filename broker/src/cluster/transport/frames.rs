@@ -242,6 +242,7 @@ mod tests {
     use serde::de::DeserializeOwned;
 
     use super::*;
+    use crate::message::MessageFields;
 
     const ORIGIN: NodeIncarnation = NodeIncarnation { node: NodeId(2), incarnation: Incarnation(3) };
 
@@ -263,7 +264,8 @@ mod tests {
     /// the bytes: append a variant, or raise [`PROTOCOL`] and convert.
     #[test]
     fn the_bytes_of_frames_never_change() {
-        let message = Message { topic: "t".into(), payload: Bytes::from_static(b"p"), ..Message::default() };
+        let message =
+            Message::new(MessageFields { topic: "t".into(), payload: Bytes::from_static(b"p"), ..Default::default() });
         let source = RouteSource::Shard { shard: ShardId(5), term: 6 };
         let heard = RouteSource::Heard { shard: ShardId(5), term: 6, leader: NodeId(2) };
         let table: [(Frame, &[u8]); 16] = [

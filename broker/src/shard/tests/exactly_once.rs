@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::*;
+use crate::message::MessageFields;
 
 const OWN: ShardId = ShardId(1);
 const OTHER: ShardId = ShardId(2);
@@ -14,7 +15,7 @@ fn once(epoch: u64, packet_id: u16, payload: &str, here: bool, destinations: &[D
         client_id: "p".into(),
         epoch,
         packet_id,
-        message: Message { qos: QoS::ExactlyOnce, ..message("t", payload) },
+        message: Message::new(MessageFields { qos: QoS::ExactlyOnce, ..message("t", payload).into_fields() }),
         fanout: Fanout { here, destinations: destinations.to_vec(), ..Fanout::default() },
     })
 }
@@ -169,7 +170,13 @@ fn a_message_that_the_client_has_received_is_not_sent_again() {
     let (epoch, _) = given.open(NODE_A, durable("c", 1));
     given.subscribe("c", epoch, "t", QoS::ExactlyOnce);
     for payload in ["1", "2"] {
-        given.say(NODE_B, Command::Publish(Message { qos: QoS::ExactlyOnce, ..message("t", payload) }));
+        given.say(
+            NODE_B,
+            Command::Publish(Message::new(MessageFields {
+                qos: QoS::ExactlyOnce,
+                ..message("t", payload).into_fields()
+            })),
+        );
     }
     given.say(NODE_A, ack("c", epoch, vec![Ack::Received(1)]));
     let snapshot = given.shard.snapshot();

@@ -1,6 +1,7 @@
 //! Messages leased to members of shared subscriptions: each is kept until it is acknowledged, and always has an owner.
 
 use super::*;
+use crate::message::MessageFields;
 use crate::shared_subscription::{Kind, Member};
 
 const GROUP: &str = "$share/g/t";
@@ -12,7 +13,8 @@ fn text(kind: Kind, client_id: &str) -> Arc<str> {
 
 fn lease_out(payload: &str, fallback: &str) -> Command {
     let recipient = Some(text(Kind::Ephemeral, "e"));
-    let message = Message { qos: QoS::ExactlyOnce, recipient, ..message("t", payload) };
+    let message =
+        Message::new(MessageFields { qos: QoS::ExactlyOnce, recipient, ..message("t", payload).into_fields() });
     Command::LeaseOut { message, to: NODE_B, fallback: text(Kind::Connected, fallback) }
 }
 
@@ -140,7 +142,7 @@ fn an_exchange_and_a_will_lend_too_and_wait_for_nobody() {
     let (epoch, _) = given.open(NODE_A, durable("p", 2));
     let recipients = vec![(Some(BORROWER), text(Kind::Ephemeral, "e"))];
     let fanout = Fanout { recipients, ..Fanout::default() };
-    let message = Message { qos: QoS::ExactlyOnce, ..message("t", "x") };
+    let message = Message::new(MessageFields { qos: QoS::ExactlyOnce, ..message("t", "x").into_fields() });
     let publish = PublishOnce { client_id: "p".into(), epoch, packet_id: 1, message, fanout };
     assert_eq!(given.say(NODE_A, Command::PublishOnce(publish.clone())), Outcome::Stored(1));
     assert_eq!(given.say(NODE_A, Command::PublishOnce(publish)), Outcome::Stored(1));
@@ -175,8 +177,13 @@ fn a_member_is_handed_less_than_it_may_be_lent_and_more_when_it_has_done_half() 
         given.say(NODE_A, lease_out("x", "c"));
     }
     assert!(!may_redistribute(&given) && given.shard.may_redistribute(NODE_B, &text(Kind::Ephemeral, "another")));
-    given
-        .say(NODE_A, Command::Publish(Message { recipient: Some(text(Kind::Connected, "gone")), ..message("t", "y") }));
+    given.say(
+        NODE_A,
+        Command::Publish(Message::new(MessageFields {
+            recipient: Some(text(Kind::Connected, "gone")),
+            ..message("t", "y").into_fields()
+        })),
+    );
     let to = NewOwner::To(BORROWER, text(Kind::Ephemeral, "e"));
     let redistribute = Command::Redistribute(vec![Redistribute { from: None, number: 1, to }]);
     assert_eq!(given.say(NODE_A, redistribute.clone()), Outcome::Stored(0));

@@ -1,6 +1,7 @@
 //! Full queues, for each overflow policy.
 
 use super::*;
+use crate::message::MessageFields;
 
 /// A session that subscribes to everything and disconnects.
 fn forgotten(given: &mut Given, client_id: &str, number: u32) -> u64 {
@@ -69,7 +70,10 @@ fn what_has_expired_counts_for_nothing() {
         forgotten(&mut given, "c", 1);
         given.publish("t", "stays");
         for number in 0..3 {
-            let message = Message { expires_at_ms: Some(1_000 + number), ..message("t", "expires") };
+            let message = Message::new(MessageFields {
+                expires_at_ms: Some(1_000 + number),
+                ..message("t", "expires").into_fields()
+            });
             given.say(NODE_B, Command::Publish(message));
         }
         given.now_ms = 5_000;
@@ -122,7 +126,10 @@ fn publish_much(given: &mut Given, topics: &[String], count: usize) -> Outcome {
     let mut last = Outcome::Done;
     for topic in topics.iter().cycle().take(count) {
         let Expected::Next(seq) = given.shard.expected(NODE_B) else { panic!("expected no more") };
-        let command = Command::Publish(Message { payload: payload.clone(), ..message(topic, "") });
+        let command = Command::Publish(Message::new(MessageFields {
+            payload: payload.clone(),
+            ..message(topic, "").into_fields()
+        }));
         let mut effects = Vec::new();
         // Not by way of bytes, which takes long.
         given

@@ -1,6 +1,7 @@
 //! Classes of sessions with limits of their own, and limits of the shard that change while it is in use.
 
 use super::*;
+use crate::message::MessageFields;
 use crate::shared_subscription::{Kind, Member};
 
 const MIB: usize = 1 << 20;
@@ -93,7 +94,7 @@ fn shared_subscriptions_and_retained_messages_follow_the_class() {
     let (epoch, _) = given.open(NODE_A, durable("c", 1));
     given.subscribe("c", epoch, "$share/g/t", QoS::AtLeastOnce);
     let recipient = Some(Member { subscription: "$share/g/t", kind: Kind::Connected, client_id: "c" }.text());
-    let publish = Command::Publish(Message { recipient, ..message("t", "x") });
+    let publish = Command::Publish(Message::new(MessageFields { recipient, ..message("t", "x").into_fields() }));
     assert_eq!([(); 2].map(|()| given.say(NODE_B, publish.clone())), [Outcome::Stored(1), REFUSED]);
     given.subscribe("c", epoch, "r", QoS::AtLeastOnce);
     let messages = vec![message("r", "x")];
@@ -143,7 +144,10 @@ fn k13_a_full_shard_with_nothing_to_drop_does_not_search_its_sessions_for_every_
     // A message in the middle of a QoS 2 exchange is never dropped.
     let (epoch, _) = given.open(NODE_A, durable("c", 1));
     given.subscribe("c", epoch, "c", QoS::ExactlyOnce);
-    given.say(NODE_B, Command::Publish(Message { qos: QoS::ExactlyOnce, ..message("c", "x") }));
+    given.say(
+        NODE_B,
+        Command::Publish(Message::new(MessageFields { qos: QoS::ExactlyOnce, ..message("c", "x").into_fields() })),
+    );
     given.say(NODE_A, ack("c", epoch, vec![Ack::Received(1)]));
     let classes = "classes: [{name: a, user: ann, overflow: refuse}]";
     given.policy(&format!("{{{classes}, per_shard: {{queue_bytes_max: {MIB}}}}}"));
@@ -195,7 +199,10 @@ fn expired_messages_do_not_count_towards_the_share_of_their_queue() {
     let mut given = Given::default();
     given.policy(&format!("{{overflow: refuse, per_shard: {{queue_bytes_max: {MIB}}}}}"));
     given.absent("c", "ann");
-    let large = Message { expires_at_ms: Some(1_000), ..message("c", &"x".repeat(400 << 10)) };
+    let large = Message::new(MessageFields {
+        expires_at_ms: Some(1_000),
+        ..message("c", &"x".repeat(400 << 10)).into_fields()
+    });
     assert_eq!(given.say(NODE_B, Command::Publish(large)), Outcome::Stored(1));
     assert_eq!(given.publish("c", "x"), REFUSED);
     given.now_ms = 5_000;
@@ -209,7 +216,7 @@ fn expired_messages_of_forgotten_sessions_take_no_room_from_others() {
     let payload = "x".repeat(300 << 10);
     for (client_id, expires_at_ms) in [("soon", Some(5_000)), ("later", Some(60_000))] {
         given.absent(client_id, client_id);
-        let large = Message { expires_at_ms, ..message(client_id, &payload) };
+        let large = Message::new(MessageFields { expires_at_ms, ..message(client_id, &payload).into_fields() });
         assert_eq!(given.say(NODE_B, Command::Publish(large)), Outcome::Stored(1));
     }
     given.absent("c", "ann");

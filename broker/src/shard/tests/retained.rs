@@ -1,9 +1,10 @@
 //! Retained messages: which ones are stored, and which ones a persistent session still has to receive.
 
 use super::*;
+use crate::message::MessageFields;
 
 fn retained(topic: &str, payload: &str) -> Message {
-    Message { retain: true, ..message(topic, payload) }
+    Message::new(MessageFields { retain: true, ..message(topic, payload).into_fields() })
 }
 
 impl Given {
@@ -48,7 +49,10 @@ fn a_retained_message_expires_and_a_newer_one_counts_anew() {
     for (topic, payload, expires_at_ms) in [("a", "1", Some(50)), ("b", "2", Some(100)), ("a", "3", Some(70))] {
         given.say(
             NODE_B,
-            Command::Retain { message: Message { expires_at_ms, ..retained(topic, payload) }, publisher_epoch: 0 },
+            Command::Retain {
+                message: Message::new(MessageFields { expires_at_ms, ..retained(topic, payload).into_fields() }),
+                publisher_epoch: 0,
+            },
         );
     }
     assert_eq!(given.shard.next_due_ms(), Some(70));
@@ -80,7 +84,8 @@ fn k13_nobody_has_more_retained_messages_than_he_leaves_to_others() {
     let mut given = Given::default();
     let quarter = "x".repeat(limits::SHARD_RETAINED_BYTES_MAX / 4);
     let mut retain = |user: &str, topic: &str, payload: &str| {
-        let message = Message { author: Some(user.into()), ..retained(topic, payload) };
+        let message =
+            Message::new(MessageFields { author: Some(user.into()), ..retained(topic, payload).into_fields() });
         given.say(NODE_B, Command::Retain { message, publisher_epoch: 0 })
     };
     assert_eq!(retain("ann", "a", &quarter), Outcome::Stored(0));
@@ -92,7 +97,7 @@ fn k13_nobody_has_more_retained_messages_than_he_leaves_to_others() {
     let mut restored = Shard::default();
     restored.restore(&given.shard.snapshot().to_bytes()).unwrap();
     given.shard = restored;
-    let message = Message { author: Some("ann".into()), ..retained("d", &quarter) };
+    let message = Message::new(MessageFields { author: Some("ann".into()), ..retained("d", &quarter).into_fields() });
     let refused = given.say(NODE_B, Command::Retain { message, publisher_epoch: 0 });
     assert_eq!(refused, Outcome::Refused(Refusal::Quota));
     let totals = given.shard.totals();
@@ -129,7 +134,7 @@ fn what_a_subscription_is_owed_comes_into_the_queue_piece_by_piece() {
     let (epoch, _) = given.open(NODE_A, durable("c", 1));
     given.subscribe("c", epoch, "#", QoS::AtLeastOnce);
     assert_eq!(given.enqueue(epoch, vec![retained("a", "1")], place("a")), Outcome::Pending(place("a")));
-    let qos_0 = Message { qos: QoS::AtMostOnce, ..retained("b", "2") };
+    let qos_0 = Message::new(MessageFields { qos: QoS::AtMostOnce, ..retained("b", "2").into_fields() });
     // The client continues on another node.
     given.say(NODE_A, close("c", epoch, CloseCause::WithWill));
     let Outcome::Opened { epoch, retained_backlog, .. } = given.say(NODE_B, Command::Open(durable("c", 2))) else {
@@ -201,7 +206,10 @@ fn a_snapshot_has_what_is_retained_and_what_is_owed() {
     given.subscribe("c", epoch, "#", QoS::AtLeastOnce);
     given.say(
         NODE_B,
-        Command::Retain { message: Message { expires_at_ms: Some(99), ..retained("a", "1") }, publisher_epoch: 0 },
+        Command::Retain {
+            message: Message::new(MessageFields { expires_at_ms: Some(99), ..retained("a", "1").into_fields() }),
+            publisher_epoch: 0,
+        },
     );
     given.retain("b/c", "2");
     given.say(NODE_B, Command::Publish(retained("d", "newer")));
@@ -219,7 +227,7 @@ fn a_snapshot_has_what_is_retained_and_what_is_owed() {
 impl Given {
     /// A retained message of the client `p`, from its connection with this epoch.
     fn keep(&mut self, origin: NodeIncarnation, epoch: u64, topic: &str, payload: &str) -> Outcome {
-        let message = Message { publisher: "p".into(), ..retained(topic, payload) };
+        let message = Message::new(MessageFields { publisher: "p".into(), ..retained(topic, payload).into_fields() });
         self.say(origin, Command::Retain { message, publisher_epoch: epoch })
     }
 }
@@ -236,7 +244,7 @@ fn k8_what_an_older_connection_left_on_its_way_brings_nothing_back() {
     assert_eq!(given.matching("t"), ["4"]);
     assert_eq!(given.keep(NODE_B, 2, "t", ""), Outcome::Stored(0));
     let Expected::Next(seq) = given.shard.expected(NODE_A) else { panic!() };
-    let third = Message { publisher: "p".into(), ..retained("t", "3") };
+    let third = Message::new(MessageFields { publisher: "p".into(), ..retained("t", "3").into_fields() });
     let third = Command::Retain { message: third, publisher_epoch: 1 };
     for _ in 0..2 {
         let outcome = given.say_numbered(NODE_A, seq, third.clone());
@@ -255,7 +263,11 @@ fn k8_who_goes_on_by_way_of_an_outbox_is_fenced_off_alike() {
     let mut given = Given::default();
     let (older, _) = given.open(NODE_A, durable("p", 1));
     let (newer, _) = given.open(NODE_B, durable("p", 2));
-    let message = Message { publisher: "p".into(), qos: QoS::ExactlyOnce, ..retained("t", "2") };
+    let message = Message::new(MessageFields {
+        publisher: "p".into(),
+        qos: QoS::ExactlyOnce,
+        ..retained("t", "2").into_fields()
+    });
     let fanout = Fanout { destinations: vec![Destination::RetainedShard(ShardId(1))], ..Fanout::default() };
     let publish = PublishOnce { client_id: "p".into(), epoch: newer, packet_id: 1, message, fanout };
     let Expected::Next(seq) = given.shard.expected(NODE_B) else { panic!() };
@@ -272,13 +284,13 @@ fn k8_who_goes_on_by_way_of_an_outbox_is_fenced_off_alike() {
 impl Given {
     /// The same, and its topic remembers the epoch.
     fn keep_as(&mut self, epoch: u64, topic: &str, payload: &str) -> Outcome {
-        let message = Message { publisher: "p".into(), ..retained(topic, payload) };
+        let message = Message::new(MessageFields { publisher: "p".into(), ..retained(topic, payload).into_fields() });
         self.say(NODE_B, Command::Retain { message, publisher_epoch: epoch })
     }
 
     /// A retained message of the client `p` arrives from the outbox of another shard.
     fn keep_relayed(&mut self, number: u64, sender: Sender, topic: &str, payload: &str) -> Outcome {
-        let message = Message { publisher: "p".into(), ..retained(topic, payload) };
+        let message = Message::new(MessageFields { publisher: "p".into(), ..retained(topic, payload).into_fields() });
         self.say(NODE_A, Command::RetainRelayed { from: ShardId(9), number, message, sender })
     }
 }
@@ -322,7 +334,11 @@ fn k8_what_a_connection_left_on_its_way_does_not_replace_its_will() {
 fn k8_what_a_session_that_has_ended_left_on_its_way_gives_way() {
     let mut given = Given::default();
     let (older, _) = given.open(NODE_B, durable("p", 1));
-    let message = Message { publisher: "p".into(), qos: QoS::ExactlyOnce, ..retained("t", "1") };
+    let message = Message::new(MessageFields {
+        publisher: "p".into(),
+        qos: QoS::ExactlyOnce,
+        ..retained("t", "1").into_fields()
+    });
     let retained_shard = Destination::RetainedShard(ShardId(1));
     let fanout = Fanout { destinations: vec![retained_shard], ..Fanout::default() };
     let publish = PublishOnce { client_id: "p".into(), epoch: older, packet_id: 1, message, fanout };

@@ -1,6 +1,7 @@
 //! Shared subscriptions: a message is in one member's queue, and moves to another one in a single step.
 
 use super::*;
+use crate::message::MessageFields;
 use crate::shared_subscription::{Kind, Member};
 
 const GROUP: &str = "$share/g/t";
@@ -11,7 +12,11 @@ fn text(kind: Kind, client_id: &str) -> Arc<str> {
 }
 
 fn shared(payload: &str, client_id: &str) -> Message {
-    Message { qos: QoS::ExactlyOnce, recipient: Some(text(Kind::Connected, client_id)), ..message("t", payload) }
+    Message::new(MessageFields {
+        qos: QoS::ExactlyOnce,
+        recipient: Some(text(Kind::Connected, client_id)),
+        ..message("t", payload).into_fields()
+    })
 }
 
 fn redistribute(from: Option<&str>, number: u64, to: NewOwner) -> Command {

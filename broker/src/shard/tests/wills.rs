@@ -1,14 +1,15 @@
 //! Wills: each is published once, to all its receivers.
 
 use super::*;
+use crate::message::MessageFields;
 
 const TO_SHARD: Destination = Destination::Shard(ShardId(2));
 const TO_NODE: Destination = Destination::Node(NODE_B);
 const TO_KEEPER: Destination = Destination::RetainedShard(ShardId(3));
 
-fn will(delay_seconds: u32, expiry_seconds: Option<u32>) -> Option<Will> {
-    let message = Message { retain: true, ..message("t", "w") };
-    Some(Will { message, delay_seconds, expiry_seconds, author: Principal::default() })
+fn will(delay_seconds: u32, expiry_seconds: Option<u32>) -> Option<Box<Will>> {
+    let message = Message::new(MessageFields { retain: true, ..message("t", "w").into_fields() });
+    Some(Box::new(Will { message, delay_seconds, expiry_seconds, author: Principal::default() }))
 }
 
 fn fire(epoch: u64, fanout: Fanout) -> Command {
@@ -110,7 +111,7 @@ fn a_will_expires_so_long_after_it_was_published() {
 fn what_is_to_be_kept_is_taken_from_an_outbox_of_its_own() {
     let mut given = Given::default();
     let relay = |number, payload, keep| {
-        let message = Message { retain: true, ..message("t", payload) };
+        let message = Message::new(MessageFields { retain: true, ..message("t", payload).into_fields() });
         match keep {
             false => Command::Relay { from: ShardId(9), number, message },
             true => Command::RetainRelayed { from: ShardId(9), number, message, sender: Sender::Unknown },
@@ -132,7 +133,7 @@ fn k13_wills_have_a_bound_and_nobody_has_more_than_he_leaves_to_others() {
     let open = |client_id: &str, number: u32, user: &str| {
         let author = Principal { user: Some(user.into()), ..Principal::default() };
         let will = Will { message: message("t", &quarter), delay_seconds: 30, expiry_seconds: None, author };
-        Open { will: Some(will), ..durable(client_id, number) }
+        Open { will: Some(Box::new(will)), ..durable(client_id, number) }
     };
     let refused = Some(Outcome::Refused(Refusal::Quota));
     let (epoch, _) = given.open(NODE_A, open("a", 1, "ann"));

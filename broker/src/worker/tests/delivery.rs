@@ -4,7 +4,7 @@ use super::fixture::*;
 use crate::cluster_messages::{RouteOwner, ToCluster, ToWorker};
 use crate::identity::{NodeId, ShardId};
 use crate::limits::ClientLimits;
-use crate::message::{Message, QoS, SubscriptionOptions};
+use crate::message::{Message, MessageFields, QoS, SubscriptionOptions};
 use crate::protocol::{Packet, Properties, PropertiesBuilder, PropertyId, Publish, ReasonCode, Version, decode};
 use crate::shard::{Outcome, Refusal};
 use crate::worker::run;
@@ -243,7 +243,7 @@ fn no_local_keeps_a_clients_own_messages_from_it() {
         let mut other = node.connect(0, Version::V5, "other").await;
         other.publish(Q0, 0, "a", "other's").await;
         client.expect_payload("other's").await;
-        let own = Message { topic: "a".into(), publisher: "client".into(), ..Message::default() };
+        let own = Message::new(MessageFields { topic: "a".into(), publisher: "client".into(), ..Default::default() });
         node.command(0, ToWorker::Forward(vec![own]));
         client.expect_nothing().await;
     });
@@ -287,11 +287,13 @@ fn properties_are_forwarded_and_expiry_counts_down() {
             })
         };
         subscriber.expect(expect(expected.properties())).await;
-        let forwarded = |expires_at_ms| Message {
-            topic: "a".into(),
-            payload: "x".into(),
-            expires_at_ms: Some(expires_at_ms),
-            ..Message::default()
+        let forwarded = |expires_at_ms| {
+            Message::new(MessageFields {
+                topic: "a".into(),
+                payload: "x".into(),
+                expires_at_ms: Some(expires_at_ms),
+                ..Default::default()
+            })
         };
         node.command(0, ToWorker::Forward(vec![forwarded(999_999), forwarded(1_000_000 + 100_000)]));
         let expected = PropertiesBuilder::new().int(PropertyId::MessageExpiryInterval, 100);

@@ -16,7 +16,7 @@ use crate::cluster_messages::{ToCluster, ToWorker};
 use crate::identity::NodeId;
 use crate::limits::ClientLimits;
 use crate::listener::Accepted;
-use crate::message::{Message, QoS};
+use crate::message::{Message, MessageFields, QoS};
 use crate::protocol::{PropertiesBuilder, PropertyId, Version};
 use crate::shard::{Ack, Delivery, Outcome};
 use crate::worker::{WorkerConfig, channels, run};
@@ -128,8 +128,12 @@ fn the_cluster_hears_of_an_end_before_the_client_sees_it() {
                 subscriptions: Vec::new(),
                 retained_backlog: Vec::new(),
             };
-            let message =
-                Message { topic: "a".into(), payload: "x".into(), qos: QoS::AtLeastOnce, ..Message::default() };
+            let message = Message::new(MessageFields {
+                topic: "a".into(),
+                payload: "x".into(),
+                qos: QoS::AtLeastOnce,
+                ..Default::default()
+            });
             let deliveries = vec![Delivery { seq: 5, message, dup: false, received: false, identifiers: Vec::new() }];
             worker
                 .commands

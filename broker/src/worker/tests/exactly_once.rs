@@ -4,7 +4,7 @@ use super::fixture::*;
 use crate::cluster_messages::{ToCluster, ToWorker};
 use crate::identity::ConnectionId;
 use crate::limits::ClientLimits;
-use crate::message::{Message, QoS};
+use crate::message::{Message, MessageFields, QoS};
 use crate::protocol::{Acknowledgement, Packet, Properties, PropertiesBuilder, PropertyId, ReasonCode, Version};
 use crate::shard::{Ack, Delivery, Outcome};
 
@@ -27,7 +27,12 @@ fn pubcomp(packet_id: u16, reason: u8) -> Packet<'static> {
 }
 
 fn delivery(seq: u64, received: bool) -> Delivery {
-    let message = Message { topic: "a".into(), payload: seq.to_string().into(), qos: Q2, ..Message::default() };
+    let message = Message::new(MessageFields {
+        topic: "a".into(),
+        payload: seq.to_string().into(),
+        qos: Q2,
+        ..Default::default()
+    });
     Delivery { seq, message, dup: received, received, identifiers: Vec::new() }
 }
 

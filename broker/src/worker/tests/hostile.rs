@@ -3,7 +3,7 @@ use std::sync::Arc;
 use super::fixture::*;
 use crate::cluster_messages::{ToCluster, ToWorker};
 use crate::limits::ClientLimits;
-use crate::message::{Message, QoS, Subscription, SubscriptionOptions};
+use crate::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use crate::protocol::{
     Packet, Properties, PropertiesBuilder, PropertyId, Publish, Subscribe, SubscribeFilters, Unsubscribe,
     UnsubscribeFilters, Version,
@@ -349,7 +349,7 @@ fn k13_an_acknowledgement_passes_very_many_messages_of_others() {
         client.publish(QoS::AtLeastOnce, 7, "kept", "").await;
         node.until("it is passed on", |cluster| matches!(cluster.told.last(), Some(ToCluster::Publish { .. }))).await;
         let (connection, _) = node.holder("client");
-        let message = |topic: &str| Message { topic: topic.into(), ..Message::default() };
+        let message = |topic: &str| Message::new(MessageFields { topic: topic.into(), ..Default::default() });
         node.command(0, ToWorker::Forward(vec![message("flood"); 2_000]));
         node.command(0, ToWorker::Forward(vec![message("end")]));
         node.command(0, ToWorker::Published { connection, token: 0, outcome: Outcome::Stored(1) });
@@ -400,7 +400,12 @@ fn k13_messages_whose_publishers_wait_take_turns_with_a_flood_of_qos_0_from_othe
         client.subscribe("a", QoS::AtMostOnce, 0).await;
         let (flood, awaited) = (QoS::AtMostOnce, QoS::AtLeastOnce);
         let batches = (0..).zip([flood, flood, flood, awaited, awaited]).map(|(batch, qos): (u64, QoS)| {
-            let message = Message { topic: "a".into(), payload: batch.to_string().into(), qos, ..Message::default() };
+            let message = Message::new(MessageFields {
+                topic: "a".into(),
+                payload: batch.to_string().into(),
+                qos,
+                ..Default::default()
+            });
             ToWorker::ForwardBatch { batch, messages: vec![(0, message)] }
         });
         node.commands(0, batches.collect());

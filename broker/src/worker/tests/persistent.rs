@@ -1,7 +1,7 @@
 use super::fixture::*;
 use crate::cluster_messages::{ToCluster, ToWorker};
 use crate::limits::UNKNOWN_FILTERS_MAX;
-use crate::message::{Message, QoS, Subscription, SubscriptionOptions};
+use crate::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use crate::protocol::{
     Packet, Properties, PropertiesBuilder, PropertyId, Publish, Unsubscribe, UnsubscribeFilters, Version, decode,
 };
@@ -13,7 +13,12 @@ const Q1: QoS = QoS::AtLeastOnce;
 fn delivery(seq: u64, dup: bool) -> Delivery {
     Delivery {
         seq,
-        message: Message { topic: "a".into(), payload: seq.to_string().into(), qos: Q1, ..Message::default() },
+        message: Message::new(MessageFields {
+            topic: "a".into(),
+            payload: seq.to_string().into(),
+            qos: Q1,
+            ..Default::default()
+        }),
         dup,
         received: false,
         identifiers: Vec::new(),
@@ -265,7 +270,11 @@ fn while_a_subscription_moves_to_the_shard_each_message_is_sent_once_by_the_way_
         let second = publish("before all has arrived").await;
         client.expect_payload("before all has arrived").await;
         node.command(0, queued(1, second));
-        let third = Message { serial: first.serial ^ 1, payload: "queued first".into(), ..first };
+        let third = Message::new(MessageFields {
+            serial: first.serial ^ 1,
+            payload: "queued first".into(),
+            ..first.into_fields()
+        });
         node.command(0, queued(2, third));
         let (packet_id, payload) = client.expect_publish().await;
         assert_eq!((packet_id, payload.as_str()), (Delivery::packet_id(2), "queued first"));

@@ -2,7 +2,7 @@ use super::fixture::*;
 use crate::cluster_messages::ToCluster;
 use crate::identity::ShardId;
 use crate::limits::ClientLimits;
-use crate::message::{Message, QoS, SubscriptionOptions};
+use crate::message::{Message, MessageFields, QoS, SubscriptionOptions};
 use crate::protocol::{Packet, Properties, PropertiesBuilder, PropertyId, Publish, Version, decode};
 use crate::shard::RetainedPosition;
 use crate::worker::AdminRequest;
@@ -12,7 +12,14 @@ const Q1: QoS = QoS::AtLeastOnce;
 
 fn retained(topic: &str, qos: QoS) -> Message {
     let payload = format!("retained of {topic}").into();
-    Message { topic: topic.into(), payload, qos, retain: true, publisher: "somebody".into(), ..Message::default() }
+    Message::new(MessageFields {
+        topic: topic.into(),
+        payload,
+        qos,
+        retain: true,
+        publisher: "somebody".into(),
+        ..Default::default()
+    })
 }
 
 fn place(after: &str) -> Option<RetainedPosition> {
@@ -227,7 +234,9 @@ fn who_subscribes_to_sys_gets_the_last_report_as_if_it_were_retained() {
     run_test(async {
         let node = Node::start(1);
         let report = async |payload: &'static str| {
-            let message = |topic: &str| Message { topic: topic.into(), payload: payload.into(), ..Message::default() };
+            let message = |topic: &str| {
+                Message::new(MessageFields { topic: topic.into(), payload: payload.into(), ..Default::default() })
+            };
             let messages = vec![message("$SYS/broker/a"), message("$SYS/broker/b/c")];
             node.workers[0].admin_requests.send(AdminRequest::Report(messages)).await.unwrap();
         };

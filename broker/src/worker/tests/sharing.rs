@@ -3,7 +3,7 @@ use crate::cluster_messages::{
     Fallback, LeaseEnd, Recipient, Recipients, RouteOwner, SelectionRequest, ToCluster, ToWorker,
 };
 use crate::identity::{Incarnation, NodeId, ShardId};
-use crate::message::{Message, QoS};
+use crate::message::{Message, MessageFields, QoS};
 use crate::protocol::{Acknowledgement, Packet, Properties, PropertiesBuilder, PropertyId, ReasonCode, Version};
 use crate::shared_subscription::{Kind, Member, MessageLease};
 
@@ -18,7 +18,13 @@ fn text(kind: Kind, client_id: &str) -> std::sync::Arc<str> {
 
 fn message(payload: &str, member: &str) -> Message {
     let recipient = Some(text(Kind::Ephemeral, member));
-    Message { topic: "a/b".into(), payload: payload.to_owned().into(), qos: Q1, recipient, ..Message::default() }
+    Message::new(MessageFields {
+        topic: "a/b".into(),
+        payload: payload.to_owned().into(),
+        qos: Q1,
+        recipient,
+        ..Default::default()
+    })
 }
 
 fn shard_member(shard: u16, kind: Kind, client_id: &str) -> Recipient {
@@ -189,7 +195,7 @@ fn a_loan_that_goes_at_qos_2_is_sent_when_nobody_else_can_get_it_and_one_at_qos_
         let node = Node::start(1);
         let mut twice = node.connect(0, Version::V5, "twice").await;
         twice.subscribe(GROUP, Q2, 2).await;
-        let begun = Message { qos: Q2, ..message("2", "twice") };
+        let begun = Message::new(MessageFields { qos: Q2, ..message("2", "twice").into_fields() });
         node.command(0, ToWorker::LeaseOut { lease: lease(1), message: begun.clone() });
         node.until("it is begun", |cluster| leases(&cluster.told) == [(1, LeaseEnd::Begun(begun.clone()))]).await;
         twice.expect_nothing().await;

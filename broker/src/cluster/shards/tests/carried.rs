@@ -12,7 +12,7 @@ use crate::cluster::shards::leadership::ShardLeader;
 use crate::encoding::encoded_bytes;
 use crate::identity::{ConnectionId, Incarnation, NodeId, NodeIncarnation, Principal, ShardId};
 use crate::limits::*;
-use crate::message::{Message, QoS, Subscription, SubscriptionOptions};
+use crate::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use crate::shard::{
     Ack, Close, CloseCause, Command, Delivery, Destination, Fanout, NewOwner, Open, Outcome, Owner, PublishOnce,
     QueuePolicy, Redistribute, Refusal, Relayed, RetainedPosition, Sender, Shard, Will,
@@ -39,17 +39,19 @@ fn destination() -> impl Strategy<Value = Destination> {
 
 fn message() -> impl Strategy<Value = Message> {
     (text(), bytes(), bytes(), text(), proptest::option::of(text()), any::<(u64, u64)>()).prop_map(
-        |(topic, payload, properties, publisher, recipient, (expires_at_ms, serial))| Message {
-            topic,
-            payload,
-            properties,
-            publisher,
-            author: recipient.clone(),
-            recipient,
-            serial,
-            qos: QoS::ExactlyOnce,
-            retain: true,
-            expires_at_ms: Some(expires_at_ms),
+        |(topic, payload, properties, publisher, recipient, (expires_at_ms, serial))| {
+            Message::new(MessageFields {
+                topic,
+                payload,
+                properties,
+                publisher,
+                author: recipient.clone(),
+                recipient,
+                serial,
+                qos: QoS::ExactlyOnce,
+                retain: true,
+                expires_at_ms: Some(expires_at_ms),
+            })
         },
     )
 }
@@ -80,7 +82,7 @@ fn open() -> impl Strategy<Value = Command> {
             clean_start: true,
             session_expiry_seconds: u32::MAX,
             receive_maximum: u16::MAX,
-            will,
+            will: will.map(Box::new),
             owner: Some(Owner::of(Some(&user))),
             user: None,
         })
@@ -227,15 +229,15 @@ proptest! {
 /// Of the largest packet that a client can be allowed to send.
 fn largest_message() -> Message {
     let text: Arc<str> = "t".repeat(u16::MAX.into()).into();
-    Message {
+    Message::new(MessageFields {
         topic: text.clone(),
         payload: vec![0; LARGEST_PACKET_BYTES].into(),
         publisher: "c".repeat(CLIENT_ID_BYTES_MAX).into(),
         recipient: Some("r".repeat(FILTER_BYTES_MAX + CLIENT_ID_BYTES_MAX + 64).into()),
         serial: u64::MAX,
         expires_at_ms: Some(u64::MAX),
-        ..Message::default()
-    }
+        ..Default::default()
+    })
 }
 
 #[test]
@@ -276,7 +278,7 @@ fn the_largest_message_fits_into_every_command_and_frame_that_has_one() {
 #[test]
 fn a_command_that_is_too_large_keeps_its_number_and_asks_for_nothing() {
     let (mut leader, state) = (ShardLeader::new(1), Shard::default());
-    let message = Message { payload: vec![0; COMMAND_BYTES_MAX].into(), ..Message::default() };
+    let message = Message::new(MessageFields { payload: vec![0; COMMAND_BYTES_MAX].into(), ..Default::default() });
     leader.take(&state, NodeIncarnation::default(), vec![(1, Command::Publish(message)), (2, Command::Tick)]);
     let entry = leader.next_entry(0).unwrap();
     assert_eq!(entry.commands.len(), 2);

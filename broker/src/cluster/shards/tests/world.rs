@@ -22,7 +22,7 @@ use crate::cluster_messages::{
     Fallback, LeaseEnd, Recipient, RouteOwner, SelectionRequest, Targets, ToCluster, ToWorker,
 };
 use crate::identity::{ConnectionId, GroupId, Incarnation, NodeId, NodeIncarnation, ShardId};
-use crate::message::{Message, QoS, Subscription, SubscriptionOptions};
+use crate::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use crate::replication::{Settings, Transport, TransportError, Urgency, seed};
 use crate::session::Window;
 use crate::shard::{Ack, Close, CloseCause, Open, Outcome, QueuePolicy};
@@ -408,12 +408,12 @@ impl World {
     fn publish_to(&self, at: NodeId, topic: &str, payload: &str, targets: &[RouteOwner], recipients: Vec<Recipient>) {
         let token = self.0.published.borrow().len() as u64;
         self.0.published.borrow_mut().insert(token, None);
-        let message = Message {
+        let message = Message::new(MessageFields {
             topic: topic.into(),
             payload: payload.to_owned().into(),
             qos: QoS::AtLeastOnce,
-            ..Message::default()
-        };
+            ..Default::default()
+        });
         let (connection, targets) = (ConnectionId::default(), Targets::from_slice(targets));
         let publish = ToCluster::Publish { connection, token, epoch: 0, message, targets, recipients };
         self.0.node(at).unwrap().host.worker(publish);
@@ -458,12 +458,12 @@ impl World {
         };
         let token = self.0.published.borrow().len() as u64;
         self.0.published.borrow_mut().insert(token, None);
-        let message = Message {
+        let message = Message::new(MessageFields {
             topic: topic.into(),
             payload: payload.to_owned().into(),
             qos: QoS::ExactlyOnce,
-            ..Message::default()
-        };
+            ..Default::default()
+        });
         let nodes = [1, 2, 3].map(|number| RouteOwner::Node(node(number)));
         let targets = Targets::from_iter([RouteOwner::Shard(SHARD)].into_iter().chain(nodes));
         let connection = connection(slot);
