@@ -16,6 +16,8 @@ impl Tasks {
     /// Runs `future` until it is ready or the group ends.
     pub fn spawn(&self, future: impl Future<Output = ()> + 'static) {
         let token = self.token.clone();
+        // Each layer around a future has room for a copy of it, and those that call `openraft` have kilobytes.
+        let future = Box::pin(future);
         tokio::task::spawn_local(async move {
             token.run_until_cancelled(future).await;
         });
