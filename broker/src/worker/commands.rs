@@ -136,6 +136,9 @@ impl Core {
         let ends = self.work() + COMMANDS_WORK_MAX;
         self.restore(ends);
         if self.restoring.is_some() {
+            if written {
+                self.carry_out_messages();
+            }
             self.commands_wait = true;
             return true;
         }
@@ -150,6 +153,19 @@ impl Core {
         self.check_promises();
         self.commands_wait = !written || self.work() > ends;
         self.commands_wait || self.restoring.is_some() || !self.commands.is_empty()
+    }
+
+    /// Delivers some of the waiting messages while the other commands wait for a session that is being restored.
+    fn carry_out_messages(&mut self) {
+        let ends = self.work() + COMMANDS_WORK_MAX;
+        while self.work() <= ends
+            && let Some(command) = self.commands.next_messages()
+        {
+            if let Some(begun) = self.carry_out_one(command, ends) {
+                self.commands.messages.push_front(begun);
+            }
+        }
+        self.check_promises();
     }
 
     /// Carries out a command. Returns the messages of it that are left when the work has reached `ends`.

@@ -416,10 +416,11 @@ fn k13_messages_whose_publishers_wait_take_turns_with_a_flood_of_qos_0_from_othe
 }
 
 #[test]
-fn k13_an_acknowledgement_does_not_wait_for_the_filters_of_a_session_that_returns() {
+fn k13_acknowledgements_and_messages_do_not_wait_for_the_filters_of_a_session_that_returns() {
     run_test(async {
         let node = Node::start(1);
         let mut other = node.connect(0, Version::V5, "other").await;
+        other.subscribe("news", QoS::AtMostOnce, 0).await;
         node.route(crate::cluster_messages::RouteOwner::Shard(crate::identity::ShardId(0)), "kept");
         node.cluster.borrow_mut().answers_publishes = false;
         other.publish(QoS::AtLeastOnce, 7, "kept", "").await;
@@ -440,6 +441,9 @@ fn k13_an_acknowledgement_does_not_wait_for_the_filters_of_a_session_that_return
         let (connection, _) = node.holder("other");
         node.command(0, ToWorker::Published { connection, token: 0, outcome: Outcome::Stored(1) });
         other.expect(puback(7)).await;
-        assert!((1..4_500).contains(&routes()), "it came after {} filters", routes());
+        let news = MessageFields { topic: "news".into(), payload: "from another node".into(), ..Default::default() };
+        node.command(0, ToWorker::Forward(vec![Message::new(news)]));
+        other.expect_payload("from another node").await;
+        assert!((1..4_500).contains(&routes()), "they came after {} filters", routes());
     });
 }
