@@ -4,7 +4,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use super::lists::{filter_work, page};
-use super::peers::{Announced, Announcement};
+use super::peers::{Announced, Announcement, PeerRoutes};
 use super::{RouteOut, Routes, ShardList, applied};
 use crate::cluster::transport::frames::{RouteFrame, RouteSource};
 use crate::identity::NodeId;
@@ -29,7 +29,7 @@ impl<W> Routes<W> {
     /// Sends a node what it has to be told; of lists, as much as one turn may take.
     pub(super) fn announce_waiting(&mut self, node: NodeId, is_crowded: impl Fn(NodeId) -> bool) {
         let mut work = 0;
-        while let Some(next) = self.links.get_mut(&node).and_then(|peer| peer.waiting.pop_front()) {
+        while let Some(next) = self.links.get_mut(&node).and_then(PeerRoutes::next_announcement) {
             let (number, source, after) = match next {
                 Announcement::Frame(frame) => {
                     self.out.push(RouteOut::Peer(node, frame));

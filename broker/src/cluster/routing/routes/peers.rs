@@ -3,9 +3,10 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use super::lists::filter_work;
 use crate::cluster::transport::frames::{RouteFrame, RouteSource};
 use crate::encoding::encoded_bytes;
-use crate::limits::LIST_BYTES_MAX;
+use crate::limits::{LIST_BYTES_MAX, ROUTE_CHANGES_MAX};
 
 /// A linked node.
 #[derive(Default)]
@@ -18,6 +19,8 @@ pub(super) struct PeerRoutes {
     pub sent: u64,
     /// The last announcement that its workers have applied.
     pub applied: u64,
+    /// The last large frame of changes that it was sent.
+    last_large: u64,
     /// Its announcements that this node has not gone through.
     pub received: VecDeque<RouteFrame>,
     /// Those that some workers have not applied yet.
@@ -47,6 +50,20 @@ impl PeerRoutes {
         self.waiting.push_back(Announcement::List { number: self.sent, source, after: None });
     }
 
+    /// The next announcement. A large frame of changes waits until the last one is applied: messages on the same link would wait for
+    /// all of them.
+    pub(super) fn next_announcement(&mut self) -> Option<Announcement> {
+        if let Announcement::Frame(RouteFrame::Changes { number, changes, .. }) = self.waiting.front()?
+            && is_large(changes)
+        {
+            if self.applied < self.last_large {
+                return None;
+            }
+            self.last_large = *number;
+        }
+        self.waiting.pop_front()
+    }
+
     /// Whether the end of such a list is still to be sent.
     pub(super) fn is_announcing(&self, list: RouteSource) -> bool {
         self.waiting.iter().any(|waits| matches!(waits, Announcement::List { source, .. } if *source == list))
@@ -68,4 +85,13 @@ impl PeerRoutes {
         let changes = RouteFrame::Changes { number: self.sent, source, changes: vec![change] };
         self.waiting.push_back(Announcement::Frame(changes));
     }
+}
+
+/// Whether changes take a good part of a turn to apply.
+fn is_large(changes: &[(Arc<str>, bool)]) -> bool {
+    let mut work = 0;
+    changes.iter().any(|(filter, _)| {
+        work += filter_work(filter);
+        work >= ROUTE_CHANGES_MAX / 4
+    })
 }

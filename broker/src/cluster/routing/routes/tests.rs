@@ -387,3 +387,20 @@ fn k6_a_node_that_comes_back_hears_of_a_shard_without_a_leader_from_others() {
         assert_eq!(cluster.table(node, 0), [(owner, "000007"), (owner, "new")], "node {node}");
     }
 }
+
+#[test]
+fn k13_many_changes_go_to_a_node_only_as_fast_as_it_applies_them() {
+    const FILTERS: usize = 1_000;
+    let mut cluster = Cluster::new(2);
+    for number in 0..FILTERS {
+        cluster.on(1).worker_wants(0, format!("{number:0>FILTER_BYTES_MAX$}").into(), true);
+    }
+    cluster.on(1).settle("all");
+    let unanswered: Vec<_> = (0..3).flat_map(|_| cluster.on(1).flush(|_| false)).collect();
+    assert_eq!(unanswered.iter().filter(|out| matches!(out, RouteOut::Peer(..))).count(), 1);
+    for out in unanswered {
+        cluster.carry(NodeId(1), out);
+    }
+    cluster.run();
+    assert_eq!((cluster.table(2, 0).len(), &cluster.settled[..]), (FILTERS, &["all"][..]));
+}
