@@ -58,7 +58,8 @@ pub fn parse_filter(text: &str) -> Option<Filter<'_>> {
     }
     let mut levels = filter.split('/').enumerate().peekable();
     while let Some((index, level)) = levels.next() {
-        let wildcard = level.contains(['+', '#']);
+        // Two searches for a byte are many times faster than one for either character.
+        let wildcard = level.as_bytes().contains(&b'+') || level.as_bytes().contains(&b'#');
         if (wildcard && level.len() > 1)
             || (level == "#" && levels.peek().is_some())
             || index >= limits::TOPIC_LEVELS_MAX
