@@ -70,9 +70,13 @@ impl MemoryUse {
     /// Looks at the process at intervals, for ever. `asked` gives the limit that is set now; 0: that of the control group.
     pub async fn follow(&self, asked: impl Fn() -> u64) {
         let mut told: Option<Instant> = None;
+        let (mut group_limit, mut read_at) = (control_group_limit(), Instant::now());
         loop {
+            if read_at.elapsed() >= READ_LIMIT_AFTER {
+                (group_limit, read_at) = (control_group_limit(), Instant::now());
+            }
             let limit_bytes = match asked() {
-                0 => control_group_limit().unwrap_or(0),
+                0 => group_limit.unwrap_or(0),
                 bytes => bytes,
             };
             let used_bytes = used_bytes().unwrap_or(0);
@@ -95,6 +99,8 @@ fn next_look(used_bytes: u64, limit_bytes: u64) -> Duration {
     if is_above(used_bytes, limit_bytes, MEMORY_WATCH_PERCENT) { MEMORY_WATCH } else { MEMORY_LOOK }
 }
 
+/// The limit of the control group changes only when a pod is resized, and reading it takes several files.
+const READ_LIMIT_AFTER: Duration = Duration::from_secs(3);
 /// Between two lines in the log.
 const TELL_AFTER: Duration = Duration::from_secs(60);
 

@@ -191,6 +191,8 @@ pub(super) struct ClusterNode {
     /// Kept by the control leader: incarnations that get no lease any more, because the command that ends them is in
     /// the log, and since when. A lease granted now would outlive them.
     lease_revoked: RefCell<BTreeMap<NodeIncarnation, Instant>>,
+    /// Kept by the control leader: the term and the version of the control state in which no replica had to move.
+    well_placed: Cell<Option<(u64, u64)>>,
     /// The control term to which `heard` and `lease_revoked` belong.
     heard_term: Cell<u64>,
     /// When this node last checked the members as the control leader.
@@ -300,6 +302,7 @@ impl ClusterNode {
                 heard: RefCell::default(),
                 heard_clocks: RefCell::default(),
                 lease_revoked: RefCell::default(),
+                well_placed: Cell::new(None),
                 heard_term: Cell::new(0),
                 heard_at: Cell::new(None),
                 full_writes_seen: Cell::new(0),

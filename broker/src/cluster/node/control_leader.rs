@@ -162,6 +162,17 @@ impl ClusterNode {
         Overview::gather(reports.map(|(origin, (_, report))| (*origin, report)))
     }
 
+    /// [`placement::plan`], unless it has found nothing to do in this very state.
+    fn placement_plan(&self, control: &Control, lost: &BTreeSet<NodeId>, term: u64) -> Vec<(ShardId, Vec<NodeId>)> {
+        let state = lost.is_empty().then_some((term, control.version));
+        if state.is_some() && self.well_placed.get() == state {
+            return Default::default();
+        }
+        let plan = placement::plan(control, lost);
+        self.well_placed.set(state.filter(|_| plan.is_empty()));
+        plan
+    }
+
     /// Checks all members and proposes the next change, one at a time.
     pub(super) fn duties_turn(self: &Rc<Self>) {
         let Some(term) = self.control_term() else { return };
@@ -191,7 +202,7 @@ impl ClusterNode {
         }
         if commands.is_empty() {
             let lost = self.unreachable_for(self.config.repair_after, term, now);
-            let plan = self.with_control(|control| (control.version, placement::plan(control, &lost)));
+            let plan = self.with_control(|control| (control.version, self.placement_plan(control, &lost, term)));
             let plan = plan.map(|(version, shards)| (version, if shards.is_empty() { self.rescue() } else { shards }));
             if let Some((version, shards)) = plan
                 && !shards.is_empty()
