@@ -51,7 +51,7 @@ impl Default for Limits {
             segment_bytes_max: 64 << 20,
             batch_bytes_max: 4 << 20,
             queue_bytes_max: 32 << 20,
-            cache_bytes_max: 64 << 20,
+            cache_bytes_max: 16 << 20,
             entry_bytes_max: 64 << 20,
             value_bytes_max: 4 << 10,
             kept_bytes_max: crate::limits::QUEUE_MEMORY_BYTES_MAX,
