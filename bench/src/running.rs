@@ -119,10 +119,14 @@ impl Running {
         self.folder.path()
     }
 
+    /// What all nodes have logged so far.
+    pub(crate) fn log(&self) -> String {
+        fs::read_to_string(self.folder.path().join("stderr")).unwrap_or_default()
+    }
+
     /// The last line of its log.
     fn last_words(&self) -> String {
-        let text = fs::read_to_string(self.folder.path().join("stderr")).unwrap_or_default();
-        text.lines().last().unwrap_or("it said nothing").to_owned()
+        self.log().lines().last().unwrap_or("it said nothing").to_owned()
     }
 
     /// CPU time of all its threads so far, from `/proc/PID/task/*/schedstat` (nanoseconds on a core). A thread that

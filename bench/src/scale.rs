@@ -115,9 +115,18 @@ fn fill(
     let empty = memory(cluster)?;
     Growth::measure(what, sizes, |step| {
         let mut cells = cost(cluster, empty, step, |numbers| add(&cluster.nodes, numbers))?;
+        let log = cluster.log();
+        cells.push(("snapshot, ms", longest_snapshot(&log, "took_ms=")));
+        cells.push(("its pause, ms", longest_snapshot(&log, "paused_ms=")));
         cells.push(("whole after SIGKILL, s", killed_and_whole(cluster)?.as_secs_f64()));
         Ok(cells)
     })
+}
+
+/// The highest value of a field in the log lines about snapshots; 0 if none was large enough to be logged.
+fn longest_snapshot(log: &str, field: &str) -> f64 {
+    let words = log.lines().filter(|line| line.contains("made a snapshot")).flat_map(str::split_whitespace);
+    words.filter_map(|word| word.strip_prefix(field)?.parse().ok()).fold(0.0, f64::max)
 }
 
 /// What it costs to `add` the things with these numbers to brokers that took `empty` bytes without any.
@@ -257,6 +266,13 @@ mod tests {
         assert_eq!(steps(100_000), [1000, 10_000, 100_000]);
         assert_eq!(steps(50), [5, 50]);
         assert_eq!(steps(1), [1]);
+    }
+
+    #[test]
+    fn the_longest_snapshot_is_read_from_the_log() {
+        let log =
+            "made a snapshot took_ms=30 paused_ms=7\nsomething else took_ms=99\nmade a snapshot took_ms=12 paused_ms=9";
+        assert_eq!(["took_ms=", "paused_ms="].map(|field| longest_snapshot(log, field)), [30.0, 9.0]);
     }
 
     #[test]

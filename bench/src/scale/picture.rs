@@ -6,7 +6,7 @@ use super::LEGEND;
 use super::growth::{Growth, rounded};
 use crate::plot::{self, OUR_COLOUR};
 
-const WIDTH: f64 = 1040.0;
+const WIDTH: f64 = 1200.0;
 const TOP: f64 = 76.0;
 const GAP: f64 = 10.0;
 const ROW_HEIGHT: f64 = 180.0;

@@ -12,6 +12,7 @@ use bytes::{Bytes, BytesMut};
 use tokio::sync::Mutex;
 
 use super::raft::{SnapshotMeta, decode, encode};
+use crate::identity::GroupId;
 use crate::spill_buffer::Blob;
 use crate::storage::{GroupLog, SnapshotWriter, StoredSnapshot};
 
@@ -110,6 +111,10 @@ pub(super) struct Snapshots {
 impl Snapshots {
     pub(super) fn new(log: GroupLog) -> Snapshots {
         Snapshots { log, turn: Rc::default(), newest: Rc::default() }
+    }
+
+    pub(super) fn group(&self) -> GroupId {
+        self.log.id()
     }
 
     /// The newest snapshot. Never waits: the group continues while another is written.

@@ -3,15 +3,20 @@
 use std::cell::RefCell;
 use std::io;
 use std::rc::Rc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 use crate::replication::raft::{LogId, Membership, Snapshot, SnapshotMeta, Types};
 use crate::replication::snapshot::{Data, Image, Snapshots};
+
+/// Snapshots from this size on get a line in the log: clients may notice them.
+const LOGGED_SNAPSHOT_BYTES_MIN: usize = 1 << 20;
 
 /// The replicated state of a group. Implementations are pure: the same entries in the same order give the same state
 /// and the same effects on every replica. They must never read a clock or draw a random number.
@@ -219,6 +224,7 @@ impl<S: StateMachine> RaftStateMachine<Types> for Machine<S> {
             let applied = self.applied.borrow();
             Meta { last_log_id: applied.last, last_membership: applied.membership.clone() }
         };
+        let begun = Instant::now();
         let mut draft = S::Draft::default();
         let image = loop {
             if let Some(image) = self.state.borrow().write_some(&mut draft) {
@@ -226,7 +232,7 @@ impl<S: StateMachine> RaftStateMachine<Types> for Machine<S> {
             }
             tokio::task::yield_now().await;
         };
-        SnapshotBuilder { snapshots: self.snapshots.clone(), meta, image }
+        SnapshotBuilder { snapshots: self.snapshots.clone(), meta, image, paused: begun.elapsed() }
     }
 
     async fn install_snapshot(&mut self, meta: &Meta, snapshot: Data) -> io::Result<()> {
@@ -245,13 +251,20 @@ pub(super) struct SnapshotBuilder {
     snapshots: Snapshots,
     meta: Meta,
     image: Image,
+    /// How long the group applied no entries while the image was taken.
+    paused: Duration,
 }
 
 impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
     type SnapshotData = Data;
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
+        let begun = Instant::now();
         let stored = self.snapshots.write(&self.meta, std::mem::take(&mut self.image)).await?;
+        if stored.data.len() >= LOGGED_SNAPSHOT_BYTES_MIN {
+            let [paused_ms, took_ms] = [self.paused, self.paused + begun.elapsed()].map(|time| time.as_millis() as u64);
+            tracing::info!(group = %self.snapshots.group(), bytes = stored.data.len(), took_ms, paused_ms, "made a snapshot");
+        }
         Ok(Snapshot { meta: self.meta.clone(), snapshot: Data::Stored(stored) })
     }
 }
