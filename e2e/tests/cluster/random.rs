@@ -154,14 +154,14 @@ async fn under_load(
         anyhow::Ok(())
     };
     let watching = async {
+        let installation = Installation::on(cluster);
         loop {
+            let second = sleep(Duration::from_secs(1));
             // While the API server is busy there is nothing to compare.
-            if let Ok(resource) = broker.get().await
-                && let Ok(pods) = Installation::on(cluster).pods_of(SIDE, NAME).await
-            {
+            if let Ok((resource, pods)) = tokio::try_join!(broker.get(), installation.pods_of(SIDE, NAME)) {
                 truth.borrow_mut().compare(&resource, &pods, load.acknowledged());
             }
-            sleep(Duration::from_secs(1)).await;
+            second.await;
         }
     };
     tokio::select! {
