@@ -382,6 +382,7 @@ impl<S: StateMachine> Group<S> {
             Some(known) => known,
             None => {
                 let written = self.inner.replica.parts.snapshots.begin(&meta).map_err(failed)?;
+                written.reserve(total);
                 Incoming { meta, total, written }
             }
         };

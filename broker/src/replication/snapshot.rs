@@ -47,6 +47,7 @@ impl Image {
     }
 
     async fn write(&self, writer: &mut SnapshotWriter) -> io::Result<()> {
+        writer.reserve((self.head.len() + self.kept.iter().map(|kept| kept.len()).sum::<usize>()) as u64);
         let head = in_pieces(&self.head);
         let kept = self.kept.iter().map(|kept| kept.bytes());
         let (mut pieces, mut bytes) = (Vec::new(), 0);

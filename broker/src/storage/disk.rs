@@ -105,6 +105,9 @@ pub trait Disk {
     /// Reads bytes from [`Disk::map`] and [`Disk::spill`] into memory, so that using them soon after does not wait.
     fn touch(&self, pieces: Vec<Bytes>) -> Pending<()>;
 
+    /// Announces that a new file will get `length` bytes. Only a hint: a file may stay shorter or become longer.
+    fn reserve(&self, _file: FileName, _length: u64) {}
+
     /// Writes `buffers` one after the other at `offset`; creates the file if necessary. A failed write may have changed
     /// the file's length and any byte from `offset` on. After a failed sync it is unknown which earlier writes to this
     /// file are durable ([`WriteError`] distinguishes the two).

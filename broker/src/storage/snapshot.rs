@@ -156,16 +156,26 @@ impl SnapshotWriter {
         Ok(SnapshotWriter { snapshots, group, number, meta, length: 0, checksums: Vec::new() })
     }
 
+    /// Announces how many bytes of data will be written.
+    pub fn reserve(&self, length: u64) {
+        let blocks = length.div_ceil(BLOCK_BYTES as u64) as usize;
+        self.snapshots.disk.reserve(self.file(), length + tail_bytes(self.meta.len(), blocks) as u64);
+    }
+
     /// Number of bytes of data so far.
     pub fn length(&self) -> u64 {
         self.length
     }
 
     /// Adds data, at most [`BLOCK_BYTES`] at a time. Data that is in a file itself is read into memory first.
+    /// Other tasks run between two calls, also if the disk is in memory and never makes its caller wait.
     pub async fn write(&mut self, pieces: Vec<Bytes>) -> io::Result<()> {
         let bytes: usize = pieces.iter().map(Bytes::len).sum();
         if bytes > BLOCK_BYTES {
             return Err(too_large("a piece", bytes));
+        }
+        if self.length > 0 {
+            tokio::task::yield_now().await;
         }
         self.snapshots.disk.touch(pieces.clone()).await?;
         let mut length = self.length;
@@ -190,7 +200,7 @@ impl SnapshotWriter {
     /// Makes the snapshot durable and the group's current one, and returns it; the older one is removed. If two are
     /// written at the same time, the one that finishes later stays.
     pub async fn finish(self) -> io::Result<StoredSnapshot> {
-        let mut tail = BytesMut::with_capacity(self.meta.len() + 4 * self.checksums.len() + FOOTER_BYTES);
+        let mut tail = BytesMut::with_capacity(tail_bytes(self.meta.len(), self.checksums.len()));
         tail.put_slice(&self.meta);
         for checksum in &self.checksums {
             tail.put_u32_le(*checksum);
@@ -244,6 +254,11 @@ impl Drop for SnapshotWriter {
     }
 }
 
+/// Size of everything after the data.
+fn tail_bytes(meta_bytes: usize, blocks: usize) -> usize {
+    meta_bytes + blocks * size_of::<u32>() + FOOTER_BYTES
+}
+
 fn too_large(what: &str, bytes: usize) -> io::Error {
     let message = format!("{what} of {bytes} bytes, {BLOCK_BYTES} are allowed");
     io::Error::new(io::ErrorKind::InvalidInput, message)
@@ -291,7 +306,7 @@ impl SnapshotReader {
         }
         let length = footer.get_u64_le();
         let (meta_bytes, blocks) = (footer.get_u32_le() as usize, footer.get_u32_le() as usize);
-        let tail_bytes = meta_bytes + 4 * blocks + FOOTER_BYTES;
+        let tail_bytes = tail_bytes(meta_bytes, blocks);
         let fits = length.checked_add(tail_bytes as u64) == Some(file_bytes)
             && blocks as u64 == length.div_ceil(BLOCK_BYTES as u64);
         if !fits {

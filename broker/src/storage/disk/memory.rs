@@ -107,6 +107,14 @@ impl Disk for MemoryDisk {
         Box::pin(ready(Ok(())))
     }
 
+    /// A buffer that grows is copied, which takes about a millisecond for each megabyte.
+    fn reserve(&self, file: FileName, length: u64) {
+        let mut buffer = Vec::new();
+        if buffer.try_reserve_exact(length as usize).is_ok() {
+            self.files.borrow_mut().entry(file).or_insert(Content::Written(buffer));
+        }
+    }
+
     fn write(
         &self,
         file: FileName,

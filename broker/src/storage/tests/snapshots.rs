@@ -5,11 +5,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 
-use super::{open, simulate};
+use super::{open, open_with, simulate, small};
 use crate::identity::GroupId;
 use crate::storage::disk::FileName;
 use crate::storage::snapshot::BLOCK_BYTES;
-use crate::storage::{Crash, Faults, GroupLog, SimulatedDisk, StoredSnapshot};
+use crate::storage::{Crash, Faults, GroupLog, MemoryDisk, SimulatedDisk, StoredSnapshot};
 
 const GROUP: GroupId = GroupId(3);
 
@@ -190,5 +190,22 @@ fn a_damaged_snapshot_damages_its_group_until_it_is_erased_or_replaced() {
             group.erase(None).await.unwrap();
             assert!(group.damage().is_none() && read(&group).await.unwrap().is_none());
         }
+    });
+}
+
+#[test]
+fn k13_other_tasks_run_between_the_blocks_of_a_snapshot_in_memory() {
+    simulate(async {
+        let (log, _) = open_with(MemoryDisk::without_segments(), small()).await.unwrap();
+        let group = log.group(GROUP);
+        let blocks = vec![Bytes::from(vec![7; BLOCK_BYTES]); 8];
+        let mut writing = std::pin::pin!(group.write_snapshot(Bytes::new(), blocks));
+        let mut turns = 0;
+        let written = std::future::poll_fn(|context| {
+            turns += 1;
+            writing.as_mut().poll(context)
+        });
+        assert_eq!(written.await.unwrap().data.len(), 8 * BLOCK_BYTES);
+        assert_eq!(turns, 8);
     });
 }
