@@ -285,6 +285,11 @@ impl Default for ClientLimits {
 /// Commands of one entry, and steps of what each takes, that a replica applies before others of its node have their turn,
 /// heartbeats among them: a few milliseconds at most. What begins within the bound is done to its end.
 pub const APPLY_WORK_MAX: usize = 4096;
+/// The same for entries that are applied one after the other. It is less, because all shards of a node replay their logs or catch up
+/// at the same time.
+pub const ENTRIES_WORK_MAX: usize = 512;
+/// What each entry counts for there beside its commands, and one more for every 64 bytes.
+pub const ENTRY_WORK: usize = 16;
 /// What a shard does in one go of what has fallen due: sessions and retained messages expire, wills are published. A shard that has
 /// more to do goes on after [`DUE_PAUSE`], so others' commands come in between.
 pub const TICK_DUE_MAX: usize = 128;

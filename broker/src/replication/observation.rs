@@ -54,7 +54,8 @@ pub(super) fn observed<S: StateMachine>(parts: &Parts<S>) -> EffectSink<S::Effec
     }
     let (node, group, state) = (parts.node, parts.id, parts.state.clone());
     Rc::new(move |position, effects| {
-        if effects.is_some() && position.index.is_multiple_of(ENTRIES_BETWEEN_STATES) {
+        let is_whole = effects.is_some() && !state.borrow().is_applying();
+        if is_whole && position.index.is_multiple_of(ENTRIES_BETWEEN_STATES) {
             let checksum = crc32c::crc32c(&state.borrow().snapshot().head);
             report(node, group, Observation::Applied { index: position.index, checksum });
         }

@@ -6,12 +6,14 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use openraft::StorageError;
+use openraft::storage::RaftStateMachine as _;
 use openraft::testing::log::{StoreBuilder, Suite};
+use openraft::vote::leader_id_std::CommittedLeaderId;
 use tokio::task::LocalSet;
 
 use crate::identity::GroupId;
 use crate::replication::log::RaftLog;
-use crate::replication::raft::Types;
+use crate::replication::raft::{Command, LogId, Types};
 use crate::replication::snapshot::{Image, Snapshots};
 use crate::replication::state_machine::{Machine, SnapshotRule, StateMachine};
 use crate::storage::{Faults, Limits, Log, Options, SimulatedDisk};
@@ -59,4 +61,24 @@ impl StoreBuilder<Types, RaftLog, Machine<Counter>> for Builder {
 fn our_storage_passes_the_suite_of_openraft() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
     LocalSet::new().block_on(&runtime, Suite::test_all(Builder)).unwrap();
+}
+
+#[tokio::test]
+async fn k13_other_tasks_run_while_many_small_entries_are_applied() {
+    let applying = async {
+        let ((), _log, mut machine) = Builder.build().await.unwrap();
+        let entry = |index| openraft::Entry {
+            log_id: LogId::new(CommittedLeaderId::new(1), index),
+            payload: openraft::EntryPayload::Normal(Command(Bytes::new())),
+        };
+        let entries = futures_util::stream::iter((0..3_200).map(|index| Ok((entry(index), None))));
+        let (mut applying, mut turns) = (std::pin::pin!(machine.apply(entries)), 0);
+        let applied = std::future::poll_fn(|context| {
+            turns += 1;
+            applying.as_mut().poll(context)
+        });
+        applied.await.unwrap();
+        turns
+    };
+    assert_eq!(LocalSet::new().run_until(applying).await, 100);
 }

@@ -12,6 +12,7 @@ use openraft::{EntryPayload, OptionalSend};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use crate::limits::{ENTRIES_WORK_MAX, ENTRY_WORK};
 use crate::replication::raft::{LogId, Membership, Snapshot, SnapshotMeta, Types};
 use crate::replication::snapshot::{Data, Image, Snapshots};
 
@@ -42,6 +43,11 @@ pub trait StateMachine: 'static {
 
     /// Applies the next part of the last entry.
     fn go_on(&mut self, _effects: &mut Vec<Self::Effect>) {}
+
+    /// What the last entry, or its last part, counts for in [`ENTRIES_WORK_MAX`].
+    fn last_work(&self) -> usize {
+        0
+    }
 
     /// The whole state. Pieces in the spill buffer are not copied. Every replica must return the same bytes.
     fn snapshot(&self) -> Image;
@@ -174,7 +180,12 @@ impl<S: StateMachine> RaftStateMachine<Types> for Machine<S> {
     where
         Strm: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
     {
+        let mut work = 0;
         while let Some(next) = entries.next().await {
+            if work >= ENTRIES_WORK_MAX {
+                work = 0;
+                tokio::task::yield_now().await;
+            }
             let (entry, responder) = next?;
             match entry.payload {
                 EntryPayload::Blank => {}
@@ -190,6 +201,7 @@ impl<S: StateMachine> RaftStateMachine<Types> for Machine<S> {
                         tokio::task::yield_now().await;
                         self.state.borrow_mut().go_on(&mut effects);
                     }
+                    work += ENTRY_WORK + command.0.len() / 64 + self.state.borrow().last_work();
                     let mut applied = self.applied.borrow_mut();
                     applied.last = Some(entry.log_id);
                     applied.count(&command.0);

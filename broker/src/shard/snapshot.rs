@@ -171,6 +171,10 @@ impl StateMachine for Shard {
         self.apply_some(effects);
     }
 
+    fn last_work(&self) -> usize {
+        self.work
+    }
+
     fn snapshot(&self) -> Image {
         let mut draft = Draft::default();
         loop {
