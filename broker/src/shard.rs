@@ -4,6 +4,7 @@
 //! Commands in, effects out. Deliberately absent: sockets, files, clocks, randomness, async. Each entry carries the
 //! time, set by the shard's leader.
 
+mod block_deque;
 mod command;
 mod ended_runs;
 mod evictions;

@@ -1,9 +1,8 @@
 //! The queue of a persistent session: numbered from 1 without gaps, acknowledged in any order.
 
-use std::collections::VecDeque;
-
 use bytes::Bytes;
 
+use super::block_deque::BlockDeque;
 use super::command::{Ack, Delivery, Owner};
 use super::overflow::may_drop;
 use super::queue_policy::{ClassNumber, ClassSet};
@@ -162,7 +161,7 @@ pub(super) struct Queue {
     /// The number of the first item.
     first: u64,
     /// `None` for a message that was acknowledged before an earlier one.
-    items: VecDeque<Option<Queued>>,
+    items: BlockDeque<Option<Queued>>,
     /// Number of messages in the queue.
     count: usize,
     bytes: usize,
@@ -201,7 +200,7 @@ impl Queue {
     const fn new() -> Queue {
         Queue {
             first: 1,
-            items: VecDeque::new(),
+            items: BlockDeque::new(),
             count: 0,
             bytes: 0,
             acknowledged_to: 0,
@@ -212,7 +211,12 @@ impl Queue {
     }
 
     /// Restores a queue from a snapshot.
-    pub(super) fn restored(first: u64, items: VecDeque<Option<Queued>>, acknowledged_to: u64, swept_ms: u64) -> Queue {
+    pub(super) fn restored(
+        first: u64,
+        items: BlockDeque<Option<Queued>>,
+        acknowledged_to: u64,
+        swept_ms: u64,
+    ) -> Queue {
         let bytes = items.iter().flatten().map(Queued::size).sum();
         let count = items.iter().flatten().count();
         let over_behind = 0;
@@ -244,8 +248,8 @@ impl Queue {
     fn over_between(&self, from: u64, to: u64) -> u64 {
         let place = |number: u64| usize::try_from(number.saturating_sub(self.first)).unwrap_or(usize::MAX);
         let (skip, end) = (place(from), place(to));
-        let items = self.items.iter().skip(skip).take(end.saturating_sub(skip));
-        items.filter(|item| item.is_none()).count() as u64
+        let items = self.items.iter_from(skip).take(end.saturating_sub(skip));
+        items.filter(|(_, item)| item.is_none()).count() as u64
     }
 
     /// Number of messages.
@@ -264,7 +268,7 @@ impl Queue {
         self.swept_ms
     }
 
-    pub(super) fn items(&self) -> &VecDeque<Option<Queued>> {
+    pub(super) fn items(&self) -> &BlockDeque<Option<Queued>> {
         &self.items
     }
 
@@ -292,7 +296,7 @@ impl Queue {
     }
 
     /// Empties the queue, which is not used any more.
-    pub(super) fn take_all(&mut self) -> VecDeque<Option<Queued>> {
+    pub(super) fn take_all(&mut self) -> BlockDeque<Option<Queued>> {
         std::mem::take(&mut self.items)
     }
 
@@ -307,7 +311,7 @@ impl Queue {
     pub(super) fn take_oldest(&mut self, from: u64, sent_to: u64) -> Option<Queued> {
         let begin = if self.looked_at.from <= from { self.looked_at.to.max(from) } else { from };
         let skip = usize::try_from(begin.saturating_sub(self.first)).unwrap_or(usize::MAX);
-        let found = self.items.iter().enumerate().skip(skip).find_map(|(place, item)| {
+        let found = self.items.iter_from(skip).find_map(|(place, item)| {
             let number = self.first + place as u64;
             item.as_ref().is_some_and(|queued| may_drop(queued, number, sent_to)).then_some(number)
         });
@@ -323,7 +327,7 @@ impl Queue {
         }
         self.swept_ms = now_ms;
         let skip = usize::try_from(from.saturating_sub(self.first)).unwrap_or(usize::MAX);
-        let numbers = self.items.iter().enumerate().skip(skip).filter_map(|(place, item)| {
+        let numbers = self.items.iter_from(skip).filter_map(|(place, item)| {
             let (queued, number) = (item.as_ref()?, self.first + place as u64);
             (queued.message.expires_at_ms() <= now_ms && may_drop(queued, number, sent_to)).then_some(number)
         });
@@ -337,7 +341,7 @@ impl Queue {
         self.count -= 1;
         self.bytes -= taken.size();
         self.over_behind += u64::from(number <= self.acknowledged_to);
-        while let Some(None) = self.items.front() {
+        while let Some(None) = self.items.get(0) {
             self.items.pop_front();
             self.over_behind -= u64::from(self.first <= self.acknowledged_to);
             self.first += 1;
@@ -387,7 +391,7 @@ impl Queue {
     pub(super) fn ahead(&self, from: u64, bytes_max: usize) -> (Vec<Bytes>, u64) {
         let skip = usize::try_from(from.saturating_sub(self.first)).unwrap_or(usize::MAX);
         let (mut stored, mut bytes, mut next) = (Vec::new(), 0, from.max(self.first));
-        for (place, item) in self.items.iter().enumerate().skip(skip) {
+        for (place, item) in self.items.iter_from(skip) {
             if bytes >= bytes_max {
                 break;
             }
@@ -406,7 +410,7 @@ impl Queue {
         let mut bytes = 0;
         let mut deliveries =
             Vec::with_capacity(count.min(self.items.len().saturating_sub(skip)).min(DELIVERIES_EXPECTED));
-        for (place, item) in self.items.iter().enumerate().skip(skip) {
+        for (place, item) in self.items.iter_from(skip) {
             let Some(queued) = item else { continue };
             bytes += queued.message.size();
             if deliveries.len() >= count || (bytes > bytes_max && !deliveries.is_empty()) {

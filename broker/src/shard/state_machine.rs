@@ -563,7 +563,7 @@ impl Shard {
         if let Some(durable) = session.durable.if_any() {
             self.work += SESSION_WORK;
             let filters = durable.subscriptions.take().into_keys();
-            let queue = durable.queue.if_any().map(Queue::take_all).unwrap_or_default().into_iter();
+            let queue = durable.queue.if_any().map(Queue::take_all).unwrap_or_default();
             let left =
                 LeftBehind { client_id: session.client_id, owner: session.owner, class: session.class, filters, queue };
             self.forget(left, effects);

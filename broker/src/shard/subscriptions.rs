@@ -1,12 +1,13 @@
 //! Subscriptions of persistent sessions, and the end of sessions. One command may have thousands of filters, and one session
 //! hundreds of thousands of messages: what is long goes on after others of the node have had their turn.
 
-use std::collections::{btree_map, vec_deque};
+use std::collections::btree_map;
 use std::sync::Arc;
 use std::vec;
 
 use smallvec::SmallVec;
 
+use super::block_deque::BlockDeque;
 use super::command::{Effect, Numbered, Outcome, Owner};
 use super::ended_runs::EndedRun;
 use super::queue::{Account, Queued};
@@ -67,7 +68,7 @@ pub(super) struct LeftBehind {
     pub owner: Option<Owner>,
     pub class: ClassNumber,
     pub filters: btree_map::IntoKeys<Arc<str>, SubscriptionOptions>,
-    pub queue: vec_deque::IntoIter<Option<Queued>>,
+    pub queue: BlockDeque<Option<Queued>>,
 }
 
 /// What the end of a persistent session counts for in [`limits::APPLY_WORK_MAX`], without its filters and messages.
@@ -221,7 +222,7 @@ impl Shard {
                 if shared_filter(&filter).is_none() {
                     set_matching(&mut self.matching, &filter, &left.client_id, None, effects);
                 }
-            } else if let Some(queued) = left.queue.next() {
+            } else if let Some(queued) = left.queue.pop_front() {
                 self.work += 1;
                 if let Some(queued) = queued {
                     self.queued.subtract(Account { owner: left.owner.as_ref(), class: left.class }, &queued);
