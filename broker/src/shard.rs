@@ -12,6 +12,7 @@ mod exchanges;
 mod inspection;
 mod leases;
 mod overflow;
+mod publish;
 mod publisher_epochs;
 mod queue;
 mod queue_policy;

@@ -113,6 +113,7 @@ impl Shard {
             self.traffic.put(to, OutboxEntry { message, behalf: behalf(to) }, self.recoveries());
             effects.push(Effect::Relayable(to));
         }
+        // This one comes last, because it may be finished in later steps.
         members_here.extend(here.then(|| message.clone()));
         for message in members_here {
             match self.publish(message, effects) {

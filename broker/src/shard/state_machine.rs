@@ -15,18 +15,17 @@ use crate::shard::evictions::Evictions;
 use crate::shard::exchanges::Outboxes;
 use crate::shard::leases::MessageLeases;
 use crate::shard::publisher_epochs::PublisherEpochs;
-use crate::shard::queue::{Queue, QueueTotals, Queued, size};
-use crate::shard::queue_policy::{Overflow, QueuePolicy};
+use crate::shard::queue::{Queue, QueueTotals, size};
+use crate::shard::queue_policy::QueuePolicy;
 use crate::shard::relay::abandon;
 use crate::shard::retained::{Page, Retained};
 use crate::shard::session::{Attached, Session, SessionPlace, Sessions, session_amount};
 use crate::shard::session_shares::SessionShares;
 use crate::shard::shared_subscriptions::Strays;
 use crate::shard::small_map::SmallMap;
-use crate::shard::stored::Stored;
 use crate::shard::streams::{Expected, Streams};
 use crate::shard::subscriptions::{
-    LeftBehind, Match, QUOTA_EXCEEDED, Request, Rest, SESSION_WORK, SUCCESS, filter_work, set_matching,
+    LeftBehind, QUOTA_EXCEEDED, Request, Rest, SESSION_WORK, SUCCESS, filter_work, set_matching,
 };
 use crate::shard::wills::Wills;
 use crate::shared_subscription::shared_filter;
@@ -575,51 +574,8 @@ impl Shard {
         self.queued.distinct_bytes + self.unassigned.bytes() + self.leases.bytes()
     }
 
-    fn has_room_for(&self, message: &Message) -> bool {
+    pub(super) fn has_room_for(&self, message: &Message) -> bool {
         self.stored_bytes() + size(message) <= self.queue_policy.per_shard.queue_bytes()
-    }
-
-    pub(super) fn publish(&mut self, message: Message, effects: &mut Vec<Effect>) -> Outcome {
-        if !self.has_room_for(&message) {
-            self.relieve(effects);
-        }
-        if message.recipient.is_some() {
-            if !self.has_room_for(&message) {
-                return Outcome::Refused(Refusal::Quota);
-            }
-            return self.dispatch(message, effects);
-        }
-        let (matched, matches) = self.sessions_for(&message);
-        let mut kept: Option<Stored> = None;
-        let (mut stored, mut refusing) = (0, false);
-        for Match { client_id, qos, retain, mut identifiers } in matched {
-            let Some(session) = self.sessions.get_mut(&client_id) else { continue };
-            if message.retain
-                && let Some(retained_backlog) = session.retained_backlog_if_any()
-            {
-                retained_backlog.note(&message.topic);
-            }
-            let is_held = session.holder.is_some();
-            identifiers.sort_unstable();
-            let kept = kept.get_or_insert_with(|| Stored::new(&self.spill_buffer, &message, self.now_ms)).clone();
-            let queued = Queued { message: kept, qos, retain, received: false, identifiers: identifiers.into() };
-            if let Err(overflow) = self.enqueue_for(&client_id, queued, effects) {
-                refusing |= overflow == Overflow::Refuse;
-                continue;
-            }
-            stored += 1;
-            if is_held {
-                effects.push(Effect::Deliverable(client_id));
-            }
-        }
-        // One session that does not read must not keep the message from the others. But if its policy is to refuse, the
-        // publisher must not get a success for a message that no queue has (K1, K9).
-        let refused = refusing && stored == 0;
-        match (refused, stored) {
-            (true, _) => Outcome::Refused(Refusal::Quota),
-            (false, 0) => Outcome::Stored(0),
-            (false, _) => Outcome::Stored(matches as u32),
-        }
     }
 
     /// Does some of what has fallen due, which counts for `left`. The rest waits for the next [`Command::Tick`], so others' commands come

@@ -10,6 +10,7 @@ use smallvec::SmallVec;
 use super::block_deque::BlockDeque;
 use super::command::{Effect, Numbered, Outcome, Owner};
 use super::ended_runs::EndedRun;
+use super::publish::Broadcast;
 use super::queue::{Account, Queued};
 use super::queue_policy::ClassNumber;
 use super::session::SessionPlace;
@@ -34,6 +35,7 @@ pub(super) const QUOTA_EXCEEDED: u8 = 0x97;
 pub(super) enum Rest {
     Subscribe(Request, vec::IntoIter<Subscription>),
     Unsubscribe(Request, vec::IntoIter<Arc<str>>),
+    Broadcast(Broadcast),
     Forget(LeftBehind),
     /// The sessions from this place on need their classes under a new policy.
     Classify(SessionPlace),
@@ -121,6 +123,7 @@ impl Shard {
             Rest::Unsubscribe(request, filters) => {
                 (request.origin, request.seq, self.unsubscribe(request, filters, effects))
             }
+            Rest::Broadcast(broadcast) => return self.go_on_broadcasting(broadcast, effects),
             Rest::Classify(place) => return self.classify_some(place),
             Rest::Forget(left) => return self.forget(left, effects),
             Rest::EndRun(run) => return self.go_on_ending(run, effects),

@@ -214,6 +214,34 @@ fn k13_an_entry_that_is_much_work_is_applied_in_parts_and_comes_to_the_same() {
 }
 
 #[test]
+fn k13_a_message_for_thousands_of_sessions_is_queued_in_steps_and_before_the_next() {
+    const COUNT: u32 = 3_000;
+    let mut given = Given::default();
+    for number in 0..COUNT {
+        let client_id = format!("c{number}");
+        let (epoch, _) = given.open(NODE_A, durable(&client_id, number));
+        given.subscribe(&client_id, epoch, "all", QoS::AtLeastOnce);
+    }
+    let publish = |seq, payload| Numbered { origin: NODE_B, seq, command: Command::Publish(message("all", payload)) };
+    given.shard.begin_entry(Entry { now_ms: 0, commands: vec![publish(1, "first"), publish(2, "second")] });
+    let mut effects = Vec::new();
+    while given.shard.is_applying() {
+        let before = given.shard.queued.items;
+        given.shard.apply_some(&mut effects);
+        let queued = given.shard.queued.items - before;
+        assert!(queued < 1_000, "{queued} in one step");
+    }
+    let count = |wanted: fn(&Effect) -> bool| effects.iter().filter(|effect| wanted(effect)).count();
+    assert_eq!(count(|effect| matches!(effect, Effect::Reply { outcome: Outcome::Stored(COUNT), .. })), 2);
+    assert_eq!(count(|effect| matches!(effect, Effect::Deliverable(_))), 2 * COUNT as usize);
+    for number in 0..COUNT {
+        let deliveries = given.shard.deliveries(&format!("c{number}"), 1, 10, usize::MAX);
+        let payloads: Vec<_> = deliveries.iter().map(|delivery| delivery.message.payload.clone()).collect();
+        assert_eq!(payloads, ["first", "second"]);
+    }
+}
+
+#[test]
 fn k13_sessions_that_expire_in_one_second_leave_room_for_the_commands_of_others() {
     let mut given = Given::default();
     let of = |user: &str| Open { owner: Some(Owner::of(Some(&user.into()))), ..durable("c000", 1) };
