@@ -14,10 +14,54 @@ pub(crate) fn encoded_bytes<T: Serialize + ?Sized>(value: &T) -> usize {
 /// Encodes `value` into a buffer of exactly its size.
 pub(crate) fn encoded(value: &impl Serialize) -> Bytes {
     let mut bytes = Vec::with_capacity(postcard::serialize_with_flavor(value, Size::default()).unwrap_or(0));
-    // Postcard fails only on sequences of unknown length, and nothing that is carried has one.
-    let encoded = postcard::serialize_with_flavor(value, Appending(&mut bytes));
-    debug_assert!(encoded.is_ok(), "plain data is always encodable");
+    append(&mut bytes, value);
     bytes.into()
+}
+
+/// Values that are encoded one after the other. They are kept in chunks, so a large sequence is never copied to make it longer.
+#[derive(Default)]
+pub(crate) struct Chunks {
+    full: Vec<Bytes>,
+    last: Vec<u8>,
+}
+
+impl Chunks {
+    /// A chunk ends with the value that makes it so large.
+    const FULL_BYTES: usize = 120 << 10;
+
+    /// Appends a value, and returns its size in bytes.
+    pub(crate) fn push(&mut self, value: &impl Serialize) -> usize {
+        let before = self.last.len();
+        append(&mut self.last, value);
+        let bytes = self.last.len() - before;
+        if self.last.len() >= Self::FULL_BYTES {
+            self.end_chunk();
+        }
+        bytes
+    }
+
+    /// Appends other values without copying them.
+    pub(crate) fn extend(&mut self, other: Chunks) {
+        self.end_chunk();
+        self.full.extend(other.full);
+        self.last = other.last;
+    }
+
+    /// All chunks, in order.
+    pub(crate) fn finish(mut self) -> Vec<Bytes> {
+        self.end_chunk();
+        self.full
+    }
+
+    fn end_chunk(&mut self) {
+        self.full.push(std::mem::take(&mut self.last).into());
+    }
+}
+
+fn append(bytes: &mut Vec<u8>, value: &impl Serialize) {
+    // Postcard fails only on sequences of unknown length, and nothing that is carried has one.
+    let encoded = postcard::serialize_with_flavor(value, Appending(bytes));
+    debug_assert!(encoded.is_ok(), "plain data is always encodable");
 }
 
 /// Postcard into a vector. Most numbers take one byte, which is not worth a call of `memcpy`.

@@ -56,7 +56,7 @@ pub(super) fn observed<S: StateMachine>(parts: &Parts<S>) -> EffectSink<S::Effec
     Rc::new(move |position, effects| {
         let is_whole = effects.is_some() && !state.borrow().is_applying();
         if is_whole && position.index.is_multiple_of(ENTRIES_BETWEEN_STATES) {
-            let checksum = crc32c::crc32c(&state.borrow().snapshot().head);
+            let checksum = crc32c::crc32c(&state.borrow().snapshot().head.concat());
             report(node, group, Observation::Applied { index: position.index, checksum });
         }
         sink(position, effects);

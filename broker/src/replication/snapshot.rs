@@ -8,7 +8,7 @@ use std::cell::RefCell;
 use std::io;
 use std::rc::Rc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use tokio::sync::Mutex;
 
 use super::raft::{SnapshotMeta, decode, encode};
@@ -24,31 +24,35 @@ const PIECES_MAX: usize = 4096;
 /// A state at one moment: the head, followed by the pieces from the spill buffer.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Image {
-    /// The copied part.
-    pub head: Bytes,
+    /// The copied part, in chunks.
+    pub head: Vec<Bytes>,
     /// The part that is shared with the state.
     pub kept: Vec<Rc<Blob>>,
 }
 
 impl From<Vec<u8>> for Image {
     fn from(head: Vec<u8>) -> Image {
-        Image { head: Bytes::from(head), kept: Vec::new() }
+        Image { head: vec![Bytes::from(head)], kept: Vec::new() }
     }
 }
 
 impl Image {
     /// The whole state in one piece in memory; for small states.
     pub fn to_bytes(&self) -> Bytes {
-        let mut bytes = BytesMut::from(&self.head[..]);
+        let mut bytes = self.head.concat();
         for kept in &self.kept {
             bytes.extend_from_slice(&kept.bytes());
         }
-        bytes.freeze()
+        bytes.into()
+    }
+
+    fn head_bytes(&self) -> usize {
+        self.head.iter().map(Bytes::len).sum()
     }
 
     async fn write(&self, writer: &mut SnapshotWriter) -> io::Result<()> {
-        writer.reserve((self.head.len() + self.kept.iter().map(|kept| kept.len()).sum::<usize>()) as u64);
-        let head = in_pieces(&self.head);
+        writer.reserve((self.head_bytes() + self.kept.iter().map(|kept| kept.len()).sum::<usize>()) as u64);
+        let head = self.head.iter().cloned();
         let kept = self.kept.iter().map(|kept| kept.bytes());
         let (mut pieces, mut bytes) = (Vec::new(), 0);
         for piece in head.chain(kept) {
@@ -70,7 +74,7 @@ impl Image {
 
     /// From now on the pieces use `data`, which has the same bytes on disk.
     async fn move_to(self, data: &Bytes) {
-        let mut at = self.head.len();
+        let mut at = self.head_bytes();
         for (count, kept) in self.kept.into_iter().enumerate() {
             let from = at;
             at += kept.len();

@@ -42,7 +42,7 @@ impl StateMachine for History {
 
     fn snapshot(&self) -> Image {
         let lengths: Vec<usize> = self.entries.iter().map(|entry| entry.len()).collect();
-        Image { head: postcard::to_stdvec(&lengths).unwrap().into(), kept: self.entries.clone() }
+        Image { head: vec![postcard::to_stdvec(&lengths).unwrap().into()], kept: self.entries.clone() }
     }
 
     fn restore(&mut self, bytes: &Bytes) -> io::Result<()> {

@@ -23,7 +23,9 @@ use super::small_map::SmallMap;
 use super::state_machine::Shard;
 use super::stored::{Stored, StoredRecord};
 use super::streams::{Stream, Streams};
+use super::subscriptions::SESSION_WORK;
 use super::wills::Wills;
+use crate::encoding::Chunks;
 use crate::faults::{self, Bug};
 use crate::identity::ClientId;
 use crate::limits;
@@ -33,6 +35,11 @@ use crate::spill_buffer::{BlobIndex, SpillBuffer};
 
 /// The first byte of a snapshot. A broker that does not know the version stops the replica and logs it.
 const VERSION: u8 = 5;
+
+/// Sessions, queued messages and retained messages that are written before other tasks run.
+const STEP_WORK_MAX: usize = limits::APPLY_WORK_MAX / 2;
+/// Each counts once more for every so many bytes.
+const WORK_BYTES: usize = 64;
 
 /// What [`Draft`] writes.
 #[derive(Deserialize)]
@@ -49,7 +56,8 @@ struct State {
     evictions: Evictions,
     /// Each message once, even if several queues have it. The bytes of the messages follow in this order.
     messages: Vec<StoredRecord>,
-    sessions: Vec<SessionRecord>,
+    /// Each session with its queue.
+    sessions: Vec<(SessionRecord, Vec<Option<QueuedRecord>>)>,
     exchanges: u64,
     outboxes: Vec<(Destination, u64, Vec<LeavingRecord>)>,
     taken: BTreeMap<Source, Stream>,
@@ -74,7 +82,6 @@ struct SessionRecord {
     will: Option<Will>,
     subscriptions: SmallMap<SubscriptionOptions>,
     first: u64,
-    queue: Vec<Option<QueuedRecord>>,
     acknowledged_to: u64,
     swept_ms: u64,
     dropped: u64,
@@ -132,21 +139,54 @@ impl Shard {
             .map(|(to, outbox)| (*to, outbox.first, outbox.leaving.iter().map(&mut leaving).collect()))
             .collect();
         let leases = self.leases.records(|message| messages.place(message));
-        let mut bytes = vec![VERSION];
-        write(
-            &mut bytes,
-            &(self.now_ms, &self.streams, self.epochs, &self.queue_policy, self.next_relief_ms, self.next_sweep_ms),
-        );
-        write(
-            &mut bytes,
-            &(self.session_shares.memory_is_scarce, self.dropped_queue_full, &self.wills, &self.evictions),
-        );
-        write(&mut bytes, &(&messages.records, self.sessions.len()));
-        bytes.extend(sessions);
-        write(&mut bytes, &(self.traffic.exchanges, outboxes, &self.traffic.taken, retained));
-        bytes.extend(retained_messages);
-        write(&mut bytes, &(&self.unassigned, self.publisher_epochs.all(), leases));
-        Image { head: Bytes::from(bytes), kept: messages.places.all }
+        let mut head = Chunks::default();
+        head.push(&(VERSION, self.now_ms, &self.streams, self.epochs, &self.queue_policy));
+        head.push(&(self.next_relief_ms, self.next_sweep_ms, self.session_shares.memory_is_scarce));
+        head.push(&(self.dropped_queue_full, &self.wills, &self.evictions, messages.places.all.len()));
+        head.extend(messages.records);
+        head.push(&self.sessions.len());
+        head.extend(sessions);
+        head.push(&(self.traffic.exchanges, outboxes, &self.traffic.taken, retained));
+        head.extend(retained_messages);
+        head.push(&(&self.unassigned, self.publisher_epochs.all(), leases));
+        Image { head: head.finish(), kept: messages.places.all }
+    }
+
+    /// Writes a session without the items of its queue, and returns the work.
+    fn write_session(&self, client_id: ClientId, draft: &mut Draft) -> usize {
+        let Some(session) = self.sessions.get(&client_id) else { return 0 };
+        let items = session.durable.queue.items().len();
+        draft.queue = (items > 0).then_some((client_id, 0));
+        SESSION_WORK + session.durable.subscriptions.len() + draft.sessions.push(&(record(session), items)) / WORK_BYTES
+    }
+
+    /// Writes some items of a queue from index `from` on, and returns the work.
+    fn write_queue(&self, client_id: ClientId, from: usize, draft: &mut Draft) -> usize {
+        let Some(session) = self.sessions.get(&client_id) else { return 0 };
+        let mut work = 0;
+        for (index, item) in session.durable.queue.items().iter_from(from) {
+            if work >= STEP_WORK_MAX {
+                draft.queue = Some((client_id, index));
+                break;
+            }
+            let record = item.as_ref().map(|item| queued_record(item, &mut draft.messages));
+            work += 1 + draft.sessions.push(&record) / WORK_BYTES;
+        }
+        work
+    }
+
+    /// Writes some retained messages, and returns the work: 0 if none was left.
+    fn write_retained(&self, draft: &mut Draft) -> usize {
+        let (last, mut work) = (draft.last_topic.clone(), 0);
+        for retained in self.retained.after(last.as_deref()) {
+            work += 1 + draft.retained_messages.push(&retained) / WORK_BYTES;
+            draft.last_topic = Some(retained.0.topic.clone());
+            draft.retained += 1;
+            if work >= STEP_WORK_MAX {
+                break;
+            }
+        }
+        work
     }
 }
 
@@ -186,24 +226,21 @@ impl StateMachine for Shard {
 
     fn write_some(&self, draft: &mut Draft) -> Option<Image> {
         let mut work = 0;
-        while work < limits::APPLY_WORK_MAX / 4 {
+        while work < STEP_WORK_MAX {
             if let Some(place) = draft.place {
                 let (some, next) = self.sessions.some(place);
                 draft.client_ids.extend(some.map(|session| session.client_id.clone()));
                 draft.place = next;
                 work += SessionPlace::WORK;
+            } else if let Some((client_id, from)) = draft.queue.take() {
+                work += self.write_queue(client_id, from, draft);
             } else if let Some(client_id) = draft.client_ids.pop_first() {
-                let Some(session) = self.sessions.get(&client_id) else { continue };
-                write(&mut draft.sessions, &record(session, &mut draft.messages));
-                work += 1 + session.durable.subscriptions.len() + session.durable.queue.items().len();
+                work += self.write_session(client_id, draft);
             } else {
-                let (last, before) = (draft.last_topic.take(), draft.retained);
-                for retained in self.retained.after(last.as_deref()).take(limits::APPLY_WORK_MAX / 4) {
-                    write(&mut draft.retained_messages, &retained);
-                    draft.last_topic = Some(retained.0.topic.clone());
-                    draft.retained += 1;
+                match self.write_retained(draft) {
+                    0 => return Some(self.written(std::mem::take(draft))),
+                    more => work += more,
                 }
-                return (draft.retained == before).then(|| self.written(std::mem::take(draft)));
             }
         }
         None
@@ -236,8 +273,9 @@ impl StateMachine for Shard {
         shard.retained = Retained::restored(state.retained);
         shard.unassigned = state.unassigned;
         shard.publisher_epochs = PublisherEpochs::restored(state.publisher_epochs);
-        for record in state.sessions {
-            let mut session = session(record, &messages).ok_or_else(|| invalid("a message is missing".into()))?;
+        for (record, queue) in state.sessions {
+            let mut session =
+                session(record, queue, &messages).ok_or_else(|| invalid("a message is missing".into()))?;
             session.classify(&shard.queue_policy);
             shard.sessions.insert(session);
         }
@@ -259,15 +297,17 @@ impl StateMachine for Shard {
     }
 }
 
-/// A snapshot that is being written: of the sessions and the retained messages some in each turn, and then the rest.
+/// A snapshot that is being written: of the sessions, their queues and the retained messages some in each turn, and then the rest.
 pub struct Draft {
     /// Where to look for further client ids.
     place: Option<SessionPlace>,
     /// Those of the sessions that are not written yet.
     client_ids: BTreeSet<ClientId>,
-    sessions: Vec<u8>,
+    /// The session that was written last, and the index of the next item of its queue.
+    queue: Option<(ClientId, usize)>,
+    sessions: Chunks,
     messages: Messages,
-    retained_messages: Vec<u8>,
+    retained_messages: Chunks,
     /// Number of retained messages that are written, and the topic of the last.
     retained: usize,
     last_topic: Option<Arc<str>>,
@@ -278,31 +318,28 @@ impl Default for Draft {
         Draft {
             place: Some(SessionPlace::default()),
             client_ids: BTreeSet::new(),
-            sessions: Vec::new(),
+            queue: None,
+            sessions: Chunks::default(),
             messages: Messages::default(),
-            retained_messages: Vec::new(),
+            retained_messages: Chunks::default(),
             retained: 0,
             last_topic: None,
         }
     }
 }
 
-/// Appends a value. Encoding plain data to memory cannot fail.
-fn write(bytes: &mut Vec<u8>, value: &impl Serialize) {
-    bytes.extend(postcard::to_stdvec(value).unwrap_or_default());
-}
-
 #[derive(Default)]
 struct Messages {
     places: BlobIndex,
-    records: Vec<StoredRecord>,
+    /// A [`StoredRecord`] for each place.
+    records: Chunks,
 }
 
 impl Messages {
     fn place(&mut self, message: &Stored) -> usize {
         let (place, new) = self.places.place(message.kept());
         if new {
-            self.records.push(message.record());
+            self.records.push(&message.record());
         }
         place
     }
@@ -321,14 +358,17 @@ fn stored(spill_buffer: &SpillBuffer, records: &[StoredRecord], mut bytes: Bytes
     bytes.is_empty().then_some(messages)
 }
 
-fn record(session: &Session, messages: &mut Messages) -> SessionRecord {
-    let mut queued = |item: &Queued| QueuedRecord {
+fn queued_record(item: &Queued, messages: &mut Messages) -> QueuedRecord {
+    QueuedRecord {
         message: messages.place(&item.message),
         qos: item.qos,
         retain: item.retain,
         received: item.received,
         identifiers: item.identifiers.to_vec(),
-    };
+    }
+}
+
+fn record(session: &Session) -> SessionRecord {
     SessionRecord {
         client_id: session.client_id.clone(),
         epoch: session.epoch,
@@ -342,7 +382,6 @@ fn record(session: &Session, messages: &mut Messages) -> SessionRecord {
         will: session.durable.will.as_deref().cloned(),
         subscriptions: session.durable.subscriptions.clone(),
         first: session.durable.queue.first(),
-        queue: session.durable.queue.items().iter().map(|item| item.as_ref().map(&mut queued)).collect(),
         acknowledged_to: session.durable.queue.acknowledged_to(),
         swept_ms: session.durable.queue.swept_ms(),
         dropped: session.durable.dropped,
@@ -352,7 +391,7 @@ fn record(session: &Session, messages: &mut Messages) -> SessionRecord {
     }
 }
 
-fn session(record: SessionRecord, messages: &[Stored]) -> Option<Session> {
+fn session(record: SessionRecord, queue: Vec<Option<QueuedRecord>>, messages: &[Stored]) -> Option<Session> {
     let queued = |item: QueuedRecord| {
         Some(Queued {
             message: messages.get(item.message)?.clone(),
@@ -362,7 +401,7 @@ fn session(record: SessionRecord, messages: &[Stored]) -> Option<Session> {
             identifiers: item.identifiers.into(),
         })
     };
-    let items = record.queue.into_iter().map(|item| match item {
+    let items = queue.into_iter().map(|item| match item {
         None => Some(None),
         Some(item) => queued(item).map(Some),
     });

@@ -351,6 +351,34 @@ fn a_snapshot_is_written_in_steps_and_has_everything() {
             Message::new(MessageFields { retain: true, ..message(&format!("$kept/{number}"), "x").into_fields() });
         given.say(NODE_A, Command::Retain { message, publisher_epoch: 0 });
     }
+    assert_snapshot_takes_steps(&given, 8);
+}
+
+#[test]
+fn k13_a_snapshot_of_one_long_queue_is_written_in_steps() {
+    let mut given = Given::default();
+    let (epoch, _) = given.open(NODE_A, durable("c", 1));
+    given.subscribe("c", epoch, "t", QoS::AtLeastOnce);
+    for number in 0..20_000 {
+        given.publish("t", &number.to_string());
+    }
+    assert_snapshot_takes_steps(&given, 8);
+}
+
+#[test]
+fn k13_a_snapshot_of_a_few_large_retained_messages_is_written_in_steps() {
+    let mut given = Given::default();
+    for number in 0..10 {
+        let fields = message(&number.to_string(), &"x".repeat(500_000)).into_fields();
+        let message = Message::new(MessageFields { retain: true, ..fields });
+        given.say(NODE_A, Command::Retain { message, publisher_epoch: 0 });
+    }
+    assert_snapshot_takes_steps(&given, 10);
+}
+
+/// Asserts that a snapshot takes at least so many steps, and restores the same state.
+#[track_caller]
+fn assert_snapshot_takes_steps(given: &Given, least: usize) {
     let (mut draft, mut steps) = (Default::default(), 1);
     let image = loop {
         match given.shard.write_some(&mut draft) {
@@ -358,7 +386,7 @@ fn a_snapshot_is_written_in_steps_and_has_everything() {
             None => steps += 1,
         }
     };
-    assert!(steps >= 8, "{steps}");
+    assert!(steps >= least, "{steps}");
     let mut restored = Shard::default();
     restored.restore(&image.to_bytes()).unwrap();
     assert_eq!(restored.totals(), given.shard.totals());
