@@ -86,8 +86,10 @@ pub const LARGE_WILL_BYTES_MIN: usize = 4 << 10;
 pub const LARGE_WILLS_BYTES_MAX: usize = 128 << 10;
 /// So many bytes of them may wait in a worker. At the limit, CONNECT is refused: 0x89 Server busy.
 pub const WAITING_WILLS_BYTES_MAX: usize = 128 << 20;
-/// Subscriptions of ended sessions that a worker removes in one turn; fewer if they are long.
-pub const LEAVING_FILTERS_MAX: usize = 512;
+/// Subscriptions of ended sessions that a worker removes in one turn, counted as [`FILTER_WORK`] says.
+pub const LEAVING_WORK_MAX: u64 = 512 * FILTER_WORK;
+/// A session whose subscriptions count for no more loses them at the moment of its end.
+pub const SMALL_SESSION_WORK_MAX: u64 = 16 * FILTER_WORK;
 /// Filters of one UNSUBSCRIBE that the session does not have, but of which its shard is told: it may still have one whose SUBSCRIBE
 /// got no certain answer.
 pub const UNKNOWN_FILTERS_MAX: usize = 256;

@@ -74,8 +74,7 @@ pub(super) struct Core {
     /// Messages of that command that a subscriber has not taken yet, by their places.
     pub(super) held: Vec<u32>,
     pub(super) openings: Openings,
-    /// Ended sessions whose subscriptions are still to be removed.
-    pub(super) leaving: VecDeque<Leaving>,
+    pub(super) leaving: Leaving,
     /// Number of connections that have not started MQTT.
     pub(super) handshakes: usize,
     pub(super) random: SmallRng,
@@ -213,7 +212,7 @@ impl Core {
             commands: Commands::default(),
             restoring: None,
             openings: Openings::default(),
-            leaving: VecDeque::new(),
+            leaving: Leaving::default(),
             commands_wait: false,
             commands_after: None,
             held: Vec::new(),

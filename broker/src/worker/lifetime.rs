@@ -1,5 +1,7 @@
 //! How connections and sessions end.
 
+use std::collections::{BTreeSet, VecDeque};
+
 use super::core::Core;
 use super::events::Who;
 use super::subscribe::filter_work;
@@ -8,7 +10,7 @@ use crate::client_log::Happened;
 use crate::cluster_messages::{LeaseEnd, ToCluster};
 use crate::connection::{Pauses, State};
 use crate::identity::{ClientId, ConnectionId};
-use crate::limits::{FILTER_WORK, LEAVING_FILTERS_MAX};
+use crate::limits::{LEAVING_WORK_MAX, SMALL_SESSION_WORK_MAX};
 use crate::message::Subscription;
 use crate::protocol::{ConnAck, Disconnect, Explained, Packet, ReasonCode, Version, encode_explained};
 use crate::session::Session;
@@ -22,8 +24,17 @@ pub(super) const CUT_OFF: &str = "this node does not reach a majority of the clu
 /// The first byte of a CONNACK.
 const CONNACK: u8 = 0x20;
 
-/// An ended session, and the subscriptions whose routes are still there.
+/// Ended sessions whose routes are still to be removed.
+#[derive(Default)]
 pub(super) struct Leaving {
+    /// Oldest first.
+    sessions: VecDeque<EndedSession>,
+    /// The slots of their connections.
+    slots: BTreeSet<u32>,
+}
+
+/// An ended session, and the subscriptions whose routes are still there.
+struct EndedSession {
     slot: u32,
     client_id: ClientId,
     subscriptions: smallvec::IntoIter<[Subscription; 1]>,
@@ -159,7 +170,7 @@ impl Core {
 
     /// Removes a connection without a session.
     pub(super) fn remove(&mut self, slot: u32) {
-        if self.leaving.iter().any(|leaving| leaving.slot == slot)
+        if self.leaving.slots.contains(&slot)
             && let Some(connection) = self.connections.connections.get_mut(slot as usize)
         {
             // Some routes still name the slot: it must not get another connection yet.
@@ -181,26 +192,29 @@ impl Core {
         connection.wake();
     }
 
-    /// Removes the routes of an ended session. If there are very many, most go in the next turns. Shared subscriptions go at once:
-    /// their messages are for others.
+    /// Removes the routes of an ended session. Unless they are few and short, they go in the next turns: thousands of sessions may end
+    /// together. Shared subscriptions go at once: their messages are for others.
     fn leave_routes(&mut self, slot: u32, session: &mut Session) {
         let client_id = session.params.client_id.clone();
-        let many = session.subscriptions.len() > LEAVING_FILTERS_MAX;
+        let work: u64 = session.subscriptions.iter().map(|subscription| filter_work(&subscription.filter)).sum();
+        let many = work > SMALL_SESSION_WORK_MAX;
         let now = |subscription: &&Subscription| !many || shared_filter(&subscription.filter).is_some();
         for subscription in session.subscriptions.iter().filter(now) {
             self.connections.work += filter_work(&subscription.filter);
             self.unroute(slot, &client_id, &subscription.filter);
         }
         if many {
-            self.leaving.push_back(Leaving { slot, client_id, subscriptions: session.subscriptions.take_all() });
+            let subscriptions = session.subscriptions.take_all();
+            self.leaving.sessions.push_back(EndedSession { slot, client_id, subscriptions });
+            self.leaving.slots.insert(slot);
             self.connections.turn.ask();
         }
     }
 
     /// Goes on with the routes of ended sessions. True if some are left.
     pub(super) fn remove_some_routes(&mut self) -> bool {
-        let ends = self.work() + LEAVING_FILTERS_MAX as u64 * FILTER_WORK;
-        while let Some(mut leaving) = self.leaving.pop_front() {
+        let ends = self.work() + LEAVING_WORK_MAX;
+        while let Some(mut leaving) = self.leaving.sessions.pop_front() {
             while self.work() < ends
                 && let Some(subscription) = leaving.subscriptions.next()
             {
@@ -208,10 +222,11 @@ impl Core {
                 self.unroute(leaving.slot, &leaving.client_id, &subscription.filter);
             }
             if leaving.subscriptions.len() > 0 {
-                self.leaving.push_front(leaving);
+                self.leaving.sessions.push_front(leaving);
                 return true;
             }
             let slot = leaving.slot;
+            self.leaving.slots.remove(&slot);
             if self
                 .connections
                 .connections

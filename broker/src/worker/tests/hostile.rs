@@ -240,6 +240,33 @@ fn k13_a_session_with_thousands_of_filters_comes_and_goes_in_several_turns() {
 }
 
 #[test]
+fn k13_sessions_with_long_filters_that_end_together_go_in_several_turns() {
+    const CLIENTS: usize = 20;
+    const FILTERS: usize = 30;
+    run_test(async {
+        let node = Node::start(1);
+        let mut other = node.connect(0, Version::V5, "other").await;
+        let mut clients = Vec::new();
+        for owner in 0..CLIENTS {
+            let mut client = node.connect(0, Version::V5, &format!("gateway {owner}")).await;
+            for number in 0..FILTERS {
+                client.subscribe(&format!("{owner}/{number:0>4000}"), QoS::AtMostOnce, 0).await;
+            }
+            clients.push(client);
+        }
+        let removed = |cluster: &Cluster| {
+            cluster.told.iter().filter(|told| matches!(told, ToCluster::Route { wanted: false, .. })).count()
+        };
+        drop(clients);
+        other.expect_nothing().await;
+        let before_answer = removed(&node.cluster.borrow());
+        assert!(before_answer < CLIENTS * FILTERS / 2, "another client waited for {before_answer} filters");
+        node.until("all are removed", |cluster| removed(cluster) == CLIENTS * FILTERS).await;
+        assert_eq!(node.counters(0).await.connections, 1);
+    });
+}
+
+#[test]
 fn k13_few_large_wills_are_on_their_way_at_a_time() {
     const CLIENTS: usize = 40;
     run_test(async {
