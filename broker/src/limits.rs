@@ -38,7 +38,7 @@ pub const RESERVED_DESCRIPTORS_SHARE: u64 = 2;
 pub const ACCEPTED_MAX: usize = 1024;
 /// How long a thread serves those who have not logged in, or ask the admin port, before its other tasks have their turn. What was begun
 /// is done to the end of its step.
-pub const STRANGERS_TURN: std::time::Duration = std::time::Duration::from_millis(1);
+pub const STRANGERS_TURN: std::time::Duration = std::time::Duration::from_micros(200);
 /// Accepted connections that a worker takes before its other tasks have their turn.
 pub const ACCEPTED_TURN_ITEMS: usize = 16;
 /// Bytes of the first message of a TLS handshake; the largest that clients send have some 2 KiB. Connections with longer ones are
