@@ -90,14 +90,6 @@ impl<T: PartialEq> PartialEq for BlockDeque<T> {
     }
 }
 
-impl<T> FromIterator<T> for BlockDeque<T> {
-    fn from_iter<I: IntoIterator<Item = T>>(items: I) -> Self {
-        let mut all = BlockDeque::new();
-        items.into_iter().for_each(|item| all.push_back(item));
-        all
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -121,7 +113,6 @@ mod tests {
                 prop_assert_eq!(deque.get_mut(index), plain.get_mut(index));
                 prop_assert!(deque.iter().eq(&plain));
                 prop_assert!(deque.iter_from(index).eq(plain.iter().enumerate().skip(index)));
-                prop_assert_eq!(&deque, &plain.iter().copied().collect());
                 let room = deque.front.capacity() + deque.blocks.iter().map(Vec::capacity).sum::<usize>();
                 prop_assert!(room <= deque.len() + 2 * BLOCK_ITEMS, "room for {} items", room);
             }

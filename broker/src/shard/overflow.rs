@@ -52,9 +52,9 @@ fn droppable_from(session: &Session) -> u64 {
 }
 
 /// Removes the expired messages of a queue and counts them: once a second at most, since that goes through the whole queue.
-pub(super) fn remove_expired(session: &mut Session, totals: &mut QueueTotals, now_ms: u64) -> u64 {
+pub(super) fn remove_expired(session: &mut Session, totals: &mut QueueTotals, now_ms: u64, work: &mut usize) -> u64 {
     let (from, sent_to) = (droppable_from(session), session.durable.sent_to);
-    let expired = session.durable.queue.take_expired(from, sent_to, now_ms);
+    let expired = session.durable.queue.take_expired(from, sent_to, now_ms, work);
     for queued in &expired {
         totals.subtract(session.account(), queued);
     }
@@ -118,7 +118,7 @@ impl Shard {
         let mut fits = has_room(session, &self.queued);
         if !fits {
             let (from, sent_to) = (droppable_from(session), session.durable.sent_to);
-            self.dropped_queue_expired += remove_expired(session, &mut self.queued, self.now_ms);
+            self.dropped_queue_expired += remove_expired(session, &mut self.queued, self.now_ms, &mut self.work);
             while policy.is_full(session, bytes) && policy.overflow == Overflow::DropOldest {
                 let span = session.durable.queue.next() - session.durable.queue.first();
                 // If the oldest messages stay in flight for long, dropping those behind them leaves gaps.

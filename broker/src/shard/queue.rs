@@ -14,6 +14,8 @@ use crate::sparse::EmptyValue;
 
 /// Deliveries for which there is room before it is known how large they are.
 const DELIVERIES_EXPECTED: usize = 64;
+/// A search through so many items counts for one in [`limits::APPLY_WORK_MAX`].
+const SEARCHED_ITEMS_PER_WORK: usize = 16;
 
 /// A queued message. All queues of the shard share the message itself.
 #[derive(Clone, Debug, PartialEq)]
@@ -171,18 +173,25 @@ pub(super) struct Queue {
     over_behind: u64,
     /// When expired messages were last removed.
     swept_ms: u64,
-    /// From which number the oldest message was last dropped, and up to which number nothing there can be dropped.
-    looked_at: LookedAt,
+    looked_at: Cached<LookedAt>,
+    /// No message expires before this time.
+    earliest_expiry_ms: Cached<u64>,
+    /// Number of messages of shared subscriptions.
+    shared: usize,
 }
 
-/// A cache for speed: without it the result is the same.
-#[derive(Clone, Copy, Debug, Default)]
+/// From which number the oldest message was last dropped, and up to which number nothing there can be dropped.
+#[derive(Clone, Copy, Debug)]
 struct LookedAt {
     from: u64,
     to: u64,
 }
 
-impl PartialEq for LookedAt {
+/// A value that only saves time. It may differ between replicas; no result does.
+#[derive(Clone, Copy, Debug)]
+struct Cached<T>(T);
+
+impl<T> PartialEq for Cached<T> {
     fn eq(&self, _: &Self) -> bool {
         true
     }
@@ -206,30 +215,21 @@ impl Queue {
             acknowledged_to: 0,
             over_behind: 0,
             swept_ms: 0,
-            looked_at: LookedAt { from: 0, to: 0 },
+            looked_at: Cached(LookedAt { from: 0, to: 0 }),
+            earliest_expiry_ms: Cached(u64::MAX),
+            shared: 0,
         }
     }
 
     /// Restores a queue from a snapshot.
-    pub(super) fn restored(
-        first: u64,
-        items: BlockDeque<Option<Queued>>,
-        acknowledged_to: u64,
-        swept_ms: u64,
-    ) -> Queue {
-        let bytes = items.iter().flatten().map(Queued::size).sum();
-        let count = items.iter().flatten().count();
-        let over_behind = 0;
-        let mut queue = Queue {
-            first,
-            items,
-            count,
-            bytes,
-            acknowledged_to,
-            over_behind,
-            swept_ms,
-            looked_at: LookedAt::default(),
-        };
+    pub(super) fn restored(first: u64, items: Vec<Option<Queued>>, acknowledged_to: u64, swept_ms: u64) -> Queue {
+        let mut queue = Queue { first, acknowledged_to, swept_ms, ..Queue::new() };
+        for item in items {
+            match item {
+                Some(queued) => queue.push(queued),
+                None => queue.items.push_back(None),
+            }
+        }
         queue.over_behind = queue.over_between(first, acknowledged_to + 1);
         queue
     }
@@ -261,6 +261,11 @@ impl Queue {
     pub(super) fn count_below(&self, number: u64) -> usize {
         let count = usize::try_from(number.saturating_sub(self.first)).unwrap_or(usize::MAX);
         self.items.iter().take(count).flatten().count()
+    }
+
+    /// Whether it has a message of a shared subscription.
+    pub(super) fn has_shared(&self) -> bool {
+        self.shared > 0
     }
 
     /// When expired messages were last removed.
@@ -304,41 +309,54 @@ impl Queue {
     pub(super) fn push(&mut self, queued: Queued) {
         self.bytes += queued.size();
         self.count += 1;
+        self.shared += usize::from(queued.message.is_for_one());
+        self.earliest_expiry_ms.0 = self.earliest_expiry_ms.0.min(queued.message.expires_at_ms());
         self.items.push_back(Some(queued));
     }
 
     /// Takes out the oldest message from number `from` on that is not in the middle of an exchange.
     pub(super) fn take_oldest(&mut self, from: u64, sent_to: u64) -> Option<Queued> {
-        let begin = if self.looked_at.from <= from { self.looked_at.to.max(from) } else { from };
+        let Cached(looked_at) = self.looked_at;
+        let begin = if looked_at.from <= from { looked_at.to.max(from) } else { from };
         let skip = usize::try_from(begin.saturating_sub(self.first)).unwrap_or(usize::MAX);
         let found = self.items.iter_from(skip).find_map(|(place, item)| {
             let number = self.first + place as u64;
             item.as_ref().is_some_and(|queued| may_drop(queued, number, sent_to)).then_some(number)
         });
-        self.looked_at = LookedAt { from, to: found.map_or(self.next(), |number| number + 1) };
+        self.looked_at.0 = LookedAt { from, to: found.map_or(self.next(), |number| number + 1) };
         self.remove(found?)
     }
 
     /// Takes out what has expired from number `from` on and is not in the middle of an exchange. Nothing if it was looked
-    /// through a moment ago.
-    pub(super) fn take_expired(&mut self, from: u64, sent_to: u64, now_ms: u64) -> Vec<Queued> {
+    /// through a moment ago. Adds the cost of the search to `work`.
+    pub(super) fn take_expired(&mut self, from: u64, sent_to: u64, now_ms: u64, work: &mut usize) -> Vec<Queued> {
         if now_ms < self.swept_ms.saturating_add(limits::QUEUE_SWEEP_MS) {
             return Vec::new();
         }
         self.swept_ms = now_ms;
-        let skip = usize::try_from(from.saturating_sub(self.first)).unwrap_or(usize::MAX);
-        let numbers = self.items.iter_from(skip).filter_map(|(place, item)| {
-            let (queued, number) = (item.as_ref()?, self.first + place as u64);
-            (queued.message.expires_at_ms() <= now_ms && may_drop(queued, number, sent_to)).then_some(number)
-        });
-        let numbers: Vec<u64> = numbers.collect();
-        numbers.into_iter().filter_map(|number| self.remove(number)).collect()
+        if now_ms < self.earliest_expiry_ms.0 {
+            return Vec::new();
+        }
+        let (mut expired, mut earliest_ms) = (Vec::new(), u64::MAX);
+        for (item, number) in self.items.iter().zip(self.first..) {
+            let Some(queued) = item else { continue };
+            let expires_at_ms = queued.message.expires_at_ms();
+            if expires_at_ms <= now_ms && number >= from && may_drop(queued, number, sent_to) {
+                expired.push(number);
+            } else {
+                earliest_ms = earliest_ms.min(expires_at_ms);
+            }
+        }
+        self.earliest_expiry_ms.0 = earliest_ms;
+        *work += self.items.len() / SEARCHED_ITEMS_PER_WORK + expired.len();
+        expired.into_iter().filter_map(|number| self.remove(number)).collect()
     }
 
     fn remove(&mut self, number: u64) -> Option<Queued> {
         let place = usize::try_from(number.checked_sub(self.first)?).ok()?;
         let taken = self.items.get_mut(place)?.take()?;
         self.count -= 1;
+        self.shared -= usize::from(taken.message.is_for_one());
         self.bytes -= taken.size();
         self.over_behind += u64::from(number <= self.acknowledged_to);
         while let Some(None) = self.items.get(0) {

@@ -82,7 +82,7 @@ impl Session {
                 effects.push(Effect::RouteRemoved(member(old)));
             }
         }
-        if !connected && self.durable.queue.items().iter().flatten().any(|queued| queued.message.is_for_one()) {
+        if !connected && self.durable.queue.has_shared() {
             effects.push(Effect::Unassigned);
         }
     }

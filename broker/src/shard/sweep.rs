@@ -42,7 +42,7 @@ impl Shard {
         let next = self.sessions.change_some(sweep.place, 1, |session| {
             if session.durable.queue.len() > 0 {
                 self.work += session.durable.queue.items().len();
-                self.dropped_queue_expired += remove_expired(session, &mut self.queued, self.now_ms);
+                self.dropped_queue_expired += remove_expired(session, &mut self.queued, self.now_ms, &mut self.work);
                 let left = session.durable.queue.items().iter().flatten();
                 earliest_ms = left.map(|queued| queued.message.expires_at_ms()).fold(earliest_ms, u64::min);
             }

@@ -87,6 +87,24 @@ fn what_has_expired_counts_for_nothing() {
 }
 
 #[test]
+fn k13_a_full_queue_is_searched_only_when_a_message_may_have_expired() {
+    const COUNT: u64 = 3_200;
+    let mut given = Given::default();
+    given.queues(Overflow::DropOldest, COUNT, 1 << 20);
+    forgotten(&mut given, "c", 1);
+    for expires_at_ms in std::iter::repeat_n(None, COUNT as usize).chain([Some(9_000), Some(5_000)]) {
+        let message = Message::new(MessageFields { expires_at_ms, ..message("t", "x").into_fields() });
+        given.say(NODE_B, Command::Publish(message));
+    }
+    for (now_ms, searches, expired) in [(2_000, false, 0), (5_000, true, 1), (7_000, false, 1), (9_000, true, 2)] {
+        given.now_ms = now_ms;
+        given.publish("t", "x");
+        let seen = (given.shard.work > 100, given.shard.totals().dropped_queue_expired);
+        assert_eq!(seen, (searches, expired), "at {now_ms}");
+    }
+}
+
+#[test]
 fn what_may_be_in_flight_stays_and_is_not_counted_while_the_client_is_connected() {
     let mut given = Given::default();
     given.queues(Overflow::DropOldest, 3, 1 << 20);
