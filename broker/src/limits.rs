@@ -96,6 +96,8 @@ pub const UNKNOWN_FILTERS_MAX: usize = 256;
 /// Bytes that a worker writes to its clients in one go. Beyond it, clients with more than
 /// [`SMALL_OUTPUT_BYTES`] to get wait for their next turn.
 pub const FLUSH_BYTES_MAX: u64 = 1 << 20;
+/// Connections that a worker writes to in one go: about 3 ms. Beyond it, messages wait for their next turn, and answers do not.
+pub const FLUSH_CONNECTIONS_MAX: usize = 512;
 /// So much is written at once, however much others get.
 pub const SMALL_OUTPUT_BYTES: usize = 4 << 10;
 /// Milliseconds of one tick of a worker's timer, which is the precision of keep-alive and time-outs.

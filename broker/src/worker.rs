@@ -157,7 +157,8 @@ pub async fn run(config: WorkerConfig, channels: WorkerChannels) {
     let mut tasks = Tasks { worker: worker.clone(), handles: Vec::new() };
     tasks.add({
         let worker = worker.clone();
-        async move { poll_fn(|context| worker.core.borrow_mut().poll_flush(context)).await }
+        // The flush has bounds of its own. Under tokio's budget, every TLS connection after the 128th would seem blocked.
+        tokio::task::coop::unconstrained(poll_fn(move |context| worker.core.borrow_mut().poll_flush(context)))
     });
     tasks.add({
         let worker = worker.clone();

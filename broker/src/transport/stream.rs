@@ -51,7 +51,6 @@ impl Stream {
     /// Writes as much as the stream accepts. If it accepts nothing, `context` is woken when it does.
     pub fn poll_write(&mut self, context: &mut Context<'_>, slices: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
         match self {
-            // `poll_write_vectored` would use up the budget of the task that runs the flush.
             Stream::Tcp(stream) => loop {
                 let written = match slices {
                     // A single buffer is the common case, and this system call is faster.

@@ -8,7 +8,8 @@ use super::lifetime::acknowledge;
 use crate::cluster_messages::{LeaseEnd, ToCluster, ToWorker};
 use crate::connection::{Connection, Pauses, State};
 use crate::identity::ConnectionId;
-use crate::limits::{FLUSH_BYTES_MAX, PUMPS_PER_TURN_MAX, SMALL_OUTPUT_BYTES};
+use crate::limits::{FLUSH_BYTES_MAX, FLUSH_CONNECTIONS_MAX, PUMPS_PER_TURN_MAX, SMALL_OUTPUT_BYTES};
+use crate::protocol::PacketType;
 use crate::shared_subscription::MessageLease;
 use crate::transport::poll_after_others;
 
@@ -77,7 +78,7 @@ impl EndOfTurn {
     }
 }
 
-/// Connections that get much, and wait until others were served.
+/// Connections that get much, or a message for thousands, and wait until others were served.
 #[derive(Default)]
 pub(super) struct LargeOutputs {
     slots: VecDeque<u32>,
@@ -122,8 +123,9 @@ impl Core {
         }
         let enough = self.connections.counters.bytes_sent + FLUSH_BYTES_MAX;
         self.write_large_outputs(enough);
-        for slot in dirty.drain(..) {
-            if self.connections.counters.bytes_sent >= enough && self.gets_much(slot) {
+        for (before, slot) in dirty.drain(..).enumerate() {
+            let is_too_much = self.connections.counters.bytes_sent >= enough && self.gets_much(slot);
+            if is_too_much || (before >= FLUSH_CONNECTIONS_MAX && self.gets_message_next(slot)) {
                 self.large_outputs.slots.push_back(slot);
             } else {
                 self.flush_connection(slot);
@@ -149,9 +151,11 @@ impl Core {
         Poll::Pending
     }
 
-    /// Writes what earlier flushes have left, until so many bytes were sent.
+    /// Writes what earlier flushes have left, until so many bytes were sent or enough connections were served.
     fn write_large_outputs(&mut self, enough: u64) {
+        let last = self.large_outputs.gone + FLUSH_CONNECTIONS_MAX as u64;
         while self.connections.counters.bytes_sent < enough
+            && self.large_outputs.gone < last
             && let Some(slot) = self.large_outputs.pop()
         {
             self.flush_connection(slot);
@@ -163,6 +167,16 @@ impl Core {
         self.connections.connections.get(slot as usize).is_some_and(|connection| {
             !connection.blocked
                 && (connection.output.len() > SMALL_OUTPUT_BYTES || self.connections.something_waits(slot))
+        })
+    }
+
+    /// Whether the output of the open connection at `slot` begins with a PUBLISH, and not with an answer that its client waits for.
+    fn gets_message_next(&self, slot: u32) -> bool {
+        self.connections.connections.get(slot as usize).is_some_and(|connection| {
+            let is_publish = |first: u8| first >> 4 == PacketType::Publish as u8;
+            !connection.blocked
+                && matches!(connection.state, State::Open(_))
+                && connection.output.next_byte().is_some_and(is_publish)
         })
     }
 

@@ -360,6 +360,29 @@ fn k13_a_large_message_for_many_lets_others_have_their_turn() {
 }
 
 #[test]
+fn k13_a_small_message_for_thousands_lets_others_have_their_turn() {
+    const COUNT: usize = 6_000;
+    run_test(async {
+        let node = Node::start(1);
+        let mut subscribers = Vec::new();
+        for number in 0..COUNT {
+            let mut subscriber = node.connect(0, Version::V5, &format!("subscriber {number}")).await;
+            subscriber.subscribe("a", QoS::AtMostOnce, 0).await;
+            subscribers.push(subscriber);
+        }
+        let mut publisher = node.connect(0, Version::V5, "publisher").await;
+        let mut other = node.connect(0, Version::V5, "other").await;
+        publisher.publish(QoS::AtMostOnce, 0, "a", "news").await;
+        subscribers[0].expect_payload("news").await;
+        other.expect_nothing().await;
+        assert!(!subscribers[COUNT - 1].has_received(), "another client waited for all of them");
+        for subscriber in &mut subscribers[1..] {
+            subscriber.expect_payload("news").await;
+        }
+    });
+}
+
+#[test]
 fn k13_an_acknowledgement_passes_very_many_messages_of_others() {
     run_test(async {
         let node = Node::start(1);
