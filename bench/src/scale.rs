@@ -24,7 +24,7 @@ pub use growth::Growth;
 pub use picture::picture;
 
 /// Explains the headings of the results.
-pub const LEGEND: &str = "A wait is that of another client for the PUBACK of a stored message; p99: 99 of 100 within.";
+pub const LEGEND: &str = "A wait is that of another client for the PUBACK of a stored message; p99: 99 of 100 within. A snapshot of 0 ms: none reached 1 MiB.";
 
 /// Clients that a thread connects before it closes their connections.
 const BATCH: usize = 1000;
