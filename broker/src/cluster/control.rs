@@ -13,3 +13,4 @@ pub mod state;
 pub mod status;
 pub(super) mod survival;
 pub(super) mod time;
+pub(super) mod view;

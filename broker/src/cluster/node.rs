@@ -36,6 +36,7 @@ use crate::cluster::control::rpc::ControlRequest;
 use crate::cluster::control::state::{Control, ControlAnswer, ControlCommand};
 use crate::cluster::control::status::{DamagedReplica, Overview, Report, Stage, Status};
 use crate::cluster::control::time::TimeReport;
+use crate::cluster::control::view::ControlView;
 use crate::cluster::node::api::{ClusterConfig, Inquiry};
 use crate::cluster::routing::forwards::Forwards;
 use crate::cluster::routing::inbound::{Inbound, InboundAnswer, InboundNews};
@@ -118,7 +119,9 @@ pub(super) struct ClusterNode {
     takes_over: Cell<bool>,
     /// Members from which it has tried to lately, and when.
     tried_to_take_over: RefCell<BTreeMap<NodeIncarnation, Instant>>,
+    /// This node's replica of the control group. Only a leader reads its state; all else reads `view`.
     control: RefCell<Option<Group<Control>>>,
+    view: RefCell<ControlView>,
     replicas: RefCell<BTreeMap<GroupId, Rc<dyn Replica>>>,
     /// Groups whose replica is starting or stopping, or whose members are being changed.
     busy: RefCell<BTreeSet<GroupId>>,
@@ -151,7 +154,7 @@ pub(super) struct ClusterNode {
     /// Ended incarnations that the shards have been told about.
     ended_told: RefCell<BTreeSet<NodeIncarnation>>,
     /// The latest version of the control state that this incarnation has acted on. The version goes back when the
-    /// replica restarts.
+    /// replica is rebuilt.
     counted: Cell<u64>,
     /// The version of the control state at which this incarnation joined.
     joined: Cell<Option<u64>>,
@@ -262,6 +265,7 @@ impl ClusterNode {
                 takes_over: Cell::new(false),
                 tried_to_take_over: RefCell::default(),
                 control: RefCell::default(),
+                view: RefCell::default(),
                 replicas: RefCell::default(),
                 busy: RefCell::default(),
                 moved_since: RefCell::default(),
@@ -435,10 +439,14 @@ impl ClusterNode {
         self.links.me()
     }
 
-    /// Reads the control state, if this node has a replica of it.
+    /// Reads the latest control state that this node knows, if it has a replica.
     fn with_control<T>(&self, read: impl FnOnce(&Control) -> T) -> Option<T> {
-        let control = self.control.borrow();
-        control.as_ref().map(|group| group.with(read))
+        self.view.borrow().latest().map(read)
+    }
+
+    /// The same, unless that state is known to be behind the cluster's.
+    fn with_current_control<T>(&self, read: impl FnOnce(&Control) -> T) -> Option<T> {
+        self.view.borrow().current().map(read)
     }
 
     /// Handles a message from a worker.

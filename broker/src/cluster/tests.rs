@@ -25,6 +25,7 @@ use crate::shard::{Outcome, Refusal};
 use crate::storage::{Disk, Faults, Health, Log, MemoryDisk, Options, SimulatedDisk};
 
 mod carriage;
+mod full_disk;
 mod membership;
 mod rebuilding;
 mod recovering;

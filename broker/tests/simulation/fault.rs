@@ -34,6 +34,8 @@ pub(crate) enum Fault {
     Flap,
     /// The disk of one host is slow.
     SlowDisk,
+    /// The disk of one host is full, while the control group writes, too.
+    FullDisk,
     /// The network is slow.
     SlowNetwork,
     /// The network loses packets.
@@ -54,7 +56,7 @@ pub(crate) enum Fault {
 
 impl Fault {
     /// Every kind, and how often it is drawn: what takes many seconds, less.
-    pub(crate) const ALL: [(Fault, u64); 18] = [
+    pub(crate) const ALL: [(Fault, u64); 19] = [
         (Fault::Kill, 4),
         (Fault::PowerCut, 4),
         (Fault::Blackout, 4),
@@ -65,6 +67,7 @@ impl Fault {
         (Fault::ThreeParts, 4),
         (Fault::Flap, 4),
         (Fault::SlowDisk, 4),
+        (Fault::FullDisk, 4),
         (Fault::SlowNetwork, 2),
         (Fault::Loss, 2),
         (Fault::ClockJump, 4),
@@ -148,6 +151,13 @@ pub(crate) async fn inflict(world: &World, brokers: &Rc<Brokers>, fault: Fault) 
             world.slow_disk(host, Duration::from_millis(world.draw(50..800)));
             world.wait_ms(500..3_000).await;
             world.repair_disk(host);
+        }
+        Fault::FullDisk => {
+            world.fill_disk(host, true);
+            world.wait_ms(0..1_000).await;
+            brokers.set_factor(None).await;
+            world.wait_ms(0..2_000).await;
+            world.fill_disk(host, false);
         }
         Fault::SlowNetwork => {
             world.slow_network(world.draw(5_000..80_000));

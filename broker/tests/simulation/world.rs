@@ -325,6 +325,14 @@ impl World {
         self.note(format_args!("an operation of the disk of {host} takes up to {delay_max:?}"));
     }
 
+    /// Takes all free space of a host's disk, or gives it back.
+    pub(crate) fn fill_disk(&self, host: &str, full: bool) {
+        if let Some(disk) = self.disk(host) {
+            disk.set_capacity_bytes(if full { 0 } else { u64::MAX });
+        }
+        self.note(format_args!("the disk of {host} {}", if full { "is full" } else { "has space" }));
+    }
+
     /// Sets the disk of a host back to what it was by default.
     pub(crate) fn repair_disk(&self, host: &str) {
         self.slow_disk(host, DISK_DELAY_MAX);

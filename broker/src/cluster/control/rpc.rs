@@ -111,7 +111,14 @@ pub(crate) enum ControlResponse {
         cluster: u64,
     },
     /// The lease is renewed, counted from when the renewal was sent.
-    Renewed(Overview, ClusterTime),
+    Renewed {
+        /// What the members have reported.
+        overview: Overview,
+        /// The leader's clocks.
+        time: ClusterTime,
+        /// The version of the leader's control state.
+        version: u64,
+    },
     /// The configuration that removed the sender from the group: it must erase its data before it can become a member
     /// again. `None`: it is or may be a member.
     Removed(Option<Removal>),

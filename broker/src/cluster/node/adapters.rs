@@ -78,7 +78,7 @@ impl Mesh for ClusterNode {
 
 impl Directory for ClusterNode {
     fn shards(&self) -> u16 {
-        self.with_control(|control| control.shards).unwrap_or(0)
+        self.view.borrow().shards()
     }
 
     fn leader(&self, shard: ShardId) -> Option<(NodeId, u64)> {
@@ -90,7 +90,7 @@ impl Directory for ClusterNode {
     }
 
     fn queues(&self) -> Option<QueuePolicy> {
-        self.with_control(|control| control.queues.clone())
+        self.with_current_control(|control| control.queues.clone())
     }
 
     fn is_memory_scarce(&self) -> bool {

@@ -105,7 +105,8 @@ impl ClusterNode {
         let wall_ms = self
             .walls_ahead_ms()
             .map_or_else(|| self.clock.wall_ms(), |ahead_ms| cluster_ms.saturating_add_signed(ahead_ms));
-        Ok(ControlResponse::Renewed(self.gather(), ClusterTime { cluster_ms, wall_ms }))
+        let version = control.with(|control| control.version);
+        Ok(ControlResponse::Renewed { overview: self.gather(), time: ClusterTime { cluster_ms, wall_ms }, version })
     }
 
     /// Agrees on the cluster's time from the reports of a majority of the voters.

@@ -110,6 +110,7 @@ impl ClusterNode {
     /// This incarnation is a member from this version of the control state on; asks all linked peers for their routes.
     pub(super) fn belongs_from(&self, version: u64) {
         self.joined.set(Some(version));
+        self.view.borrow_mut().leader_has(version);
         self.serves_since.set(self.serves_since.get().or(Some(Instant::now())));
         self.forget_routes();
         (self.config.founded)();
@@ -215,7 +216,8 @@ impl ClusterNode {
                     continue;
                 }
                 match reply {
-                    Some(ControlResponse::Renewed(overview, time)) => {
+                    Some(ControlResponse::Renewed { overview, time, version }) => {
+                        self.view.borrow_mut().leader_has(version);
                         self.note_promises(&overview);
                         *self.overview.borrow_mut() = overview;
                         self.renewed(sent_ms, time);
@@ -275,7 +277,7 @@ impl ClusterNode {
     }
 
     pub(super) fn is_alone(&self) -> bool {
-        self.with_control(|control| control.members.len() == 1) == Some(true)
+        self.with_current_control(|control| control.members.len() == 1) == Some(true)
     }
 
     /// Tells the workers until when they may acknowledge.
@@ -422,6 +424,9 @@ impl ClusterNode {
             }
         }
         // While the replica starts there is nothing to read yet; the start calls this function again.
+        if let Some(replica) = &*self.control.borrow() {
+            replica.with(|control| self.view.borrow_mut().update(control));
+        }
         let Some((reachable, addresses, ended, version)) = self.with_control(|control| {
             // This replica may learn late that an incarnation has ended whose successor has already announced its
             // routes.
@@ -440,7 +445,7 @@ impl ClusterNode {
         }) else {
             return;
         };
-        // A replica that restarts reports old members once more, although routes have reached other members since.
+        // A replica that is rebuilt reports old members once more, although routes have reached other members since.
         if version < self.counted.get() {
             return;
         }

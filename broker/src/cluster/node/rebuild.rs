@@ -103,6 +103,7 @@ impl ClusterNode {
                 // Without the control state this node does not know the members. It learns them again like a node that
                 // has just joined.
                 *self.control.borrow_mut() = None;
+                self.view.borrow_mut().forget();
                 self.joined.set(None);
                 self.forget_routes();
                 self.set_serving(false);

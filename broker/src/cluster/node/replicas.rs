@@ -218,7 +218,12 @@ impl ClusterNode {
         let me = self.myself().node;
         let replication_status = replica.replication_status();
         let usable = |node: NodeId| node == me || self.links.peer(node).is_some();
-        let target = self.with_control(|control| target(control, group, &replication_status.voters));
+        let target = |control: &Control| target(control, group, &replication_status.voters);
+        let target = match group.shard() {
+            // An earlier placement may have a single replica.
+            Some(_) => self.with_current_control(target),
+            None => self.with_control(target),
+        };
         let target = target.map(|target| target.without(&self.excluded_from(group), &replication_status));
         let mut step = match target {
             Some(target) if !target.voters.is_empty() => {

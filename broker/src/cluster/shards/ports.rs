@@ -49,7 +49,7 @@ pub(crate) trait Mesh {
 
 /// The cluster's members, placement and leaders, as this node knows them now.
 pub(crate) trait Directory {
-    /// Number of shards; 0 while the cluster is not known.
+    /// Number of shards; 0 until the cluster is known, and never again after that.
     fn shards(&self) -> u16;
 
     /// The last known leader of `shard` and its term. It may have been replaced since.
@@ -58,7 +58,7 @@ pub(crate) trait Directory {
     /// The other members that may accept publishes.
     fn members(&self) -> BTreeSet<NodeId>;
 
-    /// The limits of the session queues; `None` while they are not known.
+    /// The limits of the session queues; `None` while this node may know only earlier ones.
     fn queues(&self) -> Option<QueuePolicy>;
 
     /// Whether so much of this process's memory is in use that users must leave some to others.

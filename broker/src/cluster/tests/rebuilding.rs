@@ -10,7 +10,7 @@ use crate::storage::{Crash, Faults, SimulatedDisk};
 const SHARD: GroupId = GroupId(1);
 
 /// A cluster of three nodes on simulated disks, with three replicas of each shard.
-async fn start(cluster: &mut Cluster) -> BTreeMap<&'static str, SimulatedDisk> {
+pub(super) async fn start(cluster: &mut Cluster) -> BTreeMap<&'static str, SimulatedDisk> {
     let mut disks = BTreeMap::new();
     for (index, name) in ["a", "b", "c"].into_iter().enumerate() {
         let disk = SimulatedDisk::new(index as u64, Faults::default());
