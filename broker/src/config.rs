@@ -205,6 +205,7 @@ impl Config {
             workers: workers(run.workers, node.workers)?,
             queue_memory_bytes: queue_memory_bytes(node.queue_memory_bytes)?,
             storage: storage::place(run, &node_name, file.data_dir, file.storage.unwrap_or_default())?,
+            cluster: file.cluster.map(|cluster| peers(run.advertise.clone(), &node_name, cluster)).transpose()?,
             node_name,
             listeners,
             password_file,
@@ -227,7 +228,6 @@ impl Config {
             )?,
             telemetry: telemetry::spans(file.telemetry.unwrap_or_default())?,
             admin: admin(run.admin.as_deref(), file.admin)?,
-            cluster: file.cluster.map(|cluster| peers(run.advertise.clone(), cluster)).transpose()?,
             replication_factor: match replication.factor {
                 None => None,
                 Some(factor @ (1 | 3 | 5)) => Some(factor as u8),
@@ -381,7 +381,7 @@ fn admin(flag: Option<&str>, file: Option<file::Admin>) -> Result<Option<Admin>,
     }))
 }
 
-fn peers(flag: Option<String>, file: file::Cluster) -> Result<Peers, ConfigError> {
+fn peers(flag: Option<String>, node_name: &str, file: file::Cluster) -> Result<Peers, ConfigError> {
     listen::socket_address("cluster.listen", &file.listen)?;
     let key = if flag.is_some() { "--advertise (or MQTT_BROKER_ADVERTISE)" } else { "cluster.advertise" };
     let advertise = flag.or(file.advertise).unwrap_or_else(|| file.listen.clone());
@@ -400,6 +400,7 @@ fn peers(flag: Option<String>, file: file::Cluster) -> Result<Peers, ConfigError
             return Err(ConfigError::value("cluster.tls.names", format!("{name:?}"), remedy));
         }
     }
+    let own = |path: PathBuf| path.to_str().map(|text| text.replace("%n", node_name).into()).unwrap_or(path);
     Ok(Peers {
         names,
         listen: file.listen,
@@ -408,8 +409,8 @@ fn peers(flag: Option<String>, file: file::Cluster) -> Result<Peers, ConfigError
         bootstrap: file.bootstrap,
         bootstrap_marker: file.bootstrap_marker,
         ca_file: file.tls.ca_file,
-        cert_file: file.tls.cert_file,
-        key_file: file.tls.key_file,
+        cert_file: own(file.tls.cert_file),
+        key_file: own(file.tls.key_file),
     })
 }
 

@@ -420,10 +420,10 @@ pub struct PeerTls {
     /// Certificate authority of the nodes (PEM).
     /// Default: required.
     pub ca_file: PathBuf,
-    /// Certificate of this node (PEM).
+    /// Certificate of this node (PEM). `%n` stands for the name of this node, so that all nodes can have the same configuration.
     /// Default: required.
     pub cert_file: PathBuf,
-    /// Its private key (PEM).
+    /// Its private key (PEM), with `%n` as above.
     /// Default: required.
     pub key_file: PathBuf,
     /// DNS names or IP addresses. The certificate of another node must be valid for one of them; `%n` stands for the name of that

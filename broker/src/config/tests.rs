@@ -335,6 +335,14 @@ fn peers_have_certificates_for_the_names_under_which_they_are_found() {
 }
 
 #[test]
+fn nodes_with_one_configuration_have_their_own_certificates() {
+    let text =
+        "node: {name: n1}\ncluster: {listen: 127.0.0.1:1, tls: {ca_file: a, cert_file: /%n.crt, key_file: /%n/key}}";
+    let peers = load(text).unwrap().cluster.unwrap();
+    assert_eq!((peers.cert_file.to_str(), peers.key_file.to_str()), (Some("/n1.crt"), Some("/n1/key")));
+}
+
+#[test]
 fn strangers_are_let_in_only_where_it_is_said() {
     refused("listeners: [{url: mqtt://0.0.0.0:1883}]", &["mqtt://0.0.0.0:1883", "allow_anonymous: true"]);
     refused(
