@@ -108,6 +108,7 @@ impl Applier<'_> {
         let Resources {
             service_account,
             peer_ca,
+            peer_keys,
             peer_tls,
             admin_token,
             cluster_record,
@@ -127,6 +128,7 @@ impl Applier<'_> {
         let resources = Resources {
             service_account: self.put(service_account, observed.service_account.as_ref()).await?,
             peer_ca: self.put(peer_ca, observed.peer_ca.as_ref()).await?,
+            peer_keys: self.put(peer_keys, observed.peer_keys.as_ref()).await?,
             peer_tls: self.put(peer_tls, observed.peer_tls.as_ref()).await?,
             admin_token: self.put(admin_token, observed.admin_token.as_ref()).await?,
             cluster_record: self.put(cluster_record, observed.cluster_record.as_ref()).await?,

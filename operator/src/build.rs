@@ -75,7 +75,9 @@ pub(crate) struct Resources<State> {
     pub service_account: ServiceAccount,
     /// The CA of the brokers.
     pub peer_ca: Secret,
-    /// The certificate for connections between brokers.
+    /// The key of each broker for connections to the others.
+    pub peer_keys: Secret,
+    /// Their certificates, and the authorities that the brokers trust.
     pub peer_tls: Secret,
     /// The Secret with the token of the admin API.
     pub admin_token: Secret,
@@ -111,6 +113,7 @@ impl<State> Resources<State> {
         let Self {
             service_account,
             peer_ca,
+            peer_keys,
             peer_tls,
             admin_token,
             cluster_record,
@@ -129,6 +132,7 @@ impl<State> Resources<State> {
         Resources {
             service_account,
             peer_ca,
+            peer_keys,
             peer_tls,
             admin_token,
             cluster_record,
@@ -152,6 +156,7 @@ pub(crate) fn build(input: &BuildInput<'_>) -> Resources<Prepared> {
     Resources {
         service_account: service_account::build(input),
         peer_ca: secrets::peer_ca(input),
+        peer_keys: secrets::peer_keys(input),
         peer_tls: secrets::peer_tls(input),
         admin_token: secrets::admin_token(input),
         cluster_record: secrets::cluster_record(input),

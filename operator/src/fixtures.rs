@@ -26,7 +26,7 @@ use crate::{
     kind::Kind,
     names::RESTART_HASH_ANNOTATION,
     observe::{Caches, Observed, Since},
-    peer_pki::{Credentials, Identity},
+    peer_pki::{Credentials, Identity, PeerCertificates},
     plan::{Plan, founding::FoundingStep, plan},
     pod_monitor::PodMonitor,
     settings::{ListenOn, Settings},
@@ -67,15 +67,13 @@ pub(crate) fn valid(spec: &str) -> ValidBroker {
 
 /// Credentials with recognizable values.
 pub(crate) fn credentials() -> Credentials {
-    let identity = |name: &str| Identity {
-        certificate: format!("{name} certificate"),
-        key: format!("{name} key"),
-        not_after: "2027-01-01T00:00:00Z".parse().unwrap(),
-    };
+    let not_after = "2027-01-01T00:00:00Z".parse().unwrap();
+    let by_pod = |what: &str| ["mqtt-0", "mqtt-1"].map(|pod| (pod.to_owned(), format!("{what} of {pod}"))).into();
     Credentials {
-        ca: identity("ca"),
+        ca: Identity { certificate: "ca certificate".to_owned(), key: "ca key".to_owned(), not_after },
         previous_cas: String::new(),
-        peer: identity("peer"),
+        peer_keys: by_pod("key"),
+        peers: PeerCertificates { by_pod: by_pod("certificate"), not_after },
         admin_token: "token".to_owned(),
         user_password: "password".to_owned(),
     }
@@ -108,6 +106,7 @@ pub(crate) fn nothing() -> Observed {
         client_services: BTreeMap::new(),
         config_map: None,
         peer_ca: None,
+        peer_keys: None,
         peer_tls: None,
         admin_token: None,
         cluster_record: None,
@@ -152,7 +151,7 @@ impl Draft {
     pub(crate) fn of(spec: &str) -> Self {
         let broker = valid(spec);
         let (observed, settings) = (nothing(), settings());
-        let plan = plan(&broker, &observed, None, (record(), FoundingStep::None), &settings);
+        let plan = plan(&broker, &observed, None, (record(), FoundingStep::None), "keys", &settings);
         Self { broker, plan, observed, settings, accounts: Vec::new() }
     }
 

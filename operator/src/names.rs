@@ -125,7 +125,12 @@ impl Names {
         format!("{}-peer-ca", self.broker)
     }
 
-    /// The Secret with the certificate for connections between brokers.
+    /// The Secret with the key of each broker for connections to the others.
+    pub fn peer_keys_secret(&self) -> String {
+        format!("{}-peer-keys", self.broker)
+    }
+
+    /// The Secret with the certificates for connections between brokers.
     pub fn peer_tls_secret(&self) -> String {
         format!("{}-peer-tls", self.broker)
     }

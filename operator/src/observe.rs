@@ -33,7 +33,7 @@ use crate::{
     certificate::Certificate,
     kind::Kind,
     names::{BROKER_LABEL, Names, USER_FILES_MAX},
-    peer_pki::{Kept, not_after},
+    peer_pki::{Kept, admin_token, not_after},
     pod_monitor::PodMonitor,
     users::{TokenIssuer, WatchedUsers},
     validate::ValidBroker,
@@ -87,7 +87,9 @@ pub(crate) struct Observed {
     pub config_map: Option<Arc<ConfigMap>>,
     /// The Secret with the CA of the brokers.
     pub peer_ca: Option<Arc<Secret>>,
-    /// The Secret with the certificate for connections between brokers.
+    /// The Secret with the keys for connections between brokers.
+    pub peer_keys: Option<Arc<Secret>>,
+    /// The Secret with their certificates.
     pub peer_tls: Option<Arc<Secret>>,
     /// The Secret with the token of the admin API.
     pub admin_token: Option<Arc<Secret>>,
@@ -142,8 +144,14 @@ pub(crate) struct Observed {
 
 impl Observed {
     /// The credentials in the Secrets, as far as they can still be used.
-    pub(crate) fn credentials(&self) -> Kept {
-        Kept::read(self.peer_ca.as_ref(), self.peer_tls.as_ref(), self.admin_token.as_ref(), self.user.as_ref())
+    pub(crate) fn credentials(&self, names: &Names) -> Kept {
+        let Observed { peer_ca, peer_keys, peer_tls, admin_token, user, .. } = self;
+        Kept::read(names, peer_ca.as_ref(), peer_keys.as_ref(), peer_tls.as_ref(), admin_token.as_ref(), user.as_ref())
+    }
+
+    /// The token of the brokers' admin API, if its Secret has one.
+    pub(crate) fn token(&self) -> Option<String> {
+        admin_token(self.admin_token.as_ref()?)
     }
 
     /// Where the broker of a pod is reached.
@@ -163,7 +171,11 @@ impl Observed {
     /// Ordinals of the pods that the StatefulSet is to have, but has not.
     pub(crate) fn missing_pods(&self) -> Vec<i32> {
         let set = self.stateful_set.as_ref().and_then(|set| set.spec.as_ref());
-        let replicas = set.and_then(|spec| spec.replicas).unwrap_or(0);
+        self.missing_pods_of(set.and_then(|spec| spec.replicas).unwrap_or(0))
+    }
+
+    /// The same for a StatefulSet with so many replicas.
+    pub(crate) fn missing_pods_of(&self, replicas: i32) -> Vec<i32> {
         (0..replicas).filter(|ordinal| self.pods.iter().all(|(present, _)| present != ordinal)).collect()
     }
 
@@ -195,6 +207,7 @@ pub(crate) async fn observe(broker: &MqttBroker, caches: &Caches, client: &Broke
         client_services: client_services(&caches.services, &names),
         config_map: cached(&caches.config_maps, &names, &names.config_map()),
         peer_ca: cached(&caches.secrets, &names, &names.peer_ca_secret()),
+        peer_keys: cached(&caches.secrets, &names, &names.peer_keys_secret()),
         peer_tls: cached(&caches.secrets, &names, &names.peer_tls_secret()),
         admin_token: cached(&caches.secrets, &names, &names.admin_token_secret()),
         cluster_record: cached(&caches.secrets, &names, &names.cluster_secret()),
@@ -223,7 +236,7 @@ pub(crate) async fn observe(broker: &MqttBroker, caches: &Caches, client: &Broke
         other_release: None,
         cluster: Err("no broker is running".to_owned()),
     };
-    if let Some(token) = observed.credentials().admin_token {
+    if let Some(token) = observed.token() {
         let pods = own_pods(broker, &observed);
         (observed.cluster, observed.reloads, observed.nodes) = join3(
             cluster(&pods, client, &token),
@@ -294,6 +307,7 @@ pub(crate) async fn look_for_secrets(
     let makes_users = broker.spec.auth.makes_users();
     for (secret, name, is_needed) in [
         (&mut observed.peer_ca, names.peer_ca_secret(), true),
+        (&mut observed.peer_keys, names.peer_keys_secret(), true),
         (&mut observed.peer_tls, names.peer_tls_secret(), true),
         (&mut observed.admin_token, names.admin_token_secret(), true),
         (&mut observed.cluster_record, names.cluster_secret(), true),

@@ -1,13 +1,16 @@
-//! The credentials the operator makes for the brokers: an authority of their own, the certificate that they show each
-//! other, the token of their admin API, and the password of the first user. Made once, kept in Secrets, renewed before they expire.
+//! The credentials the operator makes for the brokers: an authority of their own, a key and a certificate for each of them, the token
+//! of their admin API, and the password of the first user. Made once, kept in Secrets, renewed before they expire.
 //!
 //! Brokers read a new certificate when they next connect to each other; none restarts for it. So that all trust it by then, a new
 //! authority is shown to them beside the old one for a day before it signs anything.
 //!
+//! All pods of a StatefulSet mount the same Secrets. So a broker's container mounts only the file with its own key, and Kubernetes
+//! never updates a single file. Therefore the keys of all ordinals are made at once, and a renewed certificate is for the same key.
+//!
 //! What has to be made is a pure decision ([`Credentials::missing`]); making it ([`Credentials::complete`]) is the only
 //! place with randomness in the operator. Deliberately absent: certificates that clients see.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use aws_lc_rs::rand::{SecureRandom, SystemRandom};
 use jiff::{Timestamp, ToSpan, tz::TimeZone};
@@ -16,14 +19,19 @@ use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
     date_time_ymd,
 };
-
+use serde_json::json;
 use x509_parser::{extensions::ParsedExtension, pem::Pem};
 
-use crate::names::Names;
+use crate::{api::REPLICAS_MAX, content_hash, names::Names};
+
+/// Ends the name of a file with the key of a pod.
+pub(crate) const KEY_SUFFIX: &str = ".key";
+/// Ends the name of a file with the certificate of a pod.
+pub(crate) const CERTIFICATE_SUFFIX: &str = ".crt";
 
 /// Validity of the CA.
 const CA_DAYS: i64 = 3650;
-/// Validity of the certificate.
+/// Validity of the certificate of a broker.
 const PEER_DAYS: i64 = 397;
 /// How long before its end something is made anew: late enough to be rare, early enough for whatever delays it.
 const RENEW_DAYS_BEFORE_END: i64 = 60;
@@ -44,6 +52,35 @@ pub(crate) struct Identity {
     pub not_after: Timestamp,
 }
 
+/// PEM texts by the name of their pod, for every pod that a resource may ever have.
+pub(crate) type ByPod = BTreeMap<String, String>;
+
+/// The certificates of the brokers. They are signed together, so one of them tells when all expire and who has signed them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct PeerCertificates {
+    /// The certificates.
+    pub by_pod: ByPod,
+    /// When they expire.
+    pub not_after: Timestamp,
+}
+
+impl PeerCertificates {
+    fn of(by_pod: ByPod) -> Option<PeerCertificates> {
+        let not_after = not_after(by_pod.values().next()?)?;
+        Some(PeerCertificates { by_pod, not_after })
+    }
+
+    fn first(&self) -> &str {
+        self.by_pod.values().next().map_or("", String::as_str)
+    }
+
+    fn are_for(&self, keys: &ByPod) -> bool {
+        let key = keys.values().next().and_then(|key| KeyPair::from_pem(key).ok());
+        let certified = parsed(self.first(), |certificate| certificate.public_key().subject_public_key.data.to_vec());
+        key.zip(certified).is_some_and(|(key, certified)| key.public_key_raw() == certified)
+    }
+}
+
 /// All credentials.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Credentials {
@@ -51,8 +88,10 @@ pub(crate) struct Credentials {
     pub ca: Identity,
     /// Authorities before it that are still trusted, PEM.
     pub previous_cas: String,
-    /// The certificate for connections between brokers.
-    pub peer: Identity,
+    /// The private keys for connections between brokers.
+    pub peer_keys: ByPod,
+    /// Their certificates.
+    pub peers: PeerCertificates,
     /// The Secret with the token of the admin API.
     pub admin_token: String,
     /// The password of the user that a resource without users gets.
@@ -66,8 +105,10 @@ pub(crate) struct Kept {
     pub ca: Option<Identity>,
     /// All authorities that the brokers trust, PEM.
     pub trusted_cas: String,
-    /// The certificate.
-    pub peer: Option<Identity>,
+    /// The keys of the brokers.
+    pub peer_keys: Option<ByPod>,
+    /// Their certificates.
+    pub peers: Option<PeerCertificates>,
     /// The token.
     pub admin_token: Option<String>,
     /// The password.
@@ -79,8 +120,8 @@ pub(crate) struct Kept {
 pub(crate) struct Missing {
     /// A new authority.
     pub ca: bool,
-    /// A new certificate.
-    pub peer: bool,
+    /// New certificates of the brokers.
+    pub peers: bool,
     /// A new token.
     pub admin_token: bool,
     /// A new password.
@@ -91,7 +132,7 @@ pub(crate) struct Missing {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PkiError {
     /// The certificate could not be signed.
-    #[error("cannot create the certificate of the brokers: {0}")]
+    #[error("cannot create the certificates of the brokers: {0}")]
     Certificate(#[from] rcgen::Error),
     /// What was made can't be read.
     #[error("the certificate of the peers that was just made can't be read")]
@@ -104,16 +145,19 @@ pub(crate) enum PkiError {
 impl Kept {
     /// Reads the Secrets; damaged ones count as missing.
     pub(crate) fn read(
+        names: &Names,
         ca: Option<&Arc<Secret>>,
-        peer: Option<&Arc<Secret>>,
+        peer_keys: Option<&Arc<Secret>>,
+        peers: Option<&Arc<Secret>>,
         token: Option<&Arc<Secret>>,
         user: Option<&Arc<Secret>>,
     ) -> Self {
         Self {
             ca: ca.and_then(|secret| identity(secret, "ca.crt", "ca.key")),
-            trusted_cas: peer.and_then(|secret| text(secret, "ca.crt")).unwrap_or_default(),
-            peer: peer.and_then(|secret| identity(secret, "tls.crt", "tls.key")),
-            admin_token: token.and_then(|secret| text(secret, "token")).filter(|token| !token.is_empty()),
+            trusted_cas: peers.and_then(|secret| text(secret, "ca.crt")).unwrap_or_default(),
+            peer_keys: peer_keys.and_then(|secret| by_pod(secret, names, KEY_SUFFIX)),
+            peers: peers.and_then(|secret| PeerCertificates::of(by_pod(secret, names, CERTIFICATE_SUFFIX)?)),
+            admin_token: token.and_then(admin_token),
             user_password: user.and_then(|secret| text(secret, "password")).filter(|password| !password.is_empty()),
         }
     }
@@ -122,17 +166,18 @@ impl Kept {
 impl Credentials {
     /// Decides which credentials to create.
     pub(crate) fn missing(kept: &Kept, now: Timestamp) -> Missing {
-        let ends_soon = |identity: &Identity| identity.not_after < in_days(now, RENEW_DAYS_BEFORE_END);
-        let ca = kept.ca.as_ref().is_none_or(ends_soon);
-        // By an authority that nobody trusts yet, none is made while the old certificate is good.
+        let ends_soon = |not_after: Timestamp| not_after < in_days(now, RENEW_DAYS_BEFORE_END);
+        let ca = kept.ca.as_ref().is_none_or(|ca| ends_soon(ca.not_after));
+        // By an authority that nobody trusts yet, none is made while the old certificates are good.
         let ca_is_trusted = !ca && kept.ca.as_ref().is_some_and(|ca| is_trusted(ca, now));
-        let peer = kept.peer.as_ref().is_none_or(|peer| {
-            let is_of_ca = kept.ca.as_ref().is_some_and(|ca| signer(&peer.certificate) == key_id(&ca.certificate));
-            peer.not_after <= now
-                || !is_certified(peer, &kept.trusted_cas)
-                || (ends_soon(peer) || !is_of_ca) && ca_is_trusted
+        let peers = kept.peers.as_ref().zip(kept.peer_keys.as_ref()).is_none_or(|(peers, keys)| {
+            let is_of_ca = kept.ca.as_ref().is_some_and(|ca| signer(peers.first()) == key_id(&ca.certificate));
+            peers.not_after <= now
+                || !peers.are_for(keys)
+                || !is_certified(peers.first(), &kept.trusted_cas)
+                || (ends_soon(peers.not_after) || !is_of_ca) && ca_is_trusted
         });
-        Missing { ca, peer, admin_token: kept.admin_token.is_none(), user_password: kept.user_password.is_none() }
+        Missing { ca, peers, admin_token: kept.admin_token.is_none(), user_password: kept.user_password.is_none() }
     }
 
     /// Keeps the valid credentials and creates the others.
@@ -142,9 +187,13 @@ impl Credentials {
             Some(ca) if !missing.ca => ca,
             _ => new_ca(names, now)?,
         };
-        let peer = match kept.peer {
-            Some(peer) if !missing.peer => peer,
-            _ => new_peer(&ca, names, cluster_domain, now)?,
+        let peer_keys = match kept.peer_keys {
+            Some(keys) => keys,
+            None => new_peer_keys(names)?,
+        };
+        let peers = match kept.peers {
+            Some(peers) if !missing.peers => peers,
+            _ => certify(&peer_keys, &ca, names, cluster_domain, now)?,
         };
         let admin_token = match kept.admin_token {
             Some(token) => token,
@@ -155,7 +204,12 @@ impl Credentials {
             None => new_token()?,
         };
         let previous_cas = previous(&kept.trusted_cas, &ca, now);
-        Ok(Self { ca, previous_cas, peer, admin_token, user_password })
+        Ok(Self { ca, previous_cas, peer_keys, peers, admin_token, user_password })
+    }
+
+    /// Stands for the keys of the brokers, and tells nothing about them.
+    pub(crate) fn peer_keys_hash(&self) -> String {
+        content_hash::of(&json!(self.peer_keys))
     }
 
     /// All authorities that the brokers are to trust.
@@ -173,8 +227,8 @@ fn is_trusted(ca: &Identity, now: Timestamp) -> bool {
 }
 
 /// Whether one of these authorities has signed a certificate.
-fn is_certified(peer: &Identity, trusted: &str) -> bool {
-    certificates(trusted).any(|ca| key_id(&ca) == signer(&peer.certificate))
+fn is_certified(certificate: &str, trusted: &str) -> bool {
+    certificates(trusted).any(|ca| key_id(&ca) == signer(certificate))
 }
 
 /// What is trusted besides an authority, until it ends.
@@ -220,44 +274,39 @@ fn signer(pem: &str) -> Option<Vec<u8>> {
     })?
 }
 
-/// The DNS names in the certificate.
-pub(crate) fn peer_names(names: &Names, cluster_domain: &str) -> Vec<String> {
-    let service = format!("{}.{}.svc", names.peers_service(), names.namespace);
-    vec![
-        format!("*.{service}.{cluster_domain}"),
-        format!("*.{service}"),
-        format!("{service}.{cluster_domain}"),
-        service,
-        "localhost".to_owned(),
-    ]
-}
-
 fn new_ca(names: &Names, now: Timestamp) -> Result<Identity, PkiError> {
     let key = KeyPair::generate()?;
-    let certificate = ca_params(names, now, in_days(now, CA_DAYS)).self_signed(&key)?;
-    made(certificate.pem(), &key)
-}
-
-fn new_peer(ca: &Identity, names: &Names, cluster_domain: &str, now: Timestamp) -> Result<Identity, PkiError> {
-    // An issuer consists of its name and its key, and both are those of the existing CA.
-    let issuer = Issuer::new(ca_params(names, now, ca.not_after), KeyPair::from_pem(&ca.key)?);
-    let key = KeyPair::generate()?;
-    let not_after = in_days(now, PEER_DAYS).min(ca.not_after);
-    let mut params = CertificateParams::new(peer_names(names, cluster_domain))?;
-    params.distinguished_name = rcgen::DistinguishedName::new();
-    params.distinguished_name.push(DnType::CommonName, format!("{} peer", names.broker));
-    params.use_authority_key_identifier_extension = true;
-    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-    set_validity(&mut params, now, not_after);
-    let certificate = params.signed_by(&key, &issuer)?;
-    made(certificate.pem(), &key)
-}
-
-/// A new certificate as it will be read again.
-fn made(certificate: String, key: &KeyPair) -> Result<Identity, PkiError> {
+    let certificate = ca_params(names, now, in_days(now, CA_DAYS)).self_signed(&key)?.pem();
     let not_after = not_after(&certificate).ok_or(PkiError::Unreadable)?;
     Ok(Identity { certificate, key: key.serialize_pem(), not_after })
+}
+
+fn new_peer_keys(names: &Names) -> Result<ByPod, PkiError> {
+    (0..REPLICAS_MAX).map(|ordinal| Ok((names.pod(ordinal), KeyPair::generate()?.serialize_pem()))).collect()
+}
+
+/// Signs a certificate for each key that is valid for the DNS name of its pod, and for no other.
+fn certify(
+    keys: &ByPod,
+    ca: &Identity,
+    names: &Names,
+    cluster_domain: &str,
+    now: Timestamp,
+) -> Result<PeerCertificates, PkiError> {
+    // An issuer consists of its name and its key, and both are those of the existing CA.
+    let issuer = Issuer::new(ca_params(names, now, ca.not_after), KeyPair::from_pem(&ca.key)?);
+    let sign = |(pod, key): (&String, &String)| {
+        let name = format!("{pod}.{}.{}.svc.{cluster_domain}", names.peers_service(), names.namespace);
+        let mut params = CertificateParams::new([name])?;
+        params.distinguished_name = rcgen::DistinguishedName::new();
+        params.distinguished_name.push(DnType::CommonName, pod);
+        params.use_authority_key_identifier_extension = true;
+        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+        set_validity(&mut params, now, in_days(now, PEER_DAYS).min(ca.not_after));
+        Ok((pod.clone(), params.signed_by(&KeyPair::from_pem(key)?, &issuer)?.pem()))
+    };
+    PeerCertificates::of(keys.iter().map(sign).collect::<Result<_, PkiError>>()?).ok_or(PkiError::Unreadable)
 }
 
 fn ca_params(names: &Names, now: Timestamp, not_after: Timestamp) -> CertificateParams {
@@ -298,6 +347,17 @@ fn identity(secret: &Arc<Secret>, certificate: &str, key: &str) -> Option<Identi
     KeyPair::from_pem(&key).is_ok().then_some(Identity { certificate, key, not_after })
 }
 
+/// The token in the Secret of the admin API, if it can be used.
+pub(crate) fn admin_token(secret: &Arc<Secret>) -> Option<String> {
+    text(secret, "token").filter(|token| !token.is_empty())
+}
+
+/// The files of all pods; `None` if one is missing.
+fn by_pod(secret: &Arc<Secret>, names: &Names, suffix: &str) -> Option<ByPod> {
+    let file = |pod: String| text(secret, &format!("{pod}{suffix}")).map(|text| (pod, text));
+    (0..REPLICAS_MAX).map(|ordinal| file(names.pod(ordinal))).collect()
+}
+
 fn text(secret: &Arc<Secret>, key: &str) -> Option<String> {
     String::from_utf8(secret.data.as_ref()?.get(key)?.0.clone()).ok()
 }
@@ -322,7 +382,8 @@ mod tests {
         Kept {
             ca: Some(credentials.ca.clone()),
             trusted_cas: credentials.trusted_cas(),
-            peer: Some(credentials.peer.clone()),
+            peer_keys: Some(credentials.peer_keys.clone()),
+            peers: Some(credentials.peers.clone()),
             admin_token: Some(credentials.admin_token.clone()),
             user_password: Some(credentials.user_password.clone()),
         }
@@ -336,14 +397,14 @@ mod tests {
     }
 
     #[test]
-    fn the_peer_certificate_is_renewed_before_its_end_by_the_same_authority() {
+    fn certificates_are_renewed_before_their_end_by_the_same_authority_and_for_the_same_keys() {
         let made = complete(Kept::default(), now());
         let later = in_days(now(), PEER_DAYS - RENEW_DAYS_BEFORE_END + 1);
         let renewed = complete(kept(&made), later);
         assert_eq!(renewed.ca, made.ca);
         assert_eq!(renewed.admin_token, made.admin_token);
-        assert_ne!(renewed.peer, made.peer);
-        assert!(renewed.peer.not_after > made.peer.not_after);
+        assert_eq!(renewed.peer_keys_hash(), made.peer_keys_hash());
+        assert!(renewed.peers.not_after > made.peers.not_after);
     }
 
     #[test]
@@ -355,16 +416,16 @@ mod tests {
         let last_peer = complete(kept(&made), in_days(near_its_end, -30));
         assert_eq!(last_peer.ca, made.ca);
         for (before, at) in [(kept(&last_peer), near_its_end), (Kept { ca: None, ..kept(&made) }, now())] {
-            let (old_ca, old_peer) = (before.trusted_cas.clone(), before.peer.clone().unwrap());
+            let (old_ca, old_peer) = (before.trusted_cas.clone(), before.peers.clone().unwrap());
             let changed = complete(before, at);
             assert!(!old_ca.contains(&changed.ca.certificate));
-            assert_eq!((changed.previous_cas.as_str(), &changed.peer), (old_ca.as_str(), &old_peer));
+            assert_eq!((changed.previous_cas.as_str(), &changed.peers), (old_ca.as_str(), &old_peer));
             assert_eq!(complete(kept(&changed), at), changed, "nothing more is to be made");
 
             let later = in_days(at, TRUSTED_AFTER_DAYS);
             let signed = complete(kept(&changed), later);
             assert_eq!((&signed.ca, &signed.previous_cas), (&changed.ca, &changed.previous_cas));
-            assert_eq!(signer(&signed.peer.certificate), key_id(&signed.ca.certificate));
+            assert_eq!(signer(signed.peers.first()), key_id(&signed.ca.certificate));
             assert_eq!(complete(kept(&signed), later), signed);
         }
     }
@@ -386,27 +447,41 @@ mod tests {
             Arc::new(Secret { data: Some(data.into()), ..Secret::default() })
         };
         let ca = data([("ca.crt", &made.ca.certificate), ("ca.key", &made.ca.key)]);
-        assert_eq!(Kept::read(Some(&ca), None, None, None).ca, Some(made.ca));
+        assert_eq!(Kept::read(&names(), Some(&ca), None, None, None, None).ca, Some(made.ca));
     }
 
     #[test]
     fn damaged_secrets_count_as_missing() {
-        let secret = Secret::default();
-        let secret = Arc::new(secret);
-        assert_eq!(Kept::read(Some(&secret), Some(&secret), Some(&secret), Some(&secret)), Kept::default());
+        let secret = Arc::new(Secret::default());
+        let empty = Some(&secret);
+        assert_eq!(Kept::read(&names(), empty, empty, empty, empty, empty), Kept::default());
     }
 
     #[test]
-    fn a_peer_is_known_by_the_name_of_its_pod() {
-        assert_eq!(
-            peer_names(&names(), "cluster.local"),
-            [
-                "*.mqtt-peers.ns.svc.cluster.local",
-                "*.mqtt-peers.ns.svc",
-                "mqtt-peers.ns.svc.cluster.local",
-                "mqtt-peers.ns.svc",
-                "localhost"
-            ]
-        );
+    fn each_pod_has_its_own_key_and_a_certificate_for_its_name_alone() {
+        let made = complete(Kept::default(), now());
+        assert_eq!(made.peer_keys.values().collect::<std::collections::BTreeSet<_>>().len(), REPLICAS_MAX as usize);
+        for (pod, key) in &made.peer_keys {
+            let (names, certified) = parsed(&made.peers.by_pod[pod], |certificate| {
+                let names = &certificate.subject_alternative_name().unwrap().unwrap().value.general_names;
+                let names: Vec<String> = names.iter().map(ToString::to_string).collect();
+                (names, certificate.public_key().subject_public_key.data.to_vec())
+            })
+            .unwrap();
+            assert_eq!(names, [format!("DNSName({pod}.mqtt-peers.ns.svc.cluster.local)")]);
+            assert_eq!(certified, KeyPair::from_pem(key).unwrap().public_key_raw());
+        }
+    }
+
+    #[test]
+    fn new_keys_get_certificates_even_if_the_operator_ended_after_it_had_stored_them() {
+        let made = complete(Kept::default(), now());
+        let replaced = complete(Kept { peer_keys: None, ..kept(&made) }, now());
+        assert_ne!(replaced.peer_keys_hash(), made.peer_keys_hash());
+        let interrupted = complete(Kept { peers: Some(made.peers.clone()), ..kept(&replaced) }, now());
+        assert_ne!(interrupted.peers, made.peers);
+        assert_eq!((&interrupted.ca, &interrupted.peer_keys), (&made.ca, &replaced.peer_keys));
+        assert!(replaced.peers.are_for(&replaced.peer_keys) && interrupted.peers.are_for(&replaced.peer_keys));
+        assert_eq!(complete(kept(&interrupted), now()), interrupted);
     }
 }

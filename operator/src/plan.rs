@@ -119,12 +119,14 @@ pub(crate) struct Waiting {
     pub message: String,
 }
 
-/// Decides what is to be done. What is known of the cluster's foundation was decided before, by [`founding::decide`].
+/// Decides what is to be done. What is known of the cluster's foundation was decided before, by [`founding::decide`];
+/// `peer_keys` stands for the keys that the brokers are to have.
 pub(crate) fn plan(
     broker: &ValidBroker,
     observed: &Observed,
     status: Option<&MqttBrokerStatus>,
     (mut record, founding): (ClusterRecord, FoundingStep),
+    peer_keys: &str,
     settings: &Settings,
 ) -> Plan {
     let names = &broker.names;
@@ -132,7 +134,7 @@ pub(crate) fn plan(
     let image = image(&broker.spec, stateful_set, &settings.broker_image);
     let places = Places::find(broker, observed, Some(&record));
     let moving = !places.to_move.is_empty();
-    let restart_hash = restart_hash(broker, observed, &record, &image, moving);
+    let restart_hash = restart_hash(broker, observed, &record, &image, peer_keys, moving);
     let present = stateful_set.and_then(replicas).or_else(|| left_behind(observed));
     let cluster = observed.cluster.as_ref().map_err(String::as_str);
 
@@ -251,11 +253,12 @@ fn restart_hash(
     observed: &Observed,
     record: &ClusterRecord,
     image: &str,
+    peer_keys: &str,
     moving: bool,
 ) -> String {
     let stateful_set = observed.stateful_set.as_deref();
     let asked_at = stateful_set.and_then(asked_to_restart);
-    let hash = |database: Option<String>| restart::hash(&broker.spec, image, asked_at, database.as_deref());
+    let hash = |database: Option<String>| restart::hash(&broker.spec, image, peer_keys, asked_at, database.as_deref());
     match (broker.spec.database(), &observed.database_url) {
         (None, _) => hash(None),
         (Some(_), Some(url)) if moving => hash(Some(content_hash::of(&json!([record.token, url, "moving"])))),
@@ -529,7 +532,7 @@ mod tests {
         let node = Node { storage: Storage { state: storage, reason: String::new() }, ..Node::default() };
         draft.observed.nodes.insert("mqtt-0".to_owned(), node);
         draft.observed.cluster = Ok(healthy_cluster(1));
-        let plan = plan(&draft.broker, &draft.observed, None, (record(), FoundingStep::None), &settings());
+        let plan = plan(&draft.broker, &draft.observed, None, (record(), FoundingStep::None), "keys", &settings());
         (plan.step, plan.waiting.map(|waiting| waiting.reason))
     }
 
@@ -541,7 +544,7 @@ mod tests {
             let mut observed = draft.observed.clone();
             observed.cluster = Ok(cluster);
             let record = ClusterRecord { in_database: [3, 4].into(), ..record() };
-            plan(&draft.broker, &observed, None, (record, FoundingStep::None), &settings()).record.in_database
+            plan(&draft.broker, &observed, None, (record, FoundingStep::None), "keys", &settings()).record.in_database
         };
         assert_eq!(told(healthy_cluster(3)), [].into());
         assert_eq!(told(healthy_cluster(5)), [3, 4].into(), "they are still members");

@@ -222,13 +222,14 @@ async fn carry_out(
     };
     let valid = &*valid;
     look_for_named_secrets(observed, valid, &context.client).await.map_err(|error| Error::Observe(Box::new(error)))?;
-    let kept = observed.credentials();
-    let known = kept.peer.as_ref().map(|peer| peer.certificate.clone());
+    let kept = observed.credentials(&valid.names);
+    let known = kept.peers.clone().filter(|_| kept.peer_keys.is_some());
     let credentials = Credentials::complete(kept, &valid.names, &context.settings.cluster_domain, (context.now)())?;
     let foundation = foundation(valid, observed, context).await?;
     let users = users::look_after(valid, observed, context).await?;
     let accounts: Vec<Account> = users.iter().filter_map(|(_, verdict)| verdict.clone().ok()).collect();
-    let plan = plan(valid, observed, broker.status.as_ref(), foundation, &context.settings);
+    let plan =
+        plan(valid, observed, broker.status.as_ref(), foundation, &credentials.peer_keys_hash(), &context.settings);
     let prepared = build(&BuildInput {
         broker: valid,
         plan: &plan,
@@ -256,9 +257,9 @@ async fn carry_out(
         users::tell(&users, observed, files.users_sha256.as_deref().unwrap_or_default(), context).await;
     users::count(&users, valid, observed, context).await;
     patch_claims(&plan, valid, context).await?;
-    if known.is_some_and(|known| known != credentials.peer.certificate) {
+    if known.is_some_and(|known| known != credentials.peers) {
         let event =
-            Event::normal("CertificateRenewed", "the brokers get a new certificate for each other, and none restarts");
+            Event::normal("CertificateRenewed", "the brokers get new certificates for each other, and none restarts");
         context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
     }
     tell_of_replicas(broker, observed, &plan, context).await;

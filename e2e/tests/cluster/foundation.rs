@@ -1,7 +1,7 @@
 //! One cluster of three small brokers outlives what happens to the objects around it: its StatefulSet, its members, its
 //! certificates, its resource and a volume. The tests share it, and each makes it if it is not there.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -140,14 +140,15 @@ pub(crate) async fn peer_certificates_are_renewed_without_a_restart(cluster: &Cl
     ensure!(secret(&authority, "ca.crt").await? == old_authority, "a new authority was made for an annotation");
 
     // A new certificate by the same authority, and then a new authority: nobody restarts.
-    let old_certificate = secret(&certificate, "tls.crt").await?;
+    let first = format!("{NAME}-0.crt");
+    let old_certificate = secret(&certificate, &first).await?;
     cluster.kubectl(["delete", "secret", &certificate, "-n", SIDE]).output().await?;
-    let new_certificate = changed(&certificate, "tls.crt", &old_certificate).await?;
+    let new_certificate = changed(&certificate, &first, &old_certificate).await?;
     let old_trusted = secret(&certificate, "ca.crt").await?;
     cluster.kubectl(["delete", "secret", &authority, "-n", SIDE]).output().await?;
     changed(&authority, "ca.crt", &old_authority).await?;
     changed(&certificate, "ca.crt", &old_trusted).await.context("both authorities are trusted")?;
-    ensure!(secret(&certificate, "tls.crt").await? == new_certificate, "nobody knows the new authority yet");
+    ensure!(secret(&certificate, &first).await? == new_certificate, "nobody knows the new authority yet");
     broker.available(3, START_DEADLINE).await?;
     ensure!(broker.pod_identities().await? == before, "a broker was restarted for a certificate");
 
@@ -156,6 +157,42 @@ pub(crate) async fn peer_certificates_are_renewed_without_a_restart(cluster: &Cl
     cluster.kubectl(["delete", "pod", &pod, "-n", SIDE]).deadline(GONE_DEADLINE).output().await?;
     broker.available(3, START_DEADLINE).await?;
     has_what_it_had(cluster).await
+}
+
+pub(crate) async fn a_broker_has_only_its_own_key_and_restarts_for_a_new_one(cluster: &Cluster) -> Result<()> {
+    let broker = lasting(cluster).await?;
+    let old = keys_of_brokers(cluster, &broker).await?;
+    ensure!(old.len() == 3, "three brokers have {} different keys", old.len());
+
+    let before = broker.pod_identities().await?;
+    cluster.kubectl(["delete", "secret", &format!("{NAME}-peer-keys"), "-n", SIDE]).output().await?;
+    wait::until("every pod is replaced", 2 * START_DEADLINE, async || {
+        let now = broker.pod_identities().await?;
+        let replaced = now.iter().filter(|pod| !before.contains(pod)).count();
+        Ok(seen(replaced == 3, || format!("{replaced} of 3")))
+    })
+    .await?;
+    broker.available(3, START_DEADLINE).await?;
+    let new = keys_of_brokers(cluster, &broker).await?;
+    ensure!(new.len() == 3 && new.is_disjoint(&old), "a broker has no new key of its own");
+    has_what_it_had(cluster).await
+}
+
+/// The checksums of the private keys in the brokers' containers. Fails unless each container has exactly one.
+async fn keys_of_brokers(cluster: &Cluster, broker: &Resource<'_>) -> Result<BTreeSet<String>> {
+    let mut keys = BTreeSet::new();
+    for pod in broker.owned("pod").await? {
+        let name = pod["metadata"]["name"].as_str().context("a pod without a name")?;
+        let node = pod["spec"]["nodeName"].as_str().context("a pod without a node")?;
+        let search = format!(
+            "environment=$(grep -lszx MQTT_BROKER_NODE_NAME={name} /proc/[0-9]*/environ | head -n 1)
+             grep -rl 'PRIVATE KEY' \"${{environment%environ}}root/etc/mqtt-broker\" | xargs -r sha256sum | cut -c1-64"
+        );
+        let found = cluster.node("exec", &[node, "bash", "-c", &search]).await?;
+        ensure!(found.lines().count() == 1, "{name} has {} private keys", found.lines().count());
+        keys.insert(found);
+    }
+    Ok(keys)
 }
 
 pub(crate) async fn a_cluster_made_again_finds_its_volumes_however_late_they_come(cluster: &Cluster) -> Result<()> {

@@ -55,7 +55,7 @@ use On::{Any, Local};
 
 /// In the order in which they run. The first one starts the cluster and has an hour, since it may have to build
 /// Kubernetes.
-const TESTS: [Test; 39] = [
+const TESTS: [Test; 40] = [
     Test("the_demo_balances", 3600, Any, |cluster| Box::pin(story::the_demo_balances(cluster))),
     Test("kubectl_tells_the_truth_about_the_example", 120, Any, |cluster| {
         Box::pin(reading::kubectl_tells_the_truth(cluster))
@@ -125,6 +125,9 @@ const TESTS: [Test; 39] = [
     }),
     Test("peer_certificates_are_renewed_without_a_restart", 480, Any, |cluster| {
         Box::pin(foundation::peer_certificates_are_renewed_without_a_restart(cluster))
+    }),
+    Test("a_broker_has_only_its_own_key_and_restarts_for_a_new_one", 480, Local, |cluster| {
+        Box::pin(foundation::a_broker_has_only_its_own_key_and_restarts_for_a_new_one(cluster))
     }),
     Test("a_cluster_made_again_finds_its_volumes_however_late_they_come", 900, Any, |cluster| {
         Box::pin(foundation::a_cluster_made_again_finds_its_volumes_however_late_they_come(cluster))

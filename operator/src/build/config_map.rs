@@ -17,6 +17,7 @@ use crate::api::{
 use crate::broker_client::QueueLimits;
 use crate::cluster_record::ClusterRecord;
 use crate::names::{ADMIN_PORT, Names, PEER_PORT, PROBE_PORT};
+use crate::peer_pki::CERTIFICATE_SUFFIX;
 use crate::quantity;
 use crate::settings::ListenOn;
 
@@ -28,8 +29,10 @@ pub(super) const NODES_FILE: &str = "in-database";
 pub(super) const CONFIG_DIR: &str = "/etc/mqtt-broker/config";
 /// Mount path of the admin token.
 pub(super) const ADMIN_DIR: &str = "/etc/mqtt-broker/admin";
-/// Mount path of the certificate for connections between brokers.
+/// Mount path of the certificates for connections between brokers.
 pub(super) const PEER_TLS_DIR: &str = "/etc/mqtt-broker/peer-tls";
+/// Mount path of a broker's own key for these connections.
+pub(super) const PEER_KEY_FILE: &str = "/etc/mqtt-broker/peer.key";
 /// Mount path of the Secrets with certificates for clients, each in a folder with its name.
 pub(super) const TLS_DIR: &str = "/etc/mqtt-broker/tls";
 /// Mount path of the password file.
@@ -77,8 +80,8 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
         "peers": [format!("dns://{}.{}.svc.{domain}:{PEER_PORT}", names.peers_service(), names.namespace)],
         "tls": {
             "ca_file": format!("{PEER_TLS_DIR}/ca.crt"),
-            "cert_file": format!("{PEER_TLS_DIR}/tls.crt"),
-            "key_file": format!("{PEER_TLS_DIR}/tls.key"),
+            "cert_file": format!("{PEER_TLS_DIR}/%n{CERTIFICATE_SUFFIX}"),
+            "key_file": PEER_KEY_FILE,
         },
     });
     let mut replication = json!({ "shards": spec.replication.shards });

@@ -1,41 +1,38 @@
-//! The Secrets: authority and certificate of the peers, token of the admin API, record of the cluster. The authority's key is
+//! The Secrets: authority, keys and certificates of the peers, token of the admin API, record of the cluster. The authority's key is
 //! in a Secret of its own that no pod mounts.
-
-use std::collections::BTreeMap;
 
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 
 use super::{BuildInput, annotation, metadata};
-use crate::{api::DeletionPolicy, names::NOT_AFTER_ANNOTATION};
+use crate::{
+    api::DeletionPolicy,
+    names::NOT_AFTER_ANNOTATION,
+    peer_pki::{ByPod, CERTIFICATE_SUFFIX, KEY_SUFFIX},
+};
 
 pub(super) fn peer_ca(input: &BuildInput<'_>) -> Secret {
     let ca = &input.credentials.ca;
-    let mut secret = secret(
-        input,
-        input.broker.names.peer_ca_secret(),
-        "Opaque",
-        [("ca.crt", &ca.certificate), ("ca.key", &ca.key)],
-    );
+    let files = [("ca.crt".to_owned(), ca.certificate.clone()), ("ca.key".to_owned(), ca.key.clone())];
+    let mut secret = secret(input, input.broker.names.peer_ca_secret(), files);
     secret.metadata.annotations = annotation(NOT_AFTER_ANNOTATION, ca.not_after.to_string());
     secret
 }
 
+pub(super) fn peer_keys(input: &BuildInput<'_>) -> Secret {
+    secret(input, input.broker.names.peer_keys_secret(), files(&input.credentials.peer_keys, KEY_SUFFIX))
+}
+
 pub(super) fn peer_tls(input: &BuildInput<'_>) -> Secret {
-    let credentials = input.credentials;
-    let peer = &credentials.peer;
-    let mut secret = secret(
-        input,
-        input.broker.names.peer_tls_secret(),
-        "kubernetes.io/tls",
-        [("ca.crt", &credentials.trusted_cas()), ("tls.crt", &peer.certificate), ("tls.key", &peer.key)],
-    );
-    secret.metadata.annotations = annotation(NOT_AFTER_ANNOTATION, peer.not_after.to_string());
+    let (trusted, peers) = (input.credentials.trusted_cas(), &input.credentials.peers);
+    let files = files(&peers.by_pod, CERTIFICATE_SUFFIX).chain([("ca.crt".to_owned(), trusted)]);
+    let mut secret = secret(input, input.broker.names.peer_tls_secret(), files);
+    secret.metadata.annotations = annotation(NOT_AFTER_ANNOTATION, peers.not_after.to_string());
     secret
 }
 
 pub(super) fn admin_token(input: &BuildInput<'_>) -> Secret {
-    let token = &input.credentials.admin_token;
-    secret(input, input.broker.names.admin_token_secret(), "Opaque", [("token", token)])
+    let token = input.credentials.admin_token.clone();
+    secret(input, input.broker.names.admin_token_secret(), [("token".to_owned(), token)])
 }
 
 /// It goes with the MqttBroker only if the volumes do.
@@ -49,8 +46,11 @@ pub(super) fn cluster_record(input: &BuildInput<'_>) -> Secret {
     Secret { metadata, type_: Some("Opaque".to_owned()), data: Some(input.plan.record.data()), ..Secret::default() }
 }
 
-fn secret<const N: usize>(input: &BuildInput<'_>, name: String, type_: &str, content: [(&str, &String); N]) -> Secret {
-    let data: BTreeMap<String, ByteString> =
-        content.into_iter().map(|(key, value)| (key.to_owned(), ByteString(value.clone().into_bytes()))).collect();
-    Secret { metadata: metadata(input, name), type_: Some(type_.to_owned()), data: Some(data), ..Secret::default() }
+fn files(by_pod: &ByPod, suffix: &'static str) -> impl Iterator<Item = (String, String)> {
+    by_pod.iter().map(move |(pod, text)| (format!("{pod}{suffix}"), text.clone()))
+}
+
+fn secret(input: &BuildInput<'_>, name: String, files: impl IntoIterator<Item = (String, String)>) -> Secret {
+    let data = files.into_iter().map(|(name, text)| (name, ByteString(text.into_bytes()))).collect();
+    Secret { metadata: metadata(input, name), type_: Some("Opaque".to_owned()), data: Some(data), ..Secret::default() }
 }

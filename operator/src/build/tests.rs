@@ -20,6 +20,7 @@ fn yaml(spec: &str, change: impl Fn(&mut Draft)) -> String {
     let Resources {
         service_account,
         peer_ca,
+        peer_keys,
         peer_tls,
         admin_token,
         cluster_record,
@@ -38,6 +39,7 @@ fn yaml(spec: &str, change: impl Fn(&mut Draft)) -> String {
     let documents = [
         Some(serde_yaml::to_string(&service_account)),
         Some(serde_yaml::to_string(&peer_ca)),
+        Some(serde_yaml::to_string(&peer_keys)),
         Some(serde_yaml::to_string(&peer_tls)),
         Some(serde_yaml::to_string(&admin_token)),
         Some(serde_yaml::to_string(&cluster_record)),

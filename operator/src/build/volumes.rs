@@ -1,6 +1,6 @@
 //! What pods mount: the volume of the broker, its configuration, and files from Secrets.
 //!
-//! All are mounted as directories, since single files are never updated.
+//! All are mounted as directories, since single files are never updated. The exception is a broker's key: it must not see the others.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,13 +16,15 @@ use kube::ResourceExt;
 use super::{
     BuildInput, annotation,
     config_map::{
-        ACLS_DIR, ADMIN_DIR, CONFIG_DIR, DATA_DIR, PASSWORDS_DIR, PEER_TLS_DIR, SECRETS_DIR, TLS_DIR, USERS_DIR,
+        ACLS_DIR, ADMIN_DIR, CONFIG_DIR, DATA_DIR, PASSWORDS_DIR, PEER_KEY_FILE, PEER_TLS_DIR, SECRETS_DIR, TLS_DIR,
+        USERS_DIR,
     },
     user_files::{ACLS_KEY, PASSWORDS_KEY},
 };
 use crate::{
     api::MqttBrokerSpec,
     names::{DATA_VOLUME, LINEAGE_ANNOTATION, USER_FILES_MAX},
+    peer_pki::KEY_SUFFIX,
     users::KEYS_KEY,
 };
 
@@ -31,6 +33,8 @@ const SECRET_MODE: i32 = 0o440;
 
 /// Name of the volume with the files of the users that the operator makes.
 const USERS_VOLUME: &str = "users";
+/// Name of the volume with the keys of all brokers.
+const PEER_KEYS_VOLUME: &str = "peer-keys";
 
 /// The volumes of a pod besides that of its claim.
 pub(super) fn build(input: &BuildInput<'_>) -> Vec<Volume> {
@@ -44,7 +48,8 @@ pub(super) fn build(input: &BuildInput<'_>) -> Vec<Volume> {
     };
     let users = input.broker.spec.auth.makes_users().then(|| users(input));
     let secrets = secrets(input).into_iter().map(|(name, secret, _)| secret_volume(&name, secret));
-    std::iter::once(config).chain(users).chain(secrets).collect()
+    let keys = secret_volume(PEER_KEYS_VOLUME, input.broker.names.peer_keys_secret());
+    [config, keys].into_iter().chain(users).chain(secrets).collect()
 }
 
 /// Where the broker finds them.
@@ -53,7 +58,11 @@ pub(super) fn mounts(input: &BuildInput<'_>) -> Vec<VolumeMount> {
     let data = input.plan.volumes.then(|| mount(DATA_VOLUME, DATA_DIR, false));
     let users = spec.auth.makes_users().then(|| mount(USERS_VOLUME, USERS_DIR, true));
     let secrets = secrets(input).into_iter().map(|(name, _, path)| mount(&name, &path, true));
-    data.into_iter().chain([mount("config", CONFIG_DIR, true)]).chain(users).chain(secrets).collect()
+    let own_key = VolumeMount {
+        sub_path_expr: Some(format!("$(MQTT_BROKER_NODE_NAME){KEY_SUFFIX}")),
+        ..mount(PEER_KEYS_VOLUME, PEER_KEY_FILE, true)
+    };
+    data.into_iter().chain([mount("config", CONFIG_DIR, true), own_key]).chain(users).chain(secrets).collect()
 }
 
 /// The Secrets for the brokers: name of the volume, name of the Secret, mount path.

@@ -2,7 +2,7 @@
 //!
 //! It is made from what a person wrote, never from the objects the operator builds: so a new operator that builds them a little
 //! differently restarts nobody. Deliberately absent: what brokers read again while they run (limits, the log's filter, the
-//! contents of Secrets but for the URL of a database, certificates), and what they are told while they run (the number of copies).
+//! contents of Secrets but for keys and the URL of a database), and what they are told while they run (the number of copies).
 
 use std::collections::BTreeSet;
 
@@ -13,10 +13,17 @@ use crate::{
     content_hash,
 };
 
-/// Computes the hash; `asked_at` is when a person asked for a restart, `database` stands for the URL of the database.
-pub(crate) fn hash(spec: &MqttBrokerSpec, image: &str, asked_at: Option<&str>, database: Option<&str>) -> String {
+/// Computes the hash; `asked_at` is when a person asked for a restart. `peer_keys` stands for the keys of the brokers and `database` for
+/// the URL of the database: a broker gets both when it starts.
+pub(crate) fn hash(
+    spec: &MqttBrokerSpec,
+    image: &str,
+    peer_keys: &str,
+    asked_at: Option<&str>,
+    database: Option<&str>,
+) -> String {
     // Empty values are omitted, so that a setting that a later version adds does not change existing hashes.
-    let mut content = json!({ "image": image });
+    let mut content = json!({ "image": image, "peerKeys": peer_keys });
     let listeners = json!(spec.listeners.iter().map(|one| seen_by_broker(spec, one)).collect::<Vec<_>>());
     // The only limit that brokers read at their start.
     let fixed_limit = spec.limits.peer_batches_max;
@@ -71,18 +78,24 @@ mod tests {
     /// The hash of a resource in YAML.
     fn of(yaml: &str) -> String {
         let spec: MqttBrokerSpec = serde_yaml::from_str(yaml).unwrap();
-        hash(&spec, spec.image.as_deref().unwrap_or("default"), None, None)
+        hash(&spec, spec.image.as_deref().unwrap_or("default"), "k", None, None)
     }
 
     #[test]
     fn the_hash_of_a_resource_never_changes_with_the_operator() {
-        assert_eq!(of("{image: i, replicas: 3}"), "d36de110ebae9b4c");
+        assert_eq!(of("{image: i, replicas: 3}"), "f798e9f57b03d41a");
     }
 
     #[test]
     fn who_asks_for_a_restart_gets_one() {
         let spec: MqttBrokerSpec = serde_yaml::from_str("{image: i}").unwrap();
-        assert_ne!(hash(&spec, "i", Some("2026-12-19T22:00:00Z"), None), hash(&spec, "i", None, None));
+        assert_ne!(hash(&spec, "i", "k", Some("2026-12-19T22:00:00Z"), None), hash(&spec, "i", "k", None, None));
+    }
+
+    #[test]
+    fn new_keys_need_a_restart() {
+        let spec: MqttBrokerSpec = serde_yaml::from_str("{image: i}").unwrap();
+        assert_ne!(hash(&spec, "i", "new", None, None), hash(&spec, "i", "old", None, None));
     }
 
     #[test]

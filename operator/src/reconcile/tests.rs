@@ -162,6 +162,7 @@ async fn a_new_resource_gets_all_its_children_the_pods_last() {
         [
             "serviceaccounts/mqtt",
             "secrets/mqtt-peer-ca",
+            "secrets/mqtt-peer-keys",
             "secrets/mqtt-peer-tls",
             "secrets/mqtt-admin-token",
             "secrets/mqtt-cluster",

@@ -40,9 +40,10 @@ const ANSWER_DEADLINE: Duration = Duration::from_secs(2);
 
 const UNREADABLE: &str = "/apis/mqttbroker.dev/v1alpha1/namespaces/ns/mqttbrokers/odd";
 
-const CHILDREN: [&str; 14] = [
+const CHILDREN: [&str; 15] = [
     "/api/v1/namespaces/ns/serviceaccounts/mqtt",
     "/api/v1/namespaces/ns/secrets/mqtt-peer-ca",
+    "/api/v1/namespaces/ns/secrets/mqtt-peer-keys",
     "/api/v1/namespaces/ns/secrets/mqtt-peer-tls",
     "/api/v1/namespaces/ns/secrets/mqtt-admin-token",
     "/api/v1/namespaces/ns/secrets/mqtt-cluster",

@@ -24,8 +24,9 @@ const CLAIMS: &str = "/api/v1/namespaces/ns/persistentvolumeclaims";
 const STATEFUL_SET: &str = "/apis/apps/v1/namespaces/ns/statefulsets/mqtt";
 const CONFIG_MAP: &str = "/api/v1/namespaces/ns/configmaps/mqtt-config";
 const RECORD: &str = "/api/v1/namespaces/ns/secrets/mqtt-cluster";
-const SECRETS: [&str; 4] = [
+const SECRETS: [&str; 5] = [
     "/api/v1/namespaces/ns/secrets/mqtt-peer-ca",
+    "/api/v1/namespaces/ns/secrets/mqtt-peer-keys",
     "/api/v1/namespaces/ns/secrets/mqtt-peer-tls",
     "/api/v1/namespaces/ns/secrets/mqtt-admin-token",
     "/api/v1/namespaces/ns/secrets/mqtt-user",

@@ -101,7 +101,7 @@ impl State {
 
 /// Asks the brokers for the connections of these users, if it is time to.
 pub(crate) async fn count(verdicts: &Verdicts, broker: &ValidBroker, observed: &Observed, context: &Context) {
-    let Some(token) = observed.credentials().admin_token else { return };
+    let Some(token) = observed.token() else { return };
     if verdicts.is_empty() || !context.connections.is_due(&broker.uid) {
         return;
     }

@@ -44,9 +44,31 @@ type: Opaque
 apiVersion: v1
 kind: Secret
 data:
+  mqtt-0.key: a2V5IG9mIG1xdHQtMA==
+  mqtt-1.key: a2V5IG9mIG1xdHQtMQ==
+metadata:
+  labels:
+    app.kubernetes.io/instance: mqtt
+    app.kubernetes.io/managed-by: mqtt-operator
+    app.kubernetes.io/name: mqtt-broker
+    mqttbroker.dev/broker: mqtt
+  name: mqtt-peer-keys
+  namespace: ns
+  ownerReferences:
+  - apiVersion: mqttbroker.dev/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: MqttBroker
+    name: mqtt
+    uid: uid-mqtt
+type: Opaque
+---
+apiVersion: v1
+kind: Secret
+data:
   ca.crt: Y2EgY2VydGlmaWNhdGU=
-  tls.crt: cGVlciBjZXJ0aWZpY2F0ZQ==
-  tls.key: cGVlciBrZXk=
+  mqtt-0.crt: Y2VydGlmaWNhdGUgb2YgbXF0dC0w
+  mqtt-1.crt: Y2VydGlmaWNhdGUgb2YgbXF0dC0x
 metadata:
   annotations:
     mqttbroker.dev/not-after: 2027-01-01T00:00:00Z
@@ -64,7 +86,7 @@ metadata:
     kind: MqttBroker
     name: mqtt
     uid: uid-mqtt
-type: kubernetes.io/tls
+type: Opaque
 ---
 apiVersion: v1
 kind: Secret
@@ -147,8 +169,8 @@ data:
       - dns://mqtt-peers.ns.svc.cluster.local:7883
       tls:
         ca_file: /etc/mqtt-broker/peer-tls/ca.crt
-        cert_file: /etc/mqtt-broker/peer-tls/tls.crt
-        key_file: /etc/mqtt-broker/peer-tls/tls.key
+        cert_file: /etc/mqtt-broker/peer-tls/%n.crt
+        key_file: /etc/mqtt-broker/peer.key
     data_dir: /var/lib/mqtt-broker
     limits:
       connections_max: 1000
@@ -424,7 +446,7 @@ spec:
   template:
     metadata:
       annotations:
-        mqttbroker.dev/restart-hash: 54f6c25f01aff8b6
+        mqttbroker.dev/restart-hash: 9d91be39c93d0ccf
       labels:
         app.kubernetes.io/instance: mqtt
         app.kubernetes.io/managed-by: mqtt-operator
@@ -520,6 +542,10 @@ spec:
         - mountPath: /etc/mqtt-broker/config
           name: config
           readOnly: true
+        - mountPath: /etc/mqtt-broker/peer.key
+          name: peer-keys
+          readOnly: true
+          subPathExpr: $(MQTT_BROKER_NODE_NAME).key
         - mountPath: /etc/mqtt-broker/admin
           name: admin
           readOnly: true
@@ -583,6 +609,10 @@ spec:
       - configMap:
           name: mqtt-config
         name: config
+      - name: peer-keys
+        secret:
+          defaultMode: 288
+          secretName: mqtt-peer-keys
       - name: admin
         secret:
           defaultMode: 288
