@@ -203,7 +203,7 @@ pub(crate) fn plan(
     let waiting = waiting.map(|waiting| with_moves(broker, &places, replicas, waiting));
     let step = begin_anew(broker, observed, &mut record, step);
     let claim_patches = claim_patches(broker, observed, &record);
-    let volumes = places.need_volumes(broker, observed);
+    let volumes = places.need_volumes(broker, observed, replicas);
     Plan { replicas, image, record, volumes, moving, claim_patches, restart_hash, leaving, step, waiting }
 }
 

@@ -58,18 +58,20 @@ impl Places {
         Self { in_database, to_move }
     }
 
-    /// Whether the StatefulSet is to give its pods volumes. Brokers that move need both places.
-    pub(crate) fn need_volumes(&self, broker: &ValidBroker, observed: &Observed) -> bool {
+    /// Whether the StatefulSet is to give volumes to its `replicas` pods. Brokers that move need both places.
+    pub(crate) fn need_volumes(&self, broker: &ValidBroker, observed: &Observed, replicas: i32) -> bool {
         let wanted = !broker.wants_database() || !self.to_move.is_empty();
-        let Some(stateful_set) = observed.stateful_set.as_deref() else { return wanted };
-        let missing = observed.missing_pods();
+        let stateful_set = observed.stateful_set.as_deref();
+        let missing = stateful_set.map_or_else(|| observed.missing_pods_of(replicas), |_| observed.missing_pods());
         let lacking: Vec<i32> =
             observed.pods.iter().filter(|(_, pod)| !has_volume(pod)).map(|(ordinal, _)| *ordinal).collect();
         let is_in_database = |ordinal: &i32| self.in_database.contains(ordinal);
-        // Kubernetes makes no pod while one before it lacks a volume that the StatefulSet gives.
+        // Kubernetes makes no pod while one before it lacks a volume that the StatefulSet gives. That also holds for the next
+        // StatefulSet, after this rule has deleted one.
         if !missing.is_empty() && missing.iter().all(is_in_database) && lacking.iter().any(is_in_database) {
             return false;
         }
+        let Some(stateful_set) = stateful_set else { return wanted };
         // A change takes the StatefulSet from its pods for a moment: only while none of them starts or ends, unless one waits for it.
         let is_calm = missing.is_empty() && observed.pods.iter().all(|(_, pod)| is_ready(pod));
         let is_awaited = wanted && !lacking.iter().all(is_in_database);
@@ -233,8 +235,17 @@ mod tests {
         for (what, spec, pods, gives, wanted) in rows {
             let (broker, observed) = (valid(spec), world(pods, gives));
             let record = told(&[0, 1, 2]);
-            let needs = Places::find(&broker, &observed, Some(&record)).need_volumes(&broker, &observed);
+            let needs = Places::find(&broker, &observed, Some(&record)).need_volumes(&broker, &observed, 3);
             assert_eq!(needs, wanted, "{what}");
+        }
+    }
+
+    #[test]
+    fn a_stateful_set_that_was_deleted_for_giving_volumes_is_not_made_with_them_again() {
+        let (broker, mut observed) = (valid(IN_DATABASE), world("Fdx", true));
+        for stateful_set in [observed.stateful_set.clone(), None] {
+            observed.stateful_set = stateful_set;
+            assert!(!Places::find(&broker, &observed, Some(&told(&[1, 2]))).need_volumes(&broker, &observed, 3));
         }
     }
 }
