@@ -6,7 +6,10 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
+
+use crate::encoding::encoded;
 
 /// Quality of service of a message, or the maximum QoS of a subscription.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -66,21 +69,6 @@ pub struct MessageFields {
     pub serial: u64,
 }
 
-/// Encoded [`MessageFields`], read in place.
-#[derive(Deserialize)]
-pub(crate) struct EncodedFields<'m> {
-    topic: &'m str,
-    payload: &'m [u8],
-    qos: QoS,
-    retain: bool,
-    properties: &'m [u8],
-    expires_at_ms: Option<u64>,
-    publisher: &'m str,
-    author: Option<&'m str>,
-    recipient: Option<&'m str>,
-    serial: u64,
-}
-
 impl Message {
     /// A message with these fields.
     pub fn new(fields: MessageFields) -> Message {
@@ -95,6 +83,11 @@ impl Message {
     /// The fields, to change them. Clones of this message stay as they are.
     pub fn fields_mut(&mut self) -> &mut MessageFields {
         Arc::make_mut(&mut self.0)
+    }
+
+    /// The bytes that count for the limits of queues, wills and retained messages.
+    pub(crate) fn size(&self) -> usize {
+        self.topic.len() + self.properties.len() + self.payload.len()
     }
 
     /// The same message for this member of a shared subscription only.
@@ -114,13 +107,85 @@ impl Deref for Message {
 
 impl<'de> Deserialize<'de> for Message {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Message, D::Error> {
-        EncodedFields::deserialize(deserializer).map(|fields| fields.to_message(Bytes::copy_from_slice))
+        MessageView::deserialize(deserializer).map(|view| view.to_message(Bytes::copy_from_slice))
     }
 }
 
-impl EncodedFields<'_> {
+/// A [`Message`] in one buffer: the form in which it travels to a shard, stands in queues, and travels to a subscriber's worker.
+/// The publisher's node encodes it once; frames, log entries and snapshots carry these bytes, and readers use a [`MessageView`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct EncodedMessage(Bytes);
+
+/// The [`MessageFields`] of an [`EncodedMessage`], read in place.
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+pub(crate) struct MessageView<'m> {
+    pub topic: &'m str,
+    pub payload: &'m [u8],
+    pub qos: QoS,
+    pub retain: bool,
+    pub properties: &'m [u8],
+    pub expires_at_ms: Option<u64>,
+    pub publisher: &'m str,
+    pub author: Option<&'m str>,
+    pub recipient: Option<&'m str>,
+    pub serial: u64,
+}
+
+impl EncodedMessage {
+    /// Takes back what [`EncodedMessage::bytes`] gave, without reading it: it may be on a disk.
+    pub(crate) fn from_bytes(bytes: Bytes) -> EncodedMessage {
+        EncodedMessage(bytes)
+    }
+
+    pub(crate) fn bytes(&self) -> &Bytes {
+        &self.0
+    }
+
+    /// Reads the fields. Allocates nothing.
+    pub(crate) fn view(&self) -> MessageView<'_> {
+        postcard::from_bytes(&self.0).unwrap_or_else(|error| {
+            // The message was encoded by this node, or by the node that sent the snapshot.
+            let bytes = self.0.len();
+            tracing::error!(%error, bytes, "cannot decode a queued message; an empty message takes its place");
+            MessageView::default()
+        })
+    }
+
+    /// The message, which shares payload and properties with this buffer.
+    pub fn decode(&self) -> Message {
+        self.view().to_message(|part| self.0.slice_ref(part))
+    }
+}
+
+impl From<&Message> for EncodedMessage {
+    fn from(message: &Message) -> EncodedMessage {
+        EncodedMessage(encoded(message))
+    }
+}
+
+impl From<Message> for EncodedMessage {
+    fn from(message: Message) -> EncodedMessage {
+        EncodedMessage::from(&message)
+    }
+}
+
+impl<'de> Deserialize<'de> for EncodedMessage {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<EncodedMessage, D::Error> {
+        let bytes = <&[u8]>::deserialize(deserializer)?;
+        postcard::from_bytes::<MessageView<'_>>(bytes).map_err(D::Error::custom)?;
+        // A copy: a message that stays in a queue must not keep its whole frame or entry in memory.
+        Ok(EncodedMessage(Bytes::copy_from_slice(bytes)))
+    }
+}
+
+impl MessageView<'_> {
+    /// As [`Message::size`].
+    pub(crate) fn size(&self) -> usize {
+        self.topic.len() + self.properties.len() + self.payload.len()
+    }
+
     /// The message; `keep` copies its payload and its properties, or shares them with the buffer that they are in.
-    pub(crate) fn to_message(&self, keep: impl Fn(&[u8]) -> Bytes) -> Message {
+    fn to_message(self, keep: impl Fn(&[u8]) -> Bytes) -> Message {
         Message::new(MessageFields {
             topic: self.topic.into(),
             payload: keep(self.payload),
@@ -169,5 +234,21 @@ impl SubscriptionOptions {
             1 => !known,
             _ => false,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_encoded_message_arrives_as_it_was_sent_and_bytes_that_are_no_message_are_refused() {
+        let message =
+            Message::new(MessageFields { topic: "a/b".into(), payload: "x".into(), serial: 7, ..Default::default() });
+        let mut carried = encoded(&EncodedMessage::from(&message)).to_vec();
+        assert_eq!(postcard::from_bytes::<EncodedMessage>(&carried).unwrap().decode(), message);
+        // After the two lengths comes the topic, which is now no UTF-8.
+        carried[2] = 0xff;
+        assert!(postcard::from_bytes::<EncodedMessage>(&carried).is_err());
     }
 }

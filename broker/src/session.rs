@@ -327,7 +327,7 @@ impl Session {
     /// Accepts a message of the persistent queue and returns its packet id. `None` if this connection has already sent
     /// it.
     pub(crate) fn deliver(&mut self, delivery: &Delivery) -> Option<u16> {
-        let packet_id = self.window.send_numbered(delivery.seq, delivery.message.qos)?;
+        let packet_id = self.window.send_numbered(delivery.seq, delivery.qos)?;
         if delivery.received {
             self.window.receive(packet_id);
         }

@@ -10,10 +10,7 @@ use std::fmt;
 use std::rc::{Rc, Weak};
 
 use bytes::Bytes;
-use serde::Serialize;
 use tokio::sync::Notify;
-
-use crate::encoding::encoded;
 
 /// Bytes in a [`SpillBuffer`]. They never change, but may move between memory and a file.
 pub struct Blob {
@@ -115,9 +112,9 @@ impl SpillBuffer {
         SpillBuffer { account: Rc::new(Account { bytes_max: Some(bytes_max), ..Account::default() }) }
     }
 
-    /// Encodes and stores a value.
-    pub fn keep(&self, value: &impl Serialize) -> Rc<Blob> {
-        self.put(encoded(value), true)
+    /// Adds bytes that are in memory.
+    pub fn keep(&self, bytes: Bytes) -> Rc<Blob> {
+        self.put(bytes, true)
     }
 
     /// Adds bytes that are already in a file.
@@ -227,10 +224,11 @@ impl BlobIndex {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::encoding::encoded;
 
     fn shelf_of(bytes_max: usize, count: usize) -> (SpillBuffer, Vec<Rc<Blob>>) {
         let spill_buffer = SpillBuffer::bounded(bytes_max);
-        let kept = (0..count).map(|number| spill_buffer.keep(&[number as u8; 10])).collect();
+        let kept = (0..count).map(|number| spill_buffer.keep(encoded(&[number as u8; 10]))).collect();
         (spill_buffer, kept)
     }
 
@@ -265,9 +263,9 @@ mod tests {
     #[test]
     fn the_dead_are_forgotten() {
         let spill_buffer = SpillBuffer::bounded(usize::MAX);
-        let lasting = spill_buffer.keep(&1);
+        let lasting = spill_buffer.keep(encoded(&1));
         for number in 0..100_000_u32 {
-            spill_buffer.keep(&number);
+            spill_buffer.keep(encoded(&number));
         }
         assert!(spill_buffer.account.oldest.borrow().len() <= DEAD_MAX + 4);
         drop(lasting);
@@ -278,7 +276,7 @@ mod tests {
     fn those_that_a_snapshot_has_moved_are_forgotten_too() {
         let (spill_buffer, kept) = shelf_of(usize::MAX, 4 * DEAD_MAX);
         kept.iter().for_each(|kept| kept.move_to(kept.bytes()));
-        let more: Vec<_> = (0..10).map(|number| spill_buffer.keep(&number)).collect();
+        let more: Vec<_> = (0..10).map(|number| spill_buffer.keep(encoded(&number))).collect();
         assert_eq!(
             spill_buffer.account.oldest.borrow().len(),
             more.len(),

@@ -40,6 +40,14 @@ impl<'m> Piece<'m> {
         if bytes.len() < SHARED_PAYLOAD_BYTES_MIN { Piece::Copied(bytes) } else { Piece::Shared(bytes) }
     }
 
+    /// The same for a `part` of `buffer`. A large part is shared through `handle`.
+    pub(crate) fn within(buffer: &Bytes, part: &'m [u8], handle: &'m mut Option<Bytes>) -> Piece<'m> {
+        if part.len() < SHARED_PAYLOAD_BYTES_MIN {
+            return Piece::Copied(part);
+        }
+        Piece::Shared(handle.insert(buffer.slice_ref(part)))
+    }
+
     /// The bytes, wherever they are.
     pub(crate) fn bytes(&self) -> &'m [u8] {
         match self {

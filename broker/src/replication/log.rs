@@ -43,7 +43,7 @@ impl RaftLog {
 
     async fn read(&self, from: u64, to: u64, bytes_max: usize) -> io::Result<Vec<Entry>> {
         let raw = self.log.read(from..to, bytes_max).await?;
-        raw.iter().map(|(index, bytes)| decode(&format!("log entry {index}"), bytes)).collect()
+        raw.iter().map(|(index, bytes)| decode(format_args!("log entry {index}"), bytes)).collect()
     }
 
     fn changed(&self, start: impl FnOnce(Box<dyn FnOnce(io::Result<()>)>)) -> impl Future<Output = io::Result<()>> {

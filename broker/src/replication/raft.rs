@@ -4,10 +4,10 @@ use std::fmt;
 use std::io;
 
 use bytes::Bytes;
-use postcard::ser_flavors::Size;
 use serde::{Deserialize, Serialize};
 
 use super::runtime::SeededRuntime;
+use crate::encoding::encoded;
 
 /// An entry of a state machine, opaque to Raft.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,19 +39,16 @@ pub(super) type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<Type
 pub(super) type Snapshot = openraft::type_config::alias::SnapshotOf<Types, super::snapshot::Data>;
 
 /// The first byte of everything that this module writes to a log or sends to a node.
-const FORMAT: u8 = 1;
+const FORMAT: u8 = 2;
 
 /// Encodes for the log and for other nodes.
 pub(super) fn encode<T: Serialize>(value: &T) -> io::Result<Bytes> {
     // Many of these stay in memory, so the buffer has exactly their size.
-    let size: usize = postcard::serialize_with_flavor(value, Size::default()).map_err(io::Error::other)?;
-    let mut bytes = Vec::with_capacity(1 + size);
-    bytes.push(FORMAT);
-    postcard::to_io(value, bytes).map(Bytes::from).map_err(io::Error::other)
+    Ok(encoded(&(FORMAT, value)))
 }
 
 /// Decodes what [`encode`] has encoded. An error names `what`.
-pub(super) fn decode<'a, T: Deserialize<'a>>(what: &str, bytes: &'a [u8]) -> io::Result<T> {
+pub(super) fn decode<'a, T: Deserialize<'a>>(what: impl fmt::Display, bytes: &'a [u8]) -> io::Result<T> {
     let invalid = |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("{what}: {why}"));
     match bytes.split_first() {
         Some((&FORMAT, rest)) => postcard::from_bytes(rest).map_err(|error| invalid(error.to_string())),

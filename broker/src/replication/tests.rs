@@ -10,6 +10,7 @@ use bytes::Bytes;
 use tokio::task::LocalSet;
 
 use super::*;
+use crate::encoding::encoded;
 use crate::identity::{GroupId, NodeId};
 use crate::spill_buffer::{Blob, SpillBuffer};
 use crate::storage::{Crash, Faults, Limits, Log, MemoryDisk, Options, SimulatedDisk};
@@ -35,7 +36,7 @@ impl StateMachine for History {
         if entry == UNREADABLE {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "an entry of a later version"));
         }
-        self.entries.push(self.spill_buffer.keep(&Bytes::copy_from_slice(entry)));
+        self.entries.push(self.spill_buffer.keep(encoded(&Bytes::copy_from_slice(entry))));
         effects.push(entry.to_vec());
         Ok(())
     }

@@ -31,7 +31,15 @@ fn waiting(qos: QoS) -> Waiting {
 }
 
 fn delivery(seq: u64) -> Delivery {
-    Delivery { seq, message: Message::default(), dup: false, received: false, identifiers: Vec::new() }
+    Delivery {
+        seq,
+        message: Message::default().into(),
+        qos: QoS::AtMostOnce,
+        retain: false,
+        dup: false,
+        received: false,
+        identifiers: Vec::new(),
+    }
 }
 
 #[test]

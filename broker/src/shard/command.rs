@@ -9,7 +9,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::identity::{ClientId, ConnectionId, NodeIncarnation, Principal, ShardId};
-use crate::message::{Message, Subscription};
+use crate::message::{EncodedMessage, Message, QoS, Subscription};
 use crate::shard::queue_policy::QueuePolicy;
 
 /// One entry of a shard's log: a batch of commands.
@@ -63,7 +63,7 @@ pub enum Command {
     },
     /// A message of QoS 1 or 2: goes into the queue of each persistent session with a matching subscription above QoS
     /// 0.
-    Publish(Message),
+    Publish(EncodedMessage),
     /// Acknowledgements of a session's client.
     Acknowledge {
         /// The session.
@@ -521,8 +521,12 @@ pub enum Refusal {
 pub struct Delivery {
     /// Queue number: from 1, without gaps, for each session. [`Delivery::packet_id`] derives the packet id from it.
     pub seq: u64,
-    /// The message, with the QoS and RETAIN to send. Without payload once the client has received it.
-    pub message: Message,
+    /// The message as it was published. Without payload once the client has received it.
+    pub message: EncodedMessage,
+    /// The QoS to send it at.
+    pub qos: QoS,
+    /// The RETAIN flag to send.
+    pub retain: bool,
     /// The message may have been sent before: DUP is set ([MQTT-3.3.1-1]).
     pub dup: bool,
     /// PUBREC has arrived: send PUBREL instead of the message.

@@ -9,7 +9,7 @@ use super::state_machine::Shard;
 use super::stored::Stored;
 use super::subscriptions::{Match, Rest};
 use crate::limits;
-use crate::message::Message;
+use crate::message::EncodedMessage;
 
 /// More sessions than this are not in the processor's cache.
 const CACHED_SESSIONS_MAX: usize = 256;
@@ -29,23 +29,24 @@ impl Shard {
     /// sessions, most get it in the next steps, before the next command; the entry is committed, so no failure can prevent that.
     ///
     /// A command must not change queues after this call: replicas end their steps at different sessions.
-    pub(super) fn publish(&mut self, message: Message, effects: &mut Vec<Effect>) -> Outcome {
-        if !self.has_room_for(&message) {
+    pub(super) fn publish(&mut self, encoded: &EncodedMessage, effects: &mut Vec<Effect>) -> Outcome {
+        let message = encoded.view();
+        if !self.has_room_for(message.size()) {
             self.relieve(effects);
         }
         if message.recipient.is_some() {
-            if !self.has_room_for(&message) {
+            if !self.has_room_for(message.size()) {
                 return Outcome::Refused(Refusal::Quota);
             }
-            return self.dispatch(message, effects);
+            return self.dispatch(encoded.decode(), effects);
         }
         let (receivers, matches) = self.sessions_for(&message);
         if receivers.is_empty() {
             return Outcome::Stored(0);
         }
         let mut broadcast = Broadcast {
-            message: Stored::new(&self.spill_buffer, &message, self.now_ms),
-            retained_topic: message.retain.then(|| message.topic.clone()),
+            message: Stored::of_encoded(&self.spill_buffer, encoded, &message, self.now_ms),
+            retained_topic: message.retain.then(|| message.topic.into()),
             receivers: receivers.into_iter(),
         };
         let mut outcome = Outcome::Stored(0);

@@ -9,7 +9,7 @@ use super::queue_policy::{ClassNumber, ClassSet};
 use super::shares::{Amount, Shares};
 use super::stored::Stored;
 use crate::limits;
-use crate::message::{Message, QoS};
+use crate::message::{EncodedMessage, QoS};
 use crate::sparse::EmptyValue;
 
 /// Deliveries for which there is room before it is known how large they are.
@@ -435,16 +435,13 @@ impl Queue {
                 break;
             }
             let seq = self.first + place as u64;
-            let mut message = queued.message.message();
-            let fields = message.fields_mut();
-            (fields.qos, fields.retain) = (queued.qos, queued.retain);
-            if queued.received {
-                // Only PUBREL is sent, which needs no content.
-                (fields.payload, fields.properties) = Default::default();
-            }
+            // After PUBREC only PUBREL is sent, which needs no content.
+            let message = if queued.received { without_content(&queued.message) } else { queued.message.encoded() };
             deliveries.push(Delivery {
                 seq,
                 message,
+                qos: queued.qos,
+                retain: queued.retain,
                 dup: seq <= dup_to,
                 received: queued.received,
                 identifiers: queued.identifiers.to_vec(),
@@ -454,7 +451,9 @@ impl Queue {
     }
 }
 
-/// The size of a message for the limits of queues.
-pub(super) fn size(message: &Message) -> usize {
-    message.payload.len() + message.properties.len() + message.topic.len()
+fn without_content(message: &Stored) -> EncodedMessage {
+    let mut message = message.message();
+    let fields = message.fields_mut();
+    (fields.payload, fields.properties) = Default::default();
+    message.into()
 }

@@ -3,14 +3,13 @@
 
 use super::command::*;
 use super::exchanges::{Exchange, OnBehalfOf, OutboxEntry, Pending, Requester, Source};
-use super::queue::size;
 use super::recovery::begins_anew;
 use super::state_machine::{Shard, held};
 use super::stored::Stored;
 use super::streams::Expected;
 use crate::identity::{ClientId, NodeIncarnation, ShardId};
 use crate::limits;
-use crate::message::Message;
+use crate::message::{EncodedMessage, Message};
 
 /// The result of sending a message to its receivers.
 #[derive(Default)]
@@ -37,7 +36,7 @@ impl Shard {
             effects.push(Effect::Reply { origin, seq, outcome: Outcome::Stale });
             return None;
         }
-        let bytes = size(&message) * (fanout.destinations.len() + fanout.recipients.len());
+        let bytes = message.size() * (fanout.destinations.len() + fanout.recipients.len());
         if session.durable.exchanges.len() >= limits::SESSION_EXCHANGES_MAX
             || self.traffic.bytes() + bytes > limits::SHARD_OUTBOX_BYTES_MAX
         {
@@ -91,7 +90,7 @@ impl Shard {
             let copy = message.clone().with_recipient(recipient);
             match to {
                 Some(to) => copies.push((to, Stored::new(&self.spill_buffer, &copy, self.now_ms))),
-                None => members_here.push(copy),
+                None => members_here.push(copy.into()),
             }
         }
         let mut sent = RelayResult::default();
@@ -105,7 +104,7 @@ impl Shard {
             // The subscribers of an ended incarnation are no longer connected.
             if matches!(to, Destination::Node(run) if self.streams.expected(run) == Expected::Nothing) {
                 if message.is_for_one() {
-                    members_here.push(message.message());
+                    members_here.push(message.encoded());
                 }
                 continue;
             }
@@ -114,9 +113,9 @@ impl Shard {
             effects.push(Effect::Relayable(to));
         }
         // This one comes last, because it may be finished in later steps.
-        members_here.extend(here.then(|| message.clone()));
+        members_here.extend(here.then(|| EncodedMessage::from(&message)));
         for message in members_here {
-            match self.publish(message, effects) {
+            match self.publish(&message, effects) {
                 Outcome::Stored(stored) => sent.stored += stored,
                 Outcome::Refused(refusal) => sent.refused = Some(refusal),
                 _ => {}

@@ -5,7 +5,6 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::command::{Outcome, Refusal, Sender};
-use super::queue::size;
 use super::shares::{Amount, Full, Shares};
 use super::state_machine::Shard;
 use crate::identity::ClientId;
@@ -30,7 +29,7 @@ struct RetainedEntry {
 }
 
 fn amount(message: &Message) -> Amount {
-    Amount { items: 1, bytes: size(message) }
+    Amount { items: 1, bytes: message.size() }
 }
 
 /// Some of the retained messages that match a filter.
@@ -93,7 +92,7 @@ impl Retained {
             after,
             limits::RETAINED_PAGE_STEPS_MAX,
             |RetainedEntry { message, .. }| {
-                bytes += size(message);
+                bytes += message.size();
                 page.messages.push(message.clone());
                 let full =
                     page.messages.len() >= limits::RETAINED_PAGE_ITEMS_MAX || bytes >= limits::RETAINED_PAGE_BYTES_MAX;

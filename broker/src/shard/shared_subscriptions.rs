@@ -17,7 +17,7 @@ use crate::limits;
 use crate::message::{Message, QoS};
 use crate::shard::command::{Ack, Destination, Effect, NewOwner, Outcome, Redistribute, Refusal};
 use crate::shard::exchanges::{OnBehalfOf, OutboxEntry};
-use crate::shard::queue::{Queued, size};
+use crate::shard::queue::Queued;
 use crate::shard::queue_policy::Overflow;
 use crate::shard::session::Session;
 use crate::shard::state_machine::Shard;
@@ -40,13 +40,13 @@ impl Strays {
 
     fn put(&mut self, message: Message) {
         self.last += 1;
-        self.bytes += size(&message);
+        self.bytes += message.size();
         self.messages.insert(self.last, message);
     }
 
     fn take(&mut self, number: u64) -> Option<Message> {
         let message = self.messages.remove(&number)?;
-        self.bytes -= size(&message);
+        self.bytes -= message.size();
         Some(message)
     }
 }

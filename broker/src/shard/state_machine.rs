@@ -9,13 +9,13 @@ use bytes::Bytes;
 use crate::faults::{self, Bug};
 use crate::identity::{ClientId, Incarnation, NodeIncarnation};
 use crate::limits;
-use crate::message::{Message, QoS, SubscriptionOptions};
+use crate::message::{QoS, SubscriptionOptions};
 use crate::shard::command::*;
 use crate::shard::evictions::Evictions;
 use crate::shard::exchanges::Outboxes;
 use crate::shard::leases::MessageLeases;
 use crate::shard::publisher_epochs::PublisherEpochs;
-use crate::shard::queue::{Queue, QueueTotals, size};
+use crate::shard::queue::{Queue, QueueTotals};
 use crate::shard::queue_policy::QueuePolicy;
 use crate::shard::relay::abandon;
 use crate::shard::retained::{Page, Retained};
@@ -250,7 +250,7 @@ impl Shard {
                 let request = Request { origin, seq, client_id, epoch, codes: Vec::with_capacity(filters.len()) };
                 return self.unsubscribe(request, filters.into_iter(), effects);
             }
-            Command::Publish(message) => self.publish(message, effects),
+            Command::Publish(message) => self.publish(&message, effects),
             Command::Acknowledge { client_id, epoch, acks } => {
                 let Some(session) = held(&mut self.sessions, &client_id, epoch) else { return Some(Outcome::Stale) };
                 self.work += acks.len();
@@ -294,16 +294,16 @@ impl Shard {
                 self.end_exchange(&client_id, epoch, packet_id, effects)
             }
             Command::Relay { from, number, message } => {
-                self.relayed_in((from, false), number, |shard| shard.publish(message, effects))
+                self.relayed_in((from, false), number, |shard| shard.publish(&message.into(), effects))
             }
             Command::RetainRelayed { from, number, message, sender } => {
                 self.relayed_in((from, true), number, |shard| shard.keep_relayed(message, sender))
             }
             Command::LeaseOut { message, to, fallback } => {
-                if !self.has_room_for(&message) {
+                if !self.has_room_for(message.size()) {
                     self.relieve(effects);
                 }
-                match self.has_room_for(&message) {
+                match self.has_room_for(message.size()) {
                     true => self.lease_out(to, message, Some(fallback), effects),
                     false => Outcome::Refused(Refusal::Quota),
                 }
@@ -574,8 +574,8 @@ impl Shard {
         self.queued.distinct_bytes + self.unassigned.bytes() + self.leases.bytes()
     }
 
-    pub(super) fn has_room_for(&self, message: &Message) -> bool {
-        self.stored_bytes() + size(message) <= self.queue_policy.per_shard.queue_bytes()
+    pub(super) fn has_room_for(&self, bytes: usize) -> bool {
+        self.stored_bytes() + bytes <= self.queue_policy.per_shard.queue_bytes()
     }
 
     /// Does some of what has fallen due, which counts for `left`. The rest waits for the next [`Command::Tick`], so others' commands come

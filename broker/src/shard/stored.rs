@@ -6,8 +6,7 @@ use std::rc::Rc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::queue::size;
-use crate::message::{EncodedFields, Message};
+use crate::message::{EncodedMessage, Message, MessageView};
 use crate::spill_buffer::{Blob, SpillBuffer};
 
 /// An encoded message in the spill buffer. Cloning copies no data.
@@ -54,11 +53,22 @@ pub(super) struct StoredRecord {
 impl Stored {
     /// Keeps a message; `now_ms` is the time of the shard's clock.
     pub(super) fn new(spill_buffer: &SpillBuffer, message: &Message, now_ms: u64) -> Stored {
+        let encoded = EncodedMessage::from(message);
+        Stored::of_encoded(spill_buffer, &encoded, &encoded.view(), now_ms)
+    }
+
+    /// Keeps a message without copying it; `view` has its fields.
+    pub(super) fn of_encoded(
+        spill_buffer: &SpillBuffer,
+        message: &EncodedMessage,
+        view: &MessageView<'_>,
+        now_ms: u64,
+    ) -> Stored {
         Stored {
-            kept: spill_buffer.keep(message),
-            size: size(message) as u32,
-            marks: Marks::new(now_ms, message.recipient.is_some()),
-            expires_at_ms: message.expires_at_ms.unwrap_or(u64::MAX),
+            kept: spill_buffer.keep(message.bytes().clone()),
+            size: view.size() as u32,
+            marks: Marks::new(now_ms, view.recipient.is_some()),
+            expires_at_ms: view.expires_at_ms.unwrap_or(u64::MAX),
         }
     }
 
@@ -105,17 +115,14 @@ impl Stored {
         self.marks.stored_at_ms()
     }
 
+    /// The message as it is kept. Reading it may wait for the disk.
+    pub(super) fn encoded(&self) -> EncodedMessage {
+        EncodedMessage::from_bytes(self.kept.bytes())
+    }
+
     /// Decodes the message without copying payload and properties. May wait for the disk.
     pub(super) fn message(&self) -> Message {
-        let bytes = self.kept.bytes();
-        match postcard::from_bytes::<EncodedFields<'_>>(&bytes) {
-            Ok(fields) => fields.to_message(|part| bytes.slice_ref(part)),
-            // The message was encoded by this node, or by the node that sent the snapshot.
-            Err(error) => {
-                tracing::error!(%error, bytes = bytes.len(), "cannot decode a queued message; an empty message takes its place");
-                Message::default()
-            }
-        }
+        self.encoded().decode()
     }
 }
 
@@ -146,7 +153,7 @@ mod tests {
             let stored = Stored::new(&SpillBuffer::default(), &message, 1_800_000_001_999);
             assert_eq!(stored.message(), message);
             assert_eq!(stored.stored_at_ms(), 1_800_000_000_000);
-            assert_eq!((stored.size(), stored.is_for_one()), (size(&message), message.recipient.is_some()));
+            assert_eq!((stored.size(), stored.is_for_one()), (message.size(), message.recipient.is_some()));
             let bytes = stored.kept().bytes();
             let payload = stored.message().payload.clone();
             assert!(payload.is_empty() || bytes.as_ptr_range().contains(&payload.as_ptr()), "not a copy");

@@ -21,7 +21,7 @@ use super::state_machine::{Shard, held};
 use super::sweep::Sweep;
 use crate::identity::{ClientId, NodeIncarnation};
 use crate::limits;
-use crate::message::{Message, QoS, Subscription, SubscriptionOptions};
+use crate::message::{MessageView, QoS, Subscription, SubscriptionOptions};
 use crate::shared_subscription::shared_filter;
 use crate::trie::Trie;
 
@@ -83,12 +83,12 @@ pub(super) fn filter_work(filter: &str) -> usize {
 
 impl Shard {
     /// The sessions that get a message, by client id, and the number of subscriptions that match it.
-    pub(super) fn sessions_for(&mut self, message: &Message) -> (SmallVec<[Match; 1]>, usize) {
+    pub(super) fn sessions_for(&mut self, message: &MessageView<'_>) -> (SmallVec<[Match; 1]>, usize) {
         let (mut matched, mut matches) = (SmallVec::<[Match; 1]>::new(), 0);
-        let steps = self.matching.for_each_match(&message.topic, |_, subscribers| {
+        let steps = self.matching.for_each_match(message.topic, |_, subscribers| {
             matches += subscribers.len();
             for (client_id, options) in subscribers.iter() {
-                if !options.no_local || *client_id != message.publisher {
+                if !options.no_local || **client_id != *message.publisher {
                     matched.push(Match {
                         client_id: client_id.clone(),
                         qos: options.qos.min(message.qos),

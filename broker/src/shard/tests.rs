@@ -103,12 +103,12 @@ impl Given {
     }
 
     fn publish(&mut self, topic: &str, payload: &str) -> Outcome {
-        self.say(NODE_B, Command::Publish(message(topic, payload)))
+        self.say(NODE_B, Command::Publish(message(topic, payload).into()))
     }
 
     fn queue(&self, client_id: &str) -> Vec<(u64, String)> {
         let deliveries = self.shard.deliveries(client_id, 1, usize::MAX, usize::MAX);
-        deliveries.into_iter().map(|d| (d.seq, String::from_utf8(d.message.payload.to_vec()).unwrap())).collect()
+        deliveries.into_iter().map(|d| (d.seq, String::from_utf8(d.message.view().payload.to_vec()).unwrap())).collect()
     }
 
     fn queues(&mut self, overflow: Overflow, messages_max: u64, bytes_max: u64) {
@@ -192,7 +192,8 @@ fn k13_an_entry_that_is_much_work_is_applied_in_parts_and_comes_to_the_same() {
         given.say(NODE_A, close(&client_id, epoch, CloseCause::Normal));
     }
     let Expected::Next(first) = given.shard.expected(NODE_B) else { panic!("expected no more") };
-    let publish = |seq| Numbered { origin: NODE_B, seq, command: Command::Publish(message("t", &seq.to_string())) };
+    let publish =
+        |seq| Numbered { origin: NODE_B, seq, command: Command::Publish(message("t", &seq.to_string()).into()) };
     let tick = |seq| Numbered { origin: NODE_B, seq, command: Command::Tick };
     // Then all sessions expire.
     let commands = (first..first + 100).map(publish).chain((first + 100..first + 120).map(tick)).collect();
@@ -222,7 +223,8 @@ fn k13_a_message_for_thousands_of_sessions_is_queued_in_steps_and_before_the_nex
         let (epoch, _) = given.open(NODE_A, durable(&client_id, number));
         given.subscribe(&client_id, epoch, "all", QoS::AtLeastOnce);
     }
-    let publish = |seq, payload| Numbered { origin: NODE_B, seq, command: Command::Publish(message("all", payload)) };
+    let publish =
+        |seq, payload| Numbered { origin: NODE_B, seq, command: Command::Publish(message("all", payload).into()) };
     given.shard.begin_entry(Entry { now_ms: 0, commands: vec![publish(1, "first"), publish(2, "second")] });
     let mut effects = Vec::new();
     while given.shard.is_applying() {
@@ -236,7 +238,7 @@ fn k13_a_message_for_thousands_of_sessions_is_queued_in_steps_and_before_the_nex
     assert_eq!(count(|effect| matches!(effect, Effect::Deliverable(_))), 2 * COUNT as usize);
     for number in 0..COUNT {
         let deliveries = given.shard.deliveries(&format!("c{number}"), 1, 10, usize::MAX);
-        let payloads: Vec<_> = deliveries.iter().map(|delivery| delivery.message.payload.clone()).collect();
+        let payloads: Vec<_> = deliveries.iter().map(|delivery| delivery.message.decode().payload.clone()).collect();
         assert_eq!(payloads, ["first", "second"]);
     }
 }
@@ -446,7 +448,7 @@ fn k13_a_command_of_very_many_filters_or_messages_is_applied_in_parts() {
     let codes = [vec![0; COUNT - COUNT / 2], vec![0x11]].concat();
     assert_eq!((outcome, routes), (Outcome::Codes(codes), COUNT / 2));
     assert!((2..4).contains(&parts), "{parts}");
-    let (_, _, queued, _) = apply(vec![Command::Publish(message("1", "x")); COUNT]);
+    let (_, _, queued, _) = apply(vec![Command::Publish(message("1", "x").into()); COUNT]);
     assert_eq!(queued, COUNT);
     let released = Command::Released { client_id: "c".into(), epoch: 1 };
     let (parts, _, queued, routes) = apply(vec![open(), released]);
@@ -531,7 +533,7 @@ fn a_command_takes_effect_once_and_is_answered_as_often_as_it_comes() {
     let mut given = Given::default();
     let (epoch, _) = given.open(NODE_A, durable("c", 1));
     given.subscribe("c", epoch, "t", QoS::AtLeastOnce);
-    let publish = Command::Publish(message("t", "x"));
+    let publish = Command::Publish(message("t", "x").into());
     assert_eq!(given.say_numbered(NODE_B, 1, publish.clone()), Some(Outcome::Stored(1)));
     assert_eq!(given.say_numbered(NODE_B, 1, publish.clone()), Some(Outcome::Stored(1)));
     assert_eq!(given.queue("c").len(), 1);
@@ -648,7 +650,7 @@ fn a_message_is_queued_once_at_the_highest_qos_with_all_identifiers() {
     given.publish("t/a", "x");
     let deliveries = given.shard.deliveries("c", 1, 9, 99);
     assert_eq!(deliveries.len(), 1);
-    assert_eq!((deliveries[0].message.qos, deliveries[0].identifiers.clone()), (QoS::AtLeastOnce, vec![3, 9]));
+    assert_eq!((deliveries[0].qos, deliveries[0].identifiers.clone()), (QoS::AtLeastOnce, vec![3, 9]));
 }
 
 #[test]
@@ -659,7 +661,7 @@ fn no_local_keeps_a_client_from_its_own_messages() {
     let subscriptions = vec![Subscription { filter: "t".into(), options }];
     given.say(NODE_A, Command::Subscribe { client_id: "c".into(), epoch, subscriptions });
     let own = Message::new(MessageFields { publisher: "c".into(), ..message("t", "own").into_fields() });
-    assert_eq!(given.say(NODE_A, Command::Publish(own)), Outcome::Stored(0));
+    assert_eq!(given.say(NODE_A, Command::Publish(own.into())), Outcome::Stored(0));
     assert_eq!(given.publish("t", "other"), Outcome::Stored(1));
 }
 
@@ -672,7 +674,7 @@ fn a_full_queue_that_refuses_takes_no_more_and_counts_it() {
     for _ in 0..limits::SESSION_QUEUE_ITEMS_MAX {
         given.publish("t", "x");
     }
-    let over = Command::Publish(message("t", "over"));
+    let over = Command::Publish(message("t", "over").into());
     let Expected::Next(seq) = given.shard.expected(NODE_B) else { panic!("expected") };
     let refused = Some(Outcome::Refused(Refusal::Quota));
     assert_eq!(given.say_numbered(NODE_B, seq, over.clone()), refused, "it is stored nowhere");
@@ -834,7 +836,7 @@ fn any_command() -> impl Strategy<Value = (u8, Command)> {
             epoch,
             filters: vec![filter]
         }),
-        prop::sample::select(vec!["t", "u", "t/a"]).prop_map(|topic| Command::Publish(message(topic, "x"))),
+        prop::sample::select(vec!["t", "u", "t/a"]).prop_map(|topic| Command::Publish(message(topic, "x").into())),
         (client, 0..12_u64, 0..9_u64).prop_map(|(client_id, epoch, seq)| ack(&client_id, epoch, vec![Ack::Done(seq)])),
         (0..2_u64).prop_map(|node| Command::NodeGone(NodeIncarnation {
             node: NodeId(node + 1),

@@ -6,7 +6,6 @@ use std::ops::Bound;
 use serde::{Deserialize, Serialize};
 
 use super::command::{ClientEpoch, Effect, Will};
-use super::queue::size;
 use super::shares::{Amount, Shares};
 use crate::faults::{self, Bug};
 use crate::identity::{ClientId, Principal};
@@ -31,7 +30,7 @@ pub(super) struct Wills {
 const MOST: Amount = Amount { items: usize::MAX, bytes: limits::SHARD_WILLS_BYTES_MAX };
 
 fn amount(message: &Message) -> Amount {
-    Amount { items: 1, bytes: size(message) }
+    Amount { items: 1, bytes: message.size() }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

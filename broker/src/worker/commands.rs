@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use smallvec::SmallVec;
 
-use super::connections::{Outgoing, content_of, expired_content_of, name_topic};
+use super::connections::{Outgoing, name_topic, seconds_left};
 use super::core::{Core, Drain};
 use super::exactly_once::acknowledgement;
 use super::lifetime::{Ending, acknowledge};
@@ -14,7 +14,7 @@ use super::wheel::{ConnectionKey, ticks};
 use crate::auth::Client;
 use crate::client_log::Happened;
 use crate::cluster_messages::{Flow, RouteChange, RouteOwner, ToCluster, ToWorker};
-use crate::connection::{Form, Pauses, State, packet_bytes};
+use crate::connection::{Content, Form, Pauses, Piece, State, packet_bytes};
 use crate::faults::{self, Bug};
 use crate::identity::{ClientId, ConnectionId, Principal};
 use crate::limits::{COMMANDS_WORK_MAX, CUT_OFF_MS};
@@ -370,7 +370,7 @@ impl Core {
                 );
                 continue;
             }
-            let message = &delivery.message;
+            let message = delivery.message.view();
             // The copy of a shared subscription comes by one way only.
             let plain = message.recipient.is_none();
             if plain && !delivery.dup && !session.comes_queued(message.serial, self.connections.tick) {
@@ -382,24 +382,31 @@ impl Core {
             if let Some(acl) = &acl {
                 let (user, granted) = (user.as_deref(), granted.as_deref());
                 let client = Client { user, client_id: &session.params.client_id, granted };
-                if !acl.may_receive(client, &message.topic) {
+                if !acl.may_receive(client, message.topic) {
                     self.connections.counters.dropped_not_authorized += 1;
                     session.give_up(packet_id);
                     continue;
                 }
             }
-            // Delivery has begun: it is brought to its end ([MQTT-4.4.0-1], [MQTT-4.3.3-7]).
-            let content = content_of(message, now_ms).or_else(|| delivery.dup.then(|| expired_content_of(message)));
-            let Some(content) = content else {
+            let expiry_seconds = message.expires_at_ms.map(|at_ms| seconds_left(at_ms, now_ms));
+            // A delivery that has begun is brought to its end ([MQTT-4.4.0-1], [MQTT-4.3.3-7]).
+            if expiry_seconds == Some(0) && !delivery.dup {
                 self.connections.counters.dropped_expired += 1;
                 session.give_up(packet_id);
                 continue;
+            }
+            let (mut properties, mut payload) = (None, None);
+            let content = Content {
+                topic: message.topic,
+                properties: Piece::within(delivery.message.bytes(), message.properties, &mut properties),
+                expiry_seconds,
+                payload: Piece::within(delivery.message.bytes(), message.payload, &mut payload),
             };
             let mut form = Form {
                 version: session.params.version,
-                qos: message.qos,
+                qos: delivery.qos,
                 packet_id,
-                retain: message.retain,
+                retain: delivery.retain,
                 dup: delivery.dup,
                 identifiers: &delivery.identifiers,
                 alias: None,
@@ -416,7 +423,7 @@ impl Core {
             if let Some(spans) = &mut self.spans
                 && !delivery.dup
             {
-                spans.deliver(&message.properties, &message.topic, message.serial, || 1);
+                spans.deliver(message.properties, message.topic, message.serial, || 1);
             }
         }
         self.connections.mark_dirty(slot);

@@ -388,30 +388,23 @@ pub(super) fn name_topic(session: &mut Session, content: &Content<'_>, form: &mu
 }
 
 /// The content of a stored message; `None` if it has expired ([MQTT-3.3.2-5]).
-pub(super) fn content_of(message: &Message, now_ms: u64) -> Option<Content<'_>> {
-    let expiry_seconds = match message.expires_at_ms {
-        None => None,
-        Some(at_ms) => {
-            let left_ms = at_ms.checked_sub(now_ms).filter(|left_ms| *left_ms > 0)?;
-            // To the nearest second: if rounded up, the expiry would grow with each broker whose clock is slightly
-            // behind ([MQTT-3.3.2-6]).
-            Some(u32::try_from((left_ms + 500) / 1000).unwrap_or(u32::MAX).max(1))
-        }
-    };
-    Some(content(message, expiry_seconds))
-}
-
-/// The content of a message that has expired since it was first sent.
-pub(super) fn expired_content_of(message: &Message) -> Content<'_> {
-    content(message, message.expires_at_ms.map(|_| 0))
-}
-
-fn content(message: &Message, expiry_seconds: Option<u32>) -> Content<'_> {
-    Content {
+fn content_of(message: &Message, now_ms: u64) -> Option<Content<'_>> {
+    let expiry_seconds = message.expires_at_ms.map(|at_ms| seconds_left(at_ms, now_ms));
+    (expiry_seconds != Some(0)).then(|| Content {
         topic: &message.topic,
         properties: Piece::of(&message.properties),
         expiry_seconds,
         payload: Piece::of(&message.payload),
+    })
+}
+
+/// The Message Expiry Interval to send; 0 only for a message that has expired.
+pub(super) fn seconds_left(expires_at_ms: u64, now_ms: u64) -> u32 {
+    match expires_at_ms.saturating_sub(now_ms) {
+        0 => 0,
+        // To the nearest second: if rounded up, the expiry would grow with each broker whose clock is slightly behind
+        // ([MQTT-3.3.2-6]).
+        left_ms => u32::try_from(left_ms.saturating_add(500) / 1000).unwrap_or(u32::MAX).max(1),
     }
 }
 

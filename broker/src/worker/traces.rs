@@ -126,13 +126,13 @@ impl Core {
                 let client_id = self.session_at(connection.slot).map(|session| session.params.client_id.clone());
                 let client_id = client_id.unwrap_or_default();
                 for delivery in deliveries {
-                    let message = &delivery.message;
+                    let message = delivery.message.decode();
                     for followed in tracer.0.iter().filter(|followed| followed.wants(&client_id, &message.topic)) {
                         let again = if delivery.dup { ", perhaps again" } else { "" };
                         let what = format!(
                             "number {} of its queue, QoS {}, {} bytes{again}",
                             delivery.seq,
-                            message.qos as u8,
+                            delivery.qos as u8,
                             message.payload.len()
                         );
                         followed.trace.add(&client_id, Way::ToClient, "PUBLISH", &message.topic, what);

@@ -123,8 +123,8 @@ pub(crate) fn lived() -> Entry {
     let commands = [
         Command::Open(open),
         Command::Subscribe { client_id: "c".into(), epoch: 1, subscriptions },
-        Command::Publish(message("one")),
-        Command::Publish(message("two")),
+        Command::Publish(message("one").into()),
+        Command::Publish(message("two").into()),
         Command::Acknowledge { client_id: "c".into(), epoch: 1, acks: vec![Ack::Received(1)] },
         Command::Retain { message: message("kept"), publisher_epoch: 1 },
         Command::Close(close),

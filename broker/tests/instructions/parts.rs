@@ -96,7 +96,7 @@ fn shard_apply() {
     let pass = |number: usize| {
         let acks = vec![Ack::Done((number / SESSIONS) as u64 + 1)];
         let acknowledge = Command::Acknowledge { client_id: client_id(number).into(), epoch: epoch(number), acks };
-        [Command::Publish(message(number % SESSIONS)), acknowledge]
+        [Command::Publish(message(number % SESSIONS).into()), acknowledge]
     };
     let (entries, mut outcomes) = (entries(&mut seq, (0..MESSAGES).flat_map(pass)), Vec::new());
     counted(&mut || outcomes = apply(&mut shard, &entries));

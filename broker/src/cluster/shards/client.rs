@@ -11,7 +11,7 @@ use crate::cluster_messages::{Recipients, RouteOwner, Targets, ToWorker};
 use crate::faults::{self, Bug};
 use crate::identity::{ConnectionId, NodeId, ShardId};
 use crate::limits;
-use crate::message::{Message, QoS};
+use crate::message::{EncodedMessage, Message, QoS};
 use crate::replication::Group;
 use crate::shard::{Ack, Close, CloseCause, Command, Expected, Outcome, PublishOnce, Refusal, Shard};
 use crate::spans::What;
@@ -144,13 +144,18 @@ impl ShardHost {
         if keep {
             self.retain(message.clone(), epoch, counted.then_some(key));
         }
-        // The last receiver, which is mostly the only one, gets the message itself.
-        let mut copies = std::iter::repeat_n(message, targets.len() + recipients.len());
-        for (target, message) in targets.iter().zip(&mut copies) {
-            self.give(counted.then_some(key), *target, message);
+        // All shards get the same bytes.
+        let mut encoded = None;
+        for target in targets.iter() {
+            if let RouteOwner::Shard(shard) = *target {
+                let encoded = encoded.get_or_insert_with(|| EncodedMessage::from(&message));
+                self.store(counted.then_some(key), shard, Command::Publish(encoded.clone()));
+            } else {
+                self.give(counted.then_some(key), *target, message.clone());
+            }
         }
-        for (recipient, message) in recipients.into_iter().zip(copies) {
-            self.give_member(counted.then_some(key), recipient, message);
+        for recipient in recipients {
+            self.give_member(counted.then_some(key), recipient, message.clone());
         }
         if counted {
             self.publish_part(key, 0, None);
@@ -168,7 +173,7 @@ impl ShardHost {
                 }
             }
             RouteOwner::Node(node) => self.deps.forwarder.forward(node, message, key),
-            RouteOwner::Shard(shard) => self.store(key, shard, Command::Publish(message)),
+            RouteOwner::Shard(shard) => self.store(key, shard, Command::Publish(message.into())),
         }
     }
 

@@ -96,10 +96,10 @@ impl Waiting {
 }
 
 /// The client that has published the message of a command.
-fn publisher_of(command: &Command) -> Option<&ClientId> {
+fn publisher_of(command: &Command) -> Option<ClientId> {
     match command {
-        Command::Publish(message) => Some(&message.publisher),
-        Command::PublishOnce(publish) => Some(&publish.client_id),
+        Command::Publish(message) => Some(message.view().publisher.into()),
+        Command::PublishOnce(publish) => Some(publish.client_id.clone()),
         _ => None,
     }
 }
@@ -282,19 +282,19 @@ impl ShardClient {
         for (seq, place) in (self.answered + 1..).zip(&mut self.queue) {
             let Some(waiting) = place else { continue };
             let may_be_stored = seq <= self.sent_to;
-            let publisher = publisher_of(&waiting.command).filter(|_| !may_be_stored);
+            let publisher = || publisher_of(&waiting.command).filter(|_| !may_be_stored);
             if self.ticks.wrapping_sub(waiting.since) < ANSWER_TICKS {
                 if refused.is_empty() {
                     break;
                 }
-                if publisher.is_none_or(|publisher| !refused.contains(publisher)) {
+                if publisher().is_none_or(|publisher| !refused.contains(&publisher)) {
                     continue;
                 }
             }
             if !waiting.reply_to.is_a_client() {
                 continue;
             }
-            refused.extend(publisher.cloned());
+            refused.extend(publisher());
             let mut undo = None;
             let mut left = ReplyTo::Nobody;
             match &waiting.command {
@@ -514,10 +514,9 @@ mod tests {
     fn a_stream_is_full_until_what_it_holds_is_answered() {
         let mut client = ShardClient::default();
         let payload = vec![0; limits::STREAM_BYTES_MAX / 2];
-        let publish = Command::Publish(Message::new(crate::message::MessageFields {
-            payload: payload.into(),
-            ..Default::default()
-        }));
+        let publish = Command::Publish(
+            Message::new(crate::message::MessageFields { payload: payload.into(), ..Default::default() }).into(),
+        );
         push(&mut client, publish.clone(), ReplyTo::Nobody);
         assert!(!client.is_full());
         push(&mut client, publish, ReplyTo::Nobody);
@@ -531,7 +530,9 @@ mod tests {
         let mut client = ShardClient::default();
         client.leader_known(NodeId(1), 1);
         let publish = |bytes| {
-            Command::Publish(Message::new(MessageFields { payload: vec![0; bytes].into(), ..Default::default() }))
+            Command::Publish(
+                Message::new(MessageFields { payload: vec![0; bytes].into(), ..Default::default() }).into(),
+            )
         };
         push(&mut client, publish(100), ReplyTo::Publish(1));
         push(&mut client, publish(200), ReplyTo::Publish(2));
@@ -611,7 +612,7 @@ mod tests {
     fn k5_what_follows_a_refused_message_of_the_same_publisher_is_refused_with_it() {
         let mut client = ShardClient::default();
         let publish = |publisher: &str| {
-            Command::Publish(Message::new(MessageFields { publisher: publisher.into(), ..Default::default() }))
+            Command::Publish(Message::new(MessageFields { publisher: publisher.into(), ..Default::default() }).into())
         };
         push(&mut client, publish("one"), ReplyTo::Publish(1));
         client.tick(false);

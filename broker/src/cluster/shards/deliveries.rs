@@ -157,9 +157,8 @@ impl Deliveries {
         let Some(last_seq) = deliveries.last().map(|delivery| delivery.seq) else { return Vec::new() };
         cursor.next = Some(last_seq + 1);
         let has_expired = |delivery: &mut Delivery| {
-            let expired = delivery.message.expires_at_ms.is_some_and(|at| at <= now_ms);
             // An exchange that the client has begun is completed even if the message has expired.
-            expired && !delivery.dup && !delivery.received
+            !delivery.dup && !delivery.received && delivery.message.view().expires_at_ms.is_some_and(|at| at <= now_ms)
         };
         let expired: Vec<Delivery> = deliveries.extract_if(.., has_expired).collect();
         cursor.unacknowledged.extend(deliveries.iter().map(|delivery| delivery.seq));
@@ -261,7 +260,7 @@ mod tests {
                 expires_at_ms,
                 ..Default::default()
             });
-            self.say(Command::Publish(message));
+            self.say(Command::Publish(message.into()));
         }
 
         fn apply(&mut self, acks: &[Ack]) {

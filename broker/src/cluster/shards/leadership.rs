@@ -225,10 +225,9 @@ mod tests {
     #[test]
     fn entries_grow_while_one_is_under_way_and_few_are_outstanding() {
         let (mut leader, shard) = (ShardLeader::new(1), Shard::default());
-        let publish = Command::Publish(Message::new(MessageFields {
-            payload: vec![0; ENTRY_BYTES_MAX / 16].into(),
-            ..Default::default()
-        }));
+        let publish = Command::Publish(
+            Message::new(MessageFields { payload: vec![0; ENTRY_BYTES_MAX / 16].into(), ..Default::default() }).into(),
+        );
         leader.take(&shard, ORIGIN, vec![(1, publish.clone())]);
         assert_eq!(leader.next_entry(0).unwrap().commands.len(), 1);
         leader.take(&shard, ORIGIN, vec![(2, publish.clone())]);

@@ -63,7 +63,7 @@ fn a_packet_id_is_remembered_until_it_is_released_whatever_connection_sends_it()
     let (epoch, _) = given.open(NODE_B, durable("p", 3));
     assert_eq!(given.say(NODE_B, once(epoch, 7, "x", true, &[])), Outcome::Stored(1), "on another node");
     assert_eq!(given.queue("c"), [(1, "x".to_owned())]);
-    assert_eq!(given.shard.deliveries("c", 1, 9, 99)[0].message.qos, QoS::ExactlyOnce);
+    assert_eq!(given.shard.deliveries("c", 1, 9, 99)[0].qos, QoS::ExactlyOnce);
     assert_eq!(given.say(NODE_B, end_exchange(epoch - 1, 7)), Outcome::Stale);
     assert_eq!(given.say(NODE_B, end_exchange(epoch, 7)), Outcome::Done);
     assert_eq!(given.say(NODE_B, end_exchange(epoch, 7)), Outcome::NotFound);
@@ -172,17 +172,16 @@ fn a_message_that_the_client_has_received_is_not_sent_again() {
     for payload in ["1", "2"] {
         given.say(
             NODE_B,
-            Command::Publish(Message::new(MessageFields {
-                qos: QoS::ExactlyOnce,
-                ..message("t", payload).into_fields()
-            })),
+            Command::Publish(
+                Message::new(MessageFields { qos: QoS::ExactlyOnce, ..message("t", payload).into_fields() }).into(),
+            ),
         );
     }
     given.say(NODE_A, ack("c", epoch, vec![Ack::Received(1)]));
     let snapshot = given.shard.snapshot();
     given.shard.restore(&snapshot.to_bytes()).unwrap();
     let deliveries = given.shard.deliveries("c", 1, 9, 99);
-    let seen: Vec<_> = deliveries.iter().map(|d| (d.seq, d.received, d.message.payload.len())).collect();
+    let seen: Vec<_> = deliveries.iter().map(|d| (d.seq, d.received, d.message.view().payload.len())).collect();
     assert_eq!(seen, [(1, true, 0), (2, false, 1)]);
     given.say(NODE_A, ack("c", epoch, vec![Ack::Completed(1)]));
     assert_eq!(given.queue("c"), [(2, "2".to_owned())]);

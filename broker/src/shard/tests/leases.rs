@@ -179,10 +179,13 @@ fn a_member_is_handed_less_than_it_may_be_lent_and_more_when_it_has_done_half() 
     assert!(!may_redistribute(&given) && given.shard.may_redistribute(NODE_B, &text(Kind::Ephemeral, "another")));
     given.say(
         NODE_A,
-        Command::Publish(Message::new(MessageFields {
-            recipient: Some(text(Kind::Connected, "gone")),
-            ..message("t", "y").into_fields()
-        })),
+        Command::Publish(
+            Message::new(MessageFields {
+                recipient: Some(text(Kind::Connected, "gone")),
+                ..message("t", "y").into_fields()
+            })
+            .into(),
+        ),
     );
     let to = NewOwner::To(BORROWER, text(Kind::Ephemeral, "e"));
     let redistribute = Command::Redistribute(vec![Redistribute { from: None, number: 1, to }]);

@@ -74,7 +74,7 @@ fn what_has_expired_counts_for_nothing() {
                 expires_at_ms: Some(1_000 + number),
                 ..message("t", "expires").into_fields()
             });
-            given.say(NODE_B, Command::Publish(message));
+            given.say(NODE_B, Command::Publish(message.into()));
         }
         given.now_ms = 5_000;
         for number in 1..=3 {
@@ -94,7 +94,7 @@ fn k13_a_full_queue_is_searched_only_when_a_message_may_have_expired() {
     forgotten(&mut given, "c", 1);
     for expires_at_ms in std::iter::repeat_n(None, COUNT as usize).chain([Some(9_000), Some(5_000)]) {
         let message = Message::new(MessageFields { expires_at_ms, ..message("t", "x").into_fields() });
-        given.say(NODE_B, Command::Publish(message));
+        given.say(NODE_B, Command::Publish(message.into()));
     }
     for (now_ms, searches, expired) in [(2_000, false, 0), (5_000, true, 1), (7_000, false, 1), (9_000, true, 2)] {
         given.now_ms = now_ms;
@@ -144,10 +144,9 @@ fn publish_much(given: &mut Given, topics: &[String], count: usize) -> Outcome {
     let mut last = Outcome::Done;
     for topic in topics.iter().cycle().take(count) {
         let Expected::Next(seq) = given.shard.expected(NODE_B) else { panic!("expected no more") };
-        let command = Command::Publish(Message::new(MessageFields {
-            payload: payload.clone(),
-            ..message(topic, "").into_fields()
-        }));
+        let command = Command::Publish(
+            Message::new(MessageFields { payload: payload.clone(), ..message(topic, "").into_fields() }).into(),
+        );
         let mut effects = Vec::new();
         // Not by way of bytes, which takes long.
         given

@@ -94,7 +94,7 @@ fn shared_subscriptions_and_retained_messages_follow_the_class() {
     let (epoch, _) = given.open(NODE_A, durable("c", 1));
     given.subscribe("c", epoch, "$share/g/t", QoS::AtLeastOnce);
     let recipient = Some(Member { subscription: "$share/g/t", kind: Kind::Connected, client_id: "c" }.text());
-    let publish = Command::Publish(Message::new(MessageFields { recipient, ..message("t", "x").into_fields() }));
+    let publish = Command::Publish(Message::new(MessageFields { recipient, ..message("t", "x").into_fields() }).into());
     assert_eq!([(); 2].map(|()| given.say(NODE_B, publish.clone())), [Outcome::Stored(1), REFUSED]);
     given.subscribe("c", epoch, "r", QoS::AtLeastOnce);
     let messages = vec![message("r", "x")];
@@ -146,7 +146,9 @@ fn k13_a_full_shard_with_nothing_to_drop_does_not_search_its_sessions_for_every_
     given.subscribe("c", epoch, "c", QoS::ExactlyOnce);
     given.say(
         NODE_B,
-        Command::Publish(Message::new(MessageFields { qos: QoS::ExactlyOnce, ..message("c", "x").into_fields() })),
+        Command::Publish(
+            Message::new(MessageFields { qos: QoS::ExactlyOnce, ..message("c", "x").into_fields() }).into(),
+        ),
     );
     given.say(NODE_A, ack("c", epoch, vec![Ack::Received(1)]));
     let classes = "classes: [{name: a, user: ann, overflow: refuse}]";
@@ -203,7 +205,7 @@ fn expired_messages_do_not_count_towards_the_share_of_their_queue() {
         expires_at_ms: Some(1_000),
         ..message("c", &"x".repeat(400 << 10)).into_fields()
     });
-    assert_eq!(given.say(NODE_B, Command::Publish(large)), Outcome::Stored(1));
+    assert_eq!(given.say(NODE_B, Command::Publish(large.into())), Outcome::Stored(1));
     assert_eq!(given.publish("c", "x"), REFUSED);
     given.now_ms = 5_000;
     assert_eq!(given.publish("c", "x"), Outcome::Stored(1));
@@ -217,7 +219,7 @@ fn expired_messages_of_forgotten_sessions_take_no_room_from_others() {
     for (client_id, expires_at_ms) in [("soon", Some(5_000)), ("later", Some(60_000))] {
         given.absent(client_id, client_id);
         let large = Message::new(MessageFields { expires_at_ms, ..message(client_id, &payload).into_fields() });
-        assert_eq!(given.say(NODE_B, Command::Publish(large)), Outcome::Stored(1));
+        assert_eq!(given.say(NODE_B, Command::Publish(large.into())), Outcome::Stored(1));
     }
     given.absent("c", "ann");
     assert_eq!(given.publish("c", &payload), REFUSED);

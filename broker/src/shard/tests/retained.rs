@@ -149,7 +149,7 @@ fn what_a_subscription_is_owed_comes_into_the_queue_piece_by_piece() {
         "nothing is retained_backlog"
     );
     assert_eq!(given.queue("c"), [(1, "1".to_owned()), (2, "3".to_owned())]);
-    assert!(given.shard.deliveries("c", 1, 9, 9999).iter().all(|delivery| delivery.message.retain));
+    assert!(given.shard.deliveries("c", 1, 9, 9999).iter().all(|delivery| delivery.retain));
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn a_newer_message_is_not_followed_by_the_one_of_before() {
     let mut given = Given::default();
     let (epoch, _) = given.open(NODE_A, durable("c", 1));
     given.subscribe("c", epoch, "#", QoS::AtLeastOnce);
-    given.say(NODE_B, Command::Publish(retained("a", "newer")));
+    given.say(NODE_B, Command::Publish(retained("a", "newer").into()));
     given.publish("b", "not retained");
     given.enqueue(epoch, vec![retained("a", "older"), retained("b", "kept")], None);
     let payloads: Vec<String> = given.queue("c").into_iter().map(|(_, payload)| payload).collect();
@@ -212,7 +212,7 @@ fn a_snapshot_has_what_is_retained_and_what_is_owed() {
         },
     );
     given.retain("b/c", "2");
-    given.say(NODE_B, Command::Publish(retained("d", "newer")));
+    given.say(NODE_B, Command::Publish(retained("d", "newer").into()));
     let mut other = Shard::default();
     other.restore(&given.shard.snapshot().to_bytes()).unwrap();
     assert_eq!(other.totals(), given.shard.totals());

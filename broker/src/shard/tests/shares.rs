@@ -51,10 +51,10 @@ fn a_message_for_a_member_is_in_its_queue_alone() {
     given.member("c", QoS::AtLeastOnce);
     given.member("d", QoS::AtLeastOnce);
     assert_eq!(given.publish("t", "for nobody in particular"), Outcome::Stored(0));
-    assert_eq!(given.say(NODE_B, Command::Publish(shared("x", "d"))), Outcome::Stored(1));
+    assert_eq!(given.say(NODE_B, Command::Publish(shared("x", "d").into())), Outcome::Stored(1));
     assert_eq!((given.queue("c").len(), given.queue("d").len()), (0, 1));
     let deliveries = given.shard.deliveries("d", 1, 9, 99);
-    assert_eq!(deliveries[0].message.qos, QoS::AtLeastOnce, "what it has subscribed with");
+    assert_eq!(deliveries[0].qos, QoS::AtLeastOnce, "what it has subscribed with");
     assert!(given.unassigned_messages().is_empty(), "it is connected");
 }
 
@@ -85,8 +85,8 @@ fn members_are_announced_as_they_come_and_go() {
 fn what_waits_for_a_member_that_is_away_is_handed_over_once() {
     let mut given = Given::default();
     let epoch = given.member("c", QoS::AtLeastOnce);
-    given.say(NODE_B, Command::Publish(shared("x", "c")));
-    given.say(NODE_B, Command::Publish(shared("y", "c")));
+    given.say(NODE_B, Command::Publish(shared("x", "c").into()));
+    given.say(NODE_B, Command::Publish(shared("y", "c").into()));
     let new_owner = || NewOwner::To(ELSEWHERE, text(Kind::Connected, "e"));
     assert_eq!(given.say(NODE_A, redistribute(Some("c"), 1, new_owner())), Outcome::Stored(0), "it is connected");
     given.say(NODE_A, close("c", epoch, CloseCause::WithWill));
@@ -108,7 +108,7 @@ fn one_of_qos_2_that_was_sent_is_for_nobody_else() {
     let mut given = Given::default();
     let epoch = given.member("c", QoS::ExactlyOnce);
     for payload in ["sent", "received", "waits"] {
-        given.say(NODE_B, Command::Publish(shared(payload, "c")));
+        given.say(NODE_B, Command::Publish(shared(payload, "c").into()));
     }
     let sent_to = 2;
     given.say(NODE_A, ack("c", epoch, vec![Ack::Received(2)]));
@@ -126,8 +126,8 @@ fn one_of_qos_2_that_was_sent_is_for_nobody_else() {
 #[test]
 fn a_message_without_a_member_is_a_stray_until_one_is_found() {
     let mut given = Given::default();
-    assert_eq!(given.say(NODE_B, Command::Publish(shared("x", "gone"))), Outcome::Stored(1));
-    given.say(NODE_B, Command::Publish(shared("y", "gone")));
+    assert_eq!(given.say(NODE_B, Command::Publish(shared("x", "gone").into())), Outcome::Stored(1));
+    given.say(NODE_B, Command::Publish(shared("y", "gone").into()));
     assert!(given.has(|effect| *effect == Effect::Unassigned));
     let bytes = given.shard.snapshot();
     given.shard = Shard::default();
@@ -146,7 +146,7 @@ fn a_message_without_a_member_is_a_stray_until_one_is_found() {
 #[test]
 fn one_that_another_shard_has_no_room_for_comes_back() {
     let mut given = Given::default();
-    given.say(NODE_B, Command::Publish(shared("x", "gone")));
+    given.say(NODE_B, Command::Publish(shared("x", "gone").into()));
     given.say(NODE_A, redistribute(None, 1, NewOwner::To(ELSEWHERE, text(Kind::Connected, "e"))));
     let refused = Some(Refusal::Quota);
     given.say(NODE_A, Command::Relayed(vec![Relayed { to: ELSEWHERE, number: 1, refused }]));

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::{open_with, simulate, small};
+use crate::encoding::encoded;
 use crate::identity::GroupId;
 use crate::spill_buffer::{Blob, SpillBuffer};
 use crate::storage::{Disk as _, Faults, FileDisk, Limits, SimulatedDisk};
@@ -22,7 +23,7 @@ fn content(number: usize) -> Vec<u8> {
 }
 
 fn keep(spill_buffer: &SpillBuffer, count: usize) -> Vec<Rc<Blob>> {
-    (0..count).map(|number| spill_buffer.keep(&Bytes::from(content(number)))).collect()
+    (0..count).map(|number| spill_buffer.keep(encoded(&Bytes::from(content(number))))).collect()
 }
 
 fn assert_whole(kept: &[Rc<Blob>]) {

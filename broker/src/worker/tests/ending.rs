@@ -134,7 +134,15 @@ fn the_cluster_hears_of_an_end_before_the_client_sees_it() {
                 qos: QoS::AtLeastOnce,
                 ..Default::default()
             });
-            let deliveries = vec![Delivery { seq: 5, message, dup: false, received: false, identifiers: Vec::new() }];
+            let deliveries = vec![Delivery {
+                seq: 5,
+                qos: message.qos,
+                message: message.into(),
+                retain: false,
+                dup: false,
+                received: false,
+                identifiers: Vec::new(),
+            }];
             worker
                 .commands
                 .send(vec![

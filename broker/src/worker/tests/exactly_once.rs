@@ -33,7 +33,7 @@ fn delivery(seq: u64, received: bool) -> Delivery {
         qos: Q2,
         ..Default::default()
     });
-    Delivery { seq, message, dup: received, received, identifiers: Vec::new() }
+    Delivery { seq, message: message.into(), qos: Q2, retain: false, dup: received, received, identifiers: Vec::new() }
 }
 
 async fn connect_persistent(node: &Node) -> (Client, ConnectionId, u64) {

@@ -18,7 +18,10 @@ fn delivery(seq: u64, dup: bool) -> Delivery {
             payload: seq.to_string().into(),
             qos: Q1,
             ..Default::default()
-        }),
+        })
+        .into(),
+        qos: Q1,
+        retain: false,
         dup,
         received: false,
         identifiers: Vec::new(),
@@ -259,7 +262,7 @@ fn while_a_subscription_moves_to_the_shard_each_message_is_sent_once_by_the_way_
         let queued = |seq, message: Message| ToWorker::Deliver {
             connection,
             epoch,
-            deliveries: vec![Delivery { seq, message, dup: false, received: false, identifiers: Vec::new() }],
+            deliveries: vec![Delivery { message: message.into(), ..delivery(seq, false) }],
         };
         node.cluster.borrow_mut().holds_subscribes = true;
         node.cluster.borrow_mut().holds_arrivals = true;
@@ -314,8 +317,7 @@ fn while_a_subscription_moves_to_the_worker_the_shard_is_told_when_all_before_ha
         publisher.publish(Q1, 1, "fm/1", "live").await;
         publisher.expect(puback(1)).await;
         client.expect_payload("live").await;
-        let delivery =
-            Delivery { seq: 1, message: published(&node), dup: false, received: false, identifiers: Vec::new() };
+        let delivery = Delivery { message: published(&node).into(), ..delivery(1, false) };
         node.command(0, ToWorker::Deliver { connection, epoch, deliveries: vec![delivery] });
         client.expect_nothing().await;
         assert_eq!(acks(&node.cluster.borrow().told), [Ack::Done(1)], "it was sent already");

@@ -119,7 +119,7 @@ fn command() -> impl Strategy<Value = Command> {
         }),
     ];
     let messages = prop_oneof![
-        message().prop_map(Command::Publish),
+        message().prop_map(|message| Command::Publish(message.into())),
         (message(), any::<u64>()).prop_map(|(message, publisher_epoch)| Command::Retain { message, publisher_epoch }),
         (message(), any::<u64>()).prop_map(|(message, number)| Command::Relay {
             from: ShardId(u16::MAX),
@@ -256,7 +256,7 @@ fn the_largest_message_fits_into_every_command_and_frame_that_has_one() {
     let page = vec![message.clone()];
     let filter: Arc<str> = "f".repeat(FILTER_BYTES_MAX).into();
     let commands = [
-        Command::Publish(message.clone()),
+        Command::Publish(message.clone().into()),
         Command::PublishOnce(once),
         Command::Enqueue { client_id, epoch: u64::MAX, filter, messages: page, next: None },
         Command::LeaseOut { message: message.clone(), to: run, fallback: "f".repeat(FILTER_BYTES_MAX * 2).into() },
@@ -265,7 +265,15 @@ fn the_largest_message_fits_into_every_command_and_frame_that_has_one() {
         assert!(command_bytes(&command) <= COMMAND_BYTES_MAX);
     }
     let identifiers = vec![u32::MAX; 10_000];
-    let delivery = Delivery { seq: u64::MAX, message: message.clone(), dup: true, received: false, identifiers };
+    let delivery = Delivery {
+        seq: u64::MAX,
+        message: (&message).into(),
+        qos: message.qos,
+        retain: true,
+        dup: true,
+        received: false,
+        identifiers,
+    };
     let deliver = ShardFrame::deliver(ConnectionId::default(), u64::MAX, vec![delivery; 3]);
     assert_eq!(deliver.len(), 3, "each alone");
     for frame in deliver {
@@ -279,7 +287,7 @@ fn the_largest_message_fits_into_every_command_and_frame_that_has_one() {
 fn a_command_that_is_too_large_keeps_its_number_and_asks_for_nothing() {
     let (mut leader, state) = (ShardLeader::new(1), Shard::default());
     let message = Message::new(MessageFields { payload: vec![0; COMMAND_BYTES_MAX].into(), ..Default::default() });
-    leader.take(&state, NodeIncarnation::default(), vec![(1, Command::Publish(message)), (2, Command::Tick)]);
+    leader.take(&state, NodeIncarnation::default(), vec![(1, Command::Publish(message.into())), (2, Command::Tick)]);
     let entry = leader.next_entry(0).unwrap();
     assert_eq!(entry.commands.len(), 2);
     assert_eq!(entry.commands[0].command, Command::Tick);

@@ -162,11 +162,11 @@ impl Inner {
                 }
                 let mut acks = Vec::new();
                 for delivery in deliveries {
-                    let Some(packet_id) = client.window.send_numbered(delivery.seq, delivery.message.qos) else {
+                    let Some(packet_id) = client.window.send_numbered(delivery.seq, delivery.qos) else {
                         continue;
                     };
                     assert!(client.window.in_flight() <= u32::from(RECEIVE_MAXIMUM), "more than the client takes");
-                    let payload = String::from_utf8(delivery.message.payload.to_vec()).unwrap();
+                    let payload = String::from_utf8(delivery.message.view().payload.to_vec()).unwrap();
                     client.received.push((payload, delivery.dup));
                     if client.acknowledges {
                         acks.extend(client.window.acknowledge(packet_id).map(Ack::Done));
