@@ -1,6 +1,6 @@
 //! The nodes that together are one broker: members, links between them, placement of shards, routes, leases, drain.
 //!
-//! Everything here runs on one thread, on a `LocalSet`, and reaches the network only through [`transport::net::Net`].
+//! Everything here runs on one thread and reaches the network only through [`transport::net::Net`].
 //! Deliberately absent: client connections, MQTT packets, and what a shard's state machine does with a command.
 //!
 //! Five modules, each of which uses only those above it: `transport` carries frames between nodes, `control` holds the

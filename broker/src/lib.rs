@@ -36,6 +36,7 @@ pub mod storage;
 mod client_log;
 pub mod clock;
 mod encoding;
+mod event_loop;
 mod http_client;
 pub mod identity;
 pub mod latency;

@@ -17,7 +17,6 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::task::LocalSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::admin::{self, AdminState, Probe};
@@ -33,6 +32,7 @@ use crate::cluster::transport::net::alone::AloneNet;
 use crate::cluster::transport::net::tls::{TlsFiles, TlsNet};
 use crate::cluster_messages::{ToCluster, ToWorker};
 use crate::config::{Config, Peers};
+use crate::event_loop;
 use crate::identity::{self, Incarnation, NodeId, NodeIncarnation};
 use crate::limits;
 use crate::listener::{self, ClientCapacity, ListenerState};
@@ -281,10 +281,9 @@ fn spawn_cluster(
     channels: ClusterChannels,
 ) -> Result<oneshot::Receiver<Result<()>>> {
     let (config, origin) = (config.clone(), started(&store));
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (end, ended) = oneshot::channel();
-    std::thread::Builder::new().name("cluster".into()).spawn(move || {
-        let result = LocalSet::new().block_on(&runtime, async move {
+    event_loop::spawn("cluster".into(), async move || {
+        let running = async move {
             let log = open_log(&store, config.queue_memory_bytes, &|what| channels.tell_start(what)).await?;
             let net: Rc<dyn crate::cluster::transport::net::Net> = match &config.cluster {
                 None => Rc::new(AloneNet),
@@ -292,9 +291,9 @@ fn spawn_cluster(
             };
             let world = ClusterWorld { origin, net, log, from_workers, to_workers, clock };
             api::run(cluster_config(&config, store, memory, spans), world, channels).await
-        });
+        };
         // The process may be ending.
-        let _ = end.send(result);
+        let _ = end.send(running.await);
     })?;
     Ok(ended)
 }

@@ -3,7 +3,7 @@
 //! A [`Group`] takes opaque entries, makes them durable on a majority of its voters, and applies them in order to a
 //! [`StateMachine`]. Deliberately absent: the meaning of entries, the addresses of nodes, and the choice of voters.
 //!
-//! Handles are `!Send`: a group lives on the [`tokio::task::LocalSet`] on which it was started.
+//! Handles are `!Send`: a group lives on the thread on which it was started.
 
 mod campaign;
 mod group;

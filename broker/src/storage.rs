@@ -7,7 +7,7 @@
 //! trait [`Disk`], so that a simulation can delay, tear and fill them.
 //!
 //! [`Log::open`] recovers the existing data and starts the writer; [`Log::group`] returns the [`GroupLog`] of a group.
-//! Handles are `!Send`: they live on one [`tokio::task::LocalSet`], like the groups.
+//! Handles are `!Send`: they live on one thread, like the groups.
 //!
 //! Three rules: a record with a wrong checksum is never returned, a failed `fdatasync` is never repeated and believed,
 //! and damage before the end of the log is never hidden ([`Recovered::damaged`]).

@@ -36,17 +36,17 @@ use std::future::poll_fn;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 use tokio::sync::mpsc;
-use tokio::task::{AbortHandle, LocalSet, spawn_local};
+use tokio::task::{AbortHandle, spawn_local};
 use tokio::time::MissedTickBehavior;
 
 use crate::auth::AuthHandle;
 use crate::client_log::ClientLog;
 use crate::clock::Clock;
 use crate::cluster_messages::{ToCluster, ToWorker};
+use crate::event_loop;
 use crate::identity::NodeId;
 use crate::limits::{ACCEPTED_MAX, ACCEPTED_TURN_ITEMS, ADMIN_REQUESTS_MAX, TICK_MS};
 use crate::listener::{Accepted, TurnTaking};
@@ -141,14 +141,11 @@ pub fn channels(
 }
 
 /// Runs a worker on its own thread.
-pub fn spawn(config: WorkerConfig, channels: WorkerChannels) -> io::Result<JoinHandle<()>> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().enable_time().build()?;
-    std::thread::Builder::new()
-        .name(format!("worker-{}", config.index))
-        .spawn(move || LocalSet::new().block_on(&runtime, run(config, channels)))
+pub fn spawn(config: WorkerConfig, channels: WorkerChannels) -> io::Result<()> {
+    event_loop::spawn(format!("worker-{}", config.index), move || run(config, channels))
 }
 
-/// Runs a worker until all its handles are dropped. Must be called within a [`LocalSet`]. Dropping the future closes
+/// Runs a worker until all its handles are dropped. Must be called where [`spawn_local`] works. Dropping the future closes
 /// every connection.
 pub async fn run(config: WorkerConfig, channels: WorkerChannels) {
     let WorkerChannels { to_cluster, mut commands, mut accepted, mut admin_requests, peers, counters } = channels;

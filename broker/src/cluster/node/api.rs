@@ -342,7 +342,7 @@ impl ClusterChannels {
     }
 }
 
-/// Runs a node's part of the cluster until its workers are gone. Must be called within a `LocalSet`. Dropping the future
+/// Runs a node's part of the cluster until its workers are gone. Must be called where `spawn_local` works. Dropping the future
 /// ends everything at once, as a kill would.
 ///
 /// # Errors

@@ -6,7 +6,7 @@ use std::future::Future;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-/// Spawns tasks onto the current `LocalSet`; [`Tasks::end`] ends all of them. Clones share the same tasks.
+/// Spawns tasks on the current thread; [`Tasks::end`] ends all of them. Clones share the same tasks.
 #[derive(Clone, Debug, Default)]
 pub struct Tasks {
     token: CancellationToken,

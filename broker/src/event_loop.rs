@@ -1,0 +1,29 @@
+//! A thread with an event loop of its own, for tasks that are not `Send`: each worker, and the cluster's thread.
+
+use std::future::Future;
+use std::io;
+use std::sync::mpsc;
+use std::thread;
+
+use tokio::runtime::{Builder, LocalOptions};
+
+/// Starts a thread that runs the future which `begin` makes there, and ends with it.
+///
+/// A `LocalSet` on an ordinary runtime would be a second scheduler, which costs a system call whenever a socket wakes one of its tasks.
+pub(crate) fn spawn<F: Future<Output = ()>>(
+    name: String,
+    begin: impl FnOnce() -> F + Send + 'static,
+) -> io::Result<()> {
+    let (report, started) = mpsc::sync_channel(1);
+    thread::Builder::new().name(name).spawn(move || {
+        // The caller waits for the report, so it cannot be lost.
+        match Builder::new_current_thread().enable_all().build_local(LocalOptions::default()) {
+            Ok(runtime) => {
+                let _ = report.send(Ok(()));
+                runtime.block_on(begin());
+            }
+            Err(error) => drop(report.send(Err(error))),
+        }
+    })?;
+    started.recv().map_err(io::Error::other)?
+}
