@@ -36,6 +36,8 @@ pub struct Limits {
     /// Recent entries cached in memory, for all groups together. Entries that are not durable yet are kept in addition;
     /// on a disk that does not [keep segments](Disk::keeps_segments), all entries are.
     pub cache_bytes_max: usize,
+    /// The same as a number of entries: a small entry takes several times its size in the cache.
+    pub cache_entries_max: usize,
     /// The largest entry.
     pub entry_bytes_max: usize,
     /// The largest value of [`GroupLog::save`].
@@ -52,6 +54,7 @@ impl Default for Limits {
             batch_bytes_max: 4 << 20,
             queue_bytes_max: 32 << 20,
             cache_bytes_max: 16 << 20,
+            cache_entries_max: 2_048,
             entry_bytes_max: 64 << 20,
             value_bytes_max: 4 << 10,
             kept_bytes_max: crate::limits::QUEUE_MEMORY_BYTES_MAX,
@@ -168,7 +171,7 @@ impl Drop for LogInner {
 }
 
 impl Log {
-    /// Recovers the log on `disk`, or creates one, and starts its writer on the current `LocalSet`. A full disk is no
+    /// Recovers the log on `disk`, or creates one, and starts its writer on the current thread. A full disk is no
     /// error: the existing data can be read, and [`Log::health`] reports the problem.
     pub async fn open(disk: Rc<dyn Disk>, options: Options) -> io::Result<(Log, Recovered)> {
         Log::open_telling(disk, options, &mut |_, _| ()).await

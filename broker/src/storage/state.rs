@@ -295,7 +295,7 @@ impl State {
 
     /// Drops the oldest durable bytes from the cache until it is within its limit.
     fn evict(&mut self) {
-        while self.cache_bytes > self.limits.cache_bytes_max {
+        while self.cache_bytes > self.limits.cache_bytes_max || self.cache.len() > self.limits.cache_entries_max {
             let Some((id, index, place)) = self.cache.front().copied() else {
                 return;
             };
@@ -310,15 +310,6 @@ impl State {
                 self.cache_bytes -= bytes;
             }
             self.cache.pop_front();
-        }
-        // The list may contain removed entries. Remove those when they may be the majority.
-        let kept: usize = self.groups.values().map(|group| group.slots.len()).sum();
-        if self.cache.len() > 2 * kept + 1024 {
-            let groups = &self.groups;
-            self.cache.retain(|(id, index, place)| {
-                let slot = groups.get(id).and_then(|group| group.slot(*index));
-                slot.is_some_and(|slot| slot.place == *place && slot.bytes.is_some())
-            });
         }
     }
 

@@ -74,6 +74,20 @@ fn recent_entries_are_cached_within_the_bound_and_older_ones_are_read_back() {
 }
 
 #[test]
+fn few_small_entries_are_cached() {
+    simulate(async {
+        let disk = Rc::new(SimulatedDisk::new(1, Faults::default()));
+        let limits = Limits { cache_entries_max: 5, ..small() };
+        let (log, _) = Log::open(disk, Options { identity: 1, limits }).await.unwrap();
+        let group = log.group(GroupId(1));
+        for number in 0..100_u8 {
+            append(&group, vec![number]).await.unwrap();
+        }
+        assert_eq!((log.usage().cached_bytes, payloads(&group).await.len()), (5, 100));
+    });
+}
+
+#[test]
 fn a_read_stops_at_its_bound_and_gives_at_least_one_entry() {
     simulate(async {
         let disk = SimulatedDisk::new(1, Faults::default());
