@@ -44,9 +44,9 @@ impl ReasonString {
     fn write(self, out: &mut [u8]) -> Option<usize> {
         let room = out.len();
         let mut rest = out;
-        match (self.number, self.text.split_once("{}")) {
-            (Some(number), Some((before, after))) => write!(rest, "{before}{number}{after}").ok()?,
-            _ => rest.write_all(self.text.as_bytes()).ok()?,
+        match self.number {
+            Some(_) => write!(rest, "{self}").ok()?,
+            None => rest.write_all(self.text.as_bytes()).ok()?,
         }
         Some(room - rest.len())
     }
