@@ -239,7 +239,7 @@ async fn watch_until_stopped<S: StateMachine>(
     replica: &Weak<Replica<S>>,
     pause: &mut Duration,
 ) -> Option<String> {
-    let mut metrics = raft.metrics();
+    let (mut metrics, mut roles) = (raft.metrics(), raft.server_metrics());
     let mut grown = None;
     loop {
         let (now, alone, last, failed) = {
@@ -263,8 +263,13 @@ async fn watch_until_stopped<S: StateMachine>(
         if now.leader.is_some() {
             *pause = PAUSE_MIN;
         }
+        // From here on, only another vote or membership changes anything, and the metrics change with every entry.
+        let is_settled = replica.vouches.get() && now.ready == now.is_leader;
         replica.publish(now);
         drop(replica);
+        if is_settled && roles.changed().await.is_ok() {
+            continue;
+        }
         if metrics.changed().await.is_err() {
             return Some("it ended by itself".to_string());
         }
