@@ -22,6 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::Shared;
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -54,13 +55,13 @@ use crate::identity::{ConnectionId, GroupId, NodeId, NodeIncarnation};
 use crate::limits::{ANSWER_WITHIN, CATCH_UP_BYTES_PER_SECOND, PUBLISHES_BYTES_MAX};
 use crate::message::Message;
 use crate::progress::Progress;
-use crate::replication::{Group, LOOK};
+use crate::replication::{Group, LOOK, LocalFuture};
 use crate::shard::{Open, Outcome, Refusal};
 use crate::shared_subscription::Member;
 use crate::storage::Log;
 
 /// All periodic work of a node falls on the same moments: waking the thread costs more than most of it.
-const BEAT: Duration = Duration::from_millis(100);
+const BEAT: Duration = LOOK;
 
 /// A request that waits until all members know certain routes.
 pub(super) enum Wait {
@@ -196,6 +197,8 @@ pub(super) struct ClusterNode {
     lease_revoked: RefCell<BTreeMap<NodeIncarnation, Instant>>,
     /// Kept by the control leader: the term and the version of the control state in which no replica had to move.
     well_placed: Cell<Option<(u64, u64)>>,
+    /// Kept by the control leader: the next check that a majority follows it, for all renewals that wait.
+    next_confirmation: RefCell<Option<Shared<LocalFuture<bool>>>>,
     /// The control term to which `heard` and `lease_revoked` belong.
     heard_term: Cell<u64>,
     /// When this node last checked the members as the control leader.
@@ -206,8 +209,6 @@ pub(super) struct ClusterNode {
     full_until: Cell<Option<Instant>>,
     /// Periodic work is done at multiples of [`BEAT`] from here.
     first_beat: Instant,
-    /// How often this node has looked after its groups.
-    looks: Cell<u64>,
     status: watch::Sender<Status>,
 }
 
@@ -307,12 +308,12 @@ impl ClusterNode {
                 heard_clocks: RefCell::default(),
                 lease_revoked: RefCell::default(),
                 well_placed: Cell::new(None),
+                next_confirmation: RefCell::default(),
                 heard_term: Cell::new(0),
                 heard_at: Cell::new(None),
                 full_writes_seen: Cell::new(0),
                 full_until: Cell::new(None),
                 first_beat: Instant::now(),
-                looks: Cell::default(),
                 status,
                 tasks,
                 config,
@@ -356,15 +357,8 @@ impl ClusterNode {
         if let Some(listen) = &self.config.listen {
             self.links.start(listen).await?;
         }
-        self.every(BEAT, ClusterNode::membership_turn);
-        self.every(BEAT, ClusterNode::hosting_turn);
-        self.every(BEAT, ClusterNode::duties_turn);
-        self.every(LOOK, ClusterNode::leaders_turn);
-        self.every(rebuild::REBUILDING_TURN, ClusterNode::rebuilding_turn);
-        self.every(rebuild::REBUILDING_TURN, ClusterNode::receiving_turn);
-        self.every(BEAT, ClusterNode::publish_status);
-        self.every(BEAT, ClusterNode::settlements_turn);
-        self.every(BEAT, ClusterNode::publishers_turn);
+        let beats = self.clone();
+        self.tasks.spawn(async move { beats.beat_loop().await });
         let renewals = self.clone();
         self.tasks.spawn(async move { renewals.lease_loop().await });
         let joins = self.clone();
@@ -379,16 +373,24 @@ impl ClusterNode {
         Ok(())
     }
 
-    fn every(self: &Rc<Self>, period: Duration, act: impl Fn(&Rc<ClusterNode>) + 'static) {
-        let this = self.clone();
-        self.tasks.spawn(async move {
-            let mut beats = interval_at(this.first_beat, period);
-            beats.set_missed_tick_behavior(MissedTickBehavior::Skip);
-            loop {
-                beats.tick().await;
-                act(&this);
+    /// The periodic work of a node.
+    async fn beat_loop(self: Rc<Self>) {
+        let mut beats = interval_at(self.first_beat, BEAT);
+        beats.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        for beat in 0_u64.. {
+            beats.tick().await;
+            self.membership_turn();
+            self.hosting_turn();
+            self.duties_turn();
+            self.leaders_turn(beat);
+            if beat.is_multiple_of(rebuild::REBUILDING_BEATS) {
+                self.rebuilding_turn();
+                self.receiving_turn();
             }
-        });
+            self.publish_status();
+            self.settlements_turn();
+            self.publishers_turn();
+        }
     }
 
     /// Sleeps until the next multiple of `period`, together with other periodic work.
@@ -399,10 +401,8 @@ impl ClusterNode {
     }
 
     /// Tells all replicas which nodes this one hears.
-    fn leaders_turn(self: &Rc<Self>) {
+    fn leaders_turn(self: &Rc<Self>, look: u64) {
         let alive = |node| self.links.hears(node);
-        let look = self.looks.get();
-        self.looks.set(look + 1);
         for replica in self.replicas.borrow().values() {
             replica.watch_leader(look, &alive);
         }

@@ -36,6 +36,8 @@ const FIRST_SILENCE: Duration = Duration::from_millis(1_500);
 const LAST_ENTRY: Duration = Duration::from_millis(200);
 /// A leader that reaches no majority for this long leads no longer.
 const WITHOUT_MAJORITY: Duration = Duration::from_secs(3);
+/// After a leader has asked whether it still leads, the members need no other heartbeat for this long.
+const ASKED_LATELY: Duration = Duration::from_millis(220);
 /// How long a member has to hear that its leader has stopped.
 const RESIGNATION: Duration = Duration::from_secs(1);
 
@@ -49,6 +51,8 @@ pub(super) struct Campaign {
     alone_since: Cell<Option<Instant>>,
     /// When a leader sent entries or a heartbeat last; at first, when this was first asked.
     heard: Cell<Option<Instant>>,
+    /// When this leader last asked whether it still leads, which sends a heartbeat to all members.
+    asked: Cell<Option<Instant>>,
     /// When this replica first looked for a leader after its start; `None` before, and `Some(None)` since it has had one.
     first_look: Cell<Option<Option<Instant>>>,
 }
@@ -66,6 +70,11 @@ impl Campaign {
         if self.ended.get().as_ref() == Some(vote) {
             self.ended.set(None);
         }
+    }
+
+    /// This leader asks the members whether it still leads.
+    pub(super) fn members_asked(&self) {
+        self.asked.set(Some(Instant::now()));
     }
 
     /// How long no leader has sent anything.
@@ -88,7 +97,7 @@ impl<S: StateMachine> Replica<S> {
     pub(super) fn watch_leader(self: &Rc<Self>, look: u64, alive: &dyn Fn(NodeId) -> bool) {
         let me = self.parts.node;
         let settings = &self.parts.settings;
-        let (leader, vote, is_voter, alone, has_majority, has_others, others) = {
+        let (leader, vote, is_voter, alone, has_majority, needs_heartbeat) = {
             let metrics = self.raft().metrics();
             let metrics = metrics.borrow_watched();
             let membership = metrics.membership_config.membership();
@@ -99,10 +108,10 @@ impl<S: StateMachine> Replica<S> {
                 .iter()
                 .all(|voters| 2 * voters.iter().filter(reached).count() > voters.len());
             let alone = membership.voter_ids().eq([me.0]);
+            let asked_lately = self.campaign.asked.get().is_some_and(|asked| asked.elapsed() < ASKED_LATELY);
             // Learners, too, hear from their leader.
-            let has_others = !leads_alone(&metrics);
-            let others = membership.voter_ids().map(NodeId).filter(|voter| *voter != me).collect::<Vec<_>>();
-            (metrics.current_leader.map(NodeId), metrics.vote, is_voter, alone, has_majority, has_others, others)
+            let needs_heartbeat = !leads_alone(&metrics) && !asked_lately;
+            (metrics.current_leader.map(NodeId), metrics.vote, is_voter, alone, has_majority, needs_heartbeat)
         };
         self.step_down_without_majority(leader == Some(me) && !has_majority);
         if !settings.is_watched {
@@ -113,7 +122,7 @@ impl<S: StateMachine> Replica<S> {
             self.campaign.first_look.set(Some(None));
         }
         if leader == Some(me)
-            && has_others
+            && needs_heartbeat
             && look.is_multiple_of((settings.heartbeat_ms / LOOK.as_millis() as u64).max(1))
         {
             let raft = self.raft();
@@ -135,7 +144,10 @@ impl<S: StateMachine> Replica<S> {
         }
         self.campaign.due.set(Some(now + wait));
         let campaigns = due.is_some() || alone;
-        let (reached, absent): (Vec<_>, Vec<_>) = others.into_iter().partition(|other| alive(*other));
+        let voters =
+            self.raft().metrics().borrow_watched().membership_config.membership().voter_ids().collect::<Vec<_>>();
+        let others = voters.into_iter().map(NodeId).filter(|voter| *voter != me);
+        let (reached, absent): (Vec<_>, Vec<_>) = others.partition(|other| alive(*other));
         let waits = looks.is_some_and(|since| since < ABSENT && !absent.is_empty());
         let asks = looks.is_some_and(|since| since < LATER_LOG);
         let replica = self.clone();

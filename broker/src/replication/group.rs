@@ -187,6 +187,7 @@ impl<S: StateMachine> Group<S> {
     /// Waits until this replica has applied everything that was committed at the time of the call, after a majority has
     /// confirmed that it still leads (ReadIndex, Raft dissertation, section 6.4; never a lease).
     pub async fn linearizable(&self) -> Result<(), ProposeError> {
+        self.inner.replica.campaign.members_asked();
         match self.raft().ensure_linearizable(ReadPolicy::ReadIndex).await {
             Ok(_) => Ok(()),
             Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward))) => {

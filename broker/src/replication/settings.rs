@@ -34,7 +34,7 @@ impl Default for Settings {
     fn default() -> Self {
         Settings {
             heartbeat_ms: 100,
-            election_timeout_min_ms: 400,
+            election_timeout_min_ms: 500,
             election_timeout_max_ms: 800,
             snapshot_entries: 20_000,
             snapshot_log_bytes: 64 << 20,

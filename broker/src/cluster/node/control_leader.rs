@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures_util::future::{FutureExt as _, Shared};
 use tokio::time::Instant;
 
 use crate::cluster::control::leases::{MemberView, member_step};
@@ -14,11 +15,14 @@ use crate::cluster::control::status::{DamagedReplica, Overview, Report, Stage, S
 use crate::cluster::control::time::{self, ClusterTime, TimeReport};
 use crate::cluster::node::ClusterNode;
 use crate::identity::{GroupId, NodeId, NodeIncarnation, ShardId};
-use crate::replication::Group;
+use crate::replication::{Group, LocalFuture};
 use crate::storage::Health;
 
 /// A leader that has granted no renewal for this long was suspended itself, or no majority follows it.
 const STOOD_STILL: Duration = Duration::from_millis(600);
+
+/// How long the first renewal waits for those of the other members, which send them at the same time.
+const GATHER: Duration = Duration::from_millis(5);
 
 /// After a write failed for want of space, the disk counts as full for this long, even if smaller writes succeed. A
 /// replica that a full disk has stopped tries again within five seconds, so the report stays until the disk has space.
@@ -82,7 +86,9 @@ impl ClusterNode {
     async fn renew(&self, origin: NodeIncarnation, report: Report) -> Result<ControlResponse, Option<NodeId>> {
         let (control, term) = self.led_control()?;
         // Only a leader that a majority still follows may grant anything.
-        control.linearizable().await.map_err(|_| None)?;
+        if !self.confirmation().await {
+            return Err(None);
+        }
         self.keep_heard(term, Instant::now());
         let refusal = control.with(|control| match control.members.get(&origin.node) {
             Some(member) if member.unreachable || member.origin.incarnation > origin.incarnation => {
@@ -107,6 +113,24 @@ impl ClusterNode {
             .map_or_else(|| self.clock.wall_ms(), |ahead_ms| cluster_ms.saturating_add_signed(ahead_ms));
         let version = control.with(|control| control.version);
         Ok(ControlResponse::Renewed { overview: self.gather(), time: ClusterTime { cluster_ms, wall_ms }, version })
+    }
+
+    /// Whether a majority follows this leader at some time after the call. Calls within [`GATHER`] share one round of heartbeats.
+    fn confirmation(&self) -> Shared<LocalFuture<bool>> {
+        let (me, is_alone) = (self.me.clone(), self.is_alone());
+        let confirm = async move {
+            if !is_alone {
+                tokio::time::sleep(GATHER).await;
+            }
+            let control = me.upgrade().and_then(|this| {
+                // This round may be too early for a call that comes from now on.
+                this.next_confirmation.take();
+                this.control.borrow().clone()
+            });
+            let Some(control) = control else { return false };
+            control.linearizable().await.is_ok()
+        };
+        self.next_confirmation.borrow_mut().get_or_insert_with(|| confirm.boxed_local().shared()).clone()
     }
 
     /// Agrees on the cluster's time from the reports of a majority of the voters.

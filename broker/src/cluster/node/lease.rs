@@ -21,8 +21,8 @@ use crate::identity::{GroupId, Incarnation, NodeId, NodeIncarnation};
 use crate::replication::ReplicationStatus;
 use crate::storage::GroupLog;
 
-/// Interval of the renewals.
-const RENEWAL: Duration = Duration::from_millis(200);
+/// Interval of the renewals, in milliseconds.
+const RENEWAL_MS: u64 = 200;
 /// How long to wait for one node's answer to a renewal, so that another can be asked before the lease ends.
 const RENEWAL_ASK: Duration = Duration::from_millis(400);
 /// How long to wait before asking again for a name that a member has.
@@ -249,7 +249,10 @@ impl ClusterNode {
                 }
                 self.membership_turn();
             }
-            self.next_beat(if self.serving.get() { RENEWAL } else { BEAT / 2 }).await;
+            match self.clock.estimated_cluster_ms().filter(|_| self.serving.get()) {
+                Some(cluster_ms) => sleep(until_renewal(cluster_ms)).await,
+                None => self.next_beat(BEAT / 2).await,
+            }
         }
     }
 
@@ -517,6 +520,11 @@ impl ClusterNode {
         let leadership = control.leadership().borrow().clone();
         leadership.ready.then_some(leadership.term)
     }
+}
+
+/// All members renew at the same moments of the cluster's time, so that the leader confirms its leadership once for all.
+fn until_renewal(cluster_ms: u64) -> Duration {
+    Duration::from_millis(RENEWAL_MS - cluster_ms % RENEWAL_MS)
 }
 
 /// The members whose logs end before that of their leader.

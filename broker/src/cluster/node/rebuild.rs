@@ -22,8 +22,8 @@ use crate::cluster::node::ClusterNode;
 use crate::identity::{GroupId, NodeId, NodeIncarnation};
 use crate::replication::{self, Removal, ReplicationStatus};
 
-/// Interval between two checks of the disk, and between two requests.
-pub(super) const REBUILDING_TURN: Duration = Duration::from_millis(500);
+/// Beats between two checks of the disk, and between two requests.
+pub(super) const REBUILDING_BEATS: u64 = 5;
 
 /// How long a leader keeps a replica out of its group after a request. This is longer than the time between two
 /// requests, and between the answer and the end of the erasure.

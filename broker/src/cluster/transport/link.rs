@@ -23,10 +23,10 @@ use crate::cluster::transport::net::BoxStream;
 use crate::limits::{FRAME_BYTES_MAX, LINK_QUEUE_BYTES_MAX, LINK_WINDOW_BYTES};
 
 /// An idle sender sends a ping after this time.
-pub const PING_MS: u64 = 150;
+pub const PING_MS: u64 = 250;
 
 /// A peer that has sent nothing for this time counts as silent: groups that it leads elect others.
-pub const SILENT_MS: u64 = 600;
+pub const SILENT_MS: u64 = 700;
 
 /// A link is closed when the peer has sent nothing for this time.
 pub const SILENCE_MS: u64 = 1_500;
