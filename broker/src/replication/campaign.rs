@@ -109,8 +109,8 @@ impl<S: StateMachine> Replica<S> {
                 .all(|voters| 2 * voters.iter().filter(reached).count() > voters.len());
             let alone = membership.voter_ids().eq([me.0]);
             let asked_lately = self.campaign.asked.get().is_some_and(|asked| asked.elapsed() < ASKED_LATELY);
-            // Learners, too, hear from their leader.
-            let needs_heartbeat = !leads_alone(&metrics) && !asked_lately;
+            // Learners, too, hear from their leader. The only voter confirms its leadership without a word to them.
+            let needs_heartbeat = if alone { !leads_alone(&metrics) } else { !asked_lately };
             (metrics.current_leader.map(NodeId), metrics.vote, is_voter, alone, has_majority, needs_heartbeat)
         };
         self.step_down_without_majority(leader == Some(me) && !has_majority);

@@ -643,11 +643,31 @@ fn a_learner_hears_the_only_voter() {
         first.add_learner(NodeId(2)).await.unwrap();
         within(5, || first.replication_status().in_sync(NodeId(2), 0).then_some(())).await;
         tokio::time::sleep(Duration::from_secs(1)).await;
-        let before = nodes.calls.get();
-        tokio::time::sleep(Duration::from_secs(10)).await;
-        let heartbeats = nodes.calls.get() - before;
+        let heartbeats = calls_while_confirming(&nodes, &first).await;
         assert!((8..=12).contains(&heartbeats), "{heartbeats} heartbeats in ten seconds");
     });
+}
+
+#[test]
+fn a_leader_that_confirms_its_leadership_often_sends_no_other_heartbeats() {
+    simulate(9, async |nodes| {
+        nodes.watch(|_, _| true);
+        let leader = three(&nodes).await;
+        nodes.write("one").await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let calls = calls_while_confirming(&nodes, &leader).await;
+        assert!((100..=104).contains(&calls), "{calls} calls to two followers for 50 confirmations");
+    });
+}
+
+/// Counts the calls of ten seconds in which a leader confirms its leadership 50 times.
+async fn calls_while_confirming(nodes: &Nodes, leader: &Group<History>) -> u64 {
+    let before = nodes.calls.get();
+    for _ in 0..50 {
+        leader.linearizable().await.unwrap();
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    nodes.calls.get() - before
 }
 
 #[test]
