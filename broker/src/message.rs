@@ -132,9 +132,13 @@ pub(crate) struct MessageView<'m> {
 }
 
 impl EncodedMessage {
-    /// Takes back what [`EncodedMessage::bytes`] gave, without reading it: it may be on a disk.
+    /// Takes back what [`EncodedMessage::into_bytes`] gave, without reading it: it may be on a disk.
     pub(crate) fn from_bytes(bytes: Bytes) -> EncodedMessage {
         EncodedMessage(bytes)
+    }
+
+    pub(crate) fn into_bytes(self) -> Bytes {
+        self.0
     }
 
     pub(crate) fn bytes(&self) -> &Bytes {

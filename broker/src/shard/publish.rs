@@ -6,7 +6,7 @@ use super::command::{Effect, Outcome, Refusal};
 use super::queue::Queued;
 use super::queue_policy::Overflow;
 use super::state_machine::Shard;
-use super::stored::Stored;
+use super::stored::{Outline, Stored};
 use super::subscriptions::{Match, Rest};
 use crate::limits;
 use crate::message::EncodedMessage;
@@ -29,7 +29,7 @@ impl Shard {
     /// sessions, most get it in the next steps, before the next command; the entry is committed, so no failure can prevent that.
     ///
     /// A command must not change queues after this call: replicas end their steps at different sessions.
-    pub(super) fn publish(&mut self, encoded: &EncodedMessage, effects: &mut Vec<Effect>) -> Outcome {
+    pub(super) fn publish(&mut self, encoded: EncodedMessage, effects: &mut Vec<Effect>) -> Outcome {
         let message = encoded.view();
         if !self.has_room_for(message.size()) {
             self.relieve(effects);
@@ -44,9 +44,10 @@ impl Shard {
         if receivers.is_empty() {
             return Outcome::Stored(0);
         }
+        let (outline, retained_topic) = (Outline::of(&message), message.retain.then(|| message.topic.into()));
         let mut broadcast = Broadcast {
-            message: Stored::of_encoded(&self.spill_buffer, encoded, &message, self.now_ms),
-            retained_topic: message.retain.then(|| message.topic.into()),
+            message: Stored::of_encoded(&self.spill_buffer, encoded, outline, self.now_ms),
+            retained_topic,
             receivers: receivers.into_iter(),
         };
         let mut outcome = Outcome::Stored(0);

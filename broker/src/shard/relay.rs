@@ -115,7 +115,7 @@ impl Shard {
         // This one comes last, because it may be finished in later steps.
         members_here.extend(here.then(|| EncodedMessage::from(&message)));
         for message in members_here {
-            match self.publish(&message, effects) {
+            match self.publish(message, effects) {
                 Outcome::Stored(stored) => sent.stored += stored,
                 Outcome::Refused(refusal) => sent.refused = Some(refusal),
                 _ => {}

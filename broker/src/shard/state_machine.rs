@@ -250,7 +250,7 @@ impl Shard {
                 let request = Request { origin, seq, client_id, epoch, codes: Vec::with_capacity(filters.len()) };
                 return self.unsubscribe(request, filters.into_iter(), effects);
             }
-            Command::Publish(message) => self.publish(&message, effects),
+            Command::Publish(message) => self.publish(message, effects),
             Command::Acknowledge { client_id, epoch, acks } => {
                 let Some(session) = held(&mut self.sessions, &client_id, epoch) else { return Some(Outcome::Stale) };
                 self.work += acks.len();
@@ -294,7 +294,7 @@ impl Shard {
                 self.end_exchange(&client_id, epoch, packet_id, effects)
             }
             Command::Relay { from, number, message } => {
-                self.relayed_in((from, false), number, |shard| shard.publish(&message.into(), effects))
+                self.relayed_in((from, false), number, |shard| shard.publish(message.into(), effects))
             }
             Command::RetainRelayed { from, number, message, sender } => {
                 self.relayed_in((from, true), number, |shard| shard.keep_relayed(message, sender))

@@ -41,6 +41,21 @@ impl Marks {
     }
 }
 
+/// What [`Stored`] knows of a message without reading it again.
+#[derive(Clone, Copy)]
+pub(super) struct Outline {
+    size: u32,
+    for_one: bool,
+    expires_at_ms: u64,
+}
+
+impl Outline {
+    pub(super) fn of(message: &MessageView<'_>) -> Outline {
+        let expires_at_ms = message.expires_at_ms.unwrap_or(u64::MAX);
+        Outline { size: message.size() as u32, for_one: message.recipient.is_some(), expires_at_ms }
+    }
+}
+
 /// The fields of a message in a snapshot besides its bytes.
 #[derive(Serialize, Deserialize)]
 pub(super) struct StoredRecord {
@@ -54,21 +69,23 @@ impl Stored {
     /// Keeps a message; `now_ms` is the time of the shard's clock.
     pub(super) fn new(spill_buffer: &SpillBuffer, message: &Message, now_ms: u64) -> Stored {
         let encoded = EncodedMessage::from(message);
-        Stored::of_encoded(spill_buffer, &encoded, &encoded.view(), now_ms)
+        let outline = Outline::of(&encoded.view());
+        Stored::of_encoded(spill_buffer, encoded, outline, now_ms)
     }
 
-    /// Keeps a message without copying it; `view` has its fields.
+    /// Keeps a message in the buffer that it came in.
     pub(super) fn of_encoded(
         spill_buffer: &SpillBuffer,
-        message: &EncodedMessage,
-        view: &MessageView<'_>,
+        message: EncodedMessage,
+        outline: Outline,
         now_ms: u64,
     ) -> Stored {
+        let Outline { size, for_one, expires_at_ms } = outline;
         Stored {
-            kept: spill_buffer.keep(message.bytes().clone()),
-            size: view.size() as u32,
-            marks: Marks::new(now_ms, view.recipient.is_some()),
-            expires_at_ms: view.expires_at_ms.unwrap_or(u64::MAX),
+            kept: spill_buffer.keep(message.into_bytes()),
+            size,
+            marks: Marks::new(now_ms, for_one),
+            expires_at_ms,
         }
     }
 
