@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::{Request, StatusCode};
@@ -14,9 +14,9 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
-use rustls_pki_types::CertificateDer;
-use rustls_pki_types::pem::PemObject as _;
 use tokio::time::timeout;
+
+use crate::pem;
 
 /// Connections to one server that are kept without a request.
 const IDLE_MAX: usize = 8;
@@ -32,15 +32,7 @@ impl HttpClient {
     pub(crate) fn new(ca_file: Option<&Path>) -> Result<HttpClient> {
         let config = match ca_file {
             None => tls()?.with_native_roots().context("the system's certificate authorities")?,
-            Some(path) => {
-                let read = || format!("cannot read certificates from {}", path.display());
-                let mut roots = RootCertStore::empty();
-                for certificate in CertificateDer::pem_file_iter(path).with_context(read)? {
-                    roots.add(certificate.with_context(read)?).with_context(read)?;
-                }
-                ensure!(!roots.is_empty(), "no certificate in {}", path.display());
-                tls()?.with_root_certificates(roots)
-            }
+            Some(path) => tls()?.with_root_certificates(pem::authorities(path)?),
         };
         Ok(HttpClient::with(config.with_no_client_auth()))
     }

@@ -46,6 +46,7 @@ mod log_rate;
 mod login_server;
 pub mod memory;
 pub mod message;
+mod pem;
 mod progress;
 pub mod rate;
 mod spans;

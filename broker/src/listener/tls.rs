@@ -1,22 +1,20 @@
 //! TLS for clients: the choice of a certificate by name, the CAs for client certificates, and the user name in them.
 
-use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
+use rustls::ServerConfig;
 use rustls::client::verify_server_name;
-use rustls::crypto::CryptoProvider;
 use rustls::server::{ClientHello, ParsedCertificate, ResolvesServerCert, WebPkiClientVerifier};
 use rustls::sign::CertifiedKey;
-use rustls::{RootCertStore, ServerConfig};
-use rustls_pki_types::pem::PemObject as _;
-use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls_pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use crate::config::{ClientCertificates, ListenTls, TlsVersion, UserFrom};
+use crate::pem;
 
 /// TLS settings with certificates that were just read.
 pub struct Loaded {
@@ -40,10 +38,7 @@ pub fn load(tls: &ListenTls) -> Result<Loaded> {
     let builder = match &tls.client_ca_file {
         None => builder.with_no_client_auth(),
         Some(path) => {
-            let mut roots = RootCertStore::empty();
-            for certificate in certificates(path)? {
-                roots.add(certificate).with_context(|| format!("{} is no CA certificate", path.display()))?;
-            }
+            let roots = pem::authorities(path)?;
             let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider.clone());
             let verifier = match tls.client_certificates {
                 ClientCertificates::Required => verifier,
@@ -55,7 +50,7 @@ pub fn load(tls: &ListenTls) -> Result<Loaded> {
     };
     let mut keys = Vec::new();
     for files in &tls.certificates {
-        let key = certified_key(&files.cert_file, &files.key_file, &provider)?;
+        let key = pem::certified_key(&files.cert_file, &files.key_file)?;
         keys.push(Arc::new(key));
     }
     ensure!(!keys.is_empty(), "no certificate is given");
@@ -66,27 +61,6 @@ pub fn load(tls: &ListenTls) -> Result<Loaded> {
 fn expires_at(certificate: &[u8]) -> Option<i64> {
     let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
     Some(certificate.validity().not_after.timestamp())
-}
-
-/// Reads the certificates of a PEM file, at least one.
-///
-/// # Errors
-/// If the file cannot be read or has no certificate.
-pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>> {
-    let read = || format!("cannot read certificates from {}", path.display());
-    let found =
-        CertificateDer::pem_file_iter(path).with_context(read)?.collect::<Result<Vec<_>, _>>().with_context(read)?;
-    ensure!(!found.is_empty(), "no certificate in {}", path.display());
-    Ok(found)
-}
-
-fn certified_key(cert_file: &Path, key_file: &Path, provider: &CryptoProvider) -> Result<CertifiedKey> {
-    let chain = certificates(cert_file)?;
-    let key = PrivateKeyDer::from_pem_file(key_file)
-        .with_context(|| format!("cannot read a private key from {}", key_file.display()))?;
-    CertifiedKey::from_der(chain, key, provider).with_context(|| {
-        format!("certificate {} and key {} do not belong together", cert_file.display(), key_file.display())
-    })
 }
 
 /// Chooses the certificate that is valid for the requested server name, otherwise the first.

@@ -8,15 +8,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
-use rustls_pki_types::pem::PemObject as _;
-use rustls_pki_types::{CertificateDer, ServerName};
+use rustls::{ClientConfig, ClientConnection, StreamOwned};
+use rustls_pki_types::ServerName;
 use tokio::time::Instant;
 
 use crate::cli::{AdminAccess, MqttAccess, Run};
 use crate::config::Config;
 use crate::limits::LARGEST_PACKET_BYTES;
 use crate::message::{QoS, SubscriptionOptions};
+use crate::pem;
 use crate::protocol::{
     Acknowledgement, Connect, Disconnect, Packet, Properties, PropertiesBuilder, PropertyId, Publish, ReasonCode,
     Subscribe, SubscribeFilters, Version, decode,
@@ -290,10 +290,7 @@ fn dial(scheme: &str, host: &str, address: usize, access: &MqttAccess, patience:
         "mqtts" => {
             let file =
                 access.ca_file.as_ref().context("give --ca-file with the authority of the broker's certificate")?;
-            let mut roots = RootCertStore::empty();
-            for certificate in CertificateDer::pem_file_iter(file).with_context(|| file.display().to_string())? {
-                roots.add(certificate?)?;
-            }
+            let roots = pem::authorities(file)?;
             let name = host.rsplit_once(':').map_or(host, |(name, _)| name).trim_matches(['[', ']']).to_owned();
             let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
             let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;

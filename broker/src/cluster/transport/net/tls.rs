@@ -7,7 +7,7 @@
 //! their own ([`handshakes`]); the cluster thread sees a stream when the peer is known.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -17,15 +17,16 @@ use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, Server
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, ServerConfig, SignatureScheme};
-use rustls_pki_types::pem::PemObject;
-use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::TlsStream;
 
 use self::handshakes::{Handshakes, Incoming};
 use self::socket::Socket;
 use crate::cluster::transport::net::{Accept, BoxStream, Listener, Net, Stream};
+use crate::pem;
 use crate::replication::LocalFuture;
 
 mod handshakes;
@@ -45,51 +46,56 @@ pub struct TlsFiles {
 impl TlsFiles {
     /// Reads and checks the files; an error names the file.
     pub fn load(&self) -> anyhow::Result<Tls> {
+        self.assemble(self.authorities()?, self.own()?)
+    }
+
+    /// Reads the files again. The authorities and this node's certificate are independent: if one of them cannot be used, it stays
+    /// as in `last`, and the other is renewed. A node whose key is being replaced has a certificate that does not fit until it
+    /// restarts, and has to accept the peers of a new authority before that.
+    fn reload(&self, last: &Tls) -> anyhow::Result<Tls> {
+        let authorities = self.authorities().unwrap_or_else(|error| {
+            tracing::warn!("the previous authorities of peers stay in use: {error:#}");
+            last.authorities.clone()
+        });
+        let own = self.own().unwrap_or_else(|error| {
+            tracing::warn!("the previous certificate of this node stays in use: {error:#}");
+            last.own.clone()
+        });
+        self.assemble(authorities, own)
+    }
+
+    fn authorities(&self) -> anyhow::Result<Arc<RootCertStore>> {
+        pem::authorities(&self.ca_file).map(Arc::new)
+    }
+
+    fn own(&self) -> anyhow::Result<Arc<CertifiedKey>> {
+        pem::certified_key(&self.cert_file, &self.key_file).map(Arc::new)
+    }
+
+    fn assemble(&self, authorities: Arc<RootCertStore>, own: Arc<CertifiedKey>) -> anyhow::Result<Tls> {
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let mut roots = RootCertStore::empty();
-        for certificate in certificates(&self.ca_file)? {
-            roots.add(certificate).with_context(|| format!("{} is no CA certificate", self.ca_file.display()))?;
-        }
-        let roots = Arc::new(roots);
-        let chain = certificates(&self.cert_file)?;
-        let key = PrivateKeyDer::from_pem_file(&self.key_file)
-            .with_context(|| format!("cannot read a private key from {}", self.key_file.display()))?;
-        let peers = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone())
+        let peers = WebPkiClientVerifier::builder_with_provider(authorities.clone(), provider.clone())
             .build()
             .with_context(|| format!("no usable CA in {}", self.ca_file.display()))?;
-        let mismatch = || {
-            format!(
-                "certificate {} and key {} do not belong together",
-                self.cert_file.display(),
-                self.key_file.display()
-            )
-        };
+        let certificate = Arc::new(SingleCertAndKey::from(own.clone()));
         let server = ServerConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()?
             .with_client_cert_verifier(peers)
-            .with_single_cert(chain.clone(), key.clone_key())
-            .with_context(mismatch)?;
+            .with_cert_resolver(certificate.clone());
         let client = ClientConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(OfTheCluster { roots, provider }))
-            .with_client_auth_cert(chain, key)
-            .with_context(mismatch)?;
-        Ok(Tls { server: Arc::new(server), client: Arc::new(client) })
+            .with_custom_certificate_verifier(Arc::new(OfTheCluster { roots: authorities.clone(), provider }))
+            .with_client_cert_resolver(certificate);
+        Ok(Tls { authorities, own, server: Arc::new(server), client: Arc::new(client) })
     }
-}
-
-fn certificates(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
-    let read = || format!("cannot read certificates from {}", path.display());
-    let found =
-        CertificateDer::pem_file_iter(path).with_context(read)?.collect::<Result<Vec<_>, _>>().with_context(read)?;
-    anyhow::ensure!(!found.is_empty(), "no certificate in {}", path.display());
-    Ok(found)
 }
 
 /// The loaded certificates and keys.
 #[derive(Clone)]
 pub struct Tls {
+    authorities: Arc<RootCertStore>,
+    own: Arc<CertifiedKey>,
     server: Arc<ServerConfig>,
     client: Arc<ClientConfig>,
 }

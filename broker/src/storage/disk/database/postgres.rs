@@ -10,8 +10,6 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use bytes::{Bytes, BytesMut};
 use rustls::{ClientConfig, RootCertStore};
-use rustls_pki_types::CertificateDer;
-use rustls_pki_types::pem::PemObject as _;
 use tokio::task::AbortHandle;
 use tokio_postgres::config::{Config, SslMode, TargetSessionAttrs};
 use tokio_postgres::types::ToSql;
@@ -23,7 +21,7 @@ use super::{
     Claimant, Claimed, Database, Failure, Purpose, Request, Server, Session, fenced, in_use, replaced, taken, unknown,
 };
 use crate::identity::{Incarnation, NodeId, NodeIncarnation};
-use crate::limits;
+use crate::{limits, pem};
 
 /// The steps by which the tables came to be, oldest first. Never change one that was released: add another.
 const MIGRATIONS: &[&str] = &["
@@ -116,13 +114,7 @@ fn application(process: i64) -> String {
 fn tls(ca_file: Option<&Path>, mode: SslMode) -> anyhow::Result<MakeRustlsConnect> {
     let mut roots = RootCertStore::empty();
     match ca_file {
-        Some(path) => {
-            let unreadable = || format!("storage.ca_file: cannot read certificates from {}", path.display());
-            for certificate in CertificateDer::pem_file_iter(path).with_context(unreadable)? {
-                roots.add(certificate.with_context(unreadable)?).with_context(unreadable)?;
-            }
-            anyhow::ensure!(!roots.is_empty(), "storage.ca_file: {} has no certificate", path.display());
-        }
+        Some(path) => roots = pem::authorities(path).context("storage.ca_file")?,
         // Where the system has none, the server's certificate is refused.
         None if mode != SslMode::Disable => {
             roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);

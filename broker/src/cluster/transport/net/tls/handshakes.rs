@@ -179,7 +179,7 @@ impl Places {
 /// The certificates and keys of this node.
 pub(super) struct Identity {
     files: TlsFiles,
-    /// As last read without an error, and when they are to be read again. If a file is broken, the previous ones stay in use.
+    /// As last read, and when they are to be read again.
     last: Mutex<(Tls, Instant)>,
 }
 
@@ -193,7 +193,7 @@ impl Identity {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
         if now >= last.1 {
-            match self.files.load() {
+            match self.files.reload(&last.0) {
                 Ok(tls) => last.0 = tls,
                 Err(error) => {
                     tracing::warn!("cannot reload the peer certificates, the previous ones stay in use: {error:#}");

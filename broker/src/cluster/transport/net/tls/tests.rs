@@ -1,6 +1,7 @@
 //! Mutual TLS on loopback, with generated certificates.
 
 use std::fs;
+use std::path::Path;
 use std::time::Duration;
 
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
@@ -61,7 +62,10 @@ fn free_address() -> String {
 
 /// Sends a word from a node with `client` to one with `server`, and returns the answer.
 async fn echo(server: TlsFiles, client: TlsFiles) -> io::Result<Vec<u8>> {
-    let (server, client) = (net(server), net(client));
+    echo_between(&net(server), &net(client)).await
+}
+
+async fn echo_between(server: &TlsNet, client: &TlsNet) -> io::Result<Vec<u8>> {
     let address = free_address();
     let mut listener = server.listen(&address).await?;
     spawn_local(async move {
@@ -137,10 +141,32 @@ fn a_renewed_certificate_is_used_without_a_restart() {
         let before = identity.current();
         fs::write(&files.ca_file, "not a certificate").expect("a file");
         tokio::time::advance(Duration::from_secs(1)).await;
-        assert!(Arc::ptr_eq(&identity.current().server, &before.server), "a broken file changes nothing");
+        assert_eq!(identity.current().authorities.roots, before.authorities.roots, "a broken file changes nothing");
         renewed.files(a.path(), &renewed);
+        fs::remove_file(&files.ca_file).expect("a file");
         tokio::time::advance(Duration::from_secs(1)).await;
-        assert!(!Arc::ptr_eq(&identity.current().server, &before.server));
+        assert_ne!(identity.current().own.cert, before.own.cert, "it does not depend on the authorities");
+    });
+}
+
+/// As on Kubernetes when the keys are replaced: a running pod gets the new `ca.crt` and the certificate of its next key.
+#[test]
+fn a_node_whose_certificate_is_for_its_next_key_trusts_a_new_authority() {
+    on_one_thread(async {
+        let ([a, next, b], old, new) = (directories(), Ca::new(), Ca::new());
+        let (files, restarted) = (old.files(a.path(), &old), new.files(b.path(), &new));
+        let running = net(files.clone());
+        for ca_file in [&files.ca_file, &restarted.ca_file] {
+            fs::write(ca_file, format!("{}{}", new.pem, old.pem)).expect("a file");
+        }
+        fs::copy(new.files(next.path(), &new).cert_file, &files.cert_file).expect("a file");
+        let restarted = net(restarted);
+        let mut tries = 0..100;
+        while echo_between(&running, &restarted).await.is_err() {
+            tries.next().expect("the files are read again");
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        assert_eq!(echo_between(&restarted, &running).await.expect("an answer"), b"hello");
     });
 }
 
