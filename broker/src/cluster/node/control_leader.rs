@@ -390,6 +390,10 @@ impl ClusterNode {
             self.describe_outside()
         } else if !self.has_lease() {
             "has no contact with a majority of the cluster".into()
+        } else if !self.serving.get()
+            && let Some(missing) = self.describe_missing_link()
+        {
+            format!("does not know all routes yet: {missing}")
         } else if !self.serving.get() && status.without_leader > 0 {
             format!(
                 "does not know all routes yet: shards without a leader: {}; if that lasts, `mqtt-broker recover` says why",
@@ -402,6 +406,16 @@ impl ClusterNode {
             // could serve these.
             String::new()
         }
+    }
+
+    /// Names a member that is alive and has no link to this node, and the reason.
+    fn describe_missing_link(&self) -> Option<String> {
+        let is_linked = |node| node == self.myself().node || self.links.peer(node).is_some();
+        self.with_control(|control| {
+            let member = control.reachable().find(|member| !is_linked(member.origin.node))?;
+            let why = self.links.failure(&member.address).map(|why| format!(" ({why})")).unwrap_or_default();
+            Some(format!("no link to {} at {}{why}", member.name, member.address))
+        })?
     }
 
     /// Transfers all leaderships of this node and asks its clients to reconnect elsewhere, at most `rate` a second on

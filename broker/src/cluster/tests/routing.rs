@@ -82,6 +82,20 @@ fn k6_a_new_node_serves_only_once_it_knows_the_filters_of_all() {
     });
 }
 
+#[test]
+fn k12_a_node_that_waits_for_the_routes_of_another_names_it_and_the_reason() {
+    simulate(async |mut cluster| {
+        three(&mut cluster).await;
+        cluster.net.cut("b", "c");
+        let restarted = cluster.kill("c").await;
+        cluster.restart(&restarted).await;
+        let words = "does not know all routes yet: no link to b at b:7 (stream broke: timed out)";
+        cluster.until(words, |cluster| cluster.node("c").status().not_ready == words).await;
+        cluster.net.heal("b", "c");
+        cluster.until("it is ready", |cluster| cluster.node("c").status().not_ready.is_empty()).await;
+    });
+}
+
 /// Two of five nodes are dead, and with them a majority of some shard: only members that have served all along know what it wants.
 #[test]
 fn k6_a_node_that_restarts_while_a_shard_has_no_leader_serves_and_knows_its_filters() {

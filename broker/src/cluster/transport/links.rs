@@ -5,6 +5,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::ErrorKind;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
@@ -108,6 +109,8 @@ struct Address {
     /// A peer has answered there.
     answered: bool,
     failures: u32,
+    /// Why the last attempt has failed, if it has.
+    failure: Option<String>,
     due: Instant,
     busy: bool,
 }
@@ -211,6 +214,11 @@ impl Links {
         (resolved.iter().filter(silent).cloned().collect(), unresolved.clone())
     }
 
+    /// Why the last attempt to connect to an address has failed; `None` if it has not, or if there was none.
+    pub fn failure(&self, address: &str) -> Option<String> {
+        self.inner.addresses.borrow().get(address)?.failure.clone()
+    }
+
     /// Starts a new incarnation of this node: closes all links and opens them again.
     pub fn begin_run(&self, incarnation: Incarnation) {
         self.inner.mine.borrow_mut().origin.incarnation = incarnation;
@@ -240,8 +248,9 @@ impl Links {
         match addresses.get_mut(&address) {
             Some(known) => known.node = node.or(known.node),
             None if known < ADDRESSES_MAX => {
+                let due = Instant::now();
                 addresses
-                    .insert(address, Address { node, answered: false, failures: 0, due: Instant::now(), busy: false });
+                    .insert(address, Address { node, answered: false, failures: 0, failure: None, due, busy: false });
             }
             None => {}
         }
@@ -377,9 +386,8 @@ impl Links {
 
     async fn dial_one(&self, address: &str) -> Result<(), LinkError> {
         let dial = self.inner.net.connect(address);
-        let mut stream = timeout(Duration::from_millis(DIAL_MS), dial)
-            .await
-            .unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()))?;
+        let mut stream =
+            timeout(Duration::from_millis(DIAL_MS), dial).await.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into()))?;
         let (mine, theirs) = self.greet(&mut stream).await?;
         if let Some(known) = self.inner.addresses.borrow_mut().get_mut(address) {
             known.node = Some(theirs.origin.node);
@@ -390,11 +398,17 @@ impl Links {
     }
 
     fn dialled(&self, address: &str, outcome: Result<(), LinkError>) {
-        if let Err(error) = &outcome {
-            tracing::debug!("peer at {address}: {error}");
-        }
         let mut addresses = self.inner.addresses.borrow_mut();
         if let Some(known) = addresses.get_mut(address) {
+            let before = std::mem::replace(&mut known.failure, outcome.as_ref().err().map(LinkError::to_string));
+            match outcome {
+                // This is how TLS refuses, and trying again does not help.
+                Err(LinkError::Broken(error)) if error.kind() == ErrorKind::InvalidData && known.failure != before => {
+                    tracing::warn!(address, %error, "no link to a peer: each needs the other's authority in cluster.tls.ca_file");
+                }
+                Err(error) => tracing::debug!("peer at {address}: {error}"),
+                Ok(()) => {}
+            }
             let most = (BACKOFF_MS_MIN << known.failures.min(10)).min(BACKOFF_MS_MAX);
             let wait = self.inner.rng.borrow_mut().random_range(most / 2..=most);
             known.failures += 1;
