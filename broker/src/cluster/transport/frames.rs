@@ -14,10 +14,10 @@ use crate::replication::Position;
 
 /// Version of this protocol. Each release speaks its own version and the one before it, so that nodes can be upgraded one
 /// after the other.
-pub const PROTOCOL: u16 = 1;
+pub const PROTOCOL: u16 = 2;
 
-/// The oldest version that this node speaks.
-pub const PROTOCOL_MIN: u16 = 1;
+/// The oldest version that this node speaks. Version 1 had other Raft calls, and was in no release.
+pub const PROTOCOL_MIN: u16 = 2;
 
 /// The first frame in both directions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
