@@ -16,7 +16,7 @@ use super::raft::{Vote, decode, encode};
 use super::replica::Replica;
 use super::runtime::between;
 use super::state_machine::StateMachine;
-use super::status::leads_alone;
+use super::status::{ReplicationStatus, leads_alone};
 use crate::identity::NodeId;
 use crate::replication::Urgency;
 
@@ -144,9 +144,8 @@ impl<S: StateMachine> Replica<S> {
         }
         self.campaign.due.set(Some(now + wait));
         let campaigns = due.is_some() || alone;
-        let voters =
-            self.raft().metrics().borrow_watched().membership_config.membership().voter_ids().collect::<Vec<_>>();
-        let others = voters.into_iter().map(NodeId).filter(|voter| *voter != me);
+        let voters = ReplicationStatus::read(&self.raft().metrics().borrow_watched()).voters;
+        let others = voters.into_iter().filter(|voter| *voter != me);
         let (reached, absent): (Vec<_>, Vec<_>) = others.partition(|other| alive(*other));
         let waits = looks.is_some_and(|since| since < ABSENT && !absent.is_empty());
         let asks = looks.is_some_and(|since| since < LATER_LOG);
@@ -173,7 +172,7 @@ impl<S: StateMachine> Replica<S> {
     async fn is_behind_one_of(&self, members: Vec<NodeId>, vote: Vote) -> bool {
         let Ok(last) = self.raft().with_raft_state(|state| state.log_ids.last().copied()).await else { return false };
         // This question changes nothing at the member, which answers with its last entry.
-        let Ok(question) = encode(&Request::PreVote(VoteRequest::new(vote, last))) else { return false };
+        let question = encode(&Request::PreVote(VoteRequest::new(vote, last)));
         let (id, transport) = (self.parts.id, &self.parts.transport);
         let ask = |member| transport.call(member, id, Urgency::Heartbeat, question.clone(), LAST_ENTRY);
         let answers = futures_util::future::join_all(members.into_iter().map(ask)).await;
@@ -213,7 +212,7 @@ impl<S: StateMachine> Replica<S> {
         let others: Vec<u64> = membership.voter_ids().filter(|voter| *voter != me).collect();
         let Some(successor) = others.iter().copied().max_by_key(matched) else { return };
         let request = Request::TransferLeader(TransferLeaderRequest::new(metrics.vote, successor, None));
-        let Ok(request) = encode(&request) else { return };
+        let request = encode(&request);
         for member in others {
             let told = self.parts.transport.call(NodeId(member), id, Urgency::Heartbeat, request.clone(), RESIGNATION);
             // A member that does not hear it finds out by its own election timeout.

@@ -325,8 +325,7 @@ impl<S: StateMachine> Group<S> {
             Ok(request) => self.answer(request).await,
             Err(error) => Answer::Failed(error.to_string()),
         };
-        // An answer that cannot be encoded counts as no answer.
-        encode(&answer).unwrap_or_default()
+        encode(&answer)
     }
 
     async fn answer(&self, request: Request) -> Answer {

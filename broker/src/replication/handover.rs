@@ -62,7 +62,8 @@ pub async fn is_only_voter(log: &GroupLog, node: NodeId) -> io::Result<bool> {
         let Some((last, _)) = read.last() else { break };
         next = last + 1;
         for (index, bytes) in &read {
-            if let EntryPayload::Membership(membership) = decode::<Entry>(&format!("log entry {index}"), bytes)?.payload
+            if let EntryPayload::Membership(membership) =
+                decode::<Entry>(format_args!("log entry {index}"), bytes)?.payload
             {
                 voters.clone_from(membership.get_joint_config());
             }
@@ -85,7 +86,7 @@ pub async fn hand_over(
 ) -> io::Result<()> {
     let tombstone = new.load(TOMBSTONE).unwrap_or_default();
     let mut copy = Copy { from, name: name.to_owned(), configuration: None, tombstone };
-    new.erase(Some((COPY, encode(&copy)?))).await?;
+    new.erase(Some((COPY, encode(&copy)))).await?;
     if let Some(mut reader) = old.read_snapshot().await? {
         let mut writer = new.begin_snapshot(reader.meta().clone())?;
         while let Some(block) = reader.next().await? {
@@ -107,7 +108,7 @@ pub async fn hand_over(
     }
     let configuration = be_sole_voter(new, heir, 0).await?;
     copy.configuration = Some(configuration);
-    new.save(COPY, encode(&copy)?).await?;
+    new.save(COPY, encode(&copy)).await?;
     let removal = Removal { configuration, term: configuration.term, leader: heir };
     bury(old, removal).await?;
     keep_copy(new).await?;
@@ -170,12 +171,12 @@ mod tests {
         let configuration = be_sole_voter(log, OLD, 0).await.expect("a configuration");
         let id = |index| LogId::new_term_index(configuration.term, index);
         let command = |index: u64| encode(&Entry::new(id(index), EntryPayload::Normal(Command(vec![7; 99].into()))));
-        append(log, COMMANDS.map(|index| (index, command(index).expect("an entry"))).collect()).await.expect("entries");
+        append(log, COMMANDS.map(|index| (index, command(index))).collect()).await.expect("entries");
         let alone = openraft::Membership::new_with_defaults(vec![BTreeSet::from([OLD.0])], [OLD.0]);
         let meta = SnapshotMeta { last_log_id: Some(id(9)), last_membership: Membership::new(Some(id(0)), alone) };
-        let meta = encode(&meta).expect("a description");
+        let meta = encode(&meta);
         log.write_snapshot(meta, [Bytes::from_static(b"the state")]).await.expect("a snapshot");
-        log.save(PURGED, encode(&id(5)).expect("an id")).await.expect("a value");
+        log.save(PURGED, encode(&id(5))).await.expect("a value");
         log.purge_to(5);
     }
 

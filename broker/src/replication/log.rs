@@ -150,7 +150,7 @@ impl RaftLogStorage<Types> for RaftLog {
         if faults::has(Bug::ForgetVote) {
             return Ok(());
         }
-        self.log.save(VOTE, encode(vote)?).await
+        self.log.save(VOTE, encode(vote)).await
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> io::Result<()>
@@ -158,8 +158,7 @@ impl RaftLogStorage<Types> for RaftLog {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let encoded =
-            entries.into_iter().map(|entry| Ok((entry.index(), encode(&entry)?))).collect::<io::Result<Vec<_>>>()?;
+        let encoded = entries.into_iter().map(|entry| (entry.index(), encode(&entry))).collect::<Vec<_>>();
         self.log.ready().await;
         self.log.append(encoded, |result| callback.io_completed(result));
         Ok(())
@@ -172,7 +171,7 @@ impl RaftLogStorage<Types> for RaftLog {
 
     async fn purge(&mut self, log_id: LogId) -> io::Result<()> {
         // In this order, since a purged entry with an unknown id would leave a gap.
-        self.log.save(PURGED, encode(&log_id)?).await?;
+        self.log.save(PURGED, encode(&log_id)).await?;
         self.log.purge_to(log_id.index());
         Ok(())
     }

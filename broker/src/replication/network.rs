@@ -229,13 +229,10 @@ impl PeerClient {
         let deadline = if appends { deadline.max(ENTRIES_DEADLINE) } else { deadline };
         let appending = appends.then(|| Appending::begin(&self.appending));
         let Network { group, transport } = &self.network;
-        let call = encode(request).map(|request| transport.call(self.to, *group, urgency, request, deadline));
+        let call = transport.call(self.to, *group, urgency, encode(request), deadline);
         async move {
             let _appending = appending;
-            let answer = match call {
-                Ok(call) => call.await.map_err(rpc_error)?,
-                Err(error) => return Err(RPCError::Network(NetworkError::new(&error))),
-            };
+            let answer = call.await.map_err(rpc_error)?;
             match decode("answer", &answer).map_err(|error| RPCError::Network(NetworkError::new(&error)))? {
                 Answer::Failed(why) => Err(RPCError::Unreachable(Unreachable::from_string(why))),
                 answer => Ok(answer),

@@ -42,9 +42,9 @@ pub(super) type Snapshot = openraft::type_config::alias::SnapshotOf<Types, super
 const FORMAT: u8 = 2;
 
 /// Encodes for the log and for other nodes.
-pub(super) fn encode<T: Serialize>(value: &T) -> io::Result<Bytes> {
+pub(super) fn encode<T: Serialize>(value: &T) -> Bytes {
     // Many of these stay in memory, so the buffer has exactly their size.
-    Ok(encoded(&(FORMAT, value)))
+    encoded(&(FORMAT, value))
 }
 
 /// Decodes what [`encode`] has encoded. An error names `what`.

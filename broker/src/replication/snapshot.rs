@@ -153,7 +153,7 @@ impl Snapshots {
 
     /// Starts to write a snapshot from another node.
     pub(super) fn begin(&self, meta: &SnapshotMeta) -> io::Result<SnapshotWriter> {
-        self.log.begin_snapshot(encode(meta)?)
+        self.log.begin_snapshot(encode(meta))
     }
 
     /// Writes a snapshot of the state. Returns the newest snapshot.
@@ -174,7 +174,7 @@ impl Snapshots {
     pub(super) async fn install(&self, meta: &SnapshotMeta, data: Data) -> io::Result<StoredSnapshot> {
         let _turn = self.turn.lock().await;
         let stored = match data {
-            Data::Stored(stored) => self.log.write_snapshot(encode(meta)?, in_pieces(&stored.data)).await?,
+            Data::Stored(stored) => self.log.write_snapshot(encode(meta), in_pieces(&stored.data)).await?,
             Data::Arrived(writer) => writer.finish().await?,
         };
         self.is_newest(meta, &stored);

@@ -47,7 +47,7 @@ async fn last_id(log: &GroupLog) -> io::Result<Option<LogId>> {
     let next = log.next_index();
     let last = next.saturating_sub(1);
     match log.read(last..next, usize::MAX).await?.pop() {
-        Some((index, bytes)) => Ok(Some(decode::<Entry>(&format!("log entry {index}"), &bytes)?.log_id())),
+        Some((index, bytes)) => Ok(Some(decode::<Entry>(format_args!("log entry {index}"), &bytes)?.log_id())),
         None => purged(log),
     }
 }
@@ -67,7 +67,7 @@ pub async fn go_on_alone(log: &GroupLog, me: NodeId, recovery: u32) -> io::Resul
     }
     // Nobody may take what the group does from now on for older than what it did before, even if nothing is left of that.
     be_sole_voter(log, me, u64::from(recovery) * TERMS_PER_RECOVERY).await?;
-    log.save(RECOVERY, encode(&recovery)?).await?;
+    log.save(RECOVERY, encode(&recovery)).await?;
     if marked_copy(log)?.is_some() {
         keep_copy(log).await?;
     }
@@ -83,8 +83,8 @@ pub(super) async fn be_sole_voter(log: &GroupLog, me: NodeId, after_term: u64) -
     let index = last.map_or(0, |last| last.index() + 1);
     let alone = Membership::new_with_defaults(vec![BTreeSet::from([me.0])], [me.0]);
     let entry = Entry::new(LogId::new_term_index(term, index), EntryPayload::Membership(alone));
-    append(log, vec![(index, encode(&entry)?)]).await?;
-    log.save(VOTE, encode(&Vote::new(term, me.0))?).await?;
+    append(log, vec![(index, encode(&entry))]).await?;
+    log.save(VOTE, encode(&Vote::new(term, me.0))).await?;
     Ok(Position { term, index })
 }
 
@@ -115,7 +115,7 @@ pub async fn foresee<S: StateMachine>(log: &GroupLog, state: &mut S) -> io::Resu
         let Some((last, _)) = read.last() else { break };
         next = last + 1;
         for (index, bytes) in &read {
-            if let EntryPayload::Normal(command) = decode::<Entry>(&format!("log entry {index}"), bytes)?.payload {
+            if let EntryPayload::Normal(command) = decode::<Entry>(format_args!("log entry {index}"), bytes)?.payload {
                 state.apply(*index, &command.0, &mut Vec::new())?;
             }
         }

@@ -57,12 +57,12 @@ impl Tombstone {
 /// # Errors
 /// If the disk refuses the write: the replica is then unchanged, or without its snapshot and damaged.
 pub async fn erase(log: &GroupLog, removal: Removal) -> io::Result<()> {
-    log.erase(Some((TOMBSTONE, encode(&after(log, removal))?))).await
+    log.erase(Some((TOMBSTONE, encode(&after(log, removal))))).await
 }
 
 /// Leaves a tombstone before the replica with this log is erased: from then on it neither votes nor leads.
 pub(super) async fn bury(log: &GroupLog, removal: Removal) -> io::Result<()> {
-    log.save(TOMBSTONE, encode(&after(log, removal))?).await
+    log.save(TOMBSTONE, encode(&after(log, removal))).await
 }
 
 /// The tombstone of a replica with this log.
