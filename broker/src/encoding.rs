@@ -2,6 +2,9 @@
 //!
 //! Whatever is carried is cut by this size before it is proposed or sent, never by an estimate or by a count of items.
 
+use std::collections::BTreeMap;
+use std::ops::Bound;
+
 use bytes::Bytes;
 use postcard::ser_flavors::{Flavor, Size};
 use serde::Serialize;
@@ -55,6 +58,36 @@ impl Chunks {
 
     fn end_chunk(&mut self) {
         self.full.push(std::mem::take(&mut self.last).into());
+    }
+}
+
+/// An ordered map that is encoded one entry at a time. The map must not change meanwhile.
+pub(crate) struct MapChunks<K> {
+    entries: Chunks,
+    count: usize,
+    last: Option<K>,
+}
+
+impl<K: Clone + Ord + Serialize> MapChunks<K> {
+    /// Appends the next entry of the map, and returns its size in bytes; `None` after the last.
+    pub(crate) fn push_next(&mut self, map: &BTreeMap<K, impl Serialize>) -> Option<usize> {
+        let from = self.last.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
+        let entry = map.range((from, Bound::Unbounded)).next()?;
+        self.last = Some(entry.0.clone());
+        self.count += 1;
+        Some(self.entries.push(&entry))
+    }
+
+    /// Appends the encoded map to other values.
+    pub(crate) fn finish(self, chunks: &mut Chunks) {
+        chunks.push(&self.count);
+        chunks.extend(self.entries);
+    }
+}
+
+impl<K> Default for MapChunks<K> {
+    fn default() -> Self {
+        MapChunks { entries: Chunks::default(), count: 0, last: None }
     }
 }
 

@@ -7,7 +7,7 @@ use std::vec;
 use super::command::{CloseCause, Effect};
 use super::session::{Session, SessionPlace};
 use super::state_machine::{Shard, presumed_sent};
-use super::subscriptions::Rest;
+use super::steps::Rest;
 use crate::faults::{self, Bug};
 use crate::identity::{ClientId, NodeIncarnation};
 use crate::limits;
@@ -34,34 +34,30 @@ impl Shard {
         self.forget_destinations(gone, effects);
         let waiting = self.evictions.forget(|origin| is_over(gone, origin)).into_iter();
         let run = EndedRun { gone, place: Some(SessionPlace::default()), lost: BTreeMap::new(), waiting };
-        self.go_on_ending(run, effects);
+        self.defer(Rest::EndRun(run));
     }
 
-    /// Goes on with that.
+    /// Takes the next step of that.
     pub(super) fn go_on_ending(&mut self, mut run: EndedRun, effects: &mut Vec<Effect>) {
         let cause = if faults::has(Bug::LoseWills) { CloseCause::Normal } else { CloseCause::WithWill };
-        while self.work < limits::APPLY_WORK_MAX {
-            if let Some(place) = run.place {
-                let (some, next) = self.sessions.some(place);
-                let is_held =
-                    |session: &&Session| session.holder.is_some_and(|holder| is_over(run.gone, holder.origin));
-                run.lost
-                    .extend(some.filter(is_held).map(|session| (session.client_id.clone(), presumed_sent(session))));
-                run.place = next;
-                self.work += SessionPlace::WORK;
-            } else if let Some((client_id, sent_to)) = run.lost.pop_first() {
-                self.work += 1;
-                self.let_go(&client_id, cause, sent_to, effects);
-            } else if let Some(client_id) = run.waiting.next() {
-                self.work += 1;
-                self.admit_waiting(&client_id, effects);
-            } else {
-                // This comes last: messages that another member on the same node now gets do not count as sent.
-                self.forget_borrowers(run.gone, effects);
-                // The first of the wills.
-                return self.pass_time(limits::TICK_DUE_MAX, effects);
-            }
+        if let Some(place) = run.place {
+            let (some, next) = self.sessions.some(place);
+            let is_held = |session: &&Session| session.holder.is_some_and(|holder| is_over(run.gone, holder.origin));
+            run.lost.extend(some.filter(is_held).map(|session| (session.client_id.clone(), presumed_sent(session))));
+            run.place = next;
+            self.work += SessionPlace::WORK;
+            self.defer(Rest::EndRun(run));
+        } else if let Some((client_id, sent_to)) = run.lost.pop_first() {
+            self.defer(Rest::EndRun(run));
+            self.let_go(&client_id, cause, sent_to, effects);
+        } else if let Some(client_id) = run.waiting.next() {
+            self.defer(Rest::EndRun(run));
+            self.admit_waiting(&client_id, effects);
+        } else {
+            // This comes last: messages that another member on the same node now gets do not count as sent.
+            self.forget_borrowers(run.gone, effects);
+            // The first of the wills.
+            self.pass_time(limits::TICK_DUE_MAX, effects);
         }
-        self.rest.push_front(Rest::EndRun(run));
     }
 }

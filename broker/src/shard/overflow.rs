@@ -1,13 +1,12 @@
-//! What happens to messages for a full queue or a full shard, under the settings of `queue_policy`.
+//! What happens to messages for a full queue, under the settings of `queue_policy`.
 
-use std::collections::BTreeMap;
-
-use super::command::{Effect, Owner};
+use super::command::Effect;
 use super::queue::{QueueTotals, Queued};
 use super::queue_policy::{Overflow, QueueLimits, QueuePolicy};
+use super::relief::relief_bytes;
 use super::session::{Session, SessionPlace};
 use super::state_machine::Shard;
-use super::subscriptions::Rest;
+use super::steps::Rest;
 use crate::identity::ClientId;
 use crate::limits;
 use crate::message::QoS;
@@ -47,7 +46,7 @@ impl QueueLimits {
 }
 
 /// The lowest queue number that may be dropped, unless it is in the middle of a QoS 2 exchange.
-fn droppable_from(session: &Session) -> u64 {
+pub(super) fn droppable_from(session: &Session) -> u64 {
     if session.holder.is_some() { session.send_bound() } else { session.durable.queue.first() }
 }
 
@@ -77,7 +76,7 @@ impl Shard {
     pub(super) fn set_queue_policy(&mut self, policy: QueuePolicy) {
         if policy.classes != self.queue_policy.classes || policy.protected() != self.queue_policy.protected() {
             self.queued.reset_protected(policy.protected());
-            self.rest.push_back(Rest::Classify(SessionPlace::default()));
+            self.defer(Rest::Classify(SessionPlace::default()));
         }
         self.queue_policy = policy;
         self.next_relief_ms = 0;
@@ -92,7 +91,7 @@ impl Shard {
             self.work += self.queue_policy.classes.len();
         });
         if let Some(next) = next {
-            self.rest.push_front(Rest::Classify(next));
+            self.defer(Rest::Classify(next));
         }
     }
 
@@ -145,115 +144,6 @@ impl Shard {
         }
         if fits { Ok(()) } else { Err(policy.overflow) }
     }
-
-    /// Makes room in a full shard. It frees much at a time, since it has to check all sessions, and pauses if there is little to drop.
-    pub(super) fn relieve(&mut self, effects: &mut Vec<Effect>) {
-        let shard_max = self.queue_policy.per_shard.queue_bytes();
-        while self.queued.has_droppable() && self.now_ms >= self.next_relief_ms && !self.is_relieved() {
-            let before = self.queued.bytes;
-            self.shrink_largest(effects);
-            if !self.is_relieved() && before - self.queued.bytes <= relief_bytes(shard_max) / 2 {
-                self.next_relief_ms = self.now_ms.saturating_add(limits::RELIEF_PAUSE_MS);
-                return;
-            }
-            // After the limit was lowered, one round may not be enough.
-            if self.stored_bytes() < shard_max {
-                return;
-            }
-        }
-    }
-
-    /// The size of the shard's queues at which enough room was made.
-    fn relieved_bytes(&self) -> usize {
-        let shard_max = self.queue_policy.per_shard.queue_bytes();
-        shard_max - relief_bytes(shard_max)
-    }
-
-    fn is_relieved(&self) -> bool {
-        self.stored_bytes() <= self.relieved_bytes()
-    }
-
-    /// Drops the oldest messages of the largest queues of the users with most bytes: many sessions are not many shares. Protected queues
-    /// stay as they are.
-    fn shrink_largest(&mut self, effects: &mut Vec<Effect>) {
-        self.work += self.sessions.len();
-        let protected = self.queue_policy.protected();
-        let may_shrink = |session: &&Session| session.durable.queue.bytes() > 0 && !protected.contains(session.class);
-        let mut by_user: BTreeMap<Option<&Owner>, Queues> = BTreeMap::new();
-        for session in self.sessions.values().filter(may_shrink) {
-            let queue = (session.durable.queue.bytes(), session.client_id.clone());
-            by_user.entry(session.owner.as_ref()).or_default().push(queue);
-        }
-        let mut users: Vec<(usize, Queues)> = by_user
-            .into_values()
-            .map(|mut queues| {
-                queues.sort_unstable_by(|left, right| right.cmp(left));
-                (queues.iter().map(|(bytes, _)| bytes).sum(), queues)
-            })
-            .collect();
-        users.sort_unstable_by(|left, right| right.cmp(left));
-        let next: Vec<usize> = users.iter().skip(1).map(|(bytes, _)| *bytes).chain([0]).collect();
-        for ((bytes, queues), next) in users.into_iter().zip(next) {
-            // Shrink to what the next user has, or by half.
-            if self.relieve_user(&queues, bytes, next.min(bytes / 2), effects) {
-                return;
-            }
-        }
-    }
-
-    /// Shrinks the largest queues of one user until so many bytes are left. True if there is enough room in the shard.
-    fn relieve_user(
-        &mut self,
-        queues: &[(usize, ClientId)],
-        mut left: usize,
-        enough: usize,
-        effects: &mut Vec<Effect>,
-    ) -> bool {
-        self.work += queues.len();
-        for (number, (bytes, client_id)) in queues.iter().enumerate() {
-            if left <= enough {
-                break;
-            }
-            // Shrink to the size of the next largest queue, or by half.
-            let keep = queues.get(number + 1).map_or(0, |(next, _)| *next).min(bytes / 2);
-            // What may be in flight goes last, but before what others have: who acknowledges nothing holds up nobody.
-            for in_flight in [false, true] {
-                self.shrink(client_id, keep, in_flight, effects);
-                if self.is_relieved() {
-                    return true;
-                }
-            }
-            left = left.saturating_sub(bytes - keep);
-        }
-        false
-    }
-
-    /// Drops the oldest messages of a session until so many bytes are left, or there is enough room in the shard.
-    fn shrink(&mut self, client_id: &ClientId, keep: usize, in_flight: bool, effects: &mut Vec<Effect>) {
-        let (others, enough) = (self.unassigned.bytes() + self.leases.bytes(), self.relieved_bytes());
-        let Some(session) = self.sessions.get_mut(client_id) else { return };
-        let from = if in_flight { session.durable.queue.first() } else { droppable_from(session) };
-        let (sent_to, mut dropped) = (session.durable.sent_to, 0);
-        while session.durable.queue.bytes() > keep && self.queued.distinct_bytes + others > enough {
-            let Some(oldest) = session.durable.queue.take_oldest(from, sent_to) else { break };
-            self.queued.subtract(session.account(), &oldest);
-            dropped += 1;
-        }
-        if dropped > 0 {
-            session.durable.dropped += dropped;
-            self.dropped_queue_full += dropped;
-            self.work += dropped as usize;
-            effects.push(Effect::Overflowed(client_id.clone()));
-        }
-    }
-}
-
-/// Queues of one user: their bytes, and whose they are.
-type Queues = Vec<(usize, ClientId)>;
-
-/// The room that is made at a time in a shard with this limit.
-fn relief_bytes(shard_max: usize) -> usize {
-    (shard_max / 16).min(limits::RELIEF_BYTES_MAX)
 }
 
 /// Whether a message may leave a queue: not in the middle of a QoS 2 exchange ([MQTT-4.3.3-7]).

@@ -300,9 +300,10 @@ impl Queue {
         Amount { items: self.count, bytes: self.bytes }
     }
 
-    /// Empties the queue, which is not used any more.
-    pub(super) fn take_all(&mut self) -> BlockDeque<Option<Queued>> {
-        std::mem::take(&mut self.items)
+    /// Takes out the oldest message, with its number.
+    pub(super) fn take_first(&mut self) -> Option<(u64, Queued)> {
+        let number = self.first;
+        Some((number, self.remove(number)?))
     }
 
     /// Appends a message. The caller has checked that there is room.

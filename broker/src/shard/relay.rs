@@ -3,8 +3,10 @@
 
 use super::command::*;
 use super::exchanges::{Exchange, OnBehalfOf, OutboxEntry, Pending, Requester, Source};
+use super::publish::Publisher;
 use super::recovery::begins_anew;
 use super::state_machine::{Shard, held};
+use super::steps::Rest;
 use super::stored::Stored;
 use super::streams::Expected;
 use crate::identity::{ClientId, NodeIncarnation, ShardId};
@@ -16,7 +18,6 @@ use crate::message::{EncodedMessage, Message};
 struct RelayResult {
     outstanding: u32,
     stored: u32,
-    refused: Option<Refusal>,
 }
 
 impl Shard {
@@ -44,11 +45,10 @@ impl Shard {
         }
         let number = self.traffic.next_exchange();
         let behalf = OnBehalfOf::Exchange { client_id: client_id.clone(), packet_id, number };
-        let sent = self.fanout(message, fanout, |_| behalf.clone(), effects);
-        let pending = Pending { requester, outstanding: sent.outstanding, stored: sent.stored, refused: sent.refused };
+        let sent = self.fanout(message, fanout, &behalf, effects);
+        let pending = Pending { requester, outstanding: sent.outstanding, stored: sent.stored, refused: None };
         let settled = (pending.outstanding == 0).then(|| pending.outcome());
-        let refused = matches!(settled, Some(Outcome::Refused(_)));
-        if !refused && let Some(session) = self.sessions.get_mut(&client_id) {
+        if let Some(session) = self.sessions.get_mut(&client_id) {
             let pending = settled.is_none().then_some(pending);
             session.durable.exchanges.insert(packet_id, Exchange { number, pending });
         }
@@ -65,7 +65,7 @@ impl Shard {
     ) -> Outcome {
         let Some(message) = self.wills.fire(client_id, epoch) else { return Outcome::NotFound };
         let behalf = OnBehalfOf::Over { client_id: client_id.clone(), epoch };
-        let sent = self.fanout(message, fanout, |_| behalf.clone(), effects);
+        let sent = self.fanout(message, fanout, &behalf, effects);
         self.wills.leave(client_id, sent.outstanding);
         self.admit_waiting(client_id, effects);
         Outcome::Done
@@ -76,11 +76,11 @@ impl Shard {
         &mut self,
         message: Message,
         fanout: Fanout,
-        behalf: impl Fn(Destination) -> OnBehalfOf,
+        behalf: &OnBehalfOf,
         effects: &mut Vec<Effect>,
     ) -> RelayResult {
         let Fanout { here, destinations, recipients } = fanout;
-        let mut members_here = Vec::new();
+        let mut local_copies = Vec::new();
         let mut copies: Vec<(Destination, Stored)> = Vec::new();
         if !destinations.is_empty() {
             let stored = Stored::new(&self.spill_buffer, &message, self.now_ms);
@@ -90,7 +90,7 @@ impl Shard {
             let copy = message.clone().with_recipient(recipient);
             match to {
                 Some(to) => copies.push((to, Stored::new(&self.spill_buffer, &copy, self.now_ms))),
-                None => members_here.push(copy.into()),
+                None => local_copies.push(copy.into()),
             }
         }
         let mut sent = RelayResult::default();
@@ -104,22 +104,19 @@ impl Shard {
             // The subscribers of an ended incarnation are no longer connected.
             if matches!(to, Destination::Node(run) if self.streams.expected(run) == Expected::Nothing) {
                 if message.is_for_one() {
-                    members_here.push(message.encoded());
+                    local_copies.push(message.encoded());
                 }
                 continue;
             }
             sent.outstanding += 1;
-            self.traffic.put(to, OutboxEntry { message, behalf: behalf(to) }, self.recoveries());
+            self.traffic.put(to, OutboxEntry { message, behalf: behalf.clone() }, self.recoveries());
             effects.push(Effect::Relayable(to));
         }
-        // This one comes last, because it may be finished in later steps.
-        members_here.extend(here.then(|| EncodedMessage::from(&message)));
-        for message in members_here {
-            match self.publish(message, effects) {
-                Outcome::Stored(stored) => sent.stored += stored,
-                Outcome::Refused(refusal) => sent.refused = Some(refusal),
-                _ => {}
-            }
+        local_copies.extend(here.then(|| EncodedMessage::from(&message)));
+        // They arrive in the next steps, the first one first.
+        for message in local_copies.into_iter().rev() {
+            sent.outstanding += 1;
+            self.defer(Rest::Publish(message, Publisher::Copy(behalf.clone())));
         }
         sent
     }
@@ -151,24 +148,24 @@ impl Shard {
         Outcome::Done
     }
 
-    /// Handles a message from the outbox of another shard: calls `take` if it is the next one.
-    pub(super) fn relayed_in(&mut self, from: Source, number: u64, take: impl FnOnce(&mut Self) -> Outcome) -> Outcome {
+    /// The answer to a message from the outbox of another shard, unless it is the next one.
+    pub(super) fn out_of_order(&self, from: Source, number: u64) -> Option<Outcome> {
         let last = self.traffic.taken.get(&from).map_or(0, |stream| stream.last);
         if number <= last {
-            return self.relayed_before(from, number);
+            return Some(self.relayed_before(from, number));
         }
-        if number > last + 1 && !begins_anew(number) {
-            // The other shard's leader starts with the first message that is not known to have arrived, so there is no
-            // gap; if there is one, the leader sends again.
-            return Outcome::Refused(Refusal::Unavailable);
-        }
-        let outcome = take(self);
+        // The other shard's leader starts with the first message that is not known to have arrived, so there is no
+        // gap; if there is one, the leader sends again.
+        (number > last + 1 && !begins_anew(number)).then_some(Outcome::Refused(Refusal::Unavailable))
+    }
+
+    /// Records the outcome of the next message from the outbox of another shard.
+    pub(super) fn relayed_in(&mut self, from: Source, number: u64, outcome: &Outcome) {
         let stream = self.traffic.taken.entry(from).or_default();
         stream.last = number;
         if matches!(outcome, Outcome::Refused(_)) {
             stream.refuse(number);
         }
-        outcome
     }
 
     /// The answer to a message that arrived before.
@@ -189,7 +186,7 @@ impl Shard {
             if refused.is_some() && !waited_for && leaving.message.is_for_one() {
                 self.unassigned(leaving.message.message());
             }
-            self.arrived(leaving, 1, refused, effects);
+            self.arrived(leaving.behalf, 1, refused, effects);
         }
         if self.traffic.outboxes.get(&to).is_some_and(|outbox| !outbox.leaving.is_empty()) {
             effects.push(Effect::Relayable(to));
@@ -204,13 +201,19 @@ impl Shard {
                 self.unassigned(leaving.message.message());
                 effects.push(Effect::Unassigned);
             }
-            self.arrived(leaving, u32::from(shared), None, effects);
+            self.arrived(leaving.behalf, u32::from(shared), None, effects);
         }
     }
 
     /// One copy of a message has arrived; the last one answers the publisher.
-    fn arrived(&mut self, leaving: OutboxEntry, stored: u32, refused: Option<Refusal>, effects: &mut Vec<Effect>) {
-        let (client_id, packet_id, number) = match leaving.behalf {
+    pub(super) fn arrived(
+        &mut self,
+        behalf: OnBehalfOf,
+        stored: u32,
+        refused: Option<Refusal>,
+        effects: &mut Vec<Effect>,
+    ) {
+        let (client_id, packet_id, number) = match behalf {
             OnBehalfOf::Nobody => return,
             OnBehalfOf::Over { client_id, .. } => {
                 self.wills.arrive(&client_id);

@@ -10,8 +10,9 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
+use crate::encoding::{Chunks, MapChunks};
 use crate::identity::ClientId;
 use crate::limits;
 use crate::message::{Message, QoS};
@@ -25,8 +26,8 @@ use crate::shard::stored::Stored;
 use crate::shard::streams::Expected;
 use crate::shared_subscription::{Kind, Member, shared_filter};
 
-/// Messages without a member, numbered from 1.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// Messages without a member, numbered from 1. Encoded by [`Strays::write_next`] and [`Strays::finish`].
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 pub(super) struct Strays {
     last: u64,
     messages: BTreeMap<u64, Message>,
@@ -36,6 +37,18 @@ pub(super) struct Strays {
 impl Strays {
     pub(super) fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    /// Writes one more message to a snapshot, and returns its size in bytes; `None` after the last.
+    pub(super) fn write_next(&self, draft: &mut MapChunks<u64>) -> Option<usize> {
+        draft.push_next(&self.messages)
+    }
+
+    /// Appends the messages to a snapshot, once all are written.
+    pub(super) fn finish(&self, draft: MapChunks<u64>, snapshot: &mut Chunks) {
+        snapshot.push(&self.last);
+        draft.finish(snapshot);
+        snapshot.push(&self.bytes);
     }
 
     fn put(&mut self, message: Message) {
@@ -62,14 +75,14 @@ pub struct Unassigned {
     pub message: Message,
 }
 
-impl Session {
-    /// Whether a message of a shared subscription may still go to another member: not a QoS 2 message that may have
-    /// been sent ([MQTT-4.8.2-4], [MQTT-4.8.2-5]).
-    fn may_leave(&self, number: u64, queued: &Queued) -> bool {
-        let begun = queued.qos == QoS::ExactlyOnce && (queued.received || number <= self.durable.sent_to);
-        queued.message.is_for_one() && !begun
-    }
+/// Whether a queued message may go to another member of a shared subscription: not a QoS 2 message that may have been sent
+/// ([MQTT-4.8.2-4], [MQTT-4.8.2-5]).
+pub(super) fn may_leave(queued: &Queued, number: u64, sent_to: u64) -> bool {
+    let begun = queued.qos == QoS::ExactlyOnce && (queued.received || number <= sent_to);
+    queued.message.is_for_one() && !begun
+}
 
+impl Session {
     /// Announces the session's memberships again after its client has connected or disconnected.
     pub(super) fn tell_members(&self, connected: bool, effects: &mut Vec<Effect>) {
         let shared = |(filter, _): &(&Arc<str>, _)| shared_filter(filter).is_some();
@@ -150,15 +163,8 @@ impl Shard {
         Outcome::Stored(1)
     }
 
-    /// A session has ended: other members get its messages, except those that it has begun to receive.
-    pub(super) fn leave_to_others(&mut self, session: &Session, effects: &mut Vec<Effect>) {
-        let items = session.durable.queue.items().iter().enumerate();
-        for (place, queued) in items.filter_map(|(place, queued)| Some((place, queued.as_ref()?))) {
-            if session.may_leave(session.durable.queue.first() + place as u64, queued) {
-                self.unassigned.put(queued.message.message());
-                effects.push(Effect::Unassigned);
-            }
-        }
+    /// A session has ended: it is no longer a member of any shared subscription.
+    pub(super) fn end_memberships(&mut self, session: &Session, effects: &mut Vec<Effect>) {
         self.sharing.remove(&session.client_id);
         for text in session.members() {
             effects.push(Effect::RouteRemoved(text));
@@ -219,7 +225,7 @@ impl Shard {
     fn take_shared(&mut self, client_id: &ClientId, number: u64) -> Option<Message> {
         let session = self.sessions.get_mut(client_id).filter(|session| session.holder.is_none())?;
         let queued = session.durable.queue.get(number)?;
-        if !session.may_leave(number, queued) {
+        if !may_leave(queued, number, session.durable.sent_to) {
             return None;
         }
         let queued = session.durable.queue.acknowledge(Ack::Done(number))?;
@@ -242,7 +248,8 @@ impl Shard {
         let mut looked_at = 0;
         for client_id in sharing {
             looked_at += 1;
-            let Some(session) = self.sessions.get(client_id).filter(|session| session.holder.is_none()) else {
+            let leaves_some = |session: &&Session| session.holder.is_none() && session.durable.queue.has_shared();
+            let Some(session) = self.sessions.get(client_id).filter(leaves_some) else {
                 continue;
             };
             looked_at += session.durable.queue.items().len() / 16;
@@ -251,7 +258,7 @@ impl Shard {
                 if unassigned_messages.len() >= count {
                     break;
                 }
-                if session.may_leave(number, queued) {
+                if may_leave(queued, number, session.durable.sent_to) {
                     let message = queued.message.message();
                     unassigned_messages.push(Unassigned { from: Some(client_id.clone()), number, message });
                 }

@@ -2,6 +2,7 @@
 //! allocates room for eleven entries with the first.
 
 use std::collections::BTreeMap;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -52,6 +53,14 @@ impl<V> SmallMap<V> {
             SmallMap::Many(map) => (None, map.iter()),
         };
         one.into_iter().chain(many)
+    }
+
+    /// The entries after a name that is in the map.
+    pub(super) fn after(&self, name: &str) -> impl Iterator<Item = (&Arc<str>, &V)> + use<'_, V> {
+        match self {
+            SmallMap::Empty | SmallMap::One(..) => Default::default(),
+            SmallMap::Many(map) => map.range::<str, _>((Bound::Excluded(name), Bound::Unbounded)),
+        }
     }
 
     /// Adds or replaces a value.

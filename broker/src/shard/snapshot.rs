@@ -24,8 +24,8 @@ use super::state_machine::Shard;
 use super::stored::{Stored, StoredRecord};
 use super::streams::{Stream, Streams};
 use super::subscriptions::SESSION_WORK;
-use super::wills::Wills;
-use crate::encoding::Chunks;
+use super::wills::{Wills, WillsDraft};
+use crate::encoding::{Chunks, MapChunks};
 use crate::faults::{self, Bug};
 use crate::identity::ClientId;
 use crate::limits;
@@ -34,7 +34,7 @@ use crate::replication::{Image, StateMachine};
 use crate::spill_buffer::{BlobIndex, SpillBuffer};
 
 /// The first byte of a snapshot. A broker that does not know the version stops the replica and logs it.
-const VERSION: u8 = 5;
+const VERSION: u8 = 6;
 
 /// Sessions, queued messages and retained messages that are written before other tasks run.
 const STEP_WORK_MAX: usize = limits::APPLY_WORK_MAX / 2;
@@ -132,7 +132,7 @@ struct QueuedRecord {
 impl Shard {
     /// The snapshot, in the order of [`State`].
     fn written(&self, draft: Draft) -> Image {
-        let Draft { sessions, mut messages, retained_messages, retained, .. } = draft;
+        let Draft { sessions, mut messages, retained_messages, retained, wills, unassigned, .. } = draft;
         let mut leaving = |leaving: &OutboxEntry| LeavingRecord::of(messages.place(&leaving.message), &leaving.behalf);
         let outboxes = self.traffic.outboxes.iter();
         let outboxes: Vec<(Destination, u64, Vec<LeavingRecord>)> = outboxes
@@ -142,13 +142,16 @@ impl Shard {
         let mut head = Chunks::default();
         head.push(&(VERSION, self.now_ms, &self.streams, self.epochs, &self.queue_policy));
         head.push(&(self.next_relief_ms, self.next_sweep_ms, self.session_shares.memory_is_scarce));
-        head.push(&(self.dropped_queue_full, &self.wills, &self.evictions, messages.places.all.len()));
+        head.push(&self.dropped_queue_full);
+        self.wills.finish(wills, &mut head);
+        head.push(&(&self.evictions, messages.places.all.len()));
         head.extend(messages.records);
         head.push(&self.sessions.len());
         head.extend(sessions);
         head.push(&(self.traffic.exchanges, outboxes, &self.traffic.taken, retained));
         head.extend(retained_messages);
-        head.push(&(&self.unassigned, self.publisher_epochs.all(), leases));
+        self.unassigned.finish(unassigned, &mut head);
+        head.push(&(self.publisher_epochs.all(), leases));
         Image { head: head.finish(), kept: messages.places.all }
     }
 
@@ -236,6 +239,10 @@ impl StateMachine for Shard {
                 work += self.write_queue(client_id, from, draft);
             } else if let Some(client_id) = draft.client_ids.pop_first() {
                 work += self.write_session(client_id, draft);
+            } else if let Some(bytes) = self.wills.write_next(&mut draft.wills) {
+                work += 1 + bytes / WORK_BYTES;
+            } else if let Some(bytes) = self.unassigned.write_next(&mut draft.unassigned) {
+                work += 1 + bytes / WORK_BYTES;
             } else {
                 match self.write_retained(draft) {
                     0 => return Some(self.written(std::mem::take(draft))),
@@ -297,7 +304,7 @@ impl StateMachine for Shard {
     }
 }
 
-/// A snapshot that is being written: of the sessions, their queues and the retained messages some in each turn, and then the rest.
+/// A snapshot that is being written: of the sessions and all messages some in each turn, and then the rest.
 pub struct Draft {
     /// Where to look for further client ids.
     place: Option<SessionPlace>,
@@ -307,6 +314,8 @@ pub struct Draft {
     queue: Option<(ClientId, usize)>,
     sessions: Chunks,
     messages: Messages,
+    wills: WillsDraft,
+    unassigned: MapChunks<u64>,
     retained_messages: Chunks,
     /// Number of retained messages that are written, and the topic of the last.
     retained: usize,
@@ -321,6 +330,8 @@ impl Default for Draft {
             queue: None,
             sessions: Chunks::default(),
             messages: Messages::default(),
+            wills: WillsDraft::default(),
+            unassigned: MapChunks::default(),
             retained_messages: Chunks::default(),
             retained: 0,
             last_topic: None,

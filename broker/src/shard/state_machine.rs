@@ -1,6 +1,6 @@
 //! The state of a shard, and how each command changes it.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -14,23 +14,24 @@ use crate::shard::command::*;
 use crate::shard::evictions::Evictions;
 use crate::shard::exchanges::Outboxes;
 use crate::shard::leases::MessageLeases;
+use crate::shard::publish::Publisher;
 use crate::shard::publisher_epochs::PublisherEpochs;
-use crate::shard::queue::{Queue, QueueTotals};
+use crate::shard::queue::QueueTotals;
 use crate::shard::queue_policy::QueuePolicy;
+use crate::shard::receivers::Matching;
 use crate::shard::relay::abandon;
 use crate::shard::retained::{Page, Retained};
 use crate::shard::session::{Attached, Session, SessionPlace, Sessions, session_amount};
 use crate::shard::session_shares::SessionShares;
 use crate::shard::shared_subscriptions::Strays;
-use crate::shard::small_map::SmallMap;
+use crate::shard::steps::Rest;
 use crate::shard::streams::{Expected, Streams};
 use crate::shard::subscriptions::{
-    LeftBehind, QUOTA_EXCEEDED, Request, Rest, SESSION_WORK, SUCCESS, filter_work, set_matching,
+    LeftBehind, QUOTA_EXCEEDED, Request, SESSION_WORK, SUCCESS, filter_work, set_matching,
 };
 use crate::shard::wills::Wills;
 use crate::shared_subscription::shared_filter;
 use crate::spill_buffer::SpillBuffer;
-use crate::trie::Trie;
 
 /// Session Expiry Interval of a session that never expires (section 3.1.2.11.2).
 const NEVER: u32 = u32::MAX;
@@ -63,8 +64,7 @@ pub struct Shard {
     pub(super) dropped_without_member: u64,
     /// Sessions with shared subscriptions.
     pub(super) sharing: BTreeSet<ClientId>,
-    /// Persistent subscriptions above QoS 0, by filter.
-    pub(super) matching: Trie<SmallMap<SubscriptionOptions>>,
+    pub(super) matching: Matching,
     /// All filters that this shard wants, in order.
     pub(super) wanted: BTreeSet<Arc<str>>,
     /// Sessions that will expire, by time.
@@ -73,8 +73,8 @@ pub struct Shard {
     pub(super) session_shares: SessionShares,
     /// The commands of the last entry that are still to be applied.
     unapplied: std::vec::IntoIter<Numbered>,
-    /// What is to be done before the next of them.
-    pub(super) rest: VecDeque<Rest>,
+    /// What is to be done before the next of them, the last first.
+    pub(super) rest: Vec<Rest>,
     /// The last entry is not applied to its end.
     applying: bool,
     /// What was done since others had their turn: see [`limits::APPLY_WORK_MAX`].
@@ -152,6 +152,12 @@ impl Shard {
     /// Applies so many commands of the last entry as may be before others have their turn. The state does not depend on where
     /// that ends.
     pub(super) fn apply_some(&mut self, effects: &mut Vec<Effect>) {
+        self.work = 0;
+        self.finish_turn(effects);
+    }
+
+    /// Does that with what is left of the turn.
+    pub(super) fn finish_turn(&mut self, effects: &mut Vec<Effect>) {
         let before = effects.len();
         // A publish has an answer and mostly one receiver.
         effects.reserve(2 * self.unapplied.len());
@@ -166,10 +172,9 @@ impl Shard {
     }
 
     fn apply_commands(&mut self, effects: &mut Vec<Effect>) {
-        self.work = 0;
-        while self.work < limits::APPLY_WORK_MAX {
+        while !self.is_turn_over() {
             self.work += 1;
-            if let Some(rest) = self.rest.pop_front() {
+            if let Some(rest) = self.rest.pop() {
                 self.go_on_with(rest, effects);
             } else if let Some(numbered) = self.unapplied.next() {
                 self.numbered(numbered, effects);
@@ -191,14 +196,10 @@ impl Shard {
             // origin sends it again in order.
             Expected::Next(next) if seq > next && !faults::has(Bug::ApplyAcrossGaps) => return,
             Expected::Next(_) => {
-                if let Some(earlier) = self.streams.advance(origin, seq) {
-                    self.end_run(earlier, effects);
-                }
                 let next = Numbered { origin, seq, command };
-                if !self.rest.is_empty() {
-                    return self.rest.push_back(Rest::Next(next));
-                }
-                return self.next_command(next, effects);
+                let Some(earlier) = self.streams.advance(origin, seq) else { return self.next_command(next, effects) };
+                self.defer(Rest::Command(next));
+                return self.end_run(earlier, effects);
             }
         };
         if let Some(outcome) = outcome {
@@ -206,20 +207,37 @@ impl Shard {
         }
     }
 
-    /// Applies the next command of a stream.
-    pub(super) fn next_command(&mut self, Numbered { origin, seq, command }: Numbered, effects: &mut Vec<Effect>) {
+    /// Applies the next command of a stream, after making room for its message.
+    pub(super) fn next_command(&mut self, numbered: Numbered, effects: &mut Vec<Effect>) {
+        if self.bytes_to_store(&numbered.command).is_some_and(|bytes| self.needs_relief(bytes)) {
+            self.defer(Rest::Command(numbered));
+            return self.begin_relief();
+        }
+        let Numbered { origin, seq, command } = numbered;
         if let (1, Some(before)) = (seq, origin.incarnation.0.checked_sub(1)) {
             let before = NodeIncarnation { incarnation: Incarnation(before), ..origin };
             self.forget_destinations(before, effects);
             self.forget_borrowers(before, effects);
         }
         let is_publish = is_publish(&command);
-        let outcome = self.command(origin, seq, command, effects);
-        if is_publish && matches!(outcome, Some(Outcome::Refused(_))) {
-            self.streams.refuse(origin, seq);
+        match self.command(origin, seq, command, effects) {
+            Some(outcome) if is_publish => self.answer_publish((origin, seq), outcome, effects),
+            Some(outcome) => self.reply(origin, seq, outcome, effects),
+            None => {}
         }
-        if let Some(outcome) = outcome {
-            self.reply(origin, seq, outcome, effects);
+    }
+
+    /// At most so many bytes of messages does a command add to this shard's queues; `None` if it has no message.
+    fn bytes_to_store(&self, command: &Command) -> Option<usize> {
+        let copies = |fanout: &Fanout| usize::from(fanout.here) + fanout.recipients.len();
+        match command {
+            Command::Publish(message) => Some(message.bytes().len()),
+            Command::Relay { message, .. } | Command::LeaseOut { message, .. } => Some(message.size()),
+            Command::PublishOnce(publish) => Some(publish.message.size() * copies(&publish.fanout)),
+            Command::FireWill { client_id, epoch, fanout } => {
+                Some(self.wills.due_message(client_id, *epoch)?.size() * copies(fanout))
+            }
+            _ => None,
         }
     }
 
@@ -250,7 +268,10 @@ impl Shard {
                 let request = Request { origin, seq, client_id, epoch, codes: Vec::with_capacity(filters.len()) };
                 return self.unsubscribe(request, filters.into_iter(), effects);
             }
-            Command::Publish(message) => self.publish(message, effects),
+            Command::Publish(message) => {
+                self.publish(message, Publisher::Command((origin, seq)), effects);
+                return None;
+            }
             Command::Acknowledge { client_id, epoch, acks } => {
                 let Some(session) = held(&mut self.sessions, &client_id, epoch) else { return Some(Outcome::Stale) };
                 self.work += acks.len();
@@ -277,7 +298,7 @@ impl Shard {
             Command::FireWill { client_id, epoch, fanout } => self.fire_will(&client_id, epoch, fanout, effects),
             Command::Tick => {
                 self.begin_sweep();
-                self.pass_time(limits::TICK_DUE_MAX, effects);
+                self.defer(Rest::PassTime(limits::TICK_DUE_MAX));
                 Outcome::Done
             }
             Command::Retain { message, publisher_epoch: 0 } => self.retain(message, 0),
@@ -294,20 +315,23 @@ impl Shard {
                 self.end_exchange(&client_id, epoch, packet_id, effects)
             }
             Command::Relay { from, number, message } => {
-                self.relayed_in((from, false), number, |shard| shard.publish(message.into(), effects))
+                let answer = self.out_of_order((from, false), number);
+                if answer.is_none() {
+                    self.publish(message.into(), Publisher::Relay((origin, seq), (from, false), number), effects);
+                }
+                return answer;
             }
             Command::RetainRelayed { from, number, message, sender } => {
-                self.relayed_in((from, true), number, |shard| shard.keep_relayed(message, sender))
+                self.out_of_order((from, true), number).unwrap_or_else(|| {
+                    let outcome = self.keep_relayed(message, sender);
+                    self.relayed_in((from, true), number, &outcome);
+                    outcome
+                })
             }
-            Command::LeaseOut { message, to, fallback } => {
-                if !self.has_room_for(message.size()) {
-                    self.relieve(effects);
-                }
-                match self.has_room_for(message.size()) {
-                    true => self.lease_out(to, message, Some(fallback), effects),
-                    false => Outcome::Refused(Refusal::Quota),
-                }
-            }
+            Command::LeaseOut { message, to, fallback } => match self.has_room_for(message.size()) {
+                true => self.lease_out(to, message, Some(fallback), effects),
+                false => Outcome::Refused(Refusal::Quota),
+            },
             Command::SetQueues(policy) => {
                 self.set_queue_policy(policy);
                 Outcome::Done
@@ -554,7 +578,7 @@ impl Shard {
         self.wills.hasten(client_id, self.now_ms);
         let Some(mut session) = self.sessions.remove(client_id) else { return };
         abandon(session.durable.exchanges.values(), effects);
-        self.leave_to_others(&session, effects);
+        self.end_memberships(&session, effects);
         if let Some(at) = session.durable.expires_at_ms {
             self.expiries.remove(&(at, client_id.clone()));
         }
@@ -562,10 +586,9 @@ impl Shard {
         if let Some(durable) = session.durable.if_any() {
             self.work += SESSION_WORK;
             let filters = durable.subscriptions.take().into_keys();
-            let queue = durable.queue.if_any().map(Queue::take_all).unwrap_or_default();
-            let left =
-                LeftBehind { client_id: session.client_id, owner: session.owner, class: session.class, filters, queue };
-            self.forget(left, effects);
+            let (queue, sent_to) = (std::mem::take(&mut durable.queue), durable.sent_to);
+            let Session { client_id, owner, class, .. } = session;
+            self.defer(Rest::Forget(LeftBehind { client_id, owner, class, filters, queue, sent_to }));
         }
     }
 
@@ -580,14 +603,11 @@ impl Shard {
 
     /// Does some of what has fallen due, which counts for `left`. The rest waits for the next [`Command::Tick`], so others' commands come
     /// in between, however many sessions expire in one second.
-    pub(super) fn pass_time(&mut self, mut left: usize, effects: &mut Vec<Effect>) {
-        while left > 0 {
-            if self.work >= limits::APPLY_WORK_MAX {
-                return self.rest.push_front(Rest::PassTime(left));
-            }
-            self.work += 1;
-            let Some(done) = self.do_next_due(effects) else { return };
-            left = left.saturating_sub(done);
+    pub(super) fn pass_time(&mut self, left: usize, effects: &mut Vec<Effect>) {
+        let caused = self.rest.len();
+        if let Some(done) = self.do_next_due(effects).filter(|done| *done < left) {
+            // What that has deferred is done first.
+            self.rest.insert(caused, Rest::PassTime(left - done));
         }
     }
 
@@ -612,7 +632,7 @@ impl Shard {
 
     /// Computes everything that is derived from the sessions, after a snapshot has restored them.
     pub(super) fn rebuild(&mut self) {
-        self.matching = Trie::new();
+        self.matching = Matching::new();
         self.expiries.clear();
         self.sharing.clear();
         self.wanted.clear();

@@ -5,47 +5,25 @@ use std::collections::btree_map;
 use std::sync::Arc;
 use std::vec;
 
-use smallvec::SmallVec;
-
-use super::block_deque::BlockDeque;
-use super::command::{Effect, Numbered, Outcome, Owner};
-use super::ended_runs::EndedRun;
-use super::publish::Broadcast;
-use super::queue::{Account, Queued};
+use super::command::{Effect, Outcome, Owner};
+use super::queue::{Account, Queue};
 use super::queue_policy::ClassNumber;
-use super::session::SessionPlace;
+use super::receivers::Matching;
 use super::session_shares::filter_amount;
-use super::shared_subscriptions::set_member;
+use super::shared_subscriptions::{may_leave, set_member};
 use super::small_map::SmallMap;
 use super::state_machine::{Shard, held};
-use super::sweep::Sweep;
+use super::steps::Rest;
 use crate::identity::{ClientId, NodeIncarnation};
 use crate::limits;
-use crate::message::{MessageView, QoS, Subscription, SubscriptionOptions};
+use crate::message::{QoS, Subscription, SubscriptionOptions};
 use crate::shared_subscription::shared_filter;
-use crate::trie::Trie;
+use crate::sparse::Sparse;
 
 /// Reason codes of SUBACK and UNSUBACK (sections 3.9.3 and 3.11.3).
 pub(super) const SUCCESS: u8 = 0x00;
 const NO_SUBSCRIPTION_EXISTED: u8 = 0x11;
 pub(super) const QUOTA_EXCEEDED: u8 = 0x97;
-
-/// What is left of a long command. No other is applied before it is done, so the state does not depend on where others have their
-/// turn.
-pub(super) enum Rest {
-    Subscribe(Request, vec::IntoIter<Subscription>),
-    Unsubscribe(Request, vec::IntoIter<Arc<str>>),
-    Broadcast(Broadcast),
-    Forget(LeftBehind),
-    /// The sessions from this place on need their classes under a new policy.
-    Classify(SessionPlace),
-    EndRun(EndedRun),
-    Sweep(Sweep),
-    /// What has fallen due, as much of it as this counts for.
-    PassTime(usize),
-    /// The first command of a new incarnation, once the one before it has ended.
-    Next(Numbered),
-}
 
 /// A SUBSCRIBE or UNSUBSCRIBE, and the reason codes of the filters that are done.
 pub(super) struct Request {
@@ -56,25 +34,22 @@ pub(super) struct Request {
     pub codes: Vec<u8>,
 }
 
-/// How a session gets a message, by all its subscriptions that match.
-pub(super) struct Match {
-    pub client_id: ClientId,
-    pub qos: QoS,
-    pub retain: bool,
-    pub identifiers: Vec<u32>,
-}
-
 /// What a deleted session has left.
 pub(super) struct LeftBehind {
     pub client_id: ClientId,
     pub owner: Option<Owner>,
     pub class: ClassNumber,
     pub filters: btree_map::IntoKeys<Arc<str>, SubscriptionOptions>,
-    pub queue: BlockDeque<Option<Queued>>,
+    pub queue: Sparse<Queue>,
+    /// The highest queue number that may have been sent.
+    pub sent_to: u64,
 }
 
 /// What the end of a persistent session counts for in [`limits::APPLY_WORK_MAX`], without its filters and messages.
 pub(super) const SESSION_WORK: usize = 8;
+
+/// What a message counts for that is decoded for another member of a shared subscription.
+const HAND_ON_WORK: usize = 4;
 
 /// What a topic filter counts for in [`limits::APPLY_WORK_MAX`].
 pub(super) fn filter_work(filter: &str) -> usize {
@@ -82,60 +57,6 @@ pub(super) fn filter_work(filter: &str) -> usize {
 }
 
 impl Shard {
-    /// The sessions that get a message, by client id, and the number of subscriptions that match it.
-    pub(super) fn sessions_for(&mut self, message: &MessageView<'_>) -> (SmallVec<[Match; 1]>, usize) {
-        let (mut matched, mut matches) = (SmallVec::<[Match; 1]>::new(), 0);
-        let steps = self.matching.for_each_match(message.topic, |_, subscribers| {
-            matches += subscribers.len();
-            for (client_id, options) in subscribers.iter() {
-                if !options.no_local || **client_id != *message.publisher {
-                    matched.push(Match {
-                        client_id: client_id.clone(),
-                        qos: options.qos.min(message.qos),
-                        retain: options.retain_as_published && message.retain,
-                        identifiers: Vec::from_iter(options.identifier),
-                    });
-                }
-            }
-        });
-        self.work += steps + matches;
-        // The subscribers of each filter are sorted already, so this only merges.
-        matched.sort_by(|left, right| left.client_id.cmp(&right.client_id));
-        matched.dedup_by(|next, first| {
-            let is_same = next.client_id == first.client_id;
-            if is_same {
-                // [MQTT-3.3.4-2], [MQTT-3.3.4-4]
-                first.qos = first.qos.max(next.qos);
-                first.retain |= next.retain;
-                first.identifiers.append(&mut next.identifiers);
-            }
-            is_same
-        });
-        (matched, matches)
-    }
-
-    /// Goes on with a command.
-    pub(super) fn go_on_with(&mut self, rest: Rest, effects: &mut Vec<Effect>) {
-        let (origin, seq, outcome) = match rest {
-            Rest::Subscribe(request, subscriptions) => {
-                (request.origin, request.seq, self.subscribe(request, subscriptions, effects))
-            }
-            Rest::Unsubscribe(request, filters) => {
-                (request.origin, request.seq, self.unsubscribe(request, filters, effects))
-            }
-            Rest::Broadcast(broadcast) => return self.go_on_broadcasting(broadcast, effects),
-            Rest::Classify(place) => return self.classify_some(place),
-            Rest::Forget(left) => return self.forget(left, effects),
-            Rest::EndRun(run) => return self.go_on_ending(run, effects),
-            Rest::Sweep(sweep) => return self.go_on_sweeping(sweep),
-            Rest::PassTime(left) => return self.pass_time(left, effects),
-            Rest::Next(numbered) => return self.next_command(numbered, effects),
-        };
-        if let Some(outcome) = outcome {
-            self.reply(origin, seq, outcome, effects);
-        }
-    }
-
     /// Adds subscriptions to a session. `None`: some are left for the next turn.
     pub(super) fn subscribe(
         &mut self,
@@ -181,7 +102,7 @@ impl Shard {
             }
             set_matching(&mut self.matching, &subscription.filter, client_id, Some(subscription.options), effects);
         }
-        self.rest.push_front(Rest::Subscribe(request, subscriptions));
+        self.defer(Rest::Subscribe(request, subscriptions));
         None
     }
 
@@ -213,34 +134,38 @@ impl Shard {
             }
             set_matching(&mut self.matching, &filter, client_id, None, effects);
         }
-        self.rest.push_front(Rest::Unsubscribe(request, filters));
+        self.defer(Rest::Unsubscribe(request, filters));
         None
     }
 
-    /// Removes what a deleted session has left behind.
+    /// Removes what a deleted session has left behind. Other members get its messages of shared subscriptions, except those that it has
+    /// begun to receive.
     pub(super) fn forget(&mut self, mut left: LeftBehind, effects: &mut Vec<Effect>) {
-        while self.work < limits::APPLY_WORK_MAX {
+        while !self.is_turn_over() {
             if let Some(filter) = left.filters.next() {
                 self.work += filter_work(&filter);
                 if shared_filter(&filter).is_none() {
                     set_matching(&mut self.matching, &filter, &left.client_id, None, effects);
                 }
-            } else if let Some(queued) = left.queue.pop_front() {
+            } else if let Some((number, queued)) = left.queue.if_any().and_then(Queue::take_first) {
                 self.work += 1;
-                if let Some(queued) = queued {
-                    self.queued.subtract(Account { owner: left.owner.as_ref(), class: left.class }, &queued);
+                self.queued.subtract(Account { owner: left.owner.as_ref(), class: left.class }, &queued);
+                if may_leave(&queued, number, left.sent_to) {
+                    self.work += HAND_ON_WORK;
+                    self.unassigned(queued.message.message());
+                    effects.push(Effect::Unassigned);
                 }
             } else {
                 return;
             }
         }
-        self.rest.push_front(Rest::Forget(left));
+        self.defer(Rest::Forget(left));
     }
 }
 
 /// Adds, replaces or removes a subscription; reports when the shard starts or stops wanting the filter.
 pub(super) fn set_matching(
-    matching: &mut Trie<SmallMap<SubscriptionOptions>>,
+    matching: &mut Matching,
     filter: &Arc<str>,
     client_id: &ClientId,
     options: Option<SubscriptionOptions>,

@@ -4,7 +4,7 @@
 use super::overflow::remove_expired;
 use super::session::SessionPlace;
 use super::state_machine::Shard;
-use super::subscriptions::Rest;
+use super::steps::Rest;
 use crate::limits;
 
 /// A walk through all queues.
@@ -29,10 +29,7 @@ impl Shard {
     pub(super) fn begin_sweep(&mut self) {
         if self.sweep_due_ms().is_some_and(|at_ms| at_ms <= self.now_ms) {
             self.next_sweep_ms = None;
-            self.rest.push_back(Rest::Sweep(Sweep {
-                place: SessionPlace::default(),
-                rests_until_ms: self.rests_until_ms(),
-            }));
+            self.defer(Rest::Sweep(Sweep { place: SessionPlace::default(), rests_until_ms: self.rests_until_ms() }));
         }
     }
 
@@ -49,7 +46,7 @@ impl Shard {
         });
         self.sweep_by(earliest_ms.max(sweep.rests_until_ms));
         if let Some(place) = next {
-            self.rest.push_front(Rest::Sweep(Sweep { place, ..sweep }));
+            self.defer(Rest::Sweep(Sweep { place, ..sweep }));
         }
     }
 

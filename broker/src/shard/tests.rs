@@ -9,6 +9,7 @@ mod queue_policy;
 mod retained;
 mod session_shares;
 mod shares;
+mod steps;
 mod wills;
 
 use std::collections::BTreeSet;

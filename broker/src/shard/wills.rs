@@ -7,15 +7,18 @@ use serde::{Deserialize, Serialize};
 
 use super::command::{ClientEpoch, Effect, Will};
 use super::shares::{Amount, Shares};
+use crate::encoding::{Chunks, MapChunks};
 use crate::faults::{self, Bug};
 use crate::identity::{ClientId, Principal};
 use crate::limits;
 use crate::message::Message;
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// Encoded by [`Wills::write_next`] and [`Wills::finish`].
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 pub(super) struct Wills {
     waiting: BTreeMap<ClientEpoch, Waiting>,
     /// Wills that wait for their delay, by time.
+    #[serde(skip)]
     by_time: BTreeSet<(u64, ClientEpoch)>,
     /// Wills that are due: their receivers are not known yet.
     due: BTreeMap<ClientEpoch, Due>,
@@ -24,6 +27,13 @@ pub(super) struct Wills {
     /// What each user has of these, and of wills whose clients are connected.
     #[serde(skip)]
     shares: Shares,
+}
+
+/// The wills that are written to a snapshot so far.
+#[derive(Default)]
+pub(super) struct WillsDraft {
+    waiting: MapChunks<ClientEpoch>,
+    due: MapChunks<ClientEpoch>,
 }
 
 /// What there is room for.
@@ -68,8 +78,21 @@ impl Wills {
         self.shares.subtract(will.author.user.as_ref(), amount(&will.message));
     }
 
-    /// Counts everything again after a snapshot was restored, with the wills of these sessions.
+    /// Writes one more will to a snapshot, and returns its size in bytes; `None` after the last.
+    pub(super) fn write_next(&self, draft: &mut WillsDraft) -> Option<usize> {
+        draft.waiting.push_next(&self.waiting).or_else(|| draft.due.push_next(&self.due))
+    }
+
+    /// Appends the wills to a snapshot, once all are written.
+    pub(super) fn finish(&self, draft: WillsDraft, snapshot: &mut Chunks) {
+        draft.waiting.finish(snapshot);
+        draft.due.finish(snapshot);
+        snapshot.push(&self.leaving);
+    }
+
+    /// Orders and counts everything again after a snapshot was restored, with the wills of these sessions.
     pub(super) fn count_again<'w>(&mut self, of_sessions: impl Iterator<Item = &'w Will>) {
+        self.by_time = self.waiting.iter().map(|(key, waiting)| (waiting.due_ms, key.clone())).collect();
         self.shares = Shares::default();
         let waiting = self.waiting.values().map(|waiting| (&waiting.author, &waiting.message));
         let due = self.due.values().map(|due| (&due.author, &due.message));
@@ -106,13 +129,17 @@ impl Wills {
         }
     }
 
+    /// The message of a due will.
+    pub(super) fn due_message(&self, client_id: &ClientId, epoch: u64) -> Option<&Message> {
+        self.due.get(&(client_id.clone(), epoch)).map(|due| &due.message)
+    }
+
     /// Removes and returns a due will.
     pub(super) fn fire(&mut self, client_id: &ClientId, epoch: u64) -> Option<Message> {
-        let key = (client_id.clone(), epoch);
         if faults::has(Bug::RepeatWills) {
-            return self.due.get(&key).map(|due| due.message.clone());
+            return self.due_message(client_id, epoch).cloned();
         }
-        let Due { message, author } = self.due.remove(&key)?;
+        let Due { message, author } = self.due.remove(&(client_id.clone(), epoch))?;
         self.shares.subtract(author.user.as_ref(), amount(&message));
         Some(message)
     }

@@ -1,0 +1,166 @@
+//! How a full shard makes room: it drops the oldest messages of the largest queues of the users with most bytes, so many sessions are not
+//! many shares. Protected queues stay as they are.
+//!
+//! It has to look at all sessions for that. Therefore it frees much at a time, and pauses if there is little to drop.
+
+use std::collections::{BTreeMap, BinaryHeap};
+
+use super::command::{Effect, Owner};
+use super::overflow::droppable_from;
+use super::session::SessionPlace;
+use super::state_machine::Shard;
+use super::steps::Rest;
+use crate::identity::ClientId;
+use crate::limits;
+
+/// What putting a queue or a user in order counts for in [`limits::APPLY_WORK_MAX`].
+const RANK_WORK: usize = 2;
+
+/// The queues of one user that may shrink.
+#[derive(Default)]
+struct Queues {
+    bytes: usize,
+    /// The bytes of each, and its session.
+    largest_first: BinaryHeap<(usize, ClientId)>,
+}
+
+/// Users by their bytes.
+type Ranking = BTreeMap<(usize, Option<Owner>), Queues>;
+
+/// The search for the largest queues.
+pub(super) struct Survey {
+    /// Where to look for further queues.
+    place: Option<SessionPlace>,
+    /// The users that were found and are not in the ranking yet.
+    found: BTreeMap<Option<Owner>, Queues>,
+    ranking: Ranking,
+}
+
+/// The queues that have not been shrunk yet.
+pub(super) struct Relief {
+    /// Bytes of all queues at the beginning.
+    bytes_before: usize,
+    /// The user whose queues are shrinking, and the bytes that he keeps.
+    user: Queues,
+    user_keeps: usize,
+    others: Ranking,
+}
+
+impl Relief {
+    /// The next queue to shrink, and the bytes that it keeps. A user or a queue shrinks to the size of the next one, or by half.
+    fn next_queue(&mut self) -> Option<(ClientId, usize)> {
+        if self.user.bytes <= self.user_keeps || self.user.largest_first.is_empty() {
+            (_, self.user) = self.others.pop_last()?;
+            self.user_keeps = self.others.last_key_value().map_or(0, |(_, next)| next.bytes).min(self.user.bytes / 2);
+        }
+        let (bytes, client_id) = self.user.largest_first.pop()?;
+        let keeps = self.user.largest_first.peek().map_or(0, |(next, _)| *next).min(bytes / 2);
+        self.user.bytes -= bytes - keeps;
+        Some((client_id, keeps))
+    }
+}
+
+/// A queue that loses its oldest messages.
+pub(super) struct Shrink {
+    client_id: ClientId,
+    /// The bytes that it keeps.
+    keeps: usize,
+    /// Messages that may be in flight go, too.
+    in_flight: bool,
+    has_dropped: bool,
+}
+
+impl Shard {
+    /// Whether the shard has no room for so many bytes, and can make some.
+    pub(super) fn needs_relief(&self, bytes: usize) -> bool {
+        !self.has_room_for(bytes)
+            && self.queued.has_droppable()
+            && self.now_ms >= self.next_relief_ms
+            && !self.is_relieved()
+    }
+
+    /// Makes room in the next steps. After the limit was lowered, once may not be enough.
+    pub(super) fn begin_relief(&mut self) {
+        let place = Some(SessionPlace::default());
+        self.defer(Rest::Survey(Survey { place, found: BTreeMap::new(), ranking: Ranking::new() }));
+    }
+
+    /// Looks at some sessions, or ranks a user. The order of the sessions differs between replicas; the ranking does not.
+    pub(super) fn survey(&mut self, mut survey: Survey) {
+        if let Some(place) = survey.place {
+            let (some, protected);
+            ((some, survey.place), protected) = (self.sessions.some(place), self.queue_policy.protected());
+            for session in
+                some.filter(|session| session.durable.queue.bytes() > 0 && !protected.contains(session.class))
+            {
+                let queues = survey.found.entry(session.owner.clone()).or_default();
+                queues.bytes += session.durable.queue.bytes();
+                queues.largest_first.push((session.durable.queue.bytes(), session.client_id.clone()));
+                self.work += RANK_WORK;
+            }
+            self.work += SessionPlace::WORK;
+        } else if let Some((owner, queues)) = survey.found.pop_first() {
+            survey.ranking.insert((queues.bytes, owner), queues);
+            self.work += RANK_WORK;
+        } else {
+            let (bytes_before, others) = (self.queued.bytes, survey.ranking);
+            return self.relieve(Relief { bytes_before, user: Queues::default(), user_keeps: 0, others });
+        }
+        self.defer(Rest::Survey(survey));
+    }
+
+    /// Shrinks the next queue, unless there is enough room.
+    pub(super) fn relieve(&mut self, mut relief: Relief) {
+        if self.is_relieved() {
+            return;
+        }
+        let Some((client_id, keeps)) = relief.next_queue() else {
+            if relief.bytes_before - self.queued.bytes <= relief_bytes(self.queue_policy.per_shard.queue_bytes()) / 2 {
+                self.next_relief_ms = self.now_ms.saturating_add(limits::RELIEF_PAUSE_MS);
+            }
+            return;
+        };
+        self.work += RANK_WORK;
+        self.defer(Rest::Relieve(relief));
+        self.defer(Rest::Shrink(Shrink { client_id, keeps, in_flight: false, has_dropped: false }));
+    }
+
+    /// Drops the oldest messages of a queue until it is small enough, or the shard has enough room.
+    pub(super) fn shrink(&mut self, mut shrink: Shrink, effects: &mut Vec<Effect>) {
+        while !self.is_relieved() {
+            if self.is_turn_over() {
+                return self.defer(Rest::Shrink(shrink));
+            }
+            let session = self.sessions.get_mut(&shrink.client_id);
+            let Some(session) = session.filter(|session| session.durable.queue.bytes() > shrink.keeps) else { break };
+            let from = if shrink.in_flight { session.durable.queue.first() } else { droppable_from(session) };
+            let sent_to = session.durable.sent_to;
+            match session.durable.queue.take_oldest(from, sent_to) {
+                Some(oldest) => {
+                    self.queued.subtract(session.account(), &oldest);
+                    session.durable.dropped += 1;
+                    self.dropped_queue_full += 1;
+                    self.work += 1;
+                    shrink.has_dropped = true;
+                }
+                // What may be in flight goes last, but before what others have: a client that acknowledges nothing holds up nobody.
+                None if !shrink.in_flight => shrink.in_flight = true,
+                None => break,
+            }
+        }
+        if shrink.has_dropped {
+            effects.push(Effect::Overflowed(shrink.client_id));
+        }
+    }
+
+    /// Whether enough room was made.
+    fn is_relieved(&self) -> bool {
+        let shard_max = self.queue_policy.per_shard.queue_bytes();
+        self.stored_bytes() <= shard_max - relief_bytes(shard_max)
+    }
+}
+
+/// The room that is made at a time in a shard with this limit.
+pub(super) fn relief_bytes(shard_max: usize) -> usize {
+    (shard_max / 16).min(limits::RELIEF_BYTES_MAX)
+}
