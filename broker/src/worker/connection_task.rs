@@ -203,8 +203,12 @@ impl Core {
                 if count >= LARGE_PACKET_BYTES_MIN {
                     self.count_large_input(key, count);
                 }
-                if count == most || self.turn_reads >= TURN_READS_MAX {
-                    // There is more data, or may be: of TLS and WebSocket, one read returns less. But other connections come first.
+                if self.turn_reads >= TURN_READS_MAX {
+                    // There may be more data: of TLS and WebSocket, one read returns less than there is.
+                    self.end_turn(key);
+                    Poll::Ready(true)
+                } else if count == most {
+                    // There is more data, but other connections come first.
                     poll_after_others(context);
                     Poll::Pending
                 } else {
@@ -366,19 +370,23 @@ impl Core {
     /// Waits until the client closes the connection too, and ignores further data.
     fn poll_end(&mut self, key: ConnectionKey, context: &mut Context<'_>) -> Poll<()> {
         let mut scratch = std::mem::take(&mut self.scratch);
-        let result = loop {
-            let Some(connection) = self.connections.get(key) else {
-                break Poll::Ready(());
-            };
-            match connection.stream.poll_read(context, &mut scratch) {
-                Poll::Pending => break Poll::Pending,
-                Poll::Ready(Ok(count)) if count > 0 => {}
-                // The last packet was not sent completely.
-                Poll::Ready(Ok(_)) if !connection.output.is_empty() => break Poll::Pending,
-                Poll::Ready(_) => {
-                    self.remove(key.0);
-                    break Poll::Ready(());
-                }
+        let read = self
+            .connections
+            .get(key)
+            .map(|connection| (connection.stream.poll_read(context, &mut scratch), connection.output.is_empty()));
+        let result = match read {
+            None => Poll::Ready(()),
+            Some((Poll::Pending, _)) => Poll::Pending,
+            Some((Poll::Ready(Ok(1..)), _)) => {
+                // The client may go on sending for as long as the broker waits.
+                poll_after_others(context);
+                Poll::Pending
+            }
+            // The last packet was not sent completely.
+            Some((Poll::Ready(Ok(0)), false)) => Poll::Pending,
+            Some((Poll::Ready(_), _)) => {
+                self.remove(key.0);
+                Poll::Ready(())
             }
         };
         self.scratch = scratch;

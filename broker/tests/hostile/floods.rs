@@ -79,6 +79,22 @@ fn web_socket_frames_without_end_leave_time_for_others() {
 }
 
 #[test]
+fn clients_that_go_on_sending_after_their_disconnection_leave_time_for_others() {
+    let brokers = Brokers::one("");
+    // The first packet is of a type that does not exist, and each byte has a frame of its own.
+    let bytes = frame(0x82, &[0]).repeat(10_000);
+    brokers.serve_others_during(|| {
+        let begun = Instant::now();
+        many(6, |number| {
+            while begun.elapsed() < FLOOD {
+                let mut stream = web_socket(brokers.web.unwrap(), &format!("hostile {number}"));
+                while begun.elapsed() < FLOOD && stream.write_all(&bytes).is_ok() {}
+            }
+        });
+    });
+}
+
+#[test]
 fn packets_that_ask_for_little_leave_time_for_others() {
     let brokers = Brokers::one("");
     brokers.serve_others_during(|| {
