@@ -14,10 +14,12 @@ use crate::trie::{Trie, ValueId};
 /// Persistent subscriptions above QoS 0, by filter and client id.
 pub(super) type Matching = Trie<SmallMap<SubscriptionOptions>>;
 
-/// So many subscriptions are put in order at once. The sessions of more are not in the processor's cache.
-const FEW_MAX: usize = 256;
-/// What each of those counts for in [`crate::limits::APPLY_WORK_MAX`].
-const UNCACHED_WORK: usize = 9;
+/// So many subscriptions are put in order at once, which is faster than merging them one by one.
+const FEW_MAX: usize = 2_048;
+/// More sessions than this are not in the processor's cache.
+const CACHED_MAX: usize = 256;
+/// What each of them counts for in [`crate::limits::APPLY_WORK_MAX`].
+const UNCACHED_WORK: usize = 8;
 /// Subscribers of a filter that are read in one go.
 const PAGE: usize = 64;
 
@@ -92,7 +94,12 @@ impl Receivers {
     /// The next receiver. Adds the cost of finding it, and of its session, to `work`.
     pub(super) fn next(&mut self, matching: &Matching, work: &mut usize) -> Option<Match> {
         match self {
-            Receivers::Few(few) => few.next(),
+            Receivers::Few(few) => {
+                if few.len() > CACHED_MAX {
+                    *work += UNCACHED_WORK;
+                }
+                few.next()
+            }
             Receivers::Many(merge) => merge.next(matching, work),
         }
     }

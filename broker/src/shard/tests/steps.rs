@@ -55,7 +55,7 @@ fn k13_thousands_of_full_queues_are_tried_in_steps() {
     let publish = Command::Publish(message("all", "second").into());
     let (outcome, tried) = given.most_in_a_turn(publish, |shard| shard.dropped_queue_full);
     assert_eq!((outcome, given.shard.dropped_queue_full), (Outcome::Refused(Refusal::Quota), 6_000));
-    assert!(tried < 500, "{tried} in one turn");
+    assert!(tried < 600, "{tried} in one turn");
 }
 
 #[test]
@@ -116,7 +116,7 @@ fn each_of_very_many_receivers_gets_one_copy_by_all_of_its_subscriptions() {
     let mut given = Given::default();
     let filters = [(1, "t"), (2, "+"), (3, "t/#"), (7, "#")];
     let filters_of = |number: u32| filters.into_iter().filter(move |(divisor, _)| number.is_multiple_of(*divisor));
-    for number in 0..500 {
+    for number in 0..1_500 {
         let client_id: ClientId = format!("c{number}").into();
         let (epoch, _) = given.open(NODE_A, durable(&client_id, number));
         let subscription = |(divisor, filter): (u32, &str)| {
@@ -130,7 +130,7 @@ fn each_of_very_many_receivers_gets_one_copy_by_all_of_its_subscriptions() {
     }
     let fields = MessageFields { qos: QoS::ExactlyOnce, publisher: "c42".into(), ..message("t", "x").into_fields() };
     given.say(NODE_B, Command::Publish(Message::new(fields).into()));
-    for number in 0..500 {
+    for number in 0..1_500 {
         let deliveries = given.shard.deliveries(&format!("c{number}"), 1, 10, usize::MAX);
         let got: Vec<_> = deliveries.into_iter().map(|delivery| (delivery.qos, delivery.identifiers)).collect();
         let identifiers =
