@@ -231,9 +231,14 @@ impl<'a> Installation<'a> {
         Ok(format!("system:serviceaccount:{OPERATOR_NAMESPACE}:{name}"))
     }
 
-    /// Collects everything that may explain a failure. Never fails itself.
-    pub async fn diagnosis(&self) -> String {
+    /// Collects everything that may explain a failure; `others` are further namespaces with brokers. Never fails itself.
+    pub async fn diagnosis(&self, others: &[&str]) -> String {
         let pods = format!("app.kubernetes.io/instance={BROKER}");
+        let brokers = "app.kubernetes.io/name=mqtt-broker";
+        let others: Vec<_> = others
+            .iter()
+            .map(|namespace| ["logs", "-n", namespace, "--prefix", "--tail=8", "--ignore-errors", "-l", brokers])
+            .collect();
         let questions: [&[&str]; 6] = [
             &["get", "node,mqb,statefulset,pod,service,pvc", "-A", "-o", "wide"],
             &["get", "mqb", "-A", "-o", "jsonpath={.items[*].status}"],
@@ -253,7 +258,7 @@ impl<'a> Installation<'a> {
             &["logs", "-n", NAMESPACE, "--prefix", "--tail=15", "--ignore-errors", "--previous", "-l", &pods],
         ];
         let mut text = String::new();
-        for question in questions {
+        for question in questions.into_iter().chain(others.iter().map(|question| &question[..])) {
             text += &format!("\n--- kubectl {}\n", question.join(" "));
             text += &match self.cluster.kubectl(question).output().await {
                 Ok(answer) => last_lines(&answer, 120),

@@ -65,7 +65,7 @@ async fn run(arguments: Demo) -> Result<()> {
     match &told {
         Some(Ok(counts)) => summarise(counts, progress.finish()),
         Some(Err(error)) => {
-            println!("{}", Installation::on(&cluster).diagnosis().await);
+            println!("{}", Installation::on(&cluster).diagnosis(&[]).await);
             println!("\nFAILED in step {}: {error:#}", progress.current());
             println!("what to do: read the above from the bottom; '--keep' leaves the cluster up to look at it");
         }

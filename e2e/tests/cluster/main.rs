@@ -196,7 +196,7 @@ async fn main() -> ExitCode {
     let mut suite = Suite { cluster: &cluster, passed: 0, skipped: 0 };
     let failure = suite.run().await.err();
     if failure.is_some() {
-        println!("{}", Installation::on(&cluster).diagnosis().await);
+        println!("{}", Installation::on(&cluster).diagnosis(&[side::SIDE]).await);
     }
     let down = take_down(&cluster).await.context("taking the cluster down").err();
     close(suite.passed, failure.or(down), suite.skipped, began)
