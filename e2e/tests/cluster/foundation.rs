@@ -165,7 +165,9 @@ pub(crate) async fn a_broker_has_only_its_own_key_and_restarts_for_a_new_one(clu
     ensure!(old.len() == 3, "three brokers have {} different keys", old.len());
 
     let before = broker.pod_identities().await?;
-    cluster.kubectl(["delete", "secret", &format!("{NAME}-peer-keys"), "-n", SIDE]).output().await?;
+    // With the authority: a running broker then learns of the new one together with a certificate that is not for its key.
+    let (authority, keys) = (format!("{NAME}-peer-ca"), format!("{NAME}-peer-keys"));
+    cluster.kubectl(["delete", "secret", &authority, &keys, "-n", SIDE]).output().await?;
     wait::until("every pod is replaced", 2 * START_DEADLINE, async || {
         let now = broker.pod_identities().await?;
         let replaced = now.iter().filter(|pod| !before.contains(pod)).count();
