@@ -26,6 +26,20 @@ fn three_nodes_become_one_cluster_with_three_replicas_of_everything() {
     });
 }
 
+/// Every write wakes a node up. All renewals of leases share one round of the control group, which is also its heartbeat.
+#[test]
+fn an_idle_cluster_says_little() {
+    simulate(async |mut cluster| {
+        cluster.start(&["a", "b", "c"]).await;
+        cluster.until_whole().await;
+        sleep(Duration::from_secs(10)).await;
+        let before = cluster.net.writes();
+        sleep(Duration::from_secs(10)).await;
+        let each_second = (cluster.net.writes() - before) / 10;
+        assert!(each_second <= 60, "{each_second} writes a second");
+    });
+}
+
 #[test]
 fn the_only_member_goes_on_after_it_stood_still() {
     simulate(async |mut cluster| {

@@ -40,6 +40,7 @@ struct State {
     listeners: BTreeMap<String, mpsc::UnboundedSender<BoxStream>>,
     cuts: BTreeSet<(String, String)>,
     pipes: Vec<std::rc::Weak<RefCell<Pipe>>>,
+    writes: u64,
 }
 
 /// One direction of one stream.
@@ -76,6 +77,7 @@ impl MemoryNet {
                 listeners: BTreeMap::new(),
                 cuts: BTreeSet::new(),
                 pipes: Vec::new(),
+                writes: 0,
             })),
         }
     }
@@ -88,6 +90,11 @@ impl MemoryNet {
     /// So many percent of what is written from now on is lost once, and arrives when TCP has sent it again.
     pub fn set_loss_percent(&self, percent: u8) {
         self.state.borrow_mut().loss_percent = percent;
+    }
+
+    /// How often all hosts together have written to a stream.
+    pub fn writes(&self) -> u64 {
+        self.state.borrow().writes
     }
 
     /// The network as `host` sees it. Its addresses are `host:port`.
@@ -334,6 +341,7 @@ impl AsyncWrite for End {
         let at = (Instant::now() + latency).max(after.unwrap_or_else(Instant::now));
         pipe.chunks.push_back((at, bytes[..taken].to_vec()));
         pipe.bytes += taken;
+        self.net.state.borrow_mut().writes += 1;
         if let Some(reader) = pipe.reader.take() {
             reader.wake();
         }
