@@ -209,7 +209,7 @@ impl Shard {
 
     /// Applies the next command of a stream, after making room for its message.
     pub(super) fn next_command(&mut self, numbered: Numbered, effects: &mut Vec<Effect>) {
-        if self.bytes_to_store(&numbered.command).is_some_and(|bytes| self.needs_relief(bytes)) {
+        if bytes_to_store(&numbered.command).is_some_and(|bytes| self.needs_relief(bytes)) {
             self.defer(Rest::Command(numbered));
             return self.begin_relief();
         }
@@ -224,20 +224,6 @@ impl Shard {
             Some(outcome) if is_publish => self.answer_publish((origin, seq), outcome, effects),
             Some(outcome) => self.reply(origin, seq, outcome, effects),
             None => {}
-        }
-    }
-
-    /// At most so many bytes of messages does a command add to this shard's queues; `None` if it has no message.
-    fn bytes_to_store(&self, command: &Command) -> Option<usize> {
-        let copies = |fanout: &Fanout| usize::from(fanout.here) + fanout.recipients.len();
-        match command {
-            Command::Publish(message) => Some(message.bytes().len()),
-            Command::Relay { message, .. } | Command::LeaseOut { message, .. } => Some(message.size()),
-            Command::PublishOnce(publish) => Some(publish.message.size() * copies(&publish.fanout)),
-            Command::FireWill { client_id, epoch, fanout } => {
-                Some(self.wills.due_message(client_id, *epoch)?.size() * copies(fanout))
-            }
-            _ => None,
         }
     }
 
@@ -650,6 +636,10 @@ impl Shard {
                     self.wanted.insert(filter.clone());
                 }
             }
+            if session.durable.queue.has_shared() {
+                // It may have unsubscribed since.
+                self.sharing.insert(session.client_id.clone());
+            }
             self.wanted.extend(session.members());
             if let Some(at) = session.durable.expires_at_ms {
                 self.expiries.insert((at, session.client_id.clone()));
@@ -795,6 +785,15 @@ impl Shard {
             refused_retained_share: self.refused_retained_share,
             dropped_without_member: self.dropped_without_member,
         }
+    }
+}
+
+/// The size of the message that a command stores itself. The copies of an exchange or a will make room one by one.
+fn bytes_to_store(command: &Command) -> Option<usize> {
+    match command {
+        Command::Publish(message) => Some(message.bytes().len()),
+        Command::Relay { message, .. } | Command::LeaseOut { message, .. } => Some(message.size()),
+        _ => None,
     }
 }
 

@@ -61,6 +61,10 @@ impl Shard {
             Rest::Unsubscribe(request, filters) => {
                 (request.origin, request.seq, self.unsubscribe(request, filters, effects))
             }
+            Rest::Publish(message, publisher) if self.needs_relief(message.bytes().len()) => {
+                self.defer(Rest::Publish(message, publisher));
+                return self.begin_relief();
+            }
             Rest::Publish(message, publisher) => return self.publish(message, publisher, effects),
             Rest::Broadcast(broadcast) => return self.broadcast(broadcast, effects),
             Rest::Forget(left) => return self.forget(left, effects),

@@ -129,17 +129,13 @@ impl Wills {
         }
     }
 
-    /// The message of a due will.
-    pub(super) fn due_message(&self, client_id: &ClientId, epoch: u64) -> Option<&Message> {
-        self.due.get(&(client_id.clone(), epoch)).map(|due| &due.message)
-    }
-
     /// Removes and returns a due will.
     pub(super) fn fire(&mut self, client_id: &ClientId, epoch: u64) -> Option<Message> {
+        let key = (client_id.clone(), epoch);
         if faults::has(Bug::RepeatWills) {
-            return self.due_message(client_id, epoch).cloned();
+            return self.due.get(&key).map(|due| due.message.clone());
         }
-        let Due { message, author } = self.due.remove(&(client_id.clone(), epoch))?;
+        let Due { message, author } = self.due.remove(&key)?;
         self.shares.subtract(author.user.as_ref(), amount(&message));
         Some(message)
     }

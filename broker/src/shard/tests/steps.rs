@@ -140,6 +140,23 @@ fn each_of_very_many_receivers_gets_one_copy_by_all_of_its_subscriptions() {
     }
 }
 
+#[test]
+fn a_full_shard_makes_room_for_each_copy_of_an_exchange() {
+    let mut given = Given::default();
+    given.say(NODE_A, small_shard(Overflow::DropOldest, 10_000));
+    let [epoch, ..] = [("a", GROUP), ("b", "t"), ("long", "long")].map(|(client_id, filter)| {
+        let (epoch, _) = given.open(NODE_A, durable(client_id, 1));
+        given.subscribe(client_id, epoch, filter, QoS::AtLeastOnce);
+        epoch
+    });
+    // There is room for the bytes of both copies, but not for what each takes beside them.
+    given.publish("long", &"x".repeat(10_000 - 4 - 2 * limits::QUEUE_ENTRY_BYTES - 100));
+    let fanout = Fanout { here: true, recipients: vec![(None, member(Kind::Connected, "a"))], ..Fanout::default() };
+    let publish = PublishOnce { client_id: "a".into(), epoch, packet_id: 1, message: message("t", "x"), fanout };
+    assert_eq!(given.say(NODE_A, Command::PublishOnce(publish)), Outcome::Stored(2));
+    assert_eq!(["a", "b", "long"].map(|client_id| given.queue(client_id).len()), [1, 1, 0]);
+}
+
 /// A command of one of the clients, or for it. `kind` chooses which.
 fn command_of(shard: &Shard, kind: u8, client_id: &str, number: u16) -> Command {
     let epoch = shard.sessions.get(client_id).map_or(0, |session| session.epoch);
