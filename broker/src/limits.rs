@@ -330,6 +330,8 @@ pub const SHARD_RETAINED_BYTES_RANGE: std::ops::RangeInclusive<u64> = 1 << 20..=
 pub const SHARD_QUEUE_BYTES_RANGE: std::ops::RangeInclusive<u64> = 16 << 20..=2 << 30;
 /// A full shard frees a sixteenth of its queues' limit at a time, but no more than this.
 pub const RELIEF_BYTES_MAX: usize = 16 << 20;
+/// Bytes of messages in the middle of a QoS 2 exchange that a queue keeps, however full its shard is.
+pub const EXCHANGES_KEPT_BYTES: usize = 8 << 10;
 /// Milliseconds before a full shard that found little to drop goes through its sessions again.
 pub const RELIEF_PAUSE_MS: u64 = 1_000;
 /// Milliseconds between two searches for expired messages in a full queue.

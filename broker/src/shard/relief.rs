@@ -65,9 +65,19 @@ pub(super) struct Shrink {
     client_id: ClientId,
     /// The bytes that it keeps.
     keeps: usize,
-    /// Messages that may be in flight go, too.
-    in_flight: bool,
+    loses: Loses,
     has_dropped: bool,
+}
+
+/// What a queue loses, in this order. All of it goes before what smaller queues have: a client that acknowledges nothing holds up nobody.
+#[derive(Clone, Copy)]
+enum Loses {
+    /// Messages that were not sent.
+    Waiting,
+    /// Messages that may be in flight at QoS 1.
+    InFlight,
+    /// Messages in the middle of a QoS 2 exchange, beyond [`limits::EXCHANGES_KEPT_BYTES`]. The client may wait for their PUBREL in vain.
+    Exchanges,
 }
 
 impl Shard {
@@ -122,7 +132,7 @@ impl Shard {
         };
         self.work += RANK_WORK;
         self.defer(Rest::Relieve(relief));
-        self.defer(Rest::Shrink(Shrink { client_id, keeps, in_flight: false, has_dropped: false }));
+        self.defer(Rest::Shrink(Shrink { client_id, keeps, loses: Loses::Waiting, has_dropped: false }));
     }
 
     /// Drops the oldest messages of a queue until it is small enough, or the shard has enough room.
@@ -133,19 +143,24 @@ impl Shard {
             }
             let session = self.sessions.get_mut(&shrink.client_id);
             let Some(session) = session.filter(|session| session.durable.queue.bytes() > shrink.keeps) else { break };
-            let from = if shrink.in_flight { session.durable.queue.first() } else { droppable_from(session) };
-            let sent_to = session.durable.sent_to;
-            match session.durable.queue.take_oldest(from, sent_to) {
-                Some(oldest) => {
+            let (unsent, sent_to) = (droppable_from(session), session.durable.sent_to);
+            let queue = &mut *session.durable.queue;
+            let (oldest, next) = match shrink.loses {
+                Loses::Waiting => (queue.take_oldest(unsent, sent_to), Some(Loses::InFlight)),
+                Loses::InFlight => (queue.take_oldest(queue.first(), sent_to), Some(Loses::Exchanges)),
+                Loses::Exchanges if queue.bytes() <= limits::EXCHANGES_KEPT_BYTES => break,
+                Loses::Exchanges => (queue.take_first().map(|(_, first)| first), None),
+            };
+            match (oldest, next) {
+                (Some(oldest), _) => {
                     self.queued.subtract(session.account(), &oldest);
                     session.durable.dropped += 1;
                     self.dropped_queue_full += 1;
                     self.work += 1;
                     shrink.has_dropped = true;
                 }
-                // What may be in flight goes last, but before what others have: a client that acknowledges nothing holds up nobody.
-                None if !shrink.in_flight => shrink.in_flight = true,
-                None => break,
+                (None, Some(next)) => shrink.loses = next,
+                (None, None) => break,
             }
         }
         if shrink.has_dropped {

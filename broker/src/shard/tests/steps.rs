@@ -157,6 +157,24 @@ fn a_full_shard_makes_room_for_each_copy_of_an_exchange() {
     assert_eq!(["a", "b", "long"].map(|client_id| given.queue(client_id).len()), [1, 1, 0]);
 }
 
+#[test]
+fn k13_exchanges_that_are_never_finished_leave_room_for_the_queues_of_others() {
+    let mut given = Given::default();
+    given.say(NODE_A, small_shard(Overflow::DropOldest, 1 << 20));
+    given.crowd(1);
+    given.publish("all", "before");
+    for number in 0..12 {
+        let client_id = format!("hostile {number}");
+        let (epoch, _) = given.open(NODE_A, durable(&client_id, 1));
+        given.subscribe(&client_id, epoch, &client_id, QoS::ExactlyOnce);
+        let fields = MessageFields { qos: QoS::ExactlyOnce, ..message(&client_id, &"x".repeat(100_000)).into_fields() };
+        given.say(NODE_B, Command::Publish(Message::new(fields).into()));
+        given.say(NODE_A, ack(&client_id, epoch, vec![Ack::Received(1)]));
+    }
+    assert_eq!(given.publish("all", "after"), Outcome::Stored(1));
+    assert_eq!(given.queue("c0"), [(1, "before".into()), (2, "after".into())]);
+}
+
 /// A command of one of the clients, or for it. `kind` chooses which.
 fn command_of(shard: &Shard, kind: u8, client_id: &str, number: u16) -> Command {
     let epoch = shard.sessions.get(client_id).map_or(0, |session| session.epoch);
