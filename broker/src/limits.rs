@@ -378,6 +378,11 @@ pub const SESSION_SUBSCRIPTIONS_MAX: usize = 10_000;
 pub const SESSION_ACKS_AHEAD_MAX: u64 = 1024;
 /// Open QoS 2 exchanges of one client, over all its connections. More are refused: 0x97 Quota exceeded.
 pub const SESSION_EXCHANGES_MAX: usize = 16_384;
+/// Bytes of the copies of one message above QoS 0 for members of shared subscriptions, of which each gets its own. At the limit, the
+/// publish is refused: 0x97 Quota exceeded.
+pub const MEMBER_COPIES_BYTES_MAX: usize = 64 << 20;
+/// So many shared subscriptions get a will, however full the outboxes are. Further copies without room there are dropped and counted.
+pub const WILL_MEMBERS_MIN: usize = 4;
 /// Bytes of messages in the outboxes of one shard. At the limit, publishes are refused: 0x97 Quota exceeded.
 pub const SHARD_OUTBOX_BYTES_MAX: usize = 64 << 20;
 /// Milliseconds that a CONNECT waits until the will of an older connection of its client id has reached every

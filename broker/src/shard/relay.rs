@@ -13,6 +13,9 @@ use crate::identity::{ClientId, NodeIncarnation, ShardId};
 use crate::limits;
 use crate::message::{EncodedMessage, Message};
 
+/// A copy of so many bytes counts for one in [`limits::APPLY_WORK_MAX`].
+const COPIED_BYTES_PER_WORK: usize = 1024;
+
 /// The result of sending a message to its receivers.
 #[derive(Default)]
 struct RelayResult {
@@ -60,10 +63,15 @@ impl Shard {
         &mut self,
         client_id: &ClientId,
         epoch: u64,
-        fanout: Fanout,
+        mut fanout: Fanout,
         effects: &mut Vec<Effect>,
     ) -> Outcome {
         let Some(message) = self.wills.fire(client_id, epoch) else { return Outcome::NotFound };
+        // Nobody can be told that there is no room.
+        let room = limits::SHARD_OUTBOX_BYTES_MAX.saturating_sub(self.traffic.bytes()) / message.size().max(1);
+        let copies = room.max(limits::WILL_MEMBERS_MIN);
+        self.dropped_queue_full += fanout.recipients.len().saturating_sub(copies) as u64;
+        fanout.recipients.truncate(copies);
         let behalf = OnBehalfOf::Over { client_id: client_id.clone(), epoch };
         let sent = self.fanout(message, fanout, &behalf, effects);
         self.wills.leave(client_id, sent.outstanding);
@@ -80,6 +88,7 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> RelayResult {
         let Fanout { here, destinations, recipients } = fanout;
+        self.work += recipients.len() * (1 + message.size() / COPIED_BYTES_PER_WORK);
         let mut local_copies = Vec::new();
         let mut copies: Vec<(Destination, Stored)> = Vec::new();
         if !destinations.is_empty() {

@@ -51,7 +51,7 @@ impl Core {
         session.receipts.await_shards();
         let (client_id, epoch) = (session.params.client_id.clone(), session.params.epoch);
         self.connections.counters.forwarded_to_cluster += 1;
-        self.count_publish(key, &message);
+        self.count_publish(key, &message, recipients.len());
         self.tell(ToCluster::PublishOnce {
             connection,
             token,

@@ -276,7 +276,7 @@ impl Core {
             self.pause_at_bound(key);
         }
         if let Some((message, targets, recipients)) = fanout_result.beyond {
-            self.count_publish(key, &message);
+            self.count_publish(key, &message, recipients.len());
             self.tell(ToCluster::Publish { connection, token, epoch, message, targets, recipients });
         }
     }

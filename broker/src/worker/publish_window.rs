@@ -67,8 +67,9 @@ impl PublishWindow {
 
 impl Core {
     /// Counts a publish that the cluster thread is told of.
-    pub(super) fn count_publish(&mut self, publisher: ConnectionKey, message: &Message) {
-        let bytes = OVERHEAD_BYTES + message.topic.len() + message.payload.len() + message.properties.len();
+    pub(super) fn count_publish(&mut self, publisher: ConnectionKey, message: &Message, members: usize) {
+        // Each member of a shared subscription gets a copy of its own.
+        let bytes = (OVERHEAD_BYTES + message.size()) * members.max(1);
         let window = &mut self.publish_windows[Flow::of(message) as usize];
         if window.add(publisher, bytes)
             && let Some(connection) = self.connections.get(publisher)

@@ -154,8 +154,14 @@ impl ShardHost {
                 self.give(counted.then_some(key), *target, message.clone());
             }
         }
+        let mut copies_bytes = 0;
         for recipient in recipients {
-            self.give_member(counted.then_some(key), recipient, message.clone());
+            copies_bytes += message.size() + recipient.text.len();
+            if counted && copies_bytes > limits::MEMBER_COPIES_BYTES_MAX {
+                self.publish_part(key, 0, Some(Refusal::Quota));
+            } else {
+                self.give_member(counted.then_some(key), recipient, message.clone());
+            }
         }
         if counted {
             self.publish_part(key, 0, None);

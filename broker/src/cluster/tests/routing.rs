@@ -2,6 +2,7 @@
 
 use super::retaining::epoch;
 use super::*;
+use crate::cluster_messages::Recipient;
 use crate::identity::ShardId;
 use crate::message::{MessageFields, Subscription, SubscriptionOptions};
 use crate::shard::Open;
@@ -175,6 +176,23 @@ fn a_publish_for_another_node_is_answered_once_its_worker_has_it() {
         assert!(matches!(answer(a, 5), Some(Outcome::Stored(_))));
         cluster.until("handed over", |_| !b.told.borrow().forwarded.is_empty()).await;
         assert_eq!(b.told.borrow().forwarded, [(0, "news/today".into())], "to the worker that wants it alone");
+    });
+}
+
+#[test]
+fn k13_a_large_message_for_very_many_shared_subscriptions_is_refused() {
+    simulate(async |mut cluster| {
+        cluster.start(&["a"]).await;
+        let (a, payload) = (cluster.node("a"), vec![0; 1 << 20].into());
+        let fields = MessageFields { topic: "t".into(), payload, qos: QoS::AtLeastOnce, ..Default::default() };
+        let message = Message::new(fields);
+        for (token, is_refused) in [(60, false), (70, true)] {
+            let member = Recipient { owner: RouteOwner::Node(a.id), text: "member".into(), fallback: None };
+            let (message, targets, recipients) = (message.clone(), Default::default(), vec![member; token as usize]);
+            a.say(ToCluster::Publish { connection: CONNECTION, token, epoch: 0, message, targets, recipients });
+            cluster.until("answered", |_| answer(a, token).is_some()).await;
+            assert_eq!(answer(a, token) == Some(Outcome::Refused(Refusal::Quota)), is_refused, "{token} copies");
+        }
     });
 }
 

@@ -175,6 +175,20 @@ fn k13_exchanges_that_are_never_finished_leave_room_for_the_queues_of_others() {
     assert_eq!(given.queue("c0"), [(1, "before".into()), (2, "after".into())]);
 }
 
+#[test]
+fn k13_a_large_will_for_thousands_of_shared_subscriptions_is_not_copied_for_all() {
+    let mut given = Given::default();
+    let message = message("t", &"x".repeat(250_000));
+    let will = Will { message, delay_seconds: 0, expiry_seconds: None, author: Principal::default() };
+    let (epoch, _) = given.open(NODE_A, Open { will: Some(Box::new(will)), ..durable("c", 1) });
+    given.say(NODE_A, close("c", epoch, CloseCause::WithWill));
+    let recipient = |number: u32| (Some(Destination::Shard(ShardId(9))), member(Kind::Offline, &number.to_string()));
+    let fanout = Fanout { recipients: (0..1_000).map(recipient).collect(), ..Fanout::default() };
+    given.say(NODE_A, Command::FireWill { client_id: "c".into(), epoch, fanout });
+    assert!(given.shard.traffic.bytes() <= limits::SHARD_OUTBOX_BYTES_MAX);
+    assert_eq!(given.shard.dropped_queue_full, 1_000 - (limits::SHARD_OUTBOX_BYTES_MAX / 250_001) as u64);
+}
+
 /// A command of one of the clients, or for it. `kind` chooses which.
 fn command_of(shard: &Shard, kind: u8, client_id: &str, number: u16) -> Command {
     let epoch = shard.sessions.get(client_id).map_or(0, |session| session.epoch);
