@@ -24,6 +24,7 @@ use crate::shard::session::Session;
 use crate::shard::state_machine::Shard;
 use crate::shard::stored::Stored;
 use crate::shard::streams::Expected;
+use crate::shard::subscriptions::filter_work;
 use crate::shared_subscription::{Kind, Member, shared_filter};
 
 /// Messages without a member, numbered from 1. Encoded by [`Strays::write_next`] and [`Strays::finish`].
@@ -100,6 +101,12 @@ impl Session {
         }
     }
 
+    /// What announcing or withdrawing its memberships counts for in [`limits::APPLY_WORK_MAX`].
+    pub(super) fn memberships_work(&self) -> usize {
+        let shared = self.durable.subscriptions.iter().filter(|(filter, _)| shared_filter(filter).is_some());
+        self.durable.subscriptions.len() / 16 + shared.map(|(filter, _)| 2 * filter_work(filter)).sum::<usize>()
+    }
+
     /// The session's memberships, in the form in which they are announced.
     pub(super) fn members(&self) -> impl Iterator<Item = Arc<str>> + '_ {
         let kind = if self.holder.is_some() { Kind::Connected } else { Kind::Offline };
@@ -165,6 +172,7 @@ impl Shard {
 
     /// A session has ended: it is no longer a member of any shared subscription.
     pub(super) fn end_memberships(&mut self, session: &Session, effects: &mut Vec<Effect>) {
+        self.work += session.memberships_work();
         self.sharing.remove(&session.client_id);
         for text in session.members() {
             effects.push(Effect::RouteRemoved(text));

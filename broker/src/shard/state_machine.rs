@@ -464,6 +464,7 @@ impl Shard {
         session.set_will(open.will.map(|will| *will));
         self.session_shares.add(session);
         session.tell_members(true, effects);
+        self.work += session.memberships_work();
         let will_under_way = self.wills.under_way(&client_id);
         if self.evictions.wait(&client_id, (origin, seq), will_under_way, self.now_ms) {
             return None;
@@ -541,6 +542,7 @@ impl Shard {
             session.durable.sent_to = sent_to;
         }
         session.tell_members(false, effects);
+        self.work += session.memberships_work();
         let will = session.set_will(None);
         if let Some(will) = will.as_ref().filter(|_| cause != CloseCause::WithWill) {
             self.wills.discard(will);

@@ -189,6 +189,22 @@ fn k13_a_large_will_for_thousands_of_shared_subscriptions_is_not_copied_for_all(
     assert_eq!(given.shard.dropped_queue_full, 1_000 - (limits::SHARD_OUTBOX_BYTES_MAX / 250_001) as u64);
 }
 
+#[test]
+fn k13_each_takeover_of_a_session_with_thousands_of_shared_subscriptions_has_its_own_turn() {
+    let mut given = Given::default();
+    let (epoch, _) = given.open(NODE_A, durable("c", 0));
+    for number in 0..2_000 {
+        given.subscribe("c", epoch, &format!("{GROUP}{number}"), QoS::AtLeastOnce);
+    }
+    let open = |slot: u32| Numbered { origin: NODE_B, seq: slot.into(), command: Command::Open(durable("c", slot)) };
+    given.shard.begin_entry(Entry { now_ms: 0, commands: (1..10).map(open).collect() });
+    while given.shard.is_applying() {
+        let mut effects = Vec::new();
+        given.shard.apply_some(&mut effects);
+        assert!(effects.len() < 10_000, "{} effects in one turn", effects.len());
+    }
+}
+
 /// A command of one of the clients, or for it. `kind` chooses which.
 fn command_of(shard: &Shard, kind: u8, client_id: &str, number: u16) -> Command {
     let epoch = shard.sessions.get(client_id).map_or(0, |session| session.epoch);
