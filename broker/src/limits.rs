@@ -597,7 +597,7 @@ pub const RETAINED_SEARCH_PAUSE_MAX: std::time::Duration = std::time::Duration::
 pub const RETAINED_QUESTIONS_MAX: usize = 65_536;
 /// Ticks until retained messages are read again for a session whose queue was full.
 pub const RETAINED_RETRY_TICKS: u32 = 5;
-/// Topics whose retained message has changed while a session was receiving the previous ones. At the limit the first is
+/// Topics whose retained message has changed while a session was receiving the previous ones. At the limit one is
 /// forgotten, and its older message may follow the newer one.
 pub const RETAINED_SEEN_MAX: usize = 10_000;
 

@@ -11,6 +11,7 @@ mod evictions;
 mod exchanges;
 mod inspection;
 mod leases;
+mod newer_topics;
 mod overflow;
 mod publish;
 mod publisher_epochs;
@@ -47,6 +48,7 @@ pub use command::{
 pub use inspection::{
     SessionList, SharedGroup, SharedGroups, StoredSession, Subscribed, Subscribers, Subscriptions, SubscriptionsOf,
 };
+pub(crate) use newer_topics::NewerTopics;
 pub use queue_policy::{Overflow, PolicyError, QueueClass, QueueLimits, QueuePolicy, ShardLimits};
 pub use retained::Page;
 pub use session::{Attached, SessionPlace};

@@ -4,12 +4,11 @@
 //! client needs no memory. If a topic changes meanwhile, the client gets the new message when it is published, and not
 //! the older retained one after it.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use crate::limits::RETAINED_SEEN_MAX;
 use crate::message::SubscriptionOptions;
-use crate::shard::RetainedPosition;
+use crate::shard::{NewerTopics, RetainedPosition};
 
 /// The pending reads of a session.
 #[derive(Debug, Default)]
@@ -20,7 +19,7 @@ pub(crate) struct RetainedReads {
     numbers: HashMap<Arc<str>, u64>,
     last: u64,
     /// Topics for which a newer message was sent.
-    newer: BTreeSet<Arc<str>>,
+    newer: NewerTopics,
 }
 
 /// A read of the retained messages of one subscription.
@@ -99,11 +98,8 @@ impl RetainedReads {
     }
 
     /// A message that was published with RETAIN was sent.
-    pub(crate) fn note(&mut self, topic: &Arc<str>) {
-        self.newer.insert(topic.clone());
-        if self.newer.len() > RETAINED_SEEN_MAX {
-            self.newer.pop_first();
-        }
+    pub(crate) fn note(&mut self, topic: &str) {
+        self.newer.insert(topic);
     }
 
     /// Whether a newer message of this topic was sent.
@@ -140,15 +136,5 @@ mod tests {
         assert_eq!(&*retained_reads.next_request().unwrap().filter, "b");
         retained_reads.remove("b");
         assert!(retained_reads.is_empty());
-    }
-
-    #[test]
-    fn the_newest_topics_are_remembered() {
-        let mut retained_reads = RetainedReads::default();
-        for number in 0..=RETAINED_SEEN_MAX {
-            retained_reads.note(&format!("{number:09}").into());
-        }
-        assert!(!retained_reads.is_superseded("000000000"));
-        assert!(retained_reads.is_superseded("000000001"));
     }
 }

@@ -10,6 +10,7 @@ use super::receivers::{Match, Receivers};
 use super::state_machine::Shard;
 use super::steps::Rest;
 use super::stored::{Outline, Stored};
+use super::subscriptions::filter_work;
 use crate::message::EncodedMessage;
 
 /// Where a message comes from. That is where its outcome goes.
@@ -92,6 +93,7 @@ impl Shard {
             && let Some(retained_backlog) = session.retained_backlog_if_any()
         {
             retained_backlog.note(topic);
+            self.work += filter_work(topic);
         }
         let is_held = session.holder.is_some();
         identifiers.sort_unstable();

@@ -4,15 +4,14 @@
 //! changes meanwhile, the session gets the new message when it is published, and must not get the older retained one
 //! after it.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::identity::ClientId;
-use crate::limits;
 use crate::message::{Message, QoS};
 use crate::shard::command::{Effect, Outcome, RetainedPosition};
+use crate::shard::newer_topics::NewerTopics;
 use crate::shard::queue::Queued;
 use crate::shard::small_map::SmallMap;
 use crate::shard::state_machine::{Shard, held};
@@ -24,11 +23,11 @@ pub(super) struct RetainedBacklog {
     /// Where to continue, by filter.
     places: SmallMap<RetainedPosition>,
     /// Topics whose newer message is or was in the queue.
-    newer: BTreeSet<Arc<str>>,
+    newer: NewerTopics,
 }
 
 impl EmptyValue for RetainedBacklog {
-    const EMPTY: &'static Self = &RetainedBacklog { places: SmallMap::Empty, newer: BTreeSet::new() };
+    const EMPTY: &'static Self = &RetainedBacklog { places: SmallMap::Empty, newer: NewerTopics::NONE };
 
     fn empty() -> Self {
         RetainedBacklog::default()
@@ -58,18 +57,14 @@ impl RetainedBacklog {
     pub(super) fn end(&mut self, filter: &str) {
         self.places.remove(filter);
         if self.places.is_empty() {
-            self.newer.clear();
+            self.newer = NewerTopics::NONE;
         }
     }
 
     /// A message that was published with RETAIN goes into the queue.
-    pub(super) fn note(&mut self, topic: &Arc<str>) {
-        if self.places.is_empty() {
-            return;
-        }
-        self.newer.insert(topic.clone());
-        if self.newer.len() > limits::RETAINED_SEEN_MAX {
-            self.newer.pop_first();
+    pub(super) fn note(&mut self, topic: &str) {
+        if !self.places.is_empty() {
+            self.newer.insert(topic);
         }
     }
 
