@@ -259,8 +259,10 @@ impl Queue {
 
     /// Number of messages below this queue number.
     pub(super) fn count_below(&self, number: u64) -> usize {
-        let count = usize::try_from(number.saturating_sub(self.first)).unwrap_or(usize::MAX);
-        self.items.iter().take(count).flatten().count()
+        // Tens of thousands may be over behind one that is not. They are counted already, and `number` is near their end.
+        let counted_to = self.acknowledged_to + 1;
+        let over = self.over_behind + self.over_between(counted_to, number) - self.over_between(number, counted_to);
+        (number.min(self.next()).saturating_sub(self.first) - over) as usize
     }
 
     /// Whether it has a message of a shared subscription.

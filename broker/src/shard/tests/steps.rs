@@ -221,7 +221,11 @@ fn command_of(shard: &Shard, kind: u8, client_id: &str, number: u16) -> Command 
         2 => close(&client_id, epoch, CloseCause::Normal),
         3 => subscribe("t"),
         4 | 5 => subscribe(GROUP),
-        6 => Command::Tick,
+        6 if number.is_multiple_of(2) => Command::Tick,
+        6 => {
+            let next = shard.sessions.get(&client_id).map_or(0, |session| session.durable.queue.next());
+            ack(&client_id, epoch, vec![Ack::Done(next.saturating_sub(u64::from(number % 3)))])
+        }
         7 => Command::Publish(message.into()),
         8 | 9 => Command::Publish(message.with_recipient(connected).into()),
         10 | 11 => {
@@ -266,6 +270,11 @@ proptest! {
                 stepping.finish_turn(&mut stepped);
             }
             prop_assert_eq!(effects, stepped);
+            for queue in whole.sessions.values().map(|session| &session.durable.queue) {
+                for number in 0..queue.next() + 2 {
+                    prop_assert_eq!(queue.count_below(number), (0..number).filter(|n| queue.contains(*n)).count());
+                }
+            }
         }
         prop_assert_eq!(whole.snapshot().to_bytes(), stepping.snapshot().to_bytes());
     }
