@@ -87,7 +87,8 @@ impl Message {
 
     /// The bytes that count for the limits of queues, wills and retained messages.
     pub(crate) fn size(&self) -> usize {
-        self.topic.len() + self.properties.len() + self.payload.len()
+        let names = [Some(&*self.publisher), self.author.as_deref(), self.recipient.as_deref()];
+        size(self.topic.len() + self.properties.len() + self.payload.len(), names)
     }
 
     /// The same message for this member of a shared subscription only.
@@ -95,6 +96,13 @@ impl Message {
         self.fields_mut().recipient = Some(recipient);
         self
     }
+}
+
+/// So many bytes of the names of publisher, author and recipient do not count for the size of a message: users reckon with what they send.
+const FREE_NAME_BYTES: usize = 128;
+
+fn size(content_bytes: usize, names: [Option<&str>; 3]) -> usize {
+    content_bytes + names.into_iter().flatten().map(str::len).sum::<usize>().saturating_sub(FREE_NAME_BYTES)
 }
 
 impl Deref for Message {
@@ -185,7 +193,10 @@ impl<'de> Deserialize<'de> for EncodedMessage {
 impl MessageView<'_> {
     /// As [`Message::size`].
     pub(crate) fn size(&self) -> usize {
-        self.topic.len() + self.properties.len() + self.payload.len()
+        size(
+            self.topic.len() + self.properties.len() + self.payload.len(),
+            [Some(self.publisher), self.author, self.recipient],
+        )
     }
 
     /// The message; `keep` copies its payload and its properties, or shares them with the buffer that they are in.

@@ -52,15 +52,20 @@ impl Strays {
         snapshot.push(&self.bytes);
     }
 
+    /// A message counts for as much as in a queue.
+    pub(super) fn bytes_of(message: &Message) -> usize {
+        message.size() + 2 * limits::QUEUE_ENTRY_BYTES
+    }
+
     fn put(&mut self, message: Message) {
         self.last += 1;
-        self.bytes += message.size();
+        self.bytes += Strays::bytes_of(&message);
         self.messages.insert(self.last, message);
     }
 
     fn take(&mut self, number: u64) -> Option<Message> {
         let message = self.messages.remove(&number)?;
-        self.bytes -= message.size();
+        self.bytes -= Strays::bytes_of(&message);
         Some(message)
     }
 }

@@ -1,6 +1,7 @@
 //! Long commands take many turns, and the state does not depend on where those end.
 
 use super::*;
+use crate::shard::shared_subscriptions::Strays;
 use crate::shared_subscription::{Kind, Member};
 
 const GROUP: &str = "$share/g/t";
@@ -87,7 +88,7 @@ fn k13_the_queue_of_a_deleted_member_is_handed_on_in_steps_and_in_order() {
     for payload in &payloads {
         given.say(NODE_B, Command::Publish(message("t", payload).with_recipient(member(Kind::Offline, "c")).into()));
     }
-    let handed_on = |shard: &Shard| (shard.unassigned.bytes() / message("t", "10000").size()) as u64;
+    let handed_on = |shard: &Shard| (shard.unassigned.bytes() / Strays::bytes_of(&message("t", "10000"))) as u64;
     let (_, most) = given.most_in_a_turn(Command::DeleteSession { client_id: "c".into() }, handed_on);
     assert!(most < 1_000, "{most} in one turn");
     let (unassigned, _) = given.shard.unassigned_messages(None, usize::MAX);
@@ -203,6 +204,18 @@ fn k13_each_takeover_of_a_session_with_thousands_of_shared_subscriptions_has_its
         given.shard.apply_some(&mut effects);
         assert!(effects.len() < 10_000, "{} effects in one turn", effects.len());
     }
+}
+
+#[test]
+fn k13_long_names_count_for_the_size_of_a_message() {
+    let mut given = Given::default();
+    given.crowd(1);
+    let fields = MessageFields { publisher: "p".repeat(1_000).into(), ..message("all", "x").into_fields() };
+    given.say(NODE_B, Command::Publish(Message::new(fields.clone()).into()));
+    let message = Message::new(MessageFields { author: Some("a".repeat(1_000).into()), ..fields });
+    given.say(NODE_B, Command::Retain { message, publisher_epoch: 0 });
+    let Totals { queued_bytes, retained_bytes, .. } = given.shard.totals();
+    assert!(queued_bytes > 900 && retained_bytes > 1_800, "{queued_bytes}, {retained_bytes}");
 }
 
 /// A command of one of the clients, or for it. `kind` chooses which.
