@@ -240,7 +240,9 @@ pub(crate) struct Congestion {
     pub publishers: Vec<(u32, u32)>,
     /// The moment is over: messages that do not fit are dropped, and publishers no longer wait.
     pub slow: bool,
-    /// The tick at which its socket last accepted data, or it acknowledged a message.
+    /// Its socket has not taken all of the last write.
+    pub socket_was_full: bool,
+    /// The tick at which its full socket last accepted data, or it made room for a waiting message.
     pub progress: u32,
 }
 

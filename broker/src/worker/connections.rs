@@ -294,8 +294,8 @@ impl Connections {
             self.congested.push(((slot, connection.generation), self.tick));
         }
         let tick = self.tick;
-        let congestion =
-            connection.extras.congestion.get_or_insert_with(|| Congestion { progress: tick, ..Congestion::default() });
+        let begun = Congestion { progress: tick, socket_was_full: connection.blocked, ..Congestion::default() };
+        let congestion = connection.extras.congestion.get_or_insert(begun);
         if let Some(publisher) = publisher
             && !congestion.slow
         {

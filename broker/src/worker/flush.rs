@@ -231,7 +231,11 @@ impl Core {
                         && let Some(extras) = connection.extras.if_any()
                         && let Some(congestion) = &mut extras.congestion
                     {
-                        congestion.progress = self.connections.tick;
+                        // A socket that takes everything shows nothing: the client may be sent mere answers.
+                        let is_full = !connection.output.is_empty() || connection.stream.unflushed();
+                        if std::mem::replace(&mut congestion.socket_was_full, is_full) || is_full {
+                            congestion.progress = self.connections.tick;
+                        }
                     }
                 }
                 Err(_) => failed = true,

@@ -497,3 +497,25 @@ fn k13_acknowledgements_and_messages_do_not_wait_for_the_filters_of_a_session_th
         assert!((1..4_500).contains(&routes()), "they came after {} filters", routes());
     });
 }
+
+#[test]
+fn k13_a_subscriber_that_pings_and_acknowledges_nothing_holds_up_no_publisher_for_long() {
+    run_test(async {
+        let limits = ClientLimits { waiting_items_max: 10, in_flight_max: 1, ..ClientLimits::default() };
+        let node = Node::with_limits(1, limits);
+        let mut stuck = node.connect(0, Version::V5, "stuck").await;
+        stuck.subscribe("a", QoS::AtLeastOnce, 1).await;
+        let mut publisher = node.connect(0, Version::V5, "publisher").await;
+        for number in 1..=20 {
+            publisher.publish(QoS::AtLeastOnce, number, "a", "").await;
+        }
+        for _ in 0..10 {
+            stuck.send(Packet::PingReq).await;
+            tokio::time::sleep(std::time::Duration::from_millis(150)).await;
+        }
+        assert_eq!(node.counters(0).await.disconnected_slow_client, 1);
+        for number in 1..=20 {
+            publisher.expect(puback(number)).await;
+        }
+    });
+}
