@@ -98,6 +98,9 @@ pub const UNKNOWN_FILTERS_MAX: usize = 256;
 pub const FLUSH_BYTES_MAX: u64 = 1 << 20;
 /// Connections that a worker writes to in one go: about 3 ms. Beyond it, messages wait for their next turn, and answers do not.
 pub const FLUSH_CONNECTIONS_MAX: usize = 512;
+/// Output beside the messages in flight that a client may leave unread, beyond `limits.output_bytes_max`: answers, and messages that it
+/// has acknowledged without reading them. At the limit, it is disconnected: 0x97 Quota exceeded.
+pub const UNREAD_BYTES_MAX: usize = 4 << 20;
 /// So much is written at once, however much others get.
 pub const SMALL_OUTPUT_BYTES: usize = 4 << 10;
 /// Milliseconds of one tick of a worker's timer, which is the precision of keep-alive and time-outs.

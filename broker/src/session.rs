@@ -286,6 +286,11 @@ impl Session {
         Some((next, packet_id))
     }
 
+    /// Number of messages that were sent and are not acknowledged.
+    pub(crate) fn in_flight(&self) -> usize {
+        self.window.in_flight() as usize
+    }
+
     /// Size of the waiting messages.
     pub(crate) fn waiting_bytes(&self) -> usize {
         self.backlog.as_ref().map_or(0, |backlog| backlog.bytes())

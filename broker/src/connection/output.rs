@@ -42,6 +42,11 @@ impl Output {
         self.0.as_ref().map_or(0, |packets| packets.len())
     }
 
+    /// Number of bytes to write that no other client shares.
+    pub(crate) fn copied_len(&self) -> usize {
+        self.0.as_ref().map_or(0, |packets| packets.copied.len() - packets.written)
+    }
+
     /// Whether there is nothing to write.
     pub(crate) fn is_empty(&self) -> bool {
         self.0.as_ref().is_none_or(|packets| packets.is_empty())

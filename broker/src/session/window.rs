@@ -63,7 +63,6 @@ impl Default for Window {
 
 impl Window {
     /// Number of unacknowledged messages.
-    #[cfg(test)]
     pub(crate) fn in_flight(&self) -> u32 {
         self.sent.in_flight
     }

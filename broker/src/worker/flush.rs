@@ -4,12 +4,15 @@ use std::collections::VecDeque;
 use std::task::{Context, Poll, Waker};
 
 use super::core::Core;
-use super::lifetime::acknowledge;
+use super::lifetime::{Ending, acknowledge};
 use crate::cluster_messages::{LeaseEnd, ToCluster, ToWorker};
 use crate::connection::{Connection, Pauses, State};
 use crate::identity::ConnectionId;
-use crate::limits::{FLUSH_BYTES_MAX, FLUSH_CONNECTIONS_MAX, PUMPS_PER_TURN_MAX, SMALL_OUTPUT_BYTES};
-use crate::protocol::PacketType;
+use crate::limits::{
+    FLUSH_BYTES_MAX, FLUSH_CONNECTIONS_MAX, PUMPS_PER_TURN_MAX, SHARED_PAYLOAD_BYTES_MIN, SMALL_OUTPUT_BYTES,
+    UNREAD_BYTES_MAX,
+};
+use crate::protocol::{PacketType, ReasonCode};
 use crate::shared_subscription::MessageLease;
 use crate::transport::poll_after_others;
 
@@ -248,7 +251,27 @@ impl Core {
         if failed {
             return self.lost(slot);
         }
+        if self.leaves_too_much_unread(slot) {
+            let words = "the client goes on sending, and does not read the answers";
+            self.connections.counters.disconnected_slow_client += 1;
+            return self.close(slot, Some(ReasonCode::QUOTA_EXCEEDED.with_reason(words)), Ending::WithWill);
+        }
         self.after_flush(slot);
+    }
+
+    /// Whether the output of the open connection at `slot` is over [`UNREAD_BYTES_MAX`].
+    fn leaves_too_much_unread(&self, slot: u32) -> bool {
+        let blocked = self.connections.connections.get(slot as usize).filter(|connection| connection.blocked);
+        let Some(Connection { state: State::Open(session), output, .. }) = blocked.map(|blocked| &**blocked) else {
+            return false;
+        };
+        let limits = &self.connections.limits;
+        let most = |message_bytes: usize| {
+            UNREAD_BYTES_MAX + limits.output_bytes_max + (session.in_flight() + 1) * message_bytes
+        };
+        // Topic, properties and payload are each copied if they are small.
+        output.copied_len() > most(3 * SHARED_PAYLOAD_BYTES_MIN)
+            || output.len() > most(limits.packet_bytes_max as usize)
     }
 
     fn after_flush(&mut self, slot: u32) {

@@ -519,3 +519,20 @@ fn k13_a_subscriber_that_pings_and_acknowledges_nothing_holds_up_no_publisher_fo
         }
     });
 }
+
+#[test]
+fn k13_a_client_that_reads_no_answers_is_disconnected() {
+    run_test(async {
+        let node = Node::start(1);
+        let mut deaf = node.open_with_capacity(0, 64 << 10).await;
+        deaf.connect(Version::V5, "deaf").await;
+        // A SUBSCRIBE of `a#`, whose SUBACK says in words what is wrong.
+        let subscribe = [0x82, 8, 0, 1, 0, 0, 2, b'a', b'#', 0].repeat(5_000);
+        let mut rounds = 0..40;
+        while node.counters(0).await.disconnected_slow_client == 0 {
+            rounds.next().expect("the answers are bounded");
+            deaf.send_bytes(&subscribe).await;
+        }
+        assert!(rounds.start > 4, "a client may be some megabytes behind");
+    });
+}
