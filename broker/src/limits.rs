@@ -67,6 +67,9 @@ pub const AWAITED_FILTERS_MAX: usize = 256;
 /// Messages of one client that shards are storing at a time may match so many subscriptions of persistent sessions together: some
 /// milliseconds. At the limit, the client is not read until one is stored.
 pub const STORING_MATCHES_MAX: u32 = 1024;
+/// Bytes of one client's messages that wait for their acknowledgement: half of what may wait for a slow subscriber by default. At the
+/// limit, the client is not read until one is acknowledged.
+pub const RECEIPTS_BYTES_MAX: usize = 8 << 20;
 /// So many messages are on their way to shards at first, and one more after each answer.
 pub const STORING_MIN: u32 = 32;
 /// What each packet counts for there, however little it asks for.

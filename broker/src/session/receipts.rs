@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use crate::limits::{STORING_MATCHES_MAX, STORING_MIN};
+use crate::limits::{RECEIPTS_BYTES_MAX, STORING_MATCHES_MAX, STORING_MIN};
 use crate::message::QoS;
 use crate::sparse::{EmptyValue, Sparse};
 
@@ -21,6 +21,8 @@ pub(crate) struct Receipts {
 #[derive(Debug, Default)]
 struct Pending {
     receipts: VecDeque<Receipt>,
+    /// Size of their messages.
+    bytes: usize,
     /// How many of them wait for shards.
     storing: u32,
     /// How many shards have answered since this began.
@@ -30,7 +32,7 @@ struct Pending {
 }
 
 impl EmptyValue for Pending {
-    const EMPTY: &'static Self = &Pending { receipts: VecDeque::new(), storing: 0, stored: 0, matches: 0 };
+    const EMPTY: &'static Self = &Pending { receipts: VecDeque::new(), bytes: 0, storing: 0, stored: 0, matches: 0 };
 
     fn empty() -> Self {
         Pending::default()
@@ -43,6 +45,8 @@ struct Receipt {
     qos: QoS,
     /// When the PUBLISH was read, by the worker's clock.
     read_us: u32,
+    /// Size of the message.
+    bytes: u32,
     /// Number of receivers that have not confirmed the message yet.
     outstanding: u16,
     /// The reason code to send, which is an error if any receiver has reported one.
@@ -82,12 +86,35 @@ impl Receipts {
     /// Adds a receipt that is complete when `outstanding` receivers (at least one) have confirmed the message. Returns
     /// its token.
     pub(crate) fn push_pending(&mut self, packet_id: u16, qos: QoS, outstanding: u16, read_us: u32) -> u64 {
-        self.push(Receipt { packet_id, qos, read_us, outstanding: outstanding.max(1), reason: 0, storing: false })
+        self.push(Receipt {
+            packet_id,
+            qos,
+            read_us,
+            bytes: 0,
+            outstanding: outstanding.max(1),
+            reason: 0,
+            storing: false,
+        })
     }
 
     /// Adds a receipt that is complete but has to wait for earlier ones.
     pub(crate) fn push_complete(&mut self, packet_id: u16, qos: QoS, reason: u8, read_us: u32) {
-        self.push(Receipt { packet_id, qos, read_us, outstanding: 0, reason, storing: false });
+        self.push(Receipt { packet_id, qos, read_us, bytes: 0, outstanding: 0, reason, storing: false });
+    }
+
+    /// The message of the last receipt has this size.
+    pub(crate) fn weigh(&mut self, bytes: usize) {
+        if let Some(pending) = self.pending.if_any()
+            && let Some(last) = pending.receipts.back_mut()
+        {
+            last.bytes = bytes as u32;
+            pending.bytes += bytes;
+        }
+    }
+
+    /// Whether more of these messages could be too much for a subscriber that is slower than their publisher.
+    pub(crate) fn are_large(&self) -> bool {
+        self.pending.bytes >= RECEIPTS_BYTES_MAX
     }
 
     /// Shards store the message of the last receipt.
@@ -139,7 +166,8 @@ impl Receipts {
     pub(crate) fn next_complete(&mut self) -> Option<Settled> {
         let pending = self.pending.if_any()?;
         let receipt = pending.receipts.front().filter(|receipt| receipt.outstanding == 0)?;
-        let Receipt { packet_id, qos, reason, read_us, .. } = *receipt;
+        let Receipt { packet_id, qos, reason, read_us, bytes, .. } = *receipt;
+        pending.bytes -= bytes as usize;
         pending.receipts.pop_front();
         self.first += 1;
         if pending.receipts.is_empty() && pending.matches < STORING_MATCHES_MAX / STORING_MIN {

@@ -124,7 +124,8 @@ impl Outgoing<'_> {
 
     /// What one delivery counts for [`crate::limits::TURN_WORK_MAX`].
     pub(super) fn work(&self) -> u64 {
-        1 + ((self.content.payload.bytes().len() + self.content.properties.bytes().len()) >> 12) as u64
+        let Content { topic, payload, properties, .. } = &self.content;
+        1 + ((topic.len() + payload.bytes().len() + properties.bytes().len()) >> 12) as u64
     }
 
     /// Whether the acknowledgement waits for a slow subscriber of this worker.
@@ -372,6 +373,12 @@ impl Connections {
             self.counters.messages_sent += 1;
         }
     }
+}
+
+/// What searching for a topic counts for in [`crate::limits::TURN_WORK_MAX`] because of its length. With an alias, a client sends a topic
+/// of 64 KiB in three bytes.
+pub(super) fn topic_work(topic: &str) -> u64 {
+    (topic.len() / 64) as u64
 }
 
 /// Whether so many messages wait for a client that its publishers must wait.

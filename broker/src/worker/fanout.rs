@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::connections::{Connections, Outgoing};
+use super::connections::{Connections, Outgoing, topic_work};
 use super::core::Core;
 use super::shared_subscriptions::{choice, deliver_to_member, for_member};
 use super::spans::receivers;
@@ -200,6 +200,7 @@ impl Core {
 
     /// Delivers one message. True if the sender in `awaits` must wait for a slow subscriber.
     fn forward_one(&mut self, message: Message, awaits: Option<AwaitsTaking>, now_ms: u64) -> bool {
+        self.connections.work += topic_work(&message.topic);
         if message.recipient.is_some() {
             return self.forward_to_member(message, awaits);
         }

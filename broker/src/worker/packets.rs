@@ -5,7 +5,7 @@ use std::cell::OnceCell;
 use bytes::Bytes;
 use smallvec::SmallVec;
 
-use super::connections::Outgoing;
+use super::connections::{Outgoing, topic_work};
 use super::core::Core;
 use super::exactly_once::acknowledgement;
 use super::fanout::FanoutResult;
@@ -172,6 +172,7 @@ impl Core {
         let (persistent, publisher_id) = (session.params.persistent, session.params.client_id.clone());
         let epoch = session.params.epoch;
         let version = session.params.version;
+        self.connections.work += topic_work(publish.topic);
         let permitted = self.may_publish(key, publish.topic);
         let author = match publish.retain {
             true => self.connections.get(key).and_then(|connection| connection.user.clone()),
@@ -246,6 +247,7 @@ impl Core {
             if awaited > 0 {
                 let read_us = self.connections.receipt_times.turn_us();
                 token = session.receipts.push_pending(publish.packet_id, publish.qos, awaited, read_us);
+                session.receipts.weigh(size(&publish));
                 let targets = fanout_result.beyond.as_ref().map(|(_, targets, _)| targets);
                 if targets.is_some_and(|targets| targets.iter().any(|to| matches!(to, RouteOwner::Shard(_)))) {
                     session.receipts.await_shards();
@@ -428,11 +430,16 @@ fn receipt_reason(reason: ReasonCode) -> ReasonString {
     why.into()
 }
 
+/// The size of a message whose topic alias is resolved.
+fn size(publish: &Publish<'_>) -> usize {
+    publish.topic.len() + publish.properties.raw().len() + publish.payload.len()
+}
+
 /// Whether a publish is refused while memory is scarce: one that is large, or that queues or the retained messages keep.
 fn takes_memory(pressure: Pressure, router: &mut Router, publish: &Publish<'_>) -> bool {
     let stored = |owner: &RouteOwner| matches!(owner, RouteOwner::Shard(_));
     pressure == Pressure::Hard
-        || publish.properties.raw().len() + publish.payload.len() >= MEMORY_LARGE_BYTES
+        || size(publish) >= MEMORY_LARGE_BYTES
         // One without a payload frees what its topic kept.
         || (publish.retain && !publish.payload.is_empty())
         || (publish.qos > QoS::AtMostOnce && router.find(publish.topic).targets(publish.qos).iter().any(stored))
@@ -468,5 +475,6 @@ fn permit(session: &Session, publish: &Publish<'_>, receive_maximum: usize) -> R
 pub(super) fn is_at_bound(session: &Session, receive_maximum: usize) -> bool {
     (session.params.version != Version::V5 && session.receipts.len() >= receive_maximum)
         || session.receipts.is_storing_much()
+        || session.receipts.are_large()
         || session.extras.exchanges.releasing() >= receive_maximum
 }

@@ -536,3 +536,46 @@ fn k13_a_client_that_reads_no_answers_is_disconnected() {
         assert!(rounds.start > 4, "a client may be some megabytes behind");
     });
 }
+
+/// PUBLISH packets for a topic of 65,000 bytes, which only the first one has: the others have its alias.
+fn aliased(qos: QoS, count: u16) -> Vec<u8> {
+    let (long, mut bytes) = (format!("x/{}", "t".repeat(65_000)), Vec::new());
+    let alias = PropertiesBuilder::new().int(PropertyId::TopicAlias, 1);
+    for number in 1..=count {
+        let (topic, properties) = (if number == 1 { long.as_str() } else { "" }, alias.properties());
+        let packet_id = if qos == QoS::AtMostOnce { 0 } else { number };
+        Packet::Publish(Publish { dup: false, qos, retain: false, topic, packet_id, properties, payload: b"" })
+            .encode(Version::V5, &mut bytes);
+    }
+    bytes
+}
+
+#[test]
+fn k13_a_burst_of_large_messages_costs_a_subscriber_that_reads_nothing() {
+    run_test(async {
+        let node = Node::with_limits(1, ClientLimits { in_flight_max: 4, ..ClientLimits::default() });
+        let mut subscriber = node.connect(0, Version::V5, "subscriber").await;
+        subscriber.subscribe("x/#", QoS::AtLeastOnce, 1).await;
+        let mut publisher = node.connect(0, Version::V5, "publisher").await;
+        publisher.send_bytes(&aliased(QoS::AtLeastOnce, 400)).await;
+        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+        for _ in 0..400 {
+            let (packet_id, _) = subscriber.expect_publish().await;
+            subscriber.send(puback(packet_id)).await;
+        }
+    });
+}
+
+#[test]
+fn k13_long_topics_behind_an_alias_let_others_have_their_turn() {
+    run_test(async {
+        let node = Node::start(1);
+        let mut publisher = node.connect(0, Version::V5, "publisher").await;
+        publisher.send_bytes(&aliased(QoS::AtMostOnce, 300)).await;
+        let mut received = 0;
+        while received < 300 {
+            let before = std::mem::replace(&mut received, node.counters(0).await.messages_received);
+            assert!(received - before < 100, "{} in one go", received - before);
+        }
+    });
+}
