@@ -70,6 +70,9 @@ pub const STORING_MATCHES_MAX: u32 = 1024;
 /// Bytes of one client's messages that wait for their acknowledgement: half of what may wait for a slow subscriber by default. At the
 /// limit, the client is not read until one is acknowledged.
 pub const RECEIPTS_BYTES_MAX: usize = 8 << 20;
+/// Bytes of messages of shared subscriptions that a worker keeps until one client acknowledges them. At the limit, further messages wait
+/// as if the client's Receive Maximum were reached.
+pub const LEASED_BYTES_MAX: usize = 16 << 20;
 /// So many messages are on their way to shards at first, and one more after each answer.
 pub const STORING_MIN: u32 = 32;
 /// What each packet counts for there, however little it asks for.

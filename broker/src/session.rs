@@ -251,13 +251,18 @@ impl Session {
         match qos {
             QoS::AtMostOnce => Admission::Send(None),
             QoS::AtLeastOnce | QoS::ExactlyOnce => {
-                if self.window.has_room(self.params.receive_maximum) {
+                if self.may_have_more_in_flight() {
                     Admission::Send(Some(self.window.send(qos)))
                 } else {
                     Admission::Wait
                 }
             }
         }
+    }
+
+    fn may_have_more_in_flight(&self) -> bool {
+        self.window.has_room(self.params.receive_maximum)
+            && self.extras.leased.as_ref().is_none_or(|leased| !leased.is_full())
     }
 
     /// Stores a message until it can be sent; returns the number of messages that were dropped for it, possibly
@@ -271,8 +276,8 @@ impl Session {
         if self.is_held() {
             return None;
         }
+        let room = self.may_have_more_in_flight();
         let backlog = self.backlog.as_mut()?;
-        let room = self.window.has_room(self.params.receive_maximum);
         let Some(next) = backlog.pop(room) else {
             if backlog.is_empty() {
                 self.backlog = None;
@@ -325,7 +330,7 @@ impl Session {
 
     /// Whether a waiting message can be sent as soon as the connection's output has room.
     pub(crate) fn may_send_waiting(&self) -> bool {
-        let room = self.window.has_room(self.params.receive_maximum);
+        let room = self.may_have_more_in_flight();
         !self.is_held() && self.backlog.as_ref().is_some_and(|backlog| backlog.has_next(room))
     }
 

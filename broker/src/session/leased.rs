@@ -3,12 +3,16 @@
 
 use std::collections::VecDeque;
 
+use crate::limits::LEASED_BYTES_MAX;
 use crate::message::Message;
 use crate::shared_subscription::MessageLease;
 
 /// The messages, in the order in which they were sent.
 #[derive(Debug, Default)]
-pub(super) struct Leased(VecDeque<SentMessage>);
+pub(super) struct Leased {
+    sent: VecDeque<SentMessage>,
+    bytes: usize,
+}
 
 #[derive(Debug)]
 struct SentMessage {
@@ -20,23 +24,31 @@ struct SentMessage {
 impl Leased {
     /// A message was sent.
     pub(super) fn put(&mut self, packet_id: u16, message: Message, lease: Option<MessageLease>) {
-        self.0.push_back(SentMessage { packet_id, message, lease });
+        self.bytes += message.size();
+        self.sent.push_back(SentMessage { packet_id, message, lease });
     }
 
     /// A message was acknowledged. Returns its lease, if it has one.
     pub(super) fn remove(&mut self, packet_id: u16) -> Option<MessageLease> {
         // Usually it is the first.
-        let at = self.0.iter().position(|sent| sent.packet_id == packet_id)?;
-        self.0.remove(at)?.lease
+        let at = self.sent.iter().position(|sent| sent.packet_id == packet_id)?;
+        let SentMessage { message, lease, .. } = self.sent.remove(at)?;
+        self.bytes -= message.size();
+        lease
+    }
+
+    /// Whether they are as large as they may be.
+    pub(super) fn is_full(&self) -> bool {
+        self.bytes >= LEASED_BYTES_MAX
     }
 
     /// Whether there are none.
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.sent.is_empty()
     }
 
     /// Returns all messages.
     pub(super) fn into_messages(self) -> Vec<(Message, Option<MessageLease>)> {
-        self.0.into_iter().map(|sent| (sent.message, sent.lease)).collect()
+        self.sent.into_iter().map(|sent| (sent.message, sent.lease)).collect()
     }
 }

@@ -579,3 +579,19 @@ fn k13_long_topics_behind_an_alias_let_others_have_their_turn() {
         }
     });
 }
+
+#[test]
+fn k13_a_member_that_reads_and_acknowledges_nothing_is_kept_only_so_much() {
+    run_test(async {
+        let node = Node::start(1);
+        let mut member = node.connect(0, Version::V5, "member").await;
+        member.subscribe("$share/g/x/#", QoS::AtLeastOnce, 1).await;
+        let mut publisher = node.connect(0, Version::V5, "publisher").await;
+        publisher.send_bytes(&aliased(QoS::AtLeastOnce, 400)).await;
+        let mut read = 0;
+        while member.receive().await[0] != 0xe0 {
+            read += 1;
+            assert!(read <= crate::limits::LEASED_BYTES_MAX / 65_000 + 1, "it is sent ever more");
+        }
+    });
+}
