@@ -440,12 +440,13 @@ pub const SHARING_SESSIONS_PER_LOOK_MAX: usize = 4096;
 /// Messages of shared subscriptions that are redistributed at a time.
 pub const REDISTRIBUTED_MAX: usize = 256;
 
-/// Passwords that wait to be checked. At the limit, CONNECT is refused: 0x89 Server busy.
+/// Passwords that wait to be checked. One address (for IPv6, one /64 network) may have no more than it leaves to others. At the limit,
+/// CONNECT is refused: 0x89 Server busy.
 pub const CHECK_QUEUE_MAX: usize = 4096;
 /// Bytes of the waiting CONNECTs; same policy.
 pub const CHECK_QUEUE_BYTES_MAX: usize = 32 << 20;
-/// Waiting passwords from one address (for IPv6, from one /64 network); same policy.
-pub const CHECK_PENDING_PER_ADDRESS_MAX: usize = 2048;
+/// Bytes of a user name by which its waiting and wrong passwords are counted.
+pub const CHECK_NAME_BYTES_MAX: usize = 256;
 /// Waiting passwords of one user name; same policy.
 pub const CHECK_PENDING_PER_USER_MAX: usize = 64;
 /// How long a client waits for its password to be checked before it is refused: 0x89 Server busy.

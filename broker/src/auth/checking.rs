@@ -19,8 +19,8 @@ use super::server::Question;
 use super::tokens::{self, Login};
 use crate::limits::{
     CHECK_DELAY_MAX, CHECK_DELAY_MIN, CHECK_FAILURES_FREE, CHECK_FAILURES_KNOWN_MAX, CHECK_FAILURES_REMEMBERED,
-    CHECK_PENDING_PER_ADDRESS_MAX, CHECK_PENDING_PER_USER_MAX, CHECK_QUEUE_BYTES_MAX, CHECK_QUEUE_MAX,
-    CHECKED_REMEMBERED, CHECKED_REMEMBERED_MAX,
+    CHECK_NAME_BYTES_MAX, CHECK_PENDING_PER_USER_MAX, CHECK_QUEUE_BYTES_MAX, CHECK_QUEUE_MAX, CHECKED_REMEMBERED,
+    CHECKED_REMEMBERED_MAX,
 };
 
 /// The result of asking for a check.
@@ -75,8 +75,12 @@ struct Check {
 
 type Tag = [u8; 32];
 
-/// Address (`None` for this process) and claimed user name.
+/// Address (`None` for this process) and the beginning of the claimed user name.
 type ClientKey = (Option<IpAddr>, Box<str>);
+
+fn client_key(peer: Option<IpAddr>, user: &str) -> ClientKey {
+    (peer.map(client_network), user[..user.floor_char_boundary(CHECK_NAME_BYTES_MAX)].into())
+}
 
 struct Remembered {
     /// `None` if the system has provided no key; then no correct password is remembered.
@@ -125,12 +129,13 @@ impl PasswordChecker {
             return Checked::Right;
         }
         let check = Check { proofs, password: password.to_vec(), tag };
-        self.enqueue(peer, user, Some(check), bytes + password.len(), now)
+        // Both are in the CONNECT, which waits, and in the check.
+        self.enqueue(peer, user, Some(check), bytes + 2 * (user.len() + password.len()), now)
     }
 
     /// Asks for a turn to authenticate a user in another way. [`Checked::Right`] means now.
     pub fn turn(&self, peer: Option<IpAddr>, user: &str, bytes: usize, now: Instant) -> Checked {
-        let client = (peer.map(client_network), user.into());
+        let client = client_key(peer, user);
         if lock(&self.shared.queue).failures.may_try_at(&client, now) <= now {
             return Checked::Right;
         }
@@ -139,7 +144,7 @@ impl PasswordChecker {
 
     /// Records that the authentication of a user has failed without a check here.
     pub fn note_failure(&self, peer: Option<IpAddr>, user: &str, now: Instant) {
-        lock(&self.shared.queue).failures.add((peer.map(client_network), user.into()), now);
+        lock(&self.shared.queue).failures.add(client_key(peer, user), now);
     }
 
     fn enqueue(&self, peer: Option<IpAddr>, user: &str, check: Option<Check>, bytes: usize, now: Instant) -> Checked {
@@ -147,7 +152,7 @@ impl PasswordChecker {
             return Checked::Busy;
         }
         let (answer, wait) = oneshot::channel();
-        let job = Job { client: (peer.map(client_network), user.into()), check, bytes, answer };
+        let job = Job { client: client_key(peer, user), check, bytes, answer };
         if !lock(&self.shared.queue).put(job, now) {
             return Checked::Busy;
         }
@@ -224,8 +229,9 @@ struct Queue {
     turns: VecDeque<Option<IpAddr>>,
     /// Jobs that are delayed because of earlier wrong passwords.
     delayed: BTreeMap<(Instant, u64), Job>,
-    /// Number of waiting jobs for each address and for each user.
+    /// Number of waiting jobs for each address and for each user, and their bytes for each address.
     per_address: BTreeMap<Option<IpAddr>, usize>,
+    bytes_per_address: BTreeMap<Option<IpAddr>, usize>,
     per_client: BTreeMap<ClientKey, usize>,
     bytes: usize,
     count: usize,
@@ -246,9 +252,10 @@ impl Queue {
             self.per_address.get(&job.client.0).copied().unwrap_or_default(),
             self.per_client.get(&job.client).copied().unwrap_or_default(),
         );
-        let is_full = self.count >= CHECK_QUEUE_MAX
-            || self.bytes + job.bytes > CHECK_QUEUE_BYTES_MAX
-            || (job.client.0.is_some() && of_address >= CHECK_PENDING_PER_ADDRESS_MAX)
+        let bytes_of_address = self.bytes_per_address.get(&job.client.0).copied().unwrap_or_default();
+        // An address may have no more than it leaves to others.
+        let is_full = self.count + of_address >= CHECK_QUEUE_MAX
+            || self.bytes + job.bytes + bytes_of_address > CHECK_QUEUE_BYTES_MAX
             || of_client >= CHECK_PENDING_PER_USER_MAX;
         if is_full {
             return false;
@@ -256,6 +263,7 @@ impl Queue {
         self.count += 1;
         self.bytes += job.bytes;
         *self.per_address.entry(job.client.0).or_default() += 1;
+        *self.bytes_per_address.entry(job.client.0).or_default() += job.bytes;
         *self.per_client.entry(job.client.clone()).or_default() += 1;
         let at = self.failures.may_try_at(&job.client, now);
         if at > now {
@@ -303,8 +311,9 @@ impl Queue {
         }
         self.count -= 1;
         self.bytes -= job.bytes;
-        count_down(&mut self.per_address, &job.client.0);
-        count_down(&mut self.per_client, &job.client);
+        count_down(&mut self.per_address, &job.client.0, 1);
+        count_down(&mut self.bytes_per_address, &job.client.0, job.bytes);
+        count_down(&mut self.per_client, &job.client, 1);
         Some(job)
     }
 
@@ -314,9 +323,9 @@ impl Queue {
     }
 }
 
-fn count_down<K: Ord>(counts: &mut BTreeMap<K, usize>, key: &K) {
+fn count_down<K: Ord>(counts: &mut BTreeMap<K, usize>, key: &K, by: usize) {
     if let Some(count) = counts.get_mut(key) {
-        *count -= 1;
+        *count -= by;
         if *count == 0 {
             counts.remove(key);
         }
@@ -398,7 +407,7 @@ impl Remembered {
 }
 
 /// Groups addresses: an IPv6 /64 network usually belongs to one customer.
-fn client_network(address: IpAddr) -> IpAddr {
+pub(crate) fn client_network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => {
             let bits = address.to_bits() & !u128::from(u64::MAX);
@@ -471,6 +480,26 @@ mod tests {
         let (mut large, _) = job(None, "large");
         large.bytes = CHECK_QUEUE_BYTES_MAX;
         assert!(!queue.put(large, now));
+    }
+
+    #[test]
+    fn k13_addresses_that_take_all_they_can_get_leave_room_for_another() {
+        for bytes in [1, 256 << 10] {
+            let (mut queue, now) = (Queue::default(), Instant::now());
+            for address in ["192.0.2.1", "192.0.2.2", "192.0.2.3"] {
+                let of_user = |number: u32| Job { bytes, ..job(Some(address), &number.to_string()).0 };
+                assert!((0..).take_while(|number| queue.put(of_user(*number), now)).count() > 10);
+            }
+            assert!(queue.put(Job { bytes, ..job(Some("192.0.2.4"), "ann").0 }, now));
+        }
+    }
+
+    #[test]
+    fn k13_little_is_remembered_of_a_long_user_name() {
+        let checker = PasswordChecker::idle();
+        checker.note_failure(None, &format!("x{}", "ä".repeat(30_000)), Instant::now());
+        let queue = lock(&checker.shared.queue);
+        assert_eq!(queue.failures.newer.keys().map(|(_, user)| user.len()).sum::<usize>(), CHECK_NAME_BYTES_MAX - 1);
     }
 
     #[test]
