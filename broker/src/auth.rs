@@ -19,6 +19,7 @@ use tokio::sync::watch;
 
 pub use acl::{Acl, AclError, Client, Granted};
 pub use authenticate::{AuthResult, Claim, exchange};
+pub(crate) use checking::client_network;
 pub use checking::{Checked, PasswordChecker, Verdict};
 pub use passwords::{PasswordError, Passwords, Proofs, Verifier, hash_password};
 pub use scram::{Exchange, METHOD as SCRAM_METHOD, ScramError, ScramVerifier};

@@ -482,7 +482,8 @@ pub const TOKEN_RULES_MAX: usize = 64;
 pub const TOKEN_USER_BYTES_MAX: usize = 256;
 /// How long a server may take to send the keys of an issuer.
 pub const TOKEN_KEYS_PATIENCE: std::time::Duration = std::time::Duration::from_secs(10);
-/// Requests to the login server at the same time. Beyond it, a login is treated as if the server did not answer.
+/// Requests to the login server at the same time. One address may have no more than it leaves to others. Beyond it, CONNECT is
+/// refused: 0x88 Server unavailable.
 pub const LOGIN_QUESTIONS_MAX: usize = 256;
 /// Bytes of an answer of the login server; same policy.
 pub const LOGIN_ANSWER_BYTES_MAX: usize = 16 << 10;

@@ -4,10 +4,13 @@
 //! Answers are remembered for a while, under a keyed hash of what was asked. Deliberately absent: which logins need an answer (`auth`).
 
 use std::collections::{BTreeMap, VecDeque};
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
+use arc_swap::ArcSwap;
 use aws_lc_rs::{hmac, rand};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -17,10 +20,11 @@ use hyper::{Request, StatusCode};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::runtime::Handle;
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use crate::auth::{Answer, AskLogin, Granted, Login, LoginServer, LoginServerSettings, Question, Verdict};
+use crate::auth::{
+    Answer, AskLogin, Granted, Login, LoginServer, LoginServerSettings, Question, Verdict, client_network,
+};
 use crate::http_client::HttpClient;
 use crate::limits::{LOGIN_ANSWER_BYTES_MAX, LOGIN_ANSWERS_BYTES_MAX, LOGIN_QUESTIONS_MAX};
 use crate::log_rate::LogRate;
@@ -35,10 +39,11 @@ pub(crate) fn connect(settings: LoginServerSettings) -> Result<Arc<LoginServer>>
     let mut secret = [0; 32];
     rand::fill(&mut secret).map_err(|_| anyhow::anyhow!("the system has no random numbers"))?;
     let shared = Shared {
-        client: HttpClient::new(settings.ca_file.as_deref())?,
+        client: ArcSwap::from_pointee(HttpClient::new(settings.ca_file.as_deref())?),
         key: hmac::Key::new(hmac::HMAC_SHA256, &secret),
         known: Mutex::default(),
-        places: Semaphore::new(LOGIN_QUESTIONS_MAX),
+        places: Mutex::default(),
+        is_failing: AtomicBool::new(false),
         log_rate: Mutex::default(),
         settings: settings.clone(),
     };
@@ -58,16 +63,43 @@ impl AskLogin for Asker {
         let shared = self.shared.clone();
         runtime.spawn(async move { answer(shared.decide(&question).await) });
     }
+
+    fn reload(&self) -> Result<()> {
+        if let Some(ca_file) = &self.shared.settings.ca_file {
+            self.shared.client.store(Arc::new(HttpClient::new(Some(ca_file))?));
+        }
+        Ok(())
+    }
 }
 
 struct Shared {
     settings: LoginServerSettings,
-    client: HttpClient,
+    client: ArcSwap<HttpClient>,
     key: hmac::Key,
     known: Mutex<Known>,
-    /// Limits the requests at the same time.
-    places: Semaphore,
+    places: Mutex<Places>,
+    /// The last request has got no decision.
+    is_failing: AtomicBool,
     log_rate: Mutex<LogRate>,
+}
+
+/// The addresses of the clients whose requests wait for an answer, one for each request.
+#[derive(Default)]
+struct Places(Vec<Option<IpAddr>>);
+
+impl Places {
+    /// False if the address would have more than it leaves to others.
+    fn take(&mut self, address: Option<IpAddr>) -> bool {
+        let has_room = self.0.len() + self.0.iter().filter(|other| **other == address).count() < LOGIN_QUESTIONS_MAX;
+        self.0.extend(has_room.then_some(address));
+        has_room
+    }
+
+    fn give_back(&mut self, address: Option<IpAddr>) {
+        if let Some(at) = self.0.iter().position(|other| *other == address) {
+            self.0.swap_remove(at);
+        }
+    }
 }
 
 /// The server's answer.
@@ -89,9 +121,14 @@ impl Shared {
         if let Some(login) = lock(&self.known).get(&tag, Some(self.settings.remembered)) {
             return Verdict::Login(Box::new(login));
         }
-        let asked = match self.places.try_acquire() {
-            Ok(_place) => self.request(question).await,
-            Err(_) => Err(anyhow::anyhow!("{LOGIN_QUESTIONS_MAX} requests wait for an answer")),
+        let network = question.address.map(client_network);
+        let asked = if lock(&self.places).take(network) {
+            let asked = self.request(question).await;
+            lock(&self.places).give_back(network);
+            self.is_failing.store(asked.is_err(), Ordering::Relaxed);
+            asked
+        } else {
+            Err(anyhow::anyhow!("too many requests wait for an answer, of all clients or of this address"))
         };
         match asked {
             Ok((Some(login), bytes)) => {
@@ -107,7 +144,9 @@ impl Shared {
                     let (url, error) = (&self.settings.url, format!("{error:#}"));
                     tracing::warn!(url, error, left_out, "the login server does not decide");
                 }
-                let known = lock(&self.known).get(&tag, None).filter(|_| self.settings.allows_known);
+                // A client can take all places itself, so that alone is no failure of the server.
+                let allows_known = self.settings.allows_known && self.is_failing.load(Ordering::Relaxed);
+                let known = lock(&self.known).get(&tag, None).filter(|_| allows_known);
                 known.map_or(Verdict::Unavailable, |login| Verdict::Login(Box::new(login)))
             }
         }
@@ -129,7 +168,8 @@ impl Shared {
             request = request.header("authorization", format!("Bearer {token}"));
         }
         let request = request.body(Full::new(Bytes::from(body.to_string())))?;
-        let (status, answer) = self.client.send(request, LOGIN_ANSWER_BYTES_MAX, self.settings.patience).await?;
+        let (status, answer) =
+            self.client.load_full().send(request, LOGIN_ANSWER_BYTES_MAX, self.settings.patience).await?;
         if status != StatusCode::OK {
             bail!("the answer is {status}; to refuse a client, answer 200 with {{\"allow\": false}}");
         }
@@ -265,5 +305,14 @@ mod tests {
         assert!(known.get(&[0; 32], None).is_none());
         (0..=255).for_each(|number| known.forget(&[number; 32]));
         assert_eq!(known.bytes, 0);
+    }
+
+    #[test]
+    fn k13_an_address_leaves_places_to_others() {
+        let (mut places, address) = (Places::default(), |last: u8| Some(IpAddr::from([192, 0, 2, last])));
+        let taken = [1, 2, 3].map(|last| (0..).take_while(|_| places.take(address(last))).count());
+        assert_eq!(taken, [2, 4, 8].map(|part| LOGIN_QUESTIONS_MAX / part));
+        places.give_back(address(3));
+        assert!(places.take(address(3)));
     }
 }

@@ -219,7 +219,10 @@ impl Reloader {
         policy.issuers = issuers.collect();
         if let Some(settings) = &self.config.login_server {
             let known = before.server.as_ref().filter(|known| known.settings == *settings).cloned();
-            let server = known.map_or_else(|| login_server::connect(settings.clone()), Ok);
+            let server = match known {
+                Some(known) => known.asker.reload().map(|()| known),
+                None => login_server::connect(settings.clone()),
+            };
             policy.server = server.as_ref().ok().cloned().or(before.server.clone());
             report.note("auth.http".to_owned(), server);
         }
@@ -376,6 +379,7 @@ impl Reloader {
         let texts: Vec<PathBuf> = texts.flat_map(|path| text::files(path).unwrap_or_default()).collect();
         let mut files: BTreeSet<&PathBuf> = texts.iter().collect();
         files.extend(&self.run.config);
+        files.extend(config.login_server.iter().flat_map(|server| &server.ca_file));
         files.extend(config.jwt.iter().filter_map(|settings| match &settings.keys {
             KeySource::File(path) => Some(path),
             KeySource::Url { .. } => None,

@@ -51,6 +51,12 @@ pub type Answer = Box<dyn FnOnce(Verdict) + Send>;
 pub trait AskLogin: Send + Sync {
     /// Gives the decision to `answer`, once, soon, and from any thread.
     fn ask(&self, question: Question, answer: Answer);
+
+    /// Reads the authorities of the server's certificate again.
+    ///
+    /// # Errors
+    /// If they cannot be read; the previous ones stay in use.
+    fn reload(&self) -> anyhow::Result<()>;
 }
 
 /// The server with its settings.
