@@ -15,17 +15,16 @@ use std::fmt;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use rustls::ServerConfig;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::config::{Listen, Network, UserFrom};
+use crate::config::{Listen, ListenTls, Network, UserFrom};
 use crate::limits::{ACCEPT_RETRY_MS, LISTEN_BACKLOG};
 use crate::log_rate::LogRate;
 use crate::rate::{SendRate, Sent};
@@ -76,24 +75,27 @@ pub struct ListenerState {
 
 /// The certificates in force.
 pub struct Certificates {
-    config: ArcSwap<ServerConfig>,
-    expires_at: AtomicI64,
+    loaded: ArcSwap<tls::Loaded>,
 }
 
 impl Certificates {
     fn new(loaded: tls::Loaded) -> Certificates {
-        Certificates { config: ArcSwap::new(loaded.config), expires_at: AtomicI64::new(loaded.expires_at) }
+        Certificates { loaded: ArcSwap::from_pointee(loaded) }
     }
 
-    /// Has new connections see others.
-    pub fn replace(&self, loaded: tls::Loaded) {
-        self.config.store(loaded.config);
-        self.expires_at.store(loaded.expires_at, Ordering::Relaxed);
+    /// Reads the files again, for new connections.
+    ///
+    /// # Errors
+    /// Names the first file that cannot be used. What it had stays in use, and the other files are in force all the same.
+    pub fn reload(&self, files: &ListenTls) -> anyhow::Result<()> {
+        let mut errors = Vec::new();
+        self.loaded.store(Arc::new(tls::reload(files, &self.loaded.load(), &mut errors)?));
+        errors.into_iter().next().map_or(Ok(()), Err)
     }
 
     /// When the first of them expires, in seconds since 1970.
     pub fn expires_at(&self) -> i64 {
-        self.expires_at.load(Ordering::Relaxed)
+        self.loaded.load().expires_at
     }
 }
 

@@ -27,7 +27,7 @@ use crate::auth::{Acl, Issuer, IssuerSettings, KeySet, KeySource, Passwords, Pol
 use crate::cli::Run;
 use crate::config::{Admin, Config, Listen, ListenTls};
 use crate::limits::{ClientLimits, TOKEN_KEYS_BYTES_MAX};
-use crate::listener::{ListenerState, tls};
+use crate::listener::ListenerState;
 use crate::login_server;
 use crate::storage::Place;
 
@@ -174,8 +174,7 @@ impl Reloader {
         for (listen, listener_state) in self.config.listeners.iter().zip(&self.listener_states) {
             if let (Some(files), Some(certificates)) = (&listen.tls, &listener_state.tls) {
                 let what = format!("certificates of {}", listen.url);
-                let loaded = tls::load(files).map(|loaded| certificates.replace(loaded));
-                report.note(what, loaded);
+                report.note(what, certificates.reload(files));
             }
         }
         let (limits, strategy) = (self.config.limits.clone(), self.config.shared_subscriptions);

@@ -100,5 +100,5 @@ async fn encrypt(
     let (reader, writer) = socket.split();
     let first_bytes = tokio::io::join(reader.take(TLS_HELLO_BYTES_MAX), writer);
     let StartHandshake { accepted, .. } = LazyConfigAcceptor::new(Acceptor::default(), first_bytes).await?;
-    StartHandshake::from_parts(accepted, socket).into_stream(certificates.config.load_full()).await
+    StartHandshake::from_parts(accepted, socket).into_stream(certificates.loaded.load_full().config.clone()).await
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, ensure};
 use rustls::ServerConfig;
 use rustls::client::verify_server_name;
+use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ClientHello, ParsedCertificate, ResolvesServerCert, WebPkiClientVerifier};
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::ServerName;
@@ -22,6 +23,8 @@ pub struct Loaded {
     pub config: Arc<ServerConfig>,
     /// When the first of the certificates expires, in seconds since 1970.
     pub expires_at: i64,
+    verifier: Arc<dyn ClientCertVerifier>,
+    keys: Vec<Arc<CertifiedKey>>,
 }
 
 /// Reads and checks the files.
@@ -29,33 +32,46 @@ pub struct Loaded {
 /// # Errors
 /// If a file cannot be read or used; the error names it.
 pub fn load(tls: &ListenTls) -> Result<Loaded> {
+    assemble(tls, verifier(tls)?, keys(tls).collect::<Result<_>>()?)
+}
+
+/// Reads the files again. The authorities of clients and each certificate are independent: one that cannot be used stays as in `last`,
+/// and its error is added to `errors`.
+pub(super) fn reload(tls: &ListenTls, last: &Loaded, errors: &mut Vec<anyhow::Error>) -> Result<Loaded> {
+    let verifier = verifier(tls).map_err(|error| errors.push(error)).unwrap_or_else(|()| last.verifier.clone());
+    let keys = keys(tls).enumerate().filter_map(|(index, key)| {
+        key.map_err(|error| errors.push(error)).ok().or_else(|| last.keys.get(index).cloned())
+    });
+    assemble(tls, verifier, keys.collect())
+}
+
+fn verifier(tls: &ListenTls) -> Result<Arc<dyn ClientCertVerifier>> {
+    let Some(path) = &tls.client_ca_file else { return Ok(WebPkiClientVerifier::no_client_auth()) };
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(pem::authorities(path)?), provider);
+    let verifier = match tls.client_certificates {
+        ClientCertificates::Required => verifier,
+        ClientCertificates::Optional => verifier.allow_unauthenticated(),
+    };
+    verifier.build().with_context(|| format!("no usable CA in {}", path.display()))
+}
+
+fn keys(tls: &ListenTls) -> impl Iterator<Item = Result<Arc<CertifiedKey>>> {
+    tls.certificates.iter().map(|files| pem::certified_key(&files.cert_file, &files.key_file).map(Arc::new))
+}
+
+fn assemble(tls: &ListenTls, verifier: Arc<dyn ClientCertVerifier>, keys: Vec<Arc<CertifiedKey>>) -> Result<Loaded> {
+    ensure!(!keys.is_empty(), "no certificate is given");
     let versions: &[_] = match tls.min_version {
         TlsVersion::V1_2 => &[&rustls::version::TLS13, &rustls::version::TLS12],
         TlsVersion::V1_3 => &[&rustls::version::TLS13],
     };
-    let builder = ServerConfig::builder_with_provider(provider.clone()).with_protocol_versions(versions)?;
-    let builder = match &tls.client_ca_file {
-        None => builder.with_no_client_auth(),
-        Some(path) => {
-            let roots = pem::authorities(path)?;
-            let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider.clone());
-            let verifier = match tls.client_certificates {
-                ClientCertificates::Required => verifier,
-                ClientCertificates::Optional => verifier.allow_unauthenticated(),
-            };
-            let verifier = verifier.build().with_context(|| format!("no usable CA in {}", path.display()))?;
-            builder.with_client_cert_verifier(verifier)
-        }
-    };
-    let mut keys = Vec::new();
-    for files in &tls.certificates {
-        let key = pem::certified_key(&files.cert_file, &files.key_file)?;
-        keys.push(Arc::new(key));
-    }
-    ensure!(!keys.is_empty(), "no certificate is given");
+    let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
+        .with_protocol_versions(versions)?
+        .with_client_cert_verifier(verifier.clone())
+        .with_cert_resolver(Arc::new(ByName { keys: keys.clone() }));
     let expires_at = keys.iter().filter_map(|key| expires_at(key.cert.first()?)).min().unwrap_or_default();
-    Ok(Loaded { config: Arc::new(builder.with_cert_resolver(Arc::new(ByName { keys }))), expires_at })
+    Ok(Loaded { config: Arc::new(config), expires_at, verifier, keys })
 }
 
 fn expires_at(certificate: &[u8]) -> Option<i64> {
@@ -112,9 +128,11 @@ fn user_of(certificate: &[u8], from: UserFrom) -> Option<Arc<str>> {
 
 #[cfg(test)]
 mod tests {
+    use mqtt_test_support::authority::Authority;
     use rcgen::{CertificateParams, DnType, KeyPair};
 
     use super::*;
+    use crate::config::CertificateFiles;
 
     #[test]
     fn a_certificate_names_its_user() {
@@ -126,5 +144,33 @@ mod tests {
         assert_eq!(of(UserFrom::AlternativeName).as_deref(), Some("sensor.example"));
         assert_eq!(of(UserFrom::Nothing), None);
         assert_eq!(user_of(b"no certificate", UserFrom::CommonName), None);
+    }
+
+    #[test]
+    fn a_broken_file_keeps_no_other_from_being_renewed() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = |name: &str| folder.path().join(name);
+        let renew = |name: &str| {
+            let authority = Authority::new(folder.path(), "ca");
+            authority.sign(name, &["localhost"]);
+        };
+        ["a", "b"].into_iter().for_each(renew);
+        let files =
+            |name| CertificateFiles { cert_file: path(&format!("{name}.crt")), key_file: path(&format!("{name}.key")) };
+        let tls = ListenTls {
+            certificates: vec![files("a"), files("b")],
+            min_version: TlsVersion::V1_2,
+            client_ca_file: Some(path("ca.crt")),
+            client_certificates: ClientCertificates::Required,
+            user_from: UserFrom::Nothing,
+        };
+        let before = load(&tls).unwrap();
+        renew("b");
+        std::fs::write(path("a.key"), "no key").unwrap();
+        let mut errors = Vec::new();
+        let after = reload(&tls, &before, &mut errors).unwrap();
+        assert!(matches!(&errors[..], [error] if error.to_string().contains("a.key")), "{errors:?}");
+        assert_eq!([0, 1].map(|index| after.keys[index].cert == before.keys[index].cert), [true, false]);
+        assert!(!Arc::ptr_eq(&after.verifier, &before.verifier));
     }
 }
