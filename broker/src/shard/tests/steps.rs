@@ -283,12 +283,30 @@ proptest! {
                 stepping.finish_turn(&mut stepped);
             }
             prop_assert_eq!(effects, stepped);
-            for queue in whole.sessions.values().map(|session| &session.durable.queue) {
-                for number in 0..queue.next() + 2 {
-                    prop_assert_eq!(queue.count_below(number), (0..number).filter(|n| queue.contains(*n)).count());
-                }
-            }
         }
         prop_assert_eq!(whole.snapshot().to_bytes(), stepping.snapshot().to_bytes());
+    }
+
+    #[test]
+    fn the_messages_below_a_number_are_counted_whatever_was_acknowledged_or_dropped(
+        steps in prop::collection::vec(prop::option::of(1..30_u64), 1..60),
+    ) {
+        let mut given = Given::default();
+        let (epoch, _) = given.open(NODE_A, durable("c", 1));
+        given.subscribe("c", epoch, "t", QoS::AtLeastOnce);
+        (0..10).for_each(|_| _ = given.publish("t", "x"));
+        for step in steps {
+            match step {
+                Some(number) if number % 5 == 0 => {
+                    given.shard.sessions.get_mut("c").unwrap().durable.queue.take_oldest(number, 0);
+                }
+                Some(number) => _ = given.say(NODE_A, ack("c", epoch, vec![Ack::Done(number)])),
+                None => _ = given.publish("t", "x"),
+            }
+            let queue = &given.shard.sessions.get("c").unwrap().durable.queue;
+            for number in 0..queue.next() + 2 {
+                prop_assert_eq!(queue.count_below(number), (0..number).filter(|below| queue.contains(*below)).count());
+            }
+        }
     }
 }

@@ -571,12 +571,17 @@ fn k13_long_topics_behind_an_alias_let_others_have_their_turn() {
     run_test(async {
         let node = Node::start(1);
         let mut publisher = node.connect(0, Version::V5, "publisher").await;
-        publisher.send_bytes(&aliased(QoS::AtMostOnce, 300)).await;
-        let mut received = 0;
-        while received < 300 {
-            let before = std::mem::replace(&mut received, node.counters(0).await.messages_received);
-            assert!(received - before < 100, "{} in one go", received - before);
-        }
+        let mut other = node.connect(0, Version::V5, "other").await;
+        other.subscribe("end", QoS::AtMostOnce, 0).await;
+        let first = aliased(QoS::AtMostOnce, 1);
+        publisher.send_bytes(&first).await;
+        publisher.expect_nothing().await;
+        let mut flood = aliased(QoS::AtMostOnce, 300).split_off(first.len());
+        publish(QoS::AtMostOnce, 0, "end", "").encode(Version::V5, &mut flood);
+        publisher.send_bytes(&flood).await;
+        other.send(Packet::PingReq).await;
+        other.expect(Packet::PingResp).await;
+        other.expect_payload("").await;
     });
 }
 
@@ -587,11 +592,14 @@ fn k13_a_member_that_reads_and_acknowledges_nothing_is_kept_only_so_much() {
         let mut member = node.connect(0, Version::V5, "member").await;
         member.subscribe("$share/g/x/#", QoS::AtLeastOnce, 1).await;
         let mut publisher = node.connect(0, Version::V5, "publisher").await;
-        publisher.send_bytes(&aliased(QoS::AtLeastOnce, 400)).await;
-        let mut read = 0;
-        while member.receive().await[0] != 0xe0 {
-            read += 1;
-            assert!(read <= crate::limits::LEASED_BYTES_MAX / 65_000 + 1, "it is sent ever more");
+        let payload = "x".repeat(1_000_000);
+        for number in 1..=crate::limits::LEASED_BYTES_MAX.div_ceil(payload.len()) as u16 {
+            publisher.publish(QoS::AtLeastOnce, number, "x/large", &payload).await;
+            member.expect_publish().await;
         }
+        publisher.publish(QoS::AtLeastOnce, 100, "x/small", "next").await;
+        member.expect_nothing().await;
+        member.send(puback(1)).await;
+        member.expect_payload("next").await;
     });
 }
