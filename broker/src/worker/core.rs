@@ -447,6 +447,12 @@ impl Core {
                 continue;
             };
             let stuck = match &mut connection.state {
+                // Its acknowledgements are not read until its own messages are taken, which may wait for this very client.
+                State::Open(session) if connection.pauses.has(Pauses::RECEIPTS) && session.receipts.are_large() => {
+                    session.let_publishers_go();
+                    congestion.progress = now;
+                    false
+                }
                 State::Open(session) if is_congested(session, limits) => {
                     session.waiting_acknowledged() > 0 && now >= congestion.progress + patience
                 }

@@ -603,3 +603,23 @@ fn k13_a_member_that_reads_and_acknowledges_nothing_is_kept_only_so_much() {
         member.expect_payload("next").await;
     });
 }
+
+#[test]
+fn a_client_that_is_paused_for_a_burst_to_itself_gets_all_of_it() {
+    run_test(async {
+        let node = Node::with_limits(1, ClientLimits { in_flight_max: 4, ..ClientLimits::default() });
+        let mut client = node.connect(0, Version::V5, "client").await;
+        client.subscribe("x/#", QoS::AtLeastOnce, 1).await;
+        client.send_bytes(&aliased(QoS::AtLeastOnce, 200)).await;
+        let mut packet_id = 0;
+        while packet_id < 200 {
+            match client.receive().await[0] {
+                0x32 => {
+                    packet_id += 1;
+                    client.send(puback(packet_id)).await;
+                }
+                first => assert_eq!(first, 0x40, "after {packet_id} messages"),
+            }
+        }
+    });
+}
