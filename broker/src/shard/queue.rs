@@ -9,7 +9,7 @@ use super::queue_policy::{ClassNumber, ClassSet};
 use super::shares::{Amount, Shares};
 use super::stored::Stored;
 use crate::limits;
-use crate::message::{EncodedMessage, QoS};
+use crate::message::{Message, QoS};
 use crate::sparse::EmptyValue;
 
 /// Deliveries for which there is room before it is known how large they are.
@@ -317,6 +317,15 @@ impl Queue {
         self.items.push_back(Some(queued));
     }
 
+    /// Replaces a message by a smaller form of it.
+    pub(super) fn replace(&mut self, number: u64, queued: Queued) {
+        let place = number.checked_sub(self.first).and_then(|place| usize::try_from(place).ok());
+        if let Some(Some(old)) = place.and_then(|place| self.items.get_mut(place)) {
+            self.bytes = self.bytes - old.size() + queued.size();
+            *old = queued;
+        }
+    }
+
     /// Takes out the oldest message from number `from` on that is not in the middle of an exchange.
     pub(super) fn take_oldest(&mut self, from: u64, sent_to: u64) -> Option<Queued> {
         let Cached(looked_at) = self.looked_at;
@@ -439,7 +448,8 @@ impl Queue {
             }
             let seq = self.first + place as u64;
             // After PUBREC only PUBREL is sent, which needs no content.
-            let message = if queued.received { without_content(&queued.message) } else { queued.message.encoded() };
+            let message =
+                if queued.received { without_content(&queued.message).into() } else { queued.message.encoded() };
             deliveries.push(Delivery {
                 seq,
                 message,
@@ -454,9 +464,10 @@ impl Queue {
     }
 }
 
-fn without_content(message: &Stored) -> EncodedMessage {
+/// A message without payload and properties.
+pub(super) fn without_content(message: &Stored) -> Message {
     let mut message = message.message();
     let fields = message.fields_mut();
     (fields.payload, fields.properties) = Default::default();
-    message.into()
+    message
 }

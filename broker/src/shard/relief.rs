@@ -7,9 +7,11 @@ use std::collections::{BTreeMap, BinaryHeap};
 
 use super::command::{Effect, Owner};
 use super::overflow::droppable_from;
+use super::queue::{Queued, without_content};
 use super::session::SessionPlace;
 use super::state_machine::Shard;
 use super::steps::Rest;
+use super::stored::Stored;
 use crate::identity::ClientId;
 use crate::limits;
 
@@ -76,7 +78,9 @@ enum Loses {
     Waiting,
     /// Messages that may be in flight at QoS 1.
     InFlight,
-    /// Messages in the middle of a QoS 2 exchange, beyond [`limits::EXCHANGES_KEPT_BYTES`]. The client may wait for their PUBREL in vain.
+    /// The content of the messages in the middle of a QoS 2 exchange, from this number on. The client is still sent PUBREL.
+    Contents(u64),
+    /// Those exchanges themselves. The client may then take a later message with the same packet id for a duplicate.
     Exchanges,
 }
 
@@ -147,8 +151,14 @@ impl Shard {
             let queue = &mut *session.durable.queue;
             let (oldest, next) = match shrink.loses {
                 Loses::Waiting => (queue.take_oldest(unsent, sent_to), Some(Loses::InFlight)),
-                Loses::InFlight => (queue.take_oldest(queue.first(), sent_to), Some(Loses::Exchanges)),
-                Loses::Exchanges if queue.bytes() <= limits::EXCHANGES_KEPT_BYTES => break,
+                Loses::InFlight => (queue.take_oldest(queue.first(), sent_to), Some(Loses::Contents(queue.first()))),
+                _ if queue.bytes() <= limits::EXCHANGES_KEPT_BYTES => break,
+                Loses::Contents(number) if number < queue.next() => {
+                    shrink.has_dropped |= self.drop_content(&shrink.client_id, number);
+                    shrink.loses = Loses::Contents(number + 1);
+                    continue;
+                }
+                Loses::Contents(_) => (None, Some(Loses::Exchanges)),
                 Loses::Exchanges => (queue.take_first().map(|(_, first)| first), None),
             };
             match (oldest, next) {
@@ -166,6 +176,21 @@ impl Shard {
         if shrink.has_dropped {
             effects.push(Effect::Overflowed(shrink.client_id));
         }
+    }
+
+    /// Lets a QoS 2 exchange go on as if PUBREC had arrived, which needs no content. True if the client may not have the message.
+    fn drop_content(&mut self, client_id: &ClientId, number: u64) -> bool {
+        self.work += 1;
+        let Some(session) = self.sessions.get_mut(client_id) else { return false };
+        let Some(old) = session.durable.queue.get(number).cloned() else { return false };
+        let message = Stored::new(&self.spill_buffer, &without_content(&old.message), old.message.stored_at_ms());
+        let new = Queued { message, received: true, ..old.clone() };
+        self.queued.subtract(session.account(), &old);
+        self.queued.add(session.account(), &new);
+        session.durable.queue.replace(number, new);
+        session.durable.dropped += u64::from(!old.received);
+        self.dropped_queue_full += u64::from(!old.received);
+        !old.received
     }
 
     /// Whether enough room was made.

@@ -174,6 +174,11 @@ fn k13_exchanges_that_are_never_finished_leave_room_for_the_queues_of_others() {
     }
     assert_eq!(given.publish("all", "after"), Outcome::Stored(1));
     assert_eq!(given.queue("c0"), [(1, "before".into()), (2, "after".into())]);
+    for number in 0..12 {
+        let left = given.shard.deliveries(&format!("hostile {number}"), 1, 10, usize::MAX);
+        assert!(matches!(&left[..], [exchange] if exchange.received), "PUBREL is still to be sent");
+    }
+    assert_snapshot_takes_steps(&given, 1);
 }
 
 #[test]
