@@ -119,6 +119,14 @@ impl ShardHost {
         if origin.as_ref().is_some_and(|origin| self.would_overtake(origin.connection, origin.token, &message.topic)) {
             return;
         }
+        let copies = recipients.iter().map(|recipient| message.size() + recipient.text.len());
+        if let Some(PublishOrigin { connection, token }) = origin
+            && copies.sum::<usize>() > limits::MEMBER_COPIES_BYTES_MAX
+        {
+            self.refusals.borrow_mut().add(connection, token, message.topic.clone(), Refusal::Quota);
+            let outcome = Outcome::Refused(Refusal::Quota);
+            return self.to_worker(connection, ToWorker::Published { connection, token, outcome });
+        }
         let key = self.next_key.get();
         self.next_key.set(key + 1);
         let mut outstanding = targets.iter().filter(|target| !matches!(target, RouteOwner::Worker(_))).count() as u32;
@@ -154,14 +162,8 @@ impl ShardHost {
                 self.give(counted.then_some(key), *target, message.clone());
             }
         }
-        let mut copies_bytes = 0;
         for recipient in recipients {
-            copies_bytes += message.size() + recipient.text.len();
-            if counted && copies_bytes > limits::MEMBER_COPIES_BYTES_MAX {
-                self.publish_part(key, 0, Some(Refusal::Quota));
-            } else {
-                self.give_member(counted.then_some(key), recipient, message.clone());
-            }
+            self.give_member(counted.then_some(key), recipient, message.clone());
         }
         if counted {
             self.publish_part(key, 0, None);
