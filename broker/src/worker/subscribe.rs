@@ -378,7 +378,8 @@ impl Core {
             return Ok(());
         };
         if session.subscriptions.contains(filter) {
-            return Ok(());
+            // Each repetition in one packet takes memory until the packet is answered.
+            return if request.granted.len() < subscriptions_max { Ok(()) } else { Err(ReasonCode::QUOTA_EXCEEDED) };
         }
         let count = session.subscriptions.len();
         let many = count >= subscriptions_max;

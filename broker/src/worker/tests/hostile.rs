@@ -179,7 +179,9 @@ fn k13_others_have_their_turn_in_the_middle_of_a_packet_with_thousands_of_filter
         other.expect_nothing().await;
         assert!(!client.has_received(), "it has to wait longer than others");
         let suback = answer_and_pong(&mut client).await;
-        assert_eq!((suback[0], &suback[suback.len() - COUNT..]), (0x90, &[0; COUNT][..]));
+        let most = ClientLimits::default().subscriptions_max;
+        let codes = [vec![0; most], vec![0x97; COUNT - most]].concat();
+        assert_eq!((suback[0], &suback[suback.len() - COUNT..]), (0x90, &codes[..]));
 
         let filters = UnsubscribeFilters::built(&unsubscribed);
         client.send(Packet::Unsubscribe(Unsubscribe { packet_id, properties, filters })).await;
