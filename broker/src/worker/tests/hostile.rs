@@ -6,7 +6,7 @@ use crate::limits::ClientLimits;
 use crate::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use crate::protocol::{
     Packet, Properties, PropertiesBuilder, PropertyId, Publish, Subscribe, SubscribeFilters, Unsubscribe,
-    UnsubscribeFilters, Version,
+    UnsubscribeFilters, Version, decode,
 };
 use crate::shard::Outcome;
 
@@ -595,13 +595,14 @@ fn k13_a_member_that_reads_and_acknowledges_nothing_is_kept_only_so_much() {
         member.subscribe("$share/g/x/#", QoS::AtLeastOnce, 1).await;
         let mut publisher = node.connect(0, Version::V5, "publisher").await;
         let payload = "x".repeat(1_000_000);
+        let mut packet_id = 0;
         for number in 1..=crate::limits::LEASED_BYTES_MAX.div_ceil(payload.len()) as u16 {
             publisher.publish(QoS::AtLeastOnce, number, "x/large", &payload).await;
-            member.expect_publish().await;
+            (packet_id, _) = member.expect_publish().await;
         }
         publisher.publish(QoS::AtLeastOnce, 100, "x/small", "next").await;
         member.expect_nothing().await;
-        member.send(puback(1)).await;
+        member.send(puback(packet_id)).await;
         member.expect_payload("next").await;
     });
 }
@@ -613,14 +614,14 @@ fn a_client_that_is_paused_for_a_burst_to_itself_gets_all_of_it() {
         let mut client = node.connect(0, Version::V5, "client").await;
         client.subscribe("x/#", QoS::AtLeastOnce, 1).await;
         client.send_bytes(&aliased(QoS::AtLeastOnce, 200)).await;
-        let mut packet_id = 0;
-        while packet_id < 200 {
-            match client.receive().await[0] {
-                0x32 => {
-                    packet_id += 1;
-                    client.send(puback(packet_id)).await;
+        let mut received = 0;
+        while received < 200 {
+            match decode(&client.receive().await, Version::V5, usize::MAX) {
+                Ok(Some((Packet::Publish(publish), _))) => {
+                    received += 1;
+                    client.send(puback(publish.packet_id)).await;
                 }
-                first => assert_eq!(first, 0x40, "after {packet_id} messages"),
+                other => assert!(matches!(other, Ok(Some((Packet::PubAck(_), _)))), "{other:?} after {received}"),
             }
         }
     });
