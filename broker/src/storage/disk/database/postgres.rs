@@ -21,7 +21,8 @@ use super::{
     Claimant, Claimed, Database, Failure, Purpose, Request, Server, Session, fenced, in_use, replaced, taken, unknown,
 };
 use crate::identity::{Incarnation, NodeId, NodeIncarnation};
-use crate::{limits, pem};
+use crate::limits;
+use crate::pem;
 
 /// The steps by which the tables came to be, oldest first. Never change one that was released: add another.
 const MIGRATIONS: &[&str] = &["
