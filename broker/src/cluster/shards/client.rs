@@ -49,7 +49,7 @@ impl ShardHost {
                 self.to_worker(connection, ToWorker::Subscribed { connection, token, outcome });
             }
             ReplyTo::PublishOnce { connection, token, topic } => {
-                self.answer_publish_once(connection, token, topic, outcome);
+                self.answer_publisher(connection, token, topic, outcome);
             }
             ReplyTo::EndExchange { connection, packet_id } => {
                 self.to_worker(connection, ToWorker::ExchangeEnded { connection, packet_id, outcome });
@@ -91,8 +91,8 @@ impl ShardHost {
         }
     }
 
-    /// Answers a QoS 2 PUBLISH of a persistent session.
-    pub(super) fn answer_publish_once(&self, connection: ConnectionId, token: u64, topic: Arc<str>, outcome: Outcome) {
+    /// Answers a PUBLISH that has a single outcome, such as one of QoS 2 in a persistent session. A refusal is remembered (K5).
+    pub(super) fn answer_publisher(&self, connection: ConnectionId, token: u64, topic: Arc<str>, outcome: Outcome) {
         if let Outcome::Refused(refusal) = outcome {
             self.refusals.borrow_mut().add(connection, token, topic, refusal);
         }
@@ -123,9 +123,7 @@ impl ShardHost {
         if let Some(PublishOrigin { connection, token }) = origin
             && copies.sum::<usize>() > limits::MEMBER_COPIES_BYTES_MAX
         {
-            self.refusals.borrow_mut().add(connection, token, message.topic.clone(), Refusal::Quota);
-            let outcome = Outcome::Refused(Refusal::Quota);
-            return self.to_worker(connection, ToWorker::Published { connection, token, outcome });
+            return self.answer_publisher(connection, token, message.topic.clone(), Outcome::Refused(Refusal::Quota));
         }
         let key = self.next_key.get();
         self.next_key.set(key + 1);
@@ -402,7 +400,7 @@ impl ShardHost {
             ReplyTo::Deletion(key) => self.deleted(key, &outcome),
             ReplyTo::Redistribute { shard, term } => self.redistributed(shard, term, &outcome),
             ReplyTo::PublishOnce { connection, token, topic } => {
-                self.answer_publish_once(connection, token, topic, outcome);
+                self.answer_publisher(connection, token, topic, outcome);
             }
             ReplyTo::EndExchange { connection, packet_id } => {
                 self.to_worker(connection, ToWorker::ExchangeEnded { connection, packet_id, outcome });
