@@ -93,8 +93,9 @@ impl Shard {
             && !self.is_relieved()
     }
 
-    /// Makes room in the next steps. After the limit was lowered, once may not be enough.
-    pub(super) fn begin_relief(&mut self) {
+    /// Makes room in the next steps, and then goes on with `waiting`. After the limit was lowered, once may not be enough.
+    pub(super) fn begin_relief(&mut self, waiting: Rest) {
+        self.defer(waiting);
         let place = Some(SessionPlace::default());
         self.defer(Rest::Survey(Survey { place, found: BTreeMap::new(), ranking: Ranking::new() }));
     }
@@ -102,8 +103,9 @@ impl Shard {
     /// Looks at some sessions, or ranks a user. The order of the sessions differs between replicas; the ranking does not.
     pub(super) fn survey(&mut self, mut survey: Survey) {
         if let Some(place) = survey.place {
-            let (some, protected);
-            ((some, survey.place), protected) = (self.sessions.some(place), self.queue_policy.protected());
+            let protected = self.queue_policy.protected();
+            let (some, next) = self.sessions.some(place);
+            survey.place = next;
             for session in
                 some.filter(|session| session.durable.queue.bytes() > 0 && !protected.contains(session.class))
             {

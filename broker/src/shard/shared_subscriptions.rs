@@ -18,6 +18,7 @@ use crate::limits;
 use crate::message::{Message, QoS};
 use crate::shard::command::{Ack, Destination, Effect, NewOwner, Outcome, Redistribute, Refusal};
 use crate::shard::exchanges::{OnBehalfOf, OutboxEntry};
+use crate::shard::overflow::may_drop;
 use crate::shard::queue::Queued;
 use crate::shard::queue_policy::Overflow;
 use crate::shard::session::Session;
@@ -84,8 +85,7 @@ pub struct Unassigned {
 /// Whether a queued message may go to another member of a shared subscription: not a QoS 2 message that may have been sent
 /// ([MQTT-4.8.2-4], [MQTT-4.8.2-5]).
 pub(super) fn may_leave(queued: &Queued, number: u64, sent_to: u64) -> bool {
-    let begun = queued.qos == QoS::ExactlyOnce && (queued.received || number <= sent_to);
-    queued.message.is_for_one() && !begun
+    queued.message.is_for_one() && may_drop(queued, number, sent_to)
 }
 
 impl Session {

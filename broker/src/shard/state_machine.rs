@@ -210,8 +210,7 @@ impl Shard {
     /// Applies the next command of a stream, after making room for its message.
     pub(super) fn next_command(&mut self, numbered: Numbered, effects: &mut Vec<Effect>) {
         if bytes_to_store(&numbered.command).is_some_and(|bytes| self.needs_relief(bytes)) {
-            self.defer(Rest::Command(numbered));
-            return self.begin_relief();
+            return self.begin_relief(Rest::Command(numbered));
         }
         let Numbered { origin, seq, command } = numbered;
         if let (1, Some(before)) = (seq, origin.incarnation.0.checked_sub(1)) {

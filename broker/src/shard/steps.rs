@@ -62,8 +62,7 @@ impl Shard {
                 (request.origin, request.seq, self.unsubscribe(request, filters, effects))
             }
             Rest::Publish(message, publisher) if self.needs_relief(message.bytes().len()) => {
-                self.defer(Rest::Publish(message, publisher));
-                return self.begin_relief();
+                return self.begin_relief(Rest::Publish(message, publisher));
             }
             Rest::Publish(message, publisher) => return self.publish(message, publisher, effects),
             Rest::Broadcast(broadcast) => return self.broadcast(broadcast, effects),
