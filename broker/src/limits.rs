@@ -67,12 +67,6 @@ pub const AWAITED_FILTERS_MAX: usize = 256;
 /// Messages of one client that shards are storing at a time may match so many subscriptions of persistent sessions together: some
 /// milliseconds. At the limit, the client is not read until one is stored.
 pub const STORING_MATCHES_MAX: u32 = 1024;
-/// Bytes of one client's messages that wait for their acknowledgement: half of what may wait for a slow subscriber by default. At the
-/// limit, the client is not read until one is acknowledged.
-pub const RECEIPTS_BYTES_MAX: usize = 8 << 20;
-/// Bytes of messages of shared subscriptions that a worker keeps until one client acknowledges them. At the limit, further messages wait
-/// as if the client's Receive Maximum were reached.
-pub const LEASED_BYTES_MAX: usize = 16 << 20;
 /// So many messages are on their way to shards at first, and one more after each answer.
 pub const STORING_MIN: u32 = 32;
 /// What each packet counts for there, however little it asks for.
@@ -104,11 +98,17 @@ pub const UNKNOWN_FILTERS_MAX: usize = 256;
 pub const FLUSH_BYTES_MAX: u64 = 1 << 20;
 /// Connections that a worker writes to in one go: about 3 ms. Beyond it, messages wait for their next turn, and answers do not.
 pub const FLUSH_CONNECTIONS_MAX: usize = 512;
+/// So much is written at once, however much others get.
+pub const SMALL_OUTPUT_BYTES: usize = 4 << 10;
 /// Output beside the messages in flight that a client may leave unread, beyond `limits.output_bytes_max`: answers, and messages that it
 /// has acknowledged without reading them. At the limit, it is disconnected: 0x97 Quota exceeded.
 pub const UNREAD_BYTES_MAX: usize = 4 << 20;
-/// So much is written at once, however much others get.
-pub const SMALL_OUTPUT_BYTES: usize = 4 << 10;
+/// Bytes of one client's messages that wait for their acknowledgement: half of what may wait for a slow subscriber by default. At the
+/// limit, the client is not read until one is acknowledged.
+pub const RECEIPTS_BYTES_MAX: usize = 8 << 20;
+/// Bytes of messages of shared subscriptions that a worker keeps until one client acknowledges them. At the limit, further messages wait
+/// as if the client's Receive Maximum were reached.
+pub const LEASED_BYTES_MAX: usize = 16 << 20;
 /// Milliseconds of one tick of a worker's timer, which is the precision of keep-alive and time-outs.
 pub const TICK_MS: u64 = 100;
 /// Milliseconds that clients stay connected to a node that has lost the majority, in case it regains it (K3).
@@ -445,10 +445,10 @@ pub const REDISTRIBUTED_MAX: usize = 256;
 pub const CHECK_QUEUE_MAX: usize = 4096;
 /// Bytes of the waiting CONNECTs; same policy.
 pub const CHECK_QUEUE_BYTES_MAX: usize = 32 << 20;
-/// Bytes of a user name by which its waiting and wrong passwords are counted.
-pub const CHECK_NAME_BYTES_MAX: usize = 256;
 /// Waiting passwords of one user name; same policy.
 pub const CHECK_PENDING_PER_USER_MAX: usize = 64;
+/// Bytes of a user name by which its waiting and wrong passwords are counted.
+pub const CHECK_NAME_BYTES_MAX: usize = 256;
 /// How long a client waits for its password to be checked before it is refused: 0x89 Server busy.
 pub const CHECK_PATIENCE_MS: u64 = 30_000;
 /// Wrong passwords of one user from one address before further checks are delayed.

@@ -553,7 +553,7 @@ fn aliased(qos: QoS, count: u16) -> Vec<u8> {
 }
 
 #[test]
-fn k13_a_burst_of_large_messages_costs_a_subscriber_that_reads_nothing() {
+fn k13_a_burst_of_large_messages_reaches_a_slower_subscriber_whole() {
     run_test(async {
         let node = Node::with_limits(1, ClientLimits { in_flight_max: 4, ..ClientLimits::default() });
         let mut subscriber = node.connect(0, Version::V5, "subscriber").await;
@@ -588,7 +588,7 @@ fn k13_long_topics_behind_an_alias_let_others_have_their_turn() {
 }
 
 #[test]
-fn k13_a_member_that_reads_and_acknowledges_nothing_is_kept_only_so_much() {
+fn k13_a_member_that_reads_without_acknowledging_is_sent_a_bounded_amount() {
     run_test(async {
         let node = Node::start(1);
         let mut member = node.connect(0, Version::V5, "member").await;
