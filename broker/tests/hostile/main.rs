@@ -1,6 +1,7 @@
 //! Clients that try to take more than their share, against real `mqtt-broker` processes: one node, or three. Each test does what
-//! an attacker would do while bystanders use the broker, and asserts what that cost them: their slowest answers, refusals,
-//! elections; and that memory comes back when the attacker has gone. `docs/src/threats.md` names the bound behind each.
+//! an attacker would do while bystanders use the broker, and asserts that none of them is refused, that no leader changes,
+//! and that memory comes back when the attacker has gone. `bench/bystanders` measures how long they wait.
+//! `docs/internals/threats.md` names the bound behind each.
 
 #![allow(clippy::unwrap_used, missing_docs)]
 #![allow(clippy::disallowed_methods, reason = "these processes live in real time")]

@@ -1,5 +1,6 @@
 //! Brokers, and bystanders who use them meanwhile.
 
+use std::io::Write as _;
 use std::net::SocketAddr;
 use std::process::Command;
 use std::sync::Arc;
@@ -105,8 +106,8 @@ impl Brokers {
     }
 
     /// Runs `attack` while clients of every node, and two of different nodes, want nothing but their messages. Fails if one of them
-    /// is refused or disconnected; or if twice in a row a node was cut off, a shard changed its leader, or answers took
-    /// [too long](Cost::is_bearable). Once may be the fault of something else on this machine.
+    /// is refused or disconnected; or if twice in a row a node was cut off or a shard changed its leader. Once may be the fault
+    /// of something else on this machine. How long they wait is only [recorded](Cost::record): `bench/bystanders` judges it.
     #[track_caller]
     pub(crate) fn serve_others_during<T: Send>(&self, mut attack: impl FnMut() -> T + Send) -> T {
         // Nobody attacks these: their clients show what it costs to share processors and disk with an attack.
@@ -121,18 +122,13 @@ impl Brokers {
             let begun = Instant::now();
             let outcome = from_elsewhere(&mut attack);
             let worst = Cost::worst(bystanders, begun);
-            let beside =
-                beside.map_or(String::new(), |beside| format!(" {:.1?} |", Cost::worst(beside, begun).attacked));
-            println!("| {} | {worst} |{beside}", std::thread::current().name().unwrap_or_default());
+            worst.record(beside.map(|beside| Cost::worst(beside, begun)));
             let after = (self.elections(), self.lines(CUT_OFF));
-            if worst.is_bearable() && after == before {
+            if after == before {
                 break outcome;
             }
             println!("elections, and lines about nodes that were cut off: {before:?} before, {after:?} after");
-            assert!(
-                tries < 2,
-                "{worst}; elections, and lines about nodes that were cut off: {before:?}, then {after:?}"
-            );
+            assert!(tries < 2, "elections, and lines about nodes that were cut off: {before:?}, then {after:?}");
         };
         for node in &self.nodes {
             assert!(node.ask("GET /readyz").contains(" 200 "));
@@ -214,20 +210,15 @@ impl Cost {
         self.attacked.as_secs_f64() / self.calm.as_secs_f64()
     }
 
-    /// Whether a release build, which `BROKER` names, has at most doubled it, or it is so short that it tells of other work on this
-    /// machine. The turns of a debug build take ten times as long, so there it is only seen that others are served at all; without
-    /// the bounds, they wait for many seconds.
-    fn is_bearable(&self) -> bool {
-        match std::env::var_os("BROKER") {
-            Some(_) => self.attacked <= Duration::from_millis(30).max(self.calm * 2),
-            None => self.attacked <= Duration::from_millis(500).max(self.calm * 25),
-        }
-    }
-}
-
-impl std::fmt::Display for Cost {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{:.1?} | {:.1?} | {:.1}", self.calm, self.attacked, self.ratio())
+    /// Appends a row to the file in `BYSTANDERS_REPORT`: the test's name, and in milliseconds the calm p99, the p99 during the
+    /// attack, and that of the neighbours.
+    fn record(&self, neighbours: Option<Cost>) {
+        let Some(report) = std::env::var_os("BYSTANDERS_REPORT") else { return };
+        let milliseconds = |p99: Duration| format!("{:.1}", p99.as_secs_f64() * 1000.0);
+        let neighbours = neighbours.map(|cost| milliseconds(cost.attacked)).unwrap_or_default();
+        let test = std::thread::current().name().unwrap_or_default().to_owned();
+        let row = [test, milliseconds(self.calm), milliseconds(self.attacked), neighbours].join("\t");
+        writeln!(std::fs::OpenOptions::new().append(true).open(report).unwrap(), "{row}").unwrap();
     }
 }
 
