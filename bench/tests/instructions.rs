@@ -1,15 +1,13 @@
-//! A message costs as many instructions as recorded. A release build of the broker is needed, whose path is in `LEDGER_BROKER`.
+//! A message costs as many instructions as recorded. A release build of the broker is needed, whose path is in `BROKER`.
 
 use std::path::PathBuf;
 
 use mqtt_bench::instructions;
 
 #[test]
+#[ignore = "needs valgrind, and a release build of the broker in BROKER; e2e/test runs it"]
 fn a_message_costs_no_more_instructions_than_recorded() {
-    let Some(broker) = std::env::var_os("LEDGER_BROKER").map(PathBuf::from) else {
-        eprintln!("SKIPPED: LEDGER_BROKER names no release build of the broker; ./e2e/test sets it");
-        return;
-    };
+    let broker = PathBuf::from(std::env::var_os("BROKER").expect("BROKER names a release build of the broker"));
     let counted = instructions::count(&broker).unwrap();
     let recorded = instructions::from_text(include_str!("../instructions.txt")).unwrap();
     let wrong = instructions::judge(&counted, &recorded);

@@ -18,7 +18,7 @@ const RABBITMQ_NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../bench/peers
 
 /// All nodes of this project's broker.
 pub(crate) fn ours(directory: &Path) -> Result<Vec<Node>> {
-    let program = std::env::var_os("LEDGER_BROKER").unwrap_or_else(|| env!("CARGO_BIN_EXE_mqtt-broker").into());
+    let program = std::env::var_os("BROKER").unwrap_or_else(|| env!("CARGO_BIN_EXE_mqtt-broker").into());
     let mut local = Command::new(&program);
     local.args(["local", "--print", "--nodes", &NODES.to_string(), "--port", &LOCAL_PORT.to_string(), "--data-dir"]);
     let printed = local.arg(directory).output().with_context(|| format!("running {}", program.display()))?;

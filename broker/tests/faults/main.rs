@@ -12,7 +12,7 @@
 //! | `FAULTS_KINDS` | only these kinds, comma-separated, also those that are expected to fail |
 //! | `FAULTS_LONGEST_MS` | the longest fault, 6000 for a night |
 //! | `FAULTS_REPORT` | a directory for `faults.md` and `faults.svg` |
-//! | `LEDGER_BROKER` | the program, such as the optimised one |
+//! | `BROKER` | the program, such as the optimised one |
 //! | `FAULTS_RABBITMQ` | what `mqtt-bench peers rabbitmq` has unpacked: RabbitMQ lives each life, too, with quorum queues, and both are in the table. Clients speak MQTT 3.1.1 at QoS 1; violations are counted, not errors |
 //! | `FAULTS_BROKERS` | `HOST:PORT,…`: the brokers of another kind, whose processes are not this test's. Faults are then what `FAULTS_COMMANDS` says |
 //! | `FAULTS_COMMANDS` | two shell commands separated by `;;`: the one that harms broker `$NODE` (0, 1, …), and the one that ends it |
@@ -44,7 +44,8 @@ use report::{Report, Round};
 use tokio::time::{Instant, sleep};
 use world::FOUNDERS;
 
-const ROUNDS: u32 = 200;
+/// One life, in which every kind of fault occurs. `e2e/soak` asks for more.
+const ROUNDS: u32 = ROUNDS_PER_LIFE;
 /// A cluster is made anew after so many.
 const ROUNDS_PER_LIFE: u32 = 25;
 const LONGEST_MS: u64 = 1200;
@@ -214,10 +215,13 @@ async fn one_life(nodes: &mut [Node], life: &Life<'_>) -> Result<(Load, Vec<Roun
     let load = Load::start_speaking(life.speech, dials, SHAPE, life.seed);
     load.until_subscribed(SHAPE.persistent + SHAPE.passing, settle_max).await?;
     let mut done = Vec::new();
+    // Every kind occurs once before any is drawn by its weight.
+    let mut untried = life.kinds.to_vec();
     for number in 1..=life.rounds {
         // A round takes one number from the life, so that all brokers are harmed alike.
         let mut rng = StdRng::seed_from_u64(rng.random());
-        let kind = draw(life.kinds, &mut rng);
+        let kind = draw(if untried.is_empty() { life.kinds } else { &untried }, &mut rng);
+        untried.retain(|other| *other != kind);
         let from = begun.elapsed();
         let outcome = one_round(kind, nodes, &mut rng, longest, life.recovery_max).await;
         if kind == Kind::Stop {

@@ -54,7 +54,7 @@ pub(crate) fn start_on_small_disks(directory: &Path, nodes: u16, small: &[usize]
 const ON_SMALL_DISK: &str = "mkdir -p \"$0\" && mount -t tmpfs -o size=32m mqtt \"$0\" && exec \"$@\"";
 
 fn prepare(directory: &Path, nodes: u16, environment: &[(&str, &str)], small: &[usize]) -> Result<Vec<Node>> {
-    let named = std::env::var_os("LEDGER_BROKER").filter(|_| environment.is_empty());
+    let named = std::env::var_os("BROKER").filter(|_| environment.is_empty());
     let program = named.unwrap_or_else(|| env!("CARGO_BIN_EXE_mqtt-broker").into());
     let port = free_ports(nodes)?;
     let mut arguments = vec!["local".to_owned(), "--print".to_owned(), "--nodes".to_owned(), nodes.to_string()];

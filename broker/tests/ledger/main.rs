@@ -2,7 +2,7 @@
 //! acknowledgement and delivery is checked against the contract (K1, K2, K4, K5, K6, K7, K8).
 //!
 //! `LEDGER_SEED` repeats the choices of a run (which node, when), `LEDGER_KILLS` sets the number of kills, and
-//! `LEDGER_BROKER` names the program, for example a release build, which starts faster. Brokers that are broken on
+//! `BROKER` names the program, for example a release build, which starts faster. Brokers that are broken on
 //! purpose are always debug builds.
 
 #![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
@@ -30,7 +30,8 @@ use tokio::time::sleep;
 use wills::Wills;
 
 const NODES: u16 = 3;
-const KILLS: u32 = 50;
+/// `e2e/soak` asks for more.
+const KILLS: u32 = 15;
 /// Kills during the test of shared subscriptions.
 const SHARING_KILLS: u32 = 10;
 /// Kills during the test of wills.
@@ -156,7 +157,7 @@ impl Leaderless {
 }
 
 #[test]
-fn fifty_kills_under_load_break_no_line_of_the_contract() {
+fn kills_under_load_break_no_line_of_the_contract() {
     let (seed, kills) = (seed(), from_environment("LEDGER_KILLS").unwrap_or(KILLS));
     let history = run(async {
         let directory = tempfile::tempdir()?;
@@ -211,7 +212,7 @@ fn fifty_kills_under_load_break_no_line_of_the_contract() {
 }
 
 #[test]
-fn fifty_kills_of_a_single_node_lose_nothing_acknowledged() {
+fn kills_of_a_single_node_lose_nothing_acknowledged() {
     let (seed, kills) = (seed(), from_environment("LEDGER_KILLS").unwrap_or(KILLS));
     let history = run(async {
         let directory = tempfile::tempdir()?;

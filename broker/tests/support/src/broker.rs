@@ -37,7 +37,7 @@ pub fn free_address() -> SocketAddr {
 
 /// The program to test: the one in `BROKER`, such as a release build, or the one that was built with the running test, which
 /// Cargo puts one folder above the test programs.
-fn program() -> PathBuf {
+pub fn program() -> PathBuf {
     std::env::var_os("BROKER")
         .map_or_else(|| std::env::current_exe().unwrap().parent().unwrap().with_file_name("mqtt-broker"), PathBuf::from)
 }
