@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# What the scripts need from Debian. Sourced, never run.
+# What the scripts need from Debian, conda-forge and crates.io. Sourced, never run.
 
 # command:package pairs, or a path where a package brings no command.
 NEEDED_PACKAGES="
@@ -39,26 +39,48 @@ install_packages() {
   }
 }
 
-# The book of docs/ is made with this. Compiled without optimisation, which takes a fraction of the time.
-MDBOOK_VERSION=0.5.4
-MDBOOK=$CACHE/tools/mdbook-$MDBOOK_VERSION/bin/mdbook
+# conda_install NAME PACKAGE…: from conda-forge, once; prints the folder of their programs. Fails if micromamba is missing or fails.
+conda_install() {
+  local name=$1 folder
+  shift
+  folder=$CACHE/tools/$name-$(sha256sum <<<"$*" | cut -c1-16)
+  if [ ! -e "$folder/complete" ]; then
+    command -v micromamba >/dev/null || return
+    say "installing from conda-forge: $*"
+    rm -rf "$folder" && mkdir -p "$CACHE/tools"
+    micromamba create --yes --quiet --root-prefix "$CACHE/conda" --prefix "$folder" --override-channels --channel conda-forge "$@" \
+      >"$folder.log" 2>&1 9>&- || {
+      say "conda-forge did not deliver $name: see $folder.log"
+      return 1
+    }
+    touch "$folder/complete"
+  fi
+  echo "$folder/bin"
+}
 
-# install_mdbook: from its sources, once.
-install_mdbook() {
-  local folder=$CACHE/tools/mdbook-$MDBOOK_VERSION
-  [ ! -x "$MDBOOK" ] || return 0
-  say "compiling mdbook $MDBOOK_VERSION"
-  mkdir -p "$folder"
-  RUSTFLAGS='' CARGO_PROFILE_DEV_DEBUG=0 CARGO_TARGET_DIR=$folder/target cargo install "mdbook@$MDBOOK_VERSION" \
-    --debug --locked --no-default-features --root "$folder" >"$folder.log" 2>&1 || {
-    tail -n 15 "$folder.log" >&2
-    fail "the installation of mdbook $MDBOOK_VERSION" "read $folder.log, and see whether the registry of crates can be reached"
-  }
-  rm -rf "$folder/target"
+# rust_tool NAME VERSION [ARGUMENT…]: prints the path of a program from conda-forge, or else from `cargo install` with these arguments.
+rust_tool() {
+  local name=$1 version=$2 folder=$CACHE/tools/$1-$2 programs
+  shift 2
+  programs=$folder/bin
+  if [ ! -x "$programs/$name" ] && ! programs=$(conda_install "$name" "$name=$version"); then
+    say "compiling $name $version"
+    programs=$folder/bin
+    mkdir -p "$folder"
+    # Without optimisation, which takes a fraction of the time.
+    RUSTFLAGS='' CARGO_PROFILE_DEV_DEBUG=0 CARGO_TARGET_DIR=$folder/target \
+      cargo install "$name@$version" --debug --locked --root "$folder" "$@" >"$folder.log" 2>&1 || {
+      tail -n 15 "$folder.log" >&2
+      fail "the installation of $name $version" "read $folder.log, and see whether the registry of crates can be reached"
+    }
+    rm -rf "$folder/target"
+  fi
+  echo "$programs/$name"
 }
 
 # build_book: docs/ becomes a book, outside of the checkout.
 build_book() {
-  install_mdbook
-  "$MDBOOK" build --dest-dir "$CACHE/book" "$ROOT/docs"
+  local mdbook
+  mdbook=$(rust_tool mdbook 0.5.2 --no-default-features) || return
+  "$mdbook" build --dest-dir "$CACHE/book" "$ROOT/docs"
 }

@@ -37,13 +37,16 @@ NODES_MAX=9
 NODE_GRACE=${NODE_GRACE:-8s}
 EVICTION_SECONDS=${EVICTION_SECONDS:-30}
 
-# Another version of Kubernetes than that of components/go.mod: 1.35.2, say. Empty: that one.
+# A version of Kubernetes to compile from its Go modules: 1.35.2, say. Empty: that of conda-forge if micromamba is there, else that of
+# components/go.mod.
 KUBERNETES=${MQTT_E2E_KUBERNETES:-}
+CONDA_HELM=kubernetes-helm=4.2.0
+CONDA_COMPONENTS="kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-client=1.34.3 $CONDA_HELM etcd=3.4.16 coredns=1.8.4"
 
 # The binaries are found by what they were built from, so a second build has nothing to do.
 COMPONENTS_HASH=$({
   cat "$KUBE"/components/go.{mod,sum} "$KUBE"/components/cmd/*/*.go
-  printf %s "$KUBERNETES"
+  printf %s "$KUBERNETES$CONDA_COMPONENTS"
 } | sha256sum | cut -c1-16)
 COMPONENTS=$CACHE/components/$COMPONENTS_HASH
 
