@@ -15,6 +15,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, bail};
 
 use crate::command::Program;
+use crate::kind;
 use crate::service::Endpoint;
 
 /// How long building all components may take, with an empty cache on a busy machine.
@@ -28,8 +29,6 @@ const RUNTIME: &str = "/run/mqtt-e2e";
 /// The tag of the images that `e2e/images` builds.
 const LOCAL_TAG: &str = "dev";
 const NAMESPACE: &str = "/run/netns/mqtt-e2e";
-const KIND_NAME: &str = "mqtt-e2e";
-const KIND_NODES: &str = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\nnodes:\n- role: control-plane\n- role: worker\n- role: worker\n- role: worker\n";
 
 /// Which cluster to use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -40,6 +39,17 @@ pub enum Place {
     Kind,
     /// The cluster in `KUBECONFIG`; only the project's own namespaces are changed
     Kubeconfig,
+}
+
+impl Place {
+    /// Describes the cluster for people.
+    pub fn describe(self) -> &'static str {
+        match self {
+            Place::Local => "a local Kubernetes of three nodes, made of namespaces of this machine",
+            Place::Kind => "a cluster made by kind",
+            Place::Kubeconfig => "the cluster that KUBECONFIG names",
+        }
+    }
 }
 
 /// A Kubernetes cluster, reserved for this run.
@@ -68,13 +78,9 @@ impl Cluster {
         Ok(Self { place, registry, lock })
     }
 
-    /// Describes the cluster for people.
-    pub fn describe(&self) -> String {
-        match self.place {
-            Place::Local => "a local Kubernetes of three nodes, made of namespaces of this machine".into(),
-            Place::Kind => format!("a cluster made by kind, called {KIND_NAME}"),
-            Place::Kubeconfig => "the cluster that KUBECONFIG names".into(),
-        }
+    /// Which cluster this is.
+    pub fn place(&self) -> Place {
+        self.place
     }
 
     /// Whether its nodes may be stopped and disconnected, and connections be traced to their pods.
@@ -82,34 +88,30 @@ impl Cluster {
         self.place == Place::Local
     }
 
-    /// Builds missing parts and starts a new cluster, with progress on the terminal.
-    pub async fn up(&self) -> Result<()> {
+    /// Installs or builds the programs that the cluster consists of, if they are missing.
+    pub async fn prepare(&self) -> Result<()> {
+        match self.place {
+            Place::Local => self.script("build").deadline(BUILD_DEADLINE).shown().await,
+            Place::Kind => kind::install().await,
+            Place::Kubeconfig => Ok(()),
+        }
+    }
+
+    /// Builds the images and starts a new cluster after [`Cluster::prepare`], with progress on the terminal. `programs` is
+    /// a folder with the broker and the operator for the local cluster; without it, the release build is compiled.
+    pub async fn up(&self, programs: Option<&Path>) -> Result<()> {
         match self.place {
             Place::Local => {
-                self.script("build").deadline(BUILD_DEADLINE).shown().await?;
                 // Whoever changes only the tests need not build the images again.
                 if std::env::var_os("MQTT_E2E_KEEP_IMAGES").is_none() {
-                    self.script("../images").deadline(IMAGES_DEADLINE).shown().await?;
+                    let images = self.script("../images").env("MQTT_E2E_PROGRAMS", programs.unwrap_or(Path::new("")));
+                    images.deadline(IMAGES_DEADLINE).shown().await?;
                 }
                 // A run that was killed has left its state, even if its processes and namespaces are gone.
                 self.script("down").args(["--wipe"]).deadline(UP_DEADLINE).shown().await?;
                 self.script("up").deadline(UP_DEADLINE).shown().await
             }
-            Place::Kind => {
-                self.script("../images").deadline(IMAGES_DEADLINE).shown().await?;
-                let create = ["create", "cluster", "--name", KIND_NAME, "--config", "-"];
-                let created =
-                    Program::new("kind").args(create).input(KIND_NODES.into()).deadline(UP_DEADLINE).output().await;
-                created.context(
-                    "is kind installed, and no cluster of an earlier run left ('kind delete cluster --name mqtt-e2e')?",
-                )?;
-                for name in ["mqtt-broker", "mqtt-operator"] {
-                    let archive = self.image_archive(name).await?;
-                    let load = ["load", "image-archive", &archive, "--name", KIND_NAME];
-                    Program::new("kind").args(load).deadline(UP_DEADLINE).output().await?;
-                }
-                Ok(())
-            }
+            Place::Kind => kind::up(LOCAL_TAG).await,
             Place::Kubeconfig => self.kubectl(["version"]).output().await.map(drop),
         }
     }
@@ -118,10 +120,7 @@ impl Cluster {
     pub async fn down(&self) -> Result<()> {
         match self.place {
             Place::Local => self.script("down").args(["--wipe"]).deadline(UP_DEADLINE).shown().await,
-            Place::Kind => {
-                let delete = ["delete", "cluster", "--name", KIND_NAME];
-                Program::new("kind").args(delete).deadline(UP_DEADLINE).output().await.map(drop)
-            }
+            Place::Kind => kind::down().await,
             Place::Kubeconfig => Ok(()),
         }
     }
@@ -148,7 +147,7 @@ impl Cluster {
     pub fn down_words(&self) -> String {
         match self.place {
             Place::Local => down_command(),
-            Place::Kind => format!("kind delete cluster --name {KIND_NAME}"),
+            Place::Kind => format!("kind delete cluster --name {}", kind::NAME),
             Place::Kubeconfig => {
                 "helm uninstall -n mqtt-operator mqtt-operator; kubectl delete namespace mqtt-demo mqtt-operator".into()
             }
@@ -166,7 +165,7 @@ impl Cluster {
     /// `kubectl` with these arguments.
     pub fn kubectl<S: AsRef<std::ffi::OsStr>>(&self, args: impl IntoIterator<Item = S>) -> Program {
         match self.place {
-            Place::Kind => self.program("kubectl").args(["--context", "kind-mqtt-e2e"]).args(args),
+            Place::Kind => self.program("kubectl").args(["--context", kind::CONTEXT]).args(args),
             Place::Local | Place::Kubeconfig => self.program("kubectl").args(args),
         }
     }
@@ -174,7 +173,7 @@ impl Cluster {
     /// `helm` with these arguments.
     pub fn helm<S: AsRef<std::ffi::OsStr>>(&self, args: impl IntoIterator<Item = S>) -> Program {
         match self.place {
-            Place::Kind => self.program("helm").args(["--kube-context", "kind-mqtt-e2e"]).args(args),
+            Place::Kind => self.program("helm").args(["--kube-context", kind::CONTEXT]).args(args),
             Place::Local | Place::Kubeconfig => self.program("helm").args(args),
         }
     }
@@ -183,14 +182,15 @@ impl Cluster {
     pub fn program(&self, name: &str) -> Program {
         match self.place {
             Place::Local => self.script("run").args([name]),
-            Place::Kind | Place::Kubeconfig => Program::new(name),
+            Place::Kind => kind::program(name),
+            Place::Kubeconfig => Program::new(name),
         }
     }
 
     /// Breaks or repairs a node, with a command of `kube/node`.
     pub async fn node(&self, verb: &str, args: &[&str]) -> Result<String> {
         if !self.is_local() {
-            bail!("the nodes of {} are not ours to {verb}", self.describe());
+            bail!("the nodes of {} are not ours to {verb}", self.place.describe());
         }
         self.script("node").args([verb]).args(args).deadline(UP_DEADLINE).output().await
     }
@@ -233,11 +233,6 @@ impl Cluster {
             bail!("only the local cluster keeps its state on this machine");
         }
         Ok(self.program("printenv").args(["MQTT_E2E_STATE"]).output().await?.trim_end().into())
-    }
-
-    async fn image_archive(&self, name: &str) -> Result<String> {
-        let words = format!(". '{}' && echo \"$IMAGES/{name}.tar\"", folder().join("lib/settings.sh").display());
-        Ok(Program::new("bash").args(["-c", &words]).output().await?.trim_end().to_owned())
     }
 
     fn script(&self, name: &str) -> Program {

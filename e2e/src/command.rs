@@ -10,6 +10,11 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use tokio::io::AsyncWriteExt;
 
+/// Whether a program of this name is in a folder of `PATH`.
+pub fn is_installed(name: &str) -> bool {
+    std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).any(|folder| folder.join(name).is_file())
+}
+
 /// A program to run.
 pub struct Program {
     command: tokio::process::Command,

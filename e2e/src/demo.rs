@@ -1,13 +1,18 @@
-//! The demo: starts a cluster, kills a broker, scales from three brokers to five and back, and checks that no
+//! The demo: installs the operator and three brokers, kills a broker, scales from three brokers to five and back, and checks that no
 //! acknowledged message is lost.
 //!
 //! The same demo also runs as a test. Each step has a time limit, and a failure names the step.
+
+pub mod processes;
+pub mod programs;
+pub mod requirements;
 
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 
 use crate::cluster::Cluster;
+use crate::command::is_installed;
 use crate::installation::{BROKER, Installation, NAMESPACE, OPERATOR_NAMESPACE, Pod, example};
 use crate::ledger::{Balance, Ledger, Load};
 use crate::mosquitto::Client;
@@ -22,16 +27,14 @@ const TRAFFIC_DEADLINE: Duration = Duration::from_secs(60);
 const TRIES_FOR_ANOTHER_POD: usize = 20;
 const TOPIC: &str = "demo/greetings";
 
-/// The result of a demo.
-pub struct Counts {
-    /// Messages acknowledged to `mosquitto_pub` and received by `mosquitto_sub` while a pod was killed.
-    pub killed: (usize, usize),
-    /// The same while scaling to five brokers and back.
-    pub scaled: (usize, usize),
-    /// The ledger while a pod was killed.
-    pub killed_ledger: Balance,
-    /// The ledger while scaling to five brokers and back.
-    pub scaled_ledger: Balance,
+/// The counts of one step of the demo.
+pub struct Outcome {
+    /// What happened to the brokers.
+    pub event: &'static str,
+    /// Messages acknowledged to `mosquitto_pub` and received by `mosquitto_sub`, if they ran.
+    pub mosquitto: Option<(usize, usize)>,
+    /// The balance of the ledger.
+    pub ledger: Balance,
 }
 
 /// The load of one ledger in the demo.
@@ -39,13 +42,10 @@ pub fn load(name: &str) -> Load {
     Load { name: name.into(), publishers: 6, subscribers: 3, per_second: 50, window: 16 }
 }
 
-/// Runs the demo on a cluster that it starts. The caller stops the cluster.
-pub async fn tell(cluster: &Cluster, progress: &mut Progress) -> Result<Counts> {
+/// Runs the demo on a cluster that is up.
+pub async fn tell(cluster: &Cluster, progress: &mut Progress) -> Result<Vec<Outcome>> {
     let broker = Installation::on(cluster);
 
-    progress.step("A Kubernetes");
-    progress.say(cluster.describe());
-    cluster.up().await?;
     progress.quote(&cluster.kubectl(["get", "node"]).output().await?);
 
     progress.step("The operator, from its Helm chart");
@@ -67,22 +67,20 @@ pub async fn tell(cluster: &Cluster, progress: &mut Progress) -> Result<Counts> 
     progress.step("A publisher and a subscriber on different pods, and one of the pods killed");
     let ledger = Ledger::start(endpoint.clone(), load("kill"), TRAFFIC_DEADLINE).await?;
     let (pair, victim) = Pair::start(cluster, &broker, &endpoint, progress, "kill").await?;
-    pair.subscriber.has_received(200, TRAFFIC_DEADLINE).await?;
+    pair.more(200).await?;
+    ledger.more(200, TRAFFIC_DEADLINE).await?;
     let means = if cluster.is_local() { "SIGKILL, " } else { "" };
     progress.say(format!(
         "killing {} on {} without grace ({means}kubectl delete --grace-period=0 --force)",
         victim.name, victim.node
     ));
     broker.kill(&victim).await?;
-    let before = pair.subscriber.received();
     ledger.more(500, TRAFFIC_DEADLINE).await.context("after the kill")?;
-    pair.subscriber.has_received(before + 200, TRAFFIC_DEADLINE).await.context("after the kill")?;
+    pair.more(200).await.context("after the kill")?;
     progress.say("the subscriber goes on");
     broker.available(3, RECOVERY_DEADLINE).await?;
     progress.say("the pod is back, and every shard has all its replicas");
-    let killed = pair.settle().await?;
-    let killed_ledger = ledger.settle(TRAFFIC_DEADLINE).await?;
-    report(progress, killed, &killed_ledger)?;
+    let killed = judge(progress, "a pod killed", pair.settle().await?, ledger).await?;
 
     progress.step("Five brokers, and three again");
     let ledger = Ledger::start(endpoint.clone(), load("scale"), TRAFFIC_DEADLINE).await?;
@@ -96,18 +94,13 @@ pub async fn tell(cluster: &Cluster, progress: &mut Progress) -> Result<Counts> 
         }
     }
     ledger.more(500, TRAFFIC_DEADLINE).await.context("after scaling")?;
-    let scaled = pair.settle().await?;
-    let scaled_ledger = ledger.settle(TRAFFIC_DEADLINE).await?;
-    report(progress, scaled, &scaled_ledger)?;
+    let scaled = judge(progress, "3 to 5 to 3", pair.settle().await?, ledger).await?;
 
-    Ok(Counts { killed, scaled, killed_ledger, scaled_ledger })
+    Ok(vec![killed, scaled])
 }
 
-/// A `mosquitto_pub` and a `mosquitto_sub`.
-struct Pair {
-    publisher: Client,
-    subscriber: Client,
-}
+/// A `mosquitto_pub` and a `mosquitto_sub`, in this order, if they are installed.
+struct Pair(Option<(Client, Client)>);
 
 impl Pair {
     /// Connects both through the Service until they have different pods; also returns the subscriber's pod.
@@ -118,6 +111,11 @@ impl Pair {
         progress: &Progress,
         name: &str,
     ) -> Result<(Self, Pod)> {
+        let any_pod = async || broker.pods().await?.into_iter().next().context("the broker has no pod");
+        if !is_installed("mosquitto_pub") || !is_installed("mosquitto_sub") {
+            progress.say("left out: mosquitto_pub and mosquitto_sub are not installed, so the ledger counts alone");
+            return Ok((Self(None), any_pod().await?));
+        }
         let topic = format!("{TOPIC}/{name}");
         let user = endpoint.user().map_or(String::new(), |(name, _)| format!(" -u {name} -P $PASSWORD"));
         let ids = (format!("greeter-{name}"), format!("guest-{name}"));
@@ -128,8 +126,7 @@ impl Pair {
             progress.say("which pods they are on can't be seen from outside of this cluster's network");
             let mut publisher = Client::publisher(cluster, endpoint, &ids.0, &topic).await?;
             publisher.publish()?;
-            let victim = broker.pods().await?.into_iter().next().context("the broker has no pod")?;
-            return Ok((Self { publisher, subscriber }, victim));
+            return Ok((Self(Some((publisher, subscriber))), any_pod().await?));
         }
         let home = pod_of(cluster, broker, endpoint, &subscriber).await?;
         for _ in 0..TRIES_FOR_ANOTHER_POD {
@@ -138,17 +135,24 @@ impl Pair {
             if other.name != home.name {
                 progress.say(format!("the subscriber is on {}, the publisher on {}", home.name, other.name));
                 publisher.publish()?;
-                return Ok((Self { publisher, subscriber }, home));
+                return Ok((Self(Some((publisher, subscriber))), home));
             }
         }
         bail!("the Service gave {TRIES_FOR_ANOTHER_POD} connections to {}: are the other pods ready?", home.name)
     }
 
+    /// Waits until the subscriber has received this many more messages.
+    async fn more(&self, messages: usize) -> Result<()> {
+        let Some((_, subscriber)) = &self.0 else { return Ok(()) };
+        subscriber.has_received(subscriber.received() + messages, TRAFFIC_DEADLINE).await
+    }
+
     /// Ends the publisher and waits for all messages; returns the numbers of acknowledged and received messages.
-    async fn settle(self) -> Result<(usize, usize)> {
-        let acknowledged = self.publisher.finish(TRAFFIC_DEADLINE).await?;
-        self.subscriber.has_received(acknowledged, TRAFFIC_DEADLINE).await?;
-        Ok((acknowledged, self.subscriber.received()))
+    async fn settle(self) -> Result<Option<(usize, usize)>> {
+        let Some((publisher, subscriber)) = self.0 else { return Ok(None) };
+        let acknowledged = publisher.finish(TRAFFIC_DEADLINE).await?;
+        subscriber.has_received(acknowledged, TRAFFIC_DEADLINE).await?;
+        Ok(Some((acknowledged, subscriber.received())))
     }
 }
 
@@ -162,14 +166,23 @@ async fn pod_of(cluster: &Cluster, broker: &Installation<'_>, endpoint: &Endpoin
         .with_context(|| format!("no pod has the address {address}"))
 }
 
-fn report(progress: &Progress, mosquitto: (usize, usize), ledger: &Balance) -> Result<()> {
-    progress.say(format!("mosquitto: acknowledged {}, received {}", mosquitto.0, mosquitto.1));
-    progress.say(format!("ledger:    {ledger}"));
-    if mosquitto.0 != mosquitto.1 {
-        bail!("mosquitto_pub had {} messages acknowledged, mosquitto_sub received {}", mosquitto.0, mosquitto.1);
+/// Settles the ledger and prints the counts; fails if an acknowledged message is missing.
+async fn judge(
+    progress: &Progress,
+    event: &'static str,
+    mosquitto: Option<(usize, usize)>,
+    ledger: Ledger,
+) -> Result<Outcome> {
+    let ledger = ledger.settle(TRAFFIC_DEADLINE).await?;
+    if let Some((acknowledged, received)) = mosquitto {
+        progress.say(format!("mosquitto: acknowledged {acknowledged}, received {received}"));
+        if acknowledged != received {
+            bail!("mosquitto_pub had {acknowledged} messages acknowledged, mosquitto_sub received {received}");
+        }
     }
+    progress.say(format!("ledger:    {ledger}"));
     if !ledger.kept() {
         bail!("the ledger does not balance: {ledger}");
     }
-    Ok(())
+    Ok(Outcome { event, mosquitto, ledger })
 }

@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::task::JoinHandle;
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Place};
 use crate::resource::Resource;
 use crate::service::Endpoint;
-use crate::wait;
+use crate::{kind, wait};
 
 /// The namespace of the operator.
 pub const OPERATOR_NAMESPACE: &str = "mqtt-operator";
@@ -151,13 +151,22 @@ impl<'a> Installation<'a> {
             return self.cluster.endpoint(NAMESPACE, BROKER).await;
         }
         // From outside of the cluster's network, a port of every node leads to the Service.
-        let service = format!(
-            "{{\"apiVersion\":\"v1\",\"kind\":\"Service\",\"metadata\":{{\"name\":\"{BROKER}-nodes\"}},\"spec\":{{\"type\":\"NodePort\",\
-             \"selector\":{{\"app.kubernetes.io/instance\":\"{BROKER}\"}},\"ports\":[{{\"port\":1883}}]}}}}"
-        );
-        self.cluster.kubectl(["apply", "-n", NAMESPACE, "-f", "-"]).input(service).output().await?;
-        let endpoint = self.cluster.endpoint(NAMESPACE, &format!("{BROKER}-nodes")).await?;
-        Ok(Endpoint { user: self.cluster.user(NAMESPACE, BROKER).await?, ..endpoint })
+        let name = format!("{BROKER}-nodes");
+        let node_port = (self.cluster.place() == Place::Kind).then_some(kind::PUBLISHED.port());
+        let service = json!({
+            "apiVersion": "v1", "kind": "Service", "metadata": { "name": name },
+            "spec": {
+                "type": "NodePort",
+                "selector": { "app.kubernetes.io/instance": BROKER },
+                "ports": [{ "port": 1883, "nodePort": node_port }],
+            },
+        });
+        self.cluster.kubectl(["apply", "-n", NAMESPACE, "-f", "-"]).input(service.to_string()).output().await?;
+        let address = match node_port {
+            Some(_) => kind::PUBLISHED,
+            None => self.cluster.endpoint(NAMESPACE, &name).await?.address,
+        };
+        Ok(Endpoint { address, namespace: None, user: self.cluster.user(NAMESPACE, BROKER).await? })
     }
 
     /// The broker's pods.

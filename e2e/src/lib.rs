@@ -13,6 +13,7 @@ pub mod installation;
 pub mod resource;
 
 pub mod cluster;
+pub mod kind;
 
 pub mod audit;
 pub mod ledger;

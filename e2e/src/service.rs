@@ -3,14 +3,11 @@
 //! Deliberately absent: the protocol on these connections.
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::net::{IpAddr, SocketAddr};
-use std::os::fd::AsFd;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
-use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 
@@ -62,9 +59,7 @@ impl Endpoint {
 
     fn dial(&self) -> Result<std::net::TcpStream> {
         if let Some(path) = &self.namespace {
-            let namespace = File::open(path).with_context(|| format!("opening {}", path.display()))?;
-            move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))
-                .with_context(|| format!("entering {}", path.display()))?;
+            enter_network_namespace(path).with_context(|| format!("entering {}", path.display()))?;
         }
         let stream = std::net::TcpStream::connect_timeout(&self.address, CONNECT_DEADLINE)
             .with_context(|| format!("connecting to {}", self.address))?;
@@ -72,6 +67,20 @@ impl Endpoint {
         stream.set_nonblocking(true)?;
         Ok(stream)
     }
+}
+
+#[cfg(target_os = "linux")]
+fn enter_network_namespace(path: &Path) -> Result<()> {
+    use std::os::fd::AsFd as _;
+
+    use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+
+    Ok(move_into_link_name_space(std::fs::File::open(path)?.as_fd(), Some(LinkNameSpaceType::Network))?)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn enter_network_namespace(_: &Path) -> Result<()> {
+    Err(anyhow!("only Linux has network namespaces"))
 }
 
 /// For each open connection to the Service, its local port and the address of its pod, from the kernel's connection

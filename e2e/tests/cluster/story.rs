@@ -19,15 +19,14 @@ const BOOT_DEADLINE: Duration = Duration::from_secs(150);
 
 pub(crate) async fn the_demo_balances(cluster: &Cluster) -> Result<()> {
     let mut progress = Progress::begin("the demo, as a test");
-    let counts = demo::tell(cluster, &mut progress).await.with_context(|| progress.current())?;
+    cluster.prepare().await?;
+    cluster.up(None).await?;
+    let outcomes = demo::tell(cluster, &mut progress).await.with_context(|| progress.current())?;
     progress.finish();
-    ensure!(
-        counts.killed.0 > 0 && counts.killed.0 == counts.killed.1,
-        "mosquitto: {:?} while a pod was killed",
-        counts.killed
-    );
-    ensure!(counts.scaled.0 > 0 && counts.scaled.0 == counts.scaled.1, "mosquitto: {:?} while scaling", counts.scaled);
-    for ledger in [&counts.killed_ledger, &counts.scaled_ledger] {
+    ensure!(outcomes.len() == 2, "a kill and a scaling make two outcomes, not {}", outcomes.len());
+    for demo::Outcome { event, mosquitto, ledger } in outcomes {
+        let (acknowledged, received) = mosquitto.context("Mosquitto's clients are not installed")?;
+        ensure!(acknowledged > 0 && acknowledged == received, "mosquitto, {event}: {mosquitto:?}");
         ensure!(ledger.acknowledged > 0 && ledger.kept(), "{ledger}");
         ensure!(ledger.received.iter().all(|received| *received == ledger.acknowledged), "{ledger}");
     }
