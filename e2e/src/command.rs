@@ -99,7 +99,7 @@ impl Program {
     }
 
     /// Starts the program with its output in pipes. It is killed when the handle is dropped.
-    pub fn spawn(mut self) -> Result<tokio::process::Child> {
+    pub fn spawn(&mut self) -> Result<tokio::process::Child> {
         self.command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
         self.command.spawn().with_context(|| format!("starting '{}'", self.words))
     }

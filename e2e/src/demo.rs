@@ -66,7 +66,7 @@ pub async fn tell(cluster: &Cluster, progress: &mut Progress) -> Result<Vec<Outc
 
     progress.step("A publisher and a subscriber on different pods, and one of the pods killed");
     let ledger = Ledger::start(endpoint.clone(), load("kill"), TRAFFIC_DEADLINE).await?;
-    let (pair, victim) = Pair::start(cluster, &broker, &endpoint, progress, "kill").await?;
+    let (mut pair, victim) = Pair::start(cluster, &broker, &endpoint, progress, "kill").await?;
     pair.more(200).await?;
     ledger.more(200, TRAFFIC_DEADLINE).await?;
     let means = if cluster.is_local() { "SIGKILL, " } else { "" };
@@ -142,14 +142,14 @@ impl Pair {
     }
 
     /// Waits until the subscriber has received this many more messages.
-    async fn more(&self, messages: usize) -> Result<()> {
-        let Some((_, subscriber)) = &self.0 else { return Ok(()) };
+    async fn more(&mut self, messages: usize) -> Result<()> {
+        let Some((_, subscriber)) = &mut self.0 else { return Ok(()) };
         subscriber.has_received(subscriber.received() + messages, TRAFFIC_DEADLINE).await
     }
 
     /// Ends the publisher and waits for all messages; returns the numbers of acknowledged and received messages.
     async fn settle(self) -> Result<Option<(usize, usize)>> {
-        let Some((publisher, subscriber)) = self.0 else { return Ok(None) };
+        let Some((publisher, mut subscriber)) = self.0 else { return Ok(None) };
         let acknowledged = publisher.finish(TRAFFIC_DEADLINE).await?;
         subscriber.has_received(acknowledged, TRAFFIC_DEADLINE).await?;
         Ok(Some((acknowledged, subscriber.received())))

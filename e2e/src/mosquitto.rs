@@ -40,6 +40,7 @@ struct Diary {
 
 /// One of the two programs, running.
 pub struct Client {
+    program: Program,
     child: Child,
     diary: Arc<Mutex<Diary>>,
     readers: Vec<JoinHandle<()>>,
@@ -119,15 +120,20 @@ impl Client {
         self.read(|diary| diary.received.len())
     }
 
-    /// Waits until a subscriber has received this many messages.
-    pub async fn has_received(&self, count: usize, deadline: Duration) -> Result<()> {
-        wait::until(&format!("{count} messages received by mosquitto_sub"), deadline, async || {
+    /// Waits until a subscriber has received this many messages. `mosquitto_sub` exits at any refused CONNECT, also at
+    /// "Server unavailable" during a failover; it is then started again, and resumes its session.
+    pub async fn has_received(&mut self, count: usize, deadline: Duration) -> Result<()> {
+        let mut look = || {
+            if self.child.try_wait()?.is_some() {
+                (self.child, self.readers) = spawn(&mut self.program, &self.diary)?;
+            }
             let now = self.received();
             Ok(wait::seen(now >= count, || {
                 format!("{now}, and its last line is '{}'", self.read(|diary| diary.last_line.clone()))
             }))
-        })
-        .await
+        };
+        wait::until(&format!("{count} messages received by mosquitto_sub"), deadline, || std::future::ready(look()))
+            .await
     }
 
     /// Ends a publisher's input and waits until all messages are acknowledged and the program has ended; returns their
@@ -153,17 +159,10 @@ impl Client {
         Ok(self.acknowledged())
     }
 
-    fn start(program: Program) -> Result<Self> {
-        let mut child = program.spawn()?;
+    fn start(mut program: Program) -> Result<Self> {
         let diary = Arc::new(Mutex::new(Diary::default()));
-        let mut readers = Vec::new();
-        if let Some(output) = child.stdout.take() {
-            readers.push(tokio::spawn(read_lines(output, diary.clone())));
-        }
-        if let Some(errors) = child.stderr.take() {
-            readers.push(tokio::spawn(read_lines(errors, diary.clone())));
-        }
-        Ok(Self { child, diary, readers, writer: None })
+        let (child, readers) = spawn(&mut program, &diary)?;
+        Ok(Self { program, child, diary, readers, writer: None })
     }
 
     async fn wait(&self, what: &str, holds: impl Fn(&Diary) -> bool) -> Result<()> {
@@ -176,6 +175,14 @@ impl Client {
     fn read<T>(&self, look: impl FnOnce(&Diary) -> T) -> T {
         look(&self.diary.lock().unwrap_or_else(PoisonError::into_inner))
     }
+}
+
+/// Starts the program, and the tasks that parse its output.
+fn spawn(program: &mut Program, diary: &Arc<Mutex<Diary>>) -> Result<(Child, Vec<JoinHandle<()>>)> {
+    let mut child = program.spawn()?;
+    let output = child.stdout.take().map(|output| tokio::spawn(read_lines(output, diary.clone())));
+    let errors = child.stderr.take().map(|errors| tokio::spawn(read_lines(errors, diary.clone())));
+    Ok((child, output.into_iter().chain(errors).collect()))
 }
 
 /// The common arguments: line-buffered debug output, QoS 1.
