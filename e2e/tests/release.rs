@@ -1,0 +1,62 @@
+//! What `e2e/release` builds works outside of the checkout.
+
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use anyhow::Result;
+use mqtt_e2e::command::Program;
+use mqtt_e2e::installation::root;
+use mqtt_e2e::wait::{self, Seen};
+use mqtt_test_support::broker::free_address;
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+const BUILD_DEADLINE: Duration = Duration::from_secs(45 * 60);
+const START_DEADLINE: Duration = Duration::from_secs(30);
+
+struct KilledOnDrop(Child);
+
+impl Drop for KilledOnDrop {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+async fn file_of(archive: &Path, name: &str) -> Result<String> {
+    Program::new("tar").args(["--extract", "--to-stdout", "--file"]).args([archive]).args([name]).output().await
+}
+
+#[tokio::test]
+#[ignore = "compiles the release build, and needs root or Docker for the images; e2e/test runs it"]
+async fn the_archive_serves_a_message_and_chart_and_images_have_the_version() -> Result<()> {
+    let (dist, prefix) = (tempfile::tempdir()?, tempfile::tempdir()?);
+    let (dist, prefix) = (dist.path(), prefix.path());
+    Program::new(root().join("e2e/release")).args([dist]).deadline(BUILD_DEADLINE).output().await?;
+    let checked = Program::new("env").args(["-C"]).args([dist]).args(["sha256sum", "--check", "SHA256SUMS"]);
+    assert_eq!(checked.output().await?.lines().count(), 4);
+
+    let chart = file_of(&dist.join(format!("mqtt-operator-{VERSION}.tgz")), "mqtt-operator/Chart.yaml").await?;
+    assert!(chart.contains(&format!("appVersion: {VERSION}\n")), "{chart}");
+    for name in ["mqtt-broker", "mqtt-operator"] {
+        let manifest = file_of(&dist.join(format!("{name}-{VERSION}-image.tar")), "manifest.json").await?;
+        assert!(manifest.contains(&format!("\"localhost/{name}:{VERSION}\"")), "{manifest}");
+    }
+
+    let archive = dist.join(format!("mqtt-broker-{VERSION}-linux-{}.tar.gz", std::env::consts::ARCH));
+    let unpack = Program::new("tar").args(["--extract", "--strip-components=1", "--file"]).args([&archive]);
+    unpack.args(["--directory"]).args([prefix]).output().await?;
+    assert!(Program::new(prefix.join("bin/mqtt-operator")).args(["--version"]).output().await?.contains(VERSION));
+    let address = free_address();
+    let mut broker = Command::new(prefix.join("bin/mqtt-broker"));
+    broker.args(["--listen", &format!("mqtt://{address}"), "--data-dir", "data"]).current_dir(prefix);
+    let _broker = KilledOnDrop(broker.env_clear().stdin(Stdio::null()).spawn()?);
+    let port = address.port().to_string();
+    let client = |name: &str| Program::new(name).args(["-h", "127.0.0.1", "-p", &port, "-q", "1", "-t", "installed"]);
+    wait::until("the installed broker takes a message", START_DEADLINE, async || {
+        client("mosquitto_pub").args(["-r", "-m", "from the archive"]).output().await.map(Seen::Yes)
+    })
+    .await?;
+    assert_eq!(client("mosquitto_sub").args(["-C", "1"]).output().await?, "from the archive\n");
+    Ok(())
+}
