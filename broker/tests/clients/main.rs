@@ -7,6 +7,7 @@
 #![allow(clippy::unwrap_used, missing_docs)]
 #![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
 
+mod examples;
 mod rumqttc_round;
 
 use std::io::{Read as _, Write as _};
@@ -76,7 +77,7 @@ fn here() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/clients")
 }
 
-/// The folder of the clients from PyPI and npm, which are installed if necessary.
+/// The folder of the clients from PyPI, npm and Maven Central, which are installed if necessary.
 fn installed() -> Result<PathBuf> {
     let cache = std::env::var("XDG_CACHE_HOME").map(PathBuf::from);
     let cache = cache.or_else(|_| std::env::var("HOME").map(|home| PathBuf::from(home).join(".cache")))?;
@@ -169,6 +170,9 @@ fn mosquitto_pub_and_sub_exchange_messages() -> Result<()> {
 }
 
 /// A client that connects while the broker is starting is served, not refused.
+///
+/// Regression test for home-assistant/core#31057: a client that reconnects while the broker starts is refused and gives
+/// up.
 #[test]
 fn a_connect_during_the_start_waits_for_its_end() -> Result<()> {
     for _ in 0..5 {

@@ -7,8 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use crate::authority::Authority;
-use crate::broker::{Broker, PATIENCE, free_address};
+use mqtt_test_support::cluster::Cluster;
+
+use crate::broker::{Broker, PATIENCE};
 use crate::client::Client;
 use crate::connecting::{connected, counted, start};
 use crate::wire::*;
@@ -26,29 +27,8 @@ impl Brokers {
             let (broker, address) = start(more);
             return Brokers { brokers: vec![broker], addresses: vec![address], _pki: None };
         }
-        let pki = tempfile::tempdir().unwrap();
-        let peers: Vec<SocketAddr> = (0..nodes).map(|_| free_address()).collect();
-        let authority = Authority::new(pki.path(), "ca");
-        authority.sign("node", &["localhost", "127.0.0.1"]);
-        let [ca, certificate, key] =
-            ["ca.crt", "node.crt", "node.key"].map(|name| pki.path().join(name).display().to_string());
-        let all = peers.iter().map(ToString::to_string).collect::<Vec<_>>().join("\", \"");
-        let mut brokers = Brokers { brokers: Vec::new(), addresses: Vec::new(), _pki: Some(pki) };
-        for (number, peer) in peers.iter().enumerate() {
-            let address = free_address();
-            let config = format!(
-                "node: {{ name: node-{number}, workers: 1 }}\ndata_dir: FOLDER/data\n\
-                 listeners: [{{ url: \"mqtt://{address}\", allow_anonymous: true }}]\n\
-                 cluster:\n  listen: \"{peer}\"\n  peers: [\"{all}\"]\n  bootstrap: node-0\n  tls: {{ ca_file: {ca}, cert_file: \
-                 {certificate}, key_file: {key} }}\nreplication: {{ shards: 4 }}\n{more}"
-            );
-            brokers.brokers.push(Broker::spawn(tempfile::tempdir().unwrap(), &config));
-            brokers.addresses.push(address);
-        }
-        for broker in &brokers.brokers {
-            broker.until("it is ready", || broker.ask("GET /readyz").contains(" 200 "));
-        }
-        brokers
+        let Cluster { brokers, addresses, pki, .. } = Cluster::start(nodes, more);
+        Brokers { brokers, addresses, _pki: Some(pki) }
     }
 
     /// The address for the client with this number: the nodes in turn.

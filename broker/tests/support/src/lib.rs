@@ -1,7 +1,7 @@
 //! What several tests of this repository share.
 //!
 //! - Against a broker process: [`broker`], [`client`] (sends any bytes, also invalid ones), [`mosquitto`], [`authority`],
-//!   [`token`].
+//!   [`token`]; a [`cluster`] of them.
 //! - The [`ledger`] of what clients did and saw, against processes and in the simulation.
 //! - [`seeds`] of simulations, [`changes`] of subscriptions, and the [`rules`] of the resource with their examples.
 
@@ -14,6 +14,7 @@ pub mod authority;
 pub mod broker;
 pub mod changes;
 pub mod client;
+pub mod cluster;
 pub mod ledger;
 pub mod mosquitto;
 pub mod rules;
