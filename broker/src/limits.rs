@@ -269,7 +269,7 @@ pub struct ClientLimits {
     pub waiting_bytes_max: usize,
     /// Output that a client's socket has not taken yet. At the limit, further messages wait in the queue.
     pub output_bytes_max: usize,
-    /// Subscriptions of one session. Further ones are refused (0x97).
+    /// Subscriptions of one session; a persistent session has at most 10000, whatever is set. Further ones are refused (0x97).
     pub subscriptions_max: usize,
     /// Subscriptions of one session that could match the same message: filters count once if their wildcards are at the same
     /// levels, once for each group of a shared subscription, and once for every 16 levels if they have wildcards. Further ones are refused (0x97).
@@ -330,7 +330,8 @@ impl Default for ClientLimits {
     }
 }
 
-// The limits of a shard decide what is stored, so they must be the same on every replica: they are constants.
+// The limits of a shard decide what is stored, so they must be the same on every replica. The five of
+// `queues.per_shard` are settings that reach the replicas through the log; the others are constants.
 
 /// Commands of one entry, and steps of what each takes, that a replica applies before others of its node have their turn,
 /// heartbeats among them: a few milliseconds at most. What begins within the bound is done to its end.

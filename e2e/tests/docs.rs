@@ -120,13 +120,20 @@ fn every_page_of_the_book_is_in_its_summary() {
 }
 
 #[test]
+fn the_manual_is_short() {
+    const WORDS_MAX: usize = 18_000;
+    let (manual, generated) = (root().join("docs/src"), root().join("docs/src/reference"));
+    let written = pages().into_iter().filter(|page| page.starts_with(&manual) && !page.starts_with(&generated));
+    let words: usize = written.map(|page| fs::read_to_string(page).unwrap().split_whitespace().count()).sum();
+    assert!(words > 5_000, "only {words} words were found");
+    assert!(words <= WORDS_MAX, "docs/src has {words} words beside the reference: shorten it to {WORDS_MAX}");
+}
+
+#[test]
 fn every_path_of_this_tree_that_is_named_exists() {
     let folders = ["broker/", "operator/", "e2e/", "charts/", "crds/", "bench/", "docs/"];
     let mut missing = Vec::new();
     for page in pages() {
-        if page.ends_with("bench/REPORT.md") {
-            continue;
-        }
         let text = fs::read_to_string(&page).unwrap();
         for code in prose(&text).split('`').skip(1).step_by(2) {
             let path = code.split([' ', ':']).next().unwrap();
@@ -249,17 +256,14 @@ fn reasons() -> BTreeSet<String> {
 #[test]
 fn every_reason_says_what_it_means_and_what_to_do() {
     let page = fs::read_to_string(root().join("docs/src/operating/conditions.md")).unwrap();
-    let explained = anchors(&page);
+    // A row of a table: the reasons in its first cell, their explanation in the second.
+    let rows = page.lines().filter_map(|line| line.strip_prefix("| ")?.split_once(" | "));
+    let explained: BTreeSet<&str> =
+        rows.filter(|(_, text)| text.len() > 20).flat_map(|(names, _)| names.split('`').skip(1).step_by(2)).collect();
     let reasons = reasons();
     assert!(reasons.len() > 30, "only {reasons:?} were found");
-    let missing: Vec<&String> =
-        reasons.iter().filter(|reason| !explained.contains(&reason.to_ascii_lowercase())).collect();
-    assert!(missing.is_empty(), "docs/src/operating/conditions.md has no heading for {missing:?}");
-    // The heading must be followed by an explanation.
-    for section in page.split("\n### ").skip(1) {
-        let (heading, text) = section.split_once('\n').unwrap();
-        assert!(text.trim().len() > 20, "{heading} is not explained");
-    }
+    let missing: Vec<&String> = reasons.iter().filter(|reason| !explained.contains(reason.as_str())).collect();
+    assert!(missing.is_empty(), "docs/src/operating/conditions.md has no row that explains {missing:?}");
 }
 
 /// Adds a row for each field of a schema.
@@ -436,15 +440,17 @@ mod local {
 
     use super::*;
 
-    /// How long the commands of one block may take.
-    const PATIENCE: Duration = Duration::from_secs(90);
+    /// How long the commands of one page may take.
+    const TIMEOUT: Duration = Duration::from_secs(180);
+    /// Printed after each block, to tell their outputs apart.
+    const END_OF_BLOCK: &str = "=== end of block ===";
     /// The ports in the text, and their distance from its first port.
     const PORTS: [(&str, u16); 6] =
         [("1883", 0), ("1884", 1), ("1885", 2), ("2883", 1000), ("2884", 1001), ("2885", 1002)];
 
-    /// The broker to run: `LEDGER_BROKER`, or the debug build.
+    /// The broker to run: `BROKER`, or the debug build.
     fn broker() -> PathBuf {
-        if let Some(named) = std::env::var_os("LEDGER_BROKER") {
+        if let Some(named) = std::env::var_os("BROKER") {
             return named.into();
         }
         let built = std::env::current_exe().unwrap().parent().unwrap().parent().unwrap().join("mqtt-broker");
@@ -464,7 +470,7 @@ mod local {
             .unwrap()
     }
 
-    /// Kills everything that a block has started when it is dropped.
+    /// Kills everything that a page has started when it is dropped.
     struct Group(i32);
 
     impl Drop for Group {
@@ -473,8 +479,32 @@ mod local {
         }
     }
 
-    /// Runs a block in a folder that looks like a checkout with compiled programs; returns the output.
-    fn run(place: &str, script: &str) -> String {
+    /// The blocks of a page as one script, with `port` in place of the default port.
+    fn script(blocks: &[&Block], port: u16) -> String {
+        let mut script = String::from("set -euo pipefail\n");
+        for block in blocks {
+            // The nodes of `mqtt-broker local` would inherit the variable.
+            script.push_str(if block.text.contains(" local ") {
+                "unset MQTT_BROKER_LISTEN\n"
+            } else {
+                "export MQTT_BROKER_LISTEN=mqtt://127.0.0.1:1883\n"
+            });
+            script.push_str(&format!("{}echo '{END_OF_BLOCK}'\n", block.text));
+        }
+        script.push_str("[ -z \"$(jobs -rp)\" ] || { echo 'the page leaves a program running' >&2; exit 1; }\n");
+        // In two passes, because a new port may contain the digits of another one.
+        for (named, distance) in PORTS {
+            script = script.replace(named, &format!("<port {distance}>"));
+        }
+        for (_, distance) in PORTS {
+            script = script.replace(&format!("<port {distance}>"), &(port + distance).to_string());
+        }
+        script
+    }
+
+    /// Runs the blocks of a page in order in one shell, as a reader does, in a folder that looks like a checkout with
+    /// compiled programs; returns the output.
+    fn run(place: &str, blocks: &[&Block]) -> String {
         let folder = tempfile::tempdir().unwrap();
         let inside = |name: &str| folder.path().join(name);
         for (name, to) in [("target/release/mqtt-broker", broker()), ("charts", root().join("charts"))] {
@@ -482,10 +512,7 @@ mod local {
             std::os::unix::fs::symlink(to, inside(name)).unwrap();
         }
         let port = free_port();
-        let mut script = script.to_owned();
-        for (named, distance) in PORTS {
-            script = script.replace(named, &(port + distance).to_string());
-        }
+        let script = script(blocks, port);
         // The programs are already compiled; the output says what the text asked for.
         fs::create_dir(inside("bin")).unwrap();
         fs::write(inside("bin/cargo"), "#!/bin/sh\necho \"ONLY PARSED, not run: cargo $*\" >&2\n").unwrap();
@@ -496,22 +523,16 @@ mod local {
         for tool in ["mosquitto_pub", "mosquitto_sub"] {
             fs::write(inside("config").join(tool), format!("-p {port}\n")).unwrap();
         }
-        // Waits for programs in the background, as a user would.
-        let wait = format!("&\nuntil (exec 3<>/dev/tcp/127.0.0.1/{port}) 2>/dev/null; do sleep 0.05; done\n");
-        let script = format!("set -euo pipefail\n{}", script.replace("&\n", &wait));
         let mut command = Command::new("bash");
         command.arg("-c").arg(&script).current_dir(folder.path()).process_group(0);
         command.env("XDG_CONFIG_HOME", inside("config"));
         command.env("PATH", format!("{}:{}", inside("bin").display(), std::env::var("PATH").unwrap()));
-        if !script.contains(" local ") {
-            command.env("MQTT_BROKER_LISTEN", format!("mqtt://127.0.0.1:{port}"));
-        }
         let (out, errors) = (inside("output"), inside("errors"));
         command.stdin(Stdio::null());
         command.stdout(fs::File::create(&out).unwrap()).stderr(fs::File::create(&errors).unwrap());
         let mut child = command.spawn().unwrap();
         let _group = Group(child.id() as i32);
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         let status = loop {
             if let Some(status) = child.try_wait().unwrap() {
                 break Some(status);
@@ -534,9 +555,14 @@ mod local {
         for page in pages() {
             let text = fs::read_to_string(&page).unwrap();
             let blocks = blocks(&text);
-            for (index, block) in blocks.iter().enumerate().filter(|(_, block)| block.tag == "local") {
-                let place = format!("{}:{}", page.display(), block.line);
-                let out = run(&place, &block.text);
+            let (indexes, local): (Vec<usize>, Vec<&Block>) =
+                blocks.iter().enumerate().filter(|(_, block)| block.tag == "local").unzip();
+            if local.is_empty() {
+                continue;
+            }
+            let outputs = run(&page.display().to_string(), &local);
+            for (index, out) in indexes.into_iter().zip(outputs.split(END_OF_BLOCK)) {
+                let place = format!("{}:{}", page.display(), blocks[index].line);
                 count += 1;
                 if let Some(wanted) = blocks.get(index + 1).filter(|next| next.tag == "output") {
                     for line in wanted.text.lines() {

@@ -1,7 +1,8 @@
 //! The operator: creates MQTT brokers from `MqttBroker` resources and keeps them in the described state.
 //!
-//! A reconcile has five steps, and the modules are in that order. Requests to the API server and the brokers happen
-//! only in `observe`, `apply` and `status`; the steps between them are pure.
+//! A reconcile has five steps, and the modules are in that order. `validate`, `plan` and `build` are pure. Requests to
+//! the API server and the brokers happen in `observe`, `apply` and `status`, and in `reconcile` with its helpers `users`,
+//! `mounted` and `rival`.
 //!
 //! Deliberately absent: the broker crate. The operator uses only the brokers' admin API, so that both can be upgraded
 //! independently.

@@ -102,7 +102,7 @@ pub struct Totals {
     pub retained_bytes: usize,
     /// Retained messages that were refused for lack of room, since this replica started.
     pub refused_retained_full: u64,
-    /// Those that were refused because their user would have had more than he left to others.
+    /// Those that were refused because their user would have had more than remained for others.
     pub refused_retained_share: u64,
     /// Messages of shared subscriptions without any members left, since this replica started.
     pub dropped_without_member: u64,

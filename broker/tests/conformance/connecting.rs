@@ -64,6 +64,9 @@ fn another_protocol_or_level_is_not_spoken() {
 /// MQTT-3.1.2-18, MQTT-3.1.2-19, MQTT-3.1.3-3, MQTT-3.1.4-1, MQTT-3.2.2-6, MQTT-3.2.2-7.
 /// 3.1.1: MQTT-3.1.2-3, MQTT-3.1.2-9, MQTT-3.1.2-11, MQTT-3.1.2-13, MQTT-3.1.2-14, MQTT-3.1.2-15, MQTT-3.1.2-18,
 /// MQTT-3.1.2-19, MQTT-3.1.2-20, MQTT-3.1.2-21, MQTT-3.1.2-22, MQTT-3.1.3-3, MQTT-3.1.4-1, MQTT-3.2.2-6.
+///
+/// Regression test for halfgaar/FlashMQ#103, #104, eclipse-mosquitto/mosquitto#3319: packets that break the standard
+/// are accepted.
 #[test]
 fn a_connect_whose_flags_lie_is_malformed() {
     for scene in Scene::both() {
@@ -510,6 +513,8 @@ fn nobody_is_disconnected_with_a_reason_before_connack() {
 }
 
 /// 5.0: MQTT-3.14.2-1.
+///
+/// Regression test for nanomq/nanomq#2442: DISCONNECT with a reserved reason code discards the will.
 #[test]
 fn disconnect_carries_a_reason_that_there_is() {
     let scene = Scene::new(V5);

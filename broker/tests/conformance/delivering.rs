@@ -125,6 +125,8 @@ fn answers_come_in_the_order_of_what_they_answer() {
 
 /// 5.0: MQTT-4.6.0-5, MQTT-4.6.0-6.
 /// 3.1.1: MQTT-4.6.0-5, MQTT-4.6.0-6.
+///
+/// Regression test for emqx/emqx#3046, #4658, apache/bifromq#61: messages arrive out of order on another node.
 #[test]
 fn messages_come_in_the_order_in_which_they_were_published() {
     for scene in Scene::both() {

@@ -149,6 +149,9 @@ fn every_topic_alias_up_to_the_maximum_is_taken() {
 }
 
 /// 5.0: MQTT-3.1.2-26, MQTT-3.1.2-27, MQTT-3.3.2-11.
+///
+/// Regression test for hivemq/hivemq-mqtt-client#617, #631: the broker uses topic aliases that the client does not
+/// take.
 #[test]
 fn no_client_is_sent_more_topic_aliases_than_it_takes() {
     let scene = Scene::new(V5);
@@ -235,6 +238,8 @@ fn a_client_may_not_have_more_in_flight_than_the_broker_takes() {
 }
 
 /// 5.0: MQTT-3.3.4-9, MQTT-3.3.4-10, MQTT-4.9.0-2, MQTT-4.9.0-3.
+///
+/// Regression test for eclipse-mosquitto/mosquitto#1332: a window of one message never opens again.
 #[test]
 fn a_client_is_sent_no_more_at_once_than_it_takes() {
     let scene = Scene::new(V5);

@@ -8,6 +8,9 @@ const RETAIN: u8 = 1;
 
 /// 5.0: MQTT-3.3.1-5, MQTT-3.3.1-9.
 /// 3.1.1: MQTT-3.3.1-5, MQTT-3.3.1-6, MQTT-3.3.1-7, MQTT-3.3.1-8, MQTT-3.1.2-7.
+///
+/// Regression test for dotnet/MQTTnet#1434, rabbitmq/rabbitmq-mqtt#127, streamnative/mop#924: retained messages reach
+/// only some subscribers.
 #[test]
 fn the_last_retained_message_is_sent_to_who_subscribes() {
     for scene in Scene::both() {
@@ -75,6 +78,8 @@ fn a_message_without_retain_leaves_what_is_retained() {
 }
 
 /// 5.0: MQTT-3.3.1-9, MQTT-3.3.1-10, MQTT-3.3.1-11, MQTT-3.8.4-3, MQTT-3.8.4-4.
+///
+/// Regression test for eclipse-mosquitto/mosquitto#2552, halfgaar/FlashMQ#119: Retain Handling is ignored.
 #[test]
 fn retain_handling_says_when_retained_messages_are_sent() {
     let scene = Scene::new(V5);

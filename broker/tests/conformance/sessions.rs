@@ -48,6 +48,8 @@ fn a_session_is_gone_on_with_or_discarded_as_connect_says() {
 }
 
 /// 5.0: MQTT-3.1.2-23, MQTT-4.1.0-2.
+///
+/// Regression test for emqx/emqx#1833: the session expiry in DISCONNECT is ignored.
 #[test]
 fn a_session_expires_when_it_said() {
     let scene = Scene::new(V5);
@@ -71,6 +73,9 @@ fn a_session_expires_when_it_said() {
 
 /// 5.0: MQTT-3.3.1-1, MQTT-4.3.2-3, MQTT-4.3.3-3, MQTT-4.3.3-5, MQTT-4.3.3-6, MQTT-4.4.0-1, MQTT-4.6.0-1.
 /// 3.1.1: MQTT-3.3.1-1, MQTT-4.3.2-1, MQTT-4.3.3-1, MQTT-4.4.0-1, MQTT-4.6.0-1.
+///
+/// Regression test for apache/bifromq#281, Yakifo/amqtt#401: after a reconnect PUBLISH has no DUP, and the owed PUBREL
+/// is missing.
 #[test]
 fn what_was_not_acknowledged_is_sent_again_in_order_and_under_its_id() {
     for scene in Scene::both() {
@@ -114,6 +119,8 @@ fn what_was_not_acknowledged_is_sent_again_in_order_and_under_its_id() {
 }
 
 /// 5.0: MQTT-4.4.0-2.
+///
+/// Regression test for wialon/gmqtt#113: a PUBACK with an error: is the message sent again?.
 #[test]
 fn what_a_client_refused_is_not_sent_again() {
     let scene = Scene::new(V5);

@@ -101,6 +101,8 @@ fn every_filter_of_a_subscribe_has_its_code_in_its_place() {
 
 /// 5.0: MQTT-3.3.4-2, MQTT-3.3.4-3, MQTT-3.3.4-4, MQTT-3.3.4-5.
 /// 3.1.1: MQTT-3.3.5-1.
+///
+/// Regression test for eclipse-paho/paho.mqtt.testing#56: messages carry subscription identifiers of other clients.
 #[test]
 fn overlapping_subscriptions_deliver_at_the_highest_qos_and_with_every_identifier() {
     for scene in Scene::both() {

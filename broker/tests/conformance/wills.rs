@@ -14,6 +14,8 @@ fn watcher(scene: &Scene, topic: &str) -> Client {
 
 /// 5.0: MQTT-3.1.2-7, MQTT-3.1.2-8, MQTT-3.1.2-14, MQTT-3.1.2-15.
 /// 3.1.1: MQTT-3.1.2-8, MQTT-3.1.2-16, MQTT-3.1.2-17.
+///
+/// Regression test for halfgaar/FlashMQ#84: a will is delivered while its client is connected.
 #[test]
 fn a_will_is_published_as_it_was_given_when_its_connection_is_lost() {
     for scene in Scene::both() {

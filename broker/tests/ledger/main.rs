@@ -156,6 +156,7 @@ impl Leaderless {
     }
 }
 
+/// Regression test for emqx/emqx#2032: QoS 2 messages are lost while a node is down.
 #[test]
 fn kills_under_load_break_no_line_of_the_contract() {
     let (seed, kills) = (seed(), from_environment("LEDGER_KILLS").unwrap_or(KILLS));

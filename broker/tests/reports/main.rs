@@ -14,7 +14,7 @@ mod spans;
 mod subscriptions;
 mod vulnerabilities;
 
-use mqtt_test_support::{authority, broker, changes, client, wire};
+use mqtt_test_support::{broker, changes, client, wire};
 
 /// Writes a file `users` into `folder` with these users and the password `right`.
 pub fn passwords(folder: &std::path::Path, users: &[&str]) {
@@ -35,28 +35,4 @@ pub fn quick_passwords(folder: &std::path::Path, count: usize) {
     let line = "$7$1$c2FsdHNhbHQxMjM0$4BiqTx4IQYrrK95HoW+G2G9z8BlivYRr2UGCZ/lduLp8y3L1vz9e5E/Mi1Wzf8FXcdxb2hISD2b4Ba2VNXxmnw==";
     let lines: String = (0..count).map(|number| format!("device-{number}:{line}\n")).collect();
     std::fs::write(folder.join("users"), lines).unwrap();
-}
-
-/// `docs/src/reports.md` names a test beside most reports.
-#[test]
-fn every_test_that_the_log_of_reports_names_exists() {
-    fn read(folder: &std::path::Path, source: &mut String) {
-        for entry in std::fs::read_dir(folder).unwrap() {
-            let path = entry.unwrap().path();
-            match path.extension() {
-                _ if path.is_dir() => read(&path, source),
-                Some(extension) if extension == "rs" => source.push_str(&std::fs::read_to_string(&path).unwrap()),
-                _ => {}
-            }
-        }
-    }
-    let broker = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
-    let mut source = String::new();
-    ["src", "tests"].iter().for_each(|folder| read(&broker.join(folder), &mut source));
-    let log = std::fs::read_to_string(broker.join("../docs/src/reports.md")).unwrap();
-    let named: Vec<&str> = log.lines().filter_map(|line| line.strip_suffix("` |")?.rsplit('`').next()).collect();
-    assert!(named.len() > 20, "{named:?}");
-    for name in named {
-        assert!(source.contains(&format!("fn {name}(")), "{name}");
-    }
 }

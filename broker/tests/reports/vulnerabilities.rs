@@ -1,4 +1,4 @@
-//! Published vulnerabilities of other brokers whose input no other test sends. `docs/src/threats.md` lists them all.
+//! Published vulnerabilities of other brokers whose input no other test sends. `docs/internals/threats.md` lists them all.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;

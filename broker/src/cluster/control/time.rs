@@ -97,6 +97,8 @@ mod tests {
         assert_eq!(agree(None, &[], 0), None);
     }
 
+    /// Regression test for rabbitmq/rabbitmq-server#3769, eclipse-mosquitto/mosquitto#2205, #2682, #3405: the clock is
+    /// set, or the machine sleeps: messages with an expiry vanish.
     #[test]
     fn wall_clocks_do_not_matter_while_anybody_knows_the_time() {
         let reports = [report(Some(NOON), NOON - 5, NOON + 2 * HOUR), report(None, NOON - 9, NOON - 2 * HOUR)];

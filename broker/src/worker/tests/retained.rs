@@ -109,6 +109,8 @@ fn retain_handling_says_when_they_are_sent() {
     });
 }
 
+/// Regression test for LabOverWire/mqtt-lib#113, vernemq/vernemq#1288: retained messages come without the subscription
+/// identifier.
 #[test]
 fn no_local_and_identifiers_hold_for_retained_messages_too() {
     run_test(async {

@@ -26,6 +26,7 @@ fn clients_over_tcp_meet_across_workers_on_threads() {
     });
 }
 
+/// Regression test for arendst/Tasmota#6428: the device shows "connection lost" instead of the reason.
 #[test]
 fn a_last_packet_arrives_although_the_client_goes_on_sending() {
     run_test_in_real_time(async {
