@@ -81,6 +81,9 @@ pub struct Run {
     /// Zone (failure domain) that this node runs in; replicas are spread over zones [default: unknown]
     #[arg(long, value_name = "ZONE", env = "MQTT_BROKER_ZONE")]
     pub zone: Option<String>,
+    /// File with the zone, or with `-` for none, if --zone is not given. The start waits up to 5 seconds while it is missing or empty
+    #[arg(long, value_name = "FILE", env = "MQTT_BROKER_ZONE_FILE")]
+    pub zone_file: Option<PathBuf>,
     /// Address at which the other nodes of the cluster reach this one
     #[arg(long, value_name = "HOST:PORT", env = "MQTT_BROKER_ADVERTISE")]
     pub advertise: Option<String>,

@@ -683,6 +683,8 @@ pub const CATCH_UP_BYTES_PER_SECOND: u64 = 16 << 20;
 
 /// Clients that each worker disconnects per second while the node drains.
 pub const DRAIN_RATE: u32 = 500;
+/// How long a start waits for `--zone-file` to be written.
+pub const ZONE_FILE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
 /// How long clients that connect during the start of a node may wait before they are refused.
 pub const START_PATIENCE: std::time::Duration = std::time::Duration::from_secs(2);
 /// Longest duration of a drain.

@@ -121,6 +121,11 @@ fn run(
 }
 
 async fn serve(run: Run, mut stop: StopSignals, set_log_filter: Option<SetLogFilter>) -> Result<()> {
+    let run = tokio::select! {
+        biased;
+        () = stop.received() => return stopped_before_start(),
+        run = node::with_zone_from_file(run) => run?,
+    };
     let config = Config::load(&run)?;
     if run.check_config {
         node::check_files(&config)?;
@@ -138,11 +143,13 @@ async fn serve(run: Run, mut stop: StopSignals, set_log_filter: Option<SetLogFil
     tokio::task::yield_now().await;
     let node = tokio::select! {
         biased;
-        () = stop.received() => {
-            tracing::info!("received a signal to stop before the start was complete; stopped");
-            return Ok(());
-        }
+        () = stop.received() => return stopped_before_start(),
         started = node::start(config, run, set_log_filter) => started?,
     };
     node.run(stop).await
+}
+
+fn stopped_before_start() -> Result<()> {
+    tracing::info!("received a signal to stop before the start was complete; stopped");
+    Ok(())
 }

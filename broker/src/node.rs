@@ -8,6 +8,7 @@ mod mqtt_client;
 mod passwd;
 mod recover;
 mod sys;
+mod zone_file;
 
 use std::fs;
 use std::rc::Rc;
@@ -48,6 +49,7 @@ use crate::worker::{self, WorkerConfig, WorkerHandle};
 pub use ctl::ctl;
 pub use passwd::passwd;
 pub use recover::recover;
+pub use zone_file::with_zone_from_file;
 
 use crate::reload::{AdminTokens, ReloadRequest, Reloader, SetLogFilter};
 

@@ -26,7 +26,7 @@ use kube::{
     },
 };
 use serde::de::DeserializeOwned;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use crate::{
     apply::AppliedVersions,
@@ -42,6 +42,7 @@ use crate::{
     stored::Stored,
     telemetry::Metrics,
     users::{self, Connections, Hashes, WatchedUsers},
+    zones,
 };
 
 /// Number of resources that are reconciled at the same time.
@@ -118,6 +119,13 @@ async fn run_one(
         reflect(certificate_kind.clone().watch(watches.api::<Certificate>(), labelled()));
     let (mqtt_users, mqtt_user_changes) = WatchedUsers::watch(&client, watched);
     let (pods, pod_changes) = watches.start::<Pod>();
+    let pods_changed = Arc::new(Notify::new());
+    let pod_changes = pod_changes.inspect({
+        let pods_changed = pods_changed.clone();
+        move |_| pods_changed.notify_one()
+    });
+    // Nodes belong to no namespace, so only an operator of all namespaces has a right to them.
+    let may_read_nodes = namespace.is_none();
     let (claims, claim_changes) = watches.start::<PersistentVolumeClaim>();
 
     let caches = Caches {
@@ -208,6 +216,7 @@ async fn run_one(
         biased;
         () = controller => {}
         () = users::write_connections(told_context) => {}
+        () = zones::follow(&pods_changed, may_read_nodes, told_context) => {}
     }
 }
 

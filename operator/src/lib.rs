@@ -37,6 +37,7 @@ mod mounted;
 mod reconcile;
 mod rival;
 pub mod telemetry;
+mod zones;
 
 #[cfg(test)]
 mod fixtures;

@@ -43,6 +43,15 @@ pub const NOT_AFTER_ANNOTATION: &str = "mqttbroker.dev/not-after";
 /// On a pod: the files that its node was asked to bring at once.
 pub const FILES_ANNOTATION: &str = "mqttbroker.dev/files";
 
+/// On a pod: the zone of its node, or `-` if that is unknown.
+pub const ZONE_ANNOTATION: &str = "mqttbroker.dev/zone";
+
+/// The label that names the zone of a node.
+pub(crate) const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
+
+/// The volume in which a broker finds [`ZONE_ANNOTATION`].
+pub(crate) const ZONE_VOLUME: &str = "mqtt-broker-zone";
+
 /// Into so many Secrets the users of a broker are divided at most.
 pub const USER_FILES_MAX: usize = 8;
 

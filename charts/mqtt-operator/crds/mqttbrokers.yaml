@@ -1575,7 +1575,7 @@ spec:
               survives:
                 description: |-
                   How many nodes, and how many zones, may fail at once without a loss, such as `1 node, 1 zone`. Zones are known where
-                  Kubernetes copies them to pods.
+                  nodes have the label `topology.kubernetes.io/zone`.
                 maxLength: 64
                 nullable: true
                 type: string

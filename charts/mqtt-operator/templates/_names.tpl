@@ -69,7 +69,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 - apiGroups: ["cert-manager.io"]
   resources: ["certificates"]
   verbs: ["get", "list", "watch", "create", "patch", "delete"]
-# Pods are looked at for readiness, annotated so that their nodes bring changed files at once, and deleted one at a time to be rolled.
+# Pods are looked at for readiness, annotated with their zone and so that their nodes bring changed files at once, and deleted one at a time to be rolled.
 - apiGroups: [""]
   resources: ["pods"]
   verbs: ["list", "watch", "patch", "delete"]

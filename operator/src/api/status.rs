@@ -68,7 +68,7 @@ pub struct MqttBrokerStatus {
     pub shards_under_replicated: Option<i32>,
 
     /// How many nodes, and how many zones, may fail at once without a loss, such as `1 node, 1 zone`. Zones are known where
-    /// Kubernetes copies them to pods.
+    /// nodes have the label `topology.kubernetes.io/zone`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub survives: Option<String>,

@@ -29,11 +29,9 @@ use super::{
 };
 use crate::{
     api::{Amount, MqttBrokerSpec, URL_KEY},
-    names::{ADMIN_PORT, OPERATOR_ANNOTATION, PEER_PORT, PROBE_PORT, RESTART_HASH_ANNOTATION},
+    names::{ADMIN_PORT, OPERATOR_ANNOTATION, PEER_PORT, PROBE_PORT, RESTART_HASH_ANNOTATION, ZONE_LABEL},
 };
 
-/// The label that names the zone of a node.
-const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
 /// User and group id in the image.
 const BROKER_USER: i64 = 65532;
 /// How long a broker may drain before it is killed.
@@ -151,9 +149,14 @@ fn container(input: &BuildInput<'_>) -> Container {
 fn environment(input: &BuildInput<'_>) -> Vec<EnvVar> {
     let mut variables = vec![
         from_pod("MQTT_BROKER_NODE_NAME", "metadata.name"),
-        // Kubernetes copies this label from the node to its pods (since 1.35): brokers need no right to read nodes. Without it, the
-        // variable is empty.
+        // Kubernetes copies this label from the node to its pods since 1.35. Without it, the variable is empty, and the broker
+        // waits for the operator to put the zone into the file.
         from_pod("MQTT_BROKER_ZONE", &format!("metadata.labels['{ZONE_LABEL}']")),
+        EnvVar {
+            name: "MQTT_BROKER_ZONE_FILE".to_owned(),
+            value: Some(format!("{}/{}", volumes::ZONE_DIR, volumes::ZONE_FILE)),
+            ..EnvVar::default()
+        },
         EnvVar {
             name: "MQTT_BROKER_ADVERTISE".to_owned(),
             value: Some(pod_address(input, "$(MQTT_BROKER_NODE_NAME)")),

@@ -6,8 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::{
     api::core::v1::{
-        ConfigMapVolumeSource, KeyToPath, PersistentVolumeClaim, PersistentVolumeClaimSpec, ProjectedVolumeSource,
-        SecretProjection, SecretVolumeSource, Volume, VolumeMount, VolumeProjection, VolumeResourceRequirements,
+        ConfigMapVolumeSource, DownwardAPIVolumeFile, DownwardAPIVolumeSource, KeyToPath, ObjectFieldSelector,
+        PersistentVolumeClaim, PersistentVolumeClaimSpec, ProjectedVolumeSource, SecretProjection, SecretVolumeSource,
+        Volume, VolumeMount, VolumeProjection, VolumeResourceRequirements,
     },
     apimachinery::pkg::{api::resource::Quantity, apis::meta::v1::ObjectMeta},
 };
@@ -23,7 +24,7 @@ use super::{
 };
 use crate::{
     api::MqttBrokerSpec,
-    names::{DATA_VOLUME, LINEAGE_ANNOTATION, USER_FILES_MAX},
+    names::{DATA_VOLUME, LINEAGE_ANNOTATION, USER_FILES_MAX, ZONE_ANNOTATION, ZONE_VOLUME},
     peer_pki::KEY_SUFFIX,
     users::KEYS_KEY,
 };
@@ -35,6 +36,11 @@ const SECRET_MODE: i32 = 0o440;
 const USERS_VOLUME: &str = "users";
 /// Name of the volume with the keys of all brokers.
 const PEER_KEYS_VOLUME: &str = "peer-keys";
+
+/// Mount path of the volume with the zone.
+pub(super) const ZONE_DIR: &str = "/etc/mqtt-broker/topology";
+/// The file in it.
+pub(super) const ZONE_FILE: &str = "zone";
 
 /// The volumes of a pod besides that of its claim.
 pub(super) fn build(input: &BuildInput<'_>) -> Vec<Volume> {
@@ -49,7 +55,7 @@ pub(super) fn build(input: &BuildInput<'_>) -> Vec<Volume> {
     let users = input.broker.spec.auth.makes_users().then(|| users(input));
     let secrets = secrets(input).into_iter().map(|(name, secret, _)| secret_volume(&name, secret));
     let keys = secret_volume(PEER_KEYS_VOLUME, input.broker.names.peer_keys_secret());
-    [config, keys].into_iter().chain(users).chain(secrets).collect()
+    [config, keys].into_iter().chain(users).chain(secrets).chain([zone()]).collect()
 }
 
 /// Where the broker finds them.
@@ -62,7 +68,23 @@ pub(super) fn mounts(input: &BuildInput<'_>) -> Vec<VolumeMount> {
         sub_path_expr: Some(format!("$(MQTT_BROKER_NODE_NAME){KEY_SUFFIX}")),
         ..mount(PEER_KEYS_VOLUME, PEER_KEY_FILE, true)
     };
-    data.into_iter().chain([mount("config", CONFIG_DIR, true), own_key]).chain(users).chain(secrets).collect()
+    let (config, zone) = (mount("config", CONFIG_DIR, true), mount(ZONE_VOLUME, ZONE_DIR, true));
+    data.into_iter().chain([config, own_key]).chain(users).chain(secrets).chain([zone]).collect()
+}
+
+/// The annotation with the zone as a file. Unlike a variable, it also gets a value that is set after the container has started.
+fn zone() -> Volume {
+    let field_path = format!("metadata.annotations['{ZONE_ANNOTATION}']");
+    let file = DownwardAPIVolumeFile {
+        path: ZONE_FILE.to_owned(),
+        field_ref: Some(ObjectFieldSelector { field_path, ..ObjectFieldSelector::default() }),
+        ..DownwardAPIVolumeFile::default()
+    };
+    Volume {
+        name: ZONE_VOLUME.to_owned(),
+        downward_api: Some(DownwardAPIVolumeSource { items: Some(vec![file]), ..DownwardAPIVolumeSource::default() }),
+        ..Volume::default()
+    }
 }
 
 /// The Secrets for the brokers: name of the volume, name of the Secret, mount path.

@@ -481,6 +481,8 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.labels['topology.kubernetes.io/zone']
+        - name: MQTT_BROKER_ZONE_FILE
+          value: /etc/mqtt-broker/topology/zone
         - name: MQTT_BROKER_ADVERTISE
           value: $(MQTT_BROKER_NODE_NAME).mqtt-peers.ns.svc.cluster.local:7883
         image: registry.example:5000/mqtt-broker:0.1.0
@@ -575,6 +577,9 @@ spec:
         - mountPath: /etc/mqtt-broker/secrets/login
           name: secret-1
           readOnly: true
+        - mountPath: /etc/mqtt-broker/topology
+          name: mqtt-broker-zone
+          readOnly: true
       enableServiceLinks: false
       priorityClassName: high
       securityContext:
@@ -651,6 +656,12 @@ spec:
         secret:
           defaultMode: 288
           secretName: login
+      - downwardAPI:
+          items:
+          - fieldRef:
+              fieldPath: metadata.annotations['mqttbroker.dev/zone']
+            path: zone
+        name: mqtt-broker-zone
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:

@@ -406,6 +406,8 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.labels['topology.kubernetes.io/zone']
+        - name: MQTT_BROKER_ZONE_FILE
+          value: /etc/mqtt-broker/topology/zone
         - name: MQTT_BROKER_ADVERTISE
           value: $(MQTT_BROKER_NODE_NAME).mqtt-peers.ns.svc.cluster.local:7883
         image: localhost/mqtt-broker:dev
@@ -467,6 +469,9 @@ spec:
           readOnly: true
         - mountPath: /etc/mqtt-broker/peer-tls
           name: peer-tls
+          readOnly: true
+        - mountPath: /etc/mqtt-broker/topology
+          name: mqtt-broker-zone
           readOnly: true
       enableServiceLinks: false
       securityContext:
@@ -582,6 +587,12 @@ spec:
         secret:
           defaultMode: 288
           secretName: mqtt-peer-tls
+      - downwardAPI:
+          items:
+          - fieldRef:
+              fieldPath: metadata.annotations['mqttbroker.dev/zone']
+            path: zone
+        name: mqtt-broker-zone
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
