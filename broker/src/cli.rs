@@ -25,6 +25,8 @@ pub struct Cli {
 pub enum Command {
     /// Run a cluster of several nodes on the loopback interface, for trials and tests
     Local(LocalArguments),
+    /// Make the certificates by which the nodes of a cluster recognize each other, and their authority; existing files are kept
+    Certificates(CertificatesArguments),
     /// Add, change or remove a user in a password file
     Passwd(PasswdArguments),
     /// Ask running brokers who is connected, what waits, and why a client was refused
@@ -106,6 +108,20 @@ impl Run {
         let run = Run::from_arg_matches(&matches)?;
         Ok(Run { config: config.or(run.config), ..run })
     }
+}
+
+/// The arguments of `mqtt-broker certificates`.
+#[derive(Clone, Debug, Args)]
+pub struct CertificatesArguments {
+    /// Directory for ca.crt, ca.key, NAME.crt and NAME.key
+    #[arg(long, value_name = "DIR")]
+    pub dir: PathBuf,
+    /// How long new certificates of nodes are valid. To renew one, remove NAME.crt and run the command again
+    #[arg(long, value_name = "N", default_value_t = 3650, value_parser = clap::value_parser!(u32).range(1..=36_500))]
+    pub days: u32,
+    /// The name of a node, and the DNS names or IP addresses at which the other nodes reach it
+    #[arg(required = true, value_name = "NAME[=HOST,...]")]
+    pub nodes: Vec<String>,
 }
 
 /// The arguments of `mqtt-broker passwd`. The password is the first line of standard input; on a terminal it is asked for twice
@@ -342,12 +358,21 @@ pub struct LocalArguments {
     /// Number of nodes, 1 to 9
     #[arg(long, default_value_t = 3)]
     pub nodes: u16,
-    /// Directory for certificates, configuration files and data
+    /// Directory for certificates, configuration files and data. A file that you edit is never overwritten
     #[arg(long, value_name = "DIR")]
     pub data_dir: PathBuf,
     /// Node I listens for clients on PORT + I, for the admin API on PORT + 1000 + I, for other nodes on PORT + 2000 + I
     #[arg(long, default_value_t = 1883)]
     pub port: u16,
+    /// Node I also listens for WebSocket clients, at ws://127.0.0.1:PORT+I/mqtt
+    #[arg(long, value_name = "PORT")]
+    pub websocket_port: Option<u16>,
+    /// Password file, written by `mqtt-broker passwd` [default: clients need no password]
+    #[arg(long, value_name = "FILE")]
+    pub password_file: Option<PathBuf>,
+    /// Access control list (Mosquitto format) [default: every client may use every topic]
+    #[arg(long, value_name = "FILE")]
+    pub acl_file: Option<PathBuf>,
     /// Start nothing: print one line per node, `HOST:PORT COMMAND`, with the command that starts that node
     #[arg(long)]
     pub print: bool,

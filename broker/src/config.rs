@@ -149,6 +149,28 @@ pub struct Peers {
     pub names: Vec<String>,
 }
 
+impl Peers {
+    /// The host of [`Peers::advertise`].
+    pub(crate) fn advertised_host(&self) -> String {
+        host(&self.advertise)
+    }
+
+    /// Whether [`Peers::names`] are the hosts of the listed peers, as they are by default.
+    pub(crate) fn demands_hosts(&self) -> bool {
+        self.names == names_of(&self.peers) && !self.peers.iter().any(|peer| peer.starts_with("dns://"))
+    }
+
+    /// The names for one of which the certificate of this node must be valid, if the other nodes are configured like it.
+    pub(crate) fn accepted_names(&self, node: &str) -> Vec<String> {
+        let mut names: Vec<String> = self.names.iter().map(|name| name.replace("%n", node)).collect();
+        // The others list this node, also if it does not list itself.
+        if self.demands_hosts() && !names.contains(&self.advertised_host()) {
+            names.insert(0, self.advertised_host());
+        }
+        names
+    }
+}
+
 impl Admin {
     fn warning(&self) -> Option<String> {
         (self.token_file.is_none() && !self.listen.ip().is_loopback()).then(|| {
@@ -428,10 +450,6 @@ fn peers(flag: Option<String>, node_name: &str, file: file::Cluster) -> Result<P
 
 /// The names that certificates must have if none are set: those under which the peers are to be found.
 fn names_of(peers: &[String]) -> Vec<String> {
-    let host = |address: &str| {
-        let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-        host.trim_start_matches('[').trim_end_matches(']').to_owned()
-    };
     let mut names: Vec<String> = peers
         .iter()
         .map(|peer| match peer.strip_prefix("dns://") {
@@ -442,6 +460,12 @@ fn names_of(peers: &[String]) -> Vec<String> {
     names.sort();
     names.dedup();
     if names.is_empty() { vec!["%n".to_owned()] } else { names }
+}
+
+/// The host of `HOST:PORT`.
+fn host(address: &str) -> String {
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+    host.trim_start_matches('[').trim_end_matches(']').to_owned()
 }
 
 fn log_filter(file: Option<String>) -> Result<Option<String>, ConfigError> {

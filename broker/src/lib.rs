@@ -47,6 +47,7 @@ mod log_rate;
 mod login_server;
 pub mod memory;
 pub mod message;
+mod peer_certificate;
 mod pem;
 mod progress;
 pub mod rate;
@@ -58,6 +59,7 @@ pub mod auth;
 
 // Start-up, configuration and administration.
 mod admin;
+pub mod certificates;
 pub mod cli;
 pub mod config;
 pub mod faults;

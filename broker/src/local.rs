@@ -3,20 +3,21 @@
 //! It writes certificates and one configuration file per node, as a person would, and then runs one ordinary broker
 //! process per node. The brokers do not know that they are local.
 
-use std::fmt::Write as _;
+mod files;
+mod readiness;
+
 use std::fs;
 use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
-use rcgen::{
-    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
-};
+use anyhow::{Context as _, Result, bail, ensure};
 
+use self::files::Node;
+use crate::reload::{read_acl, read_passwords};
 use crate::stop_signals::StopSignals;
 
 /// How long to wait for the nodes to end after SIGTERM, before SIGKILL.
@@ -28,7 +29,7 @@ const PEER_PORT_OFFSET: u16 = 2000;
 /// More nodes are of no use on one machine, and their ports would overlap.
 const NODES_MAX: u16 = 9;
 
-/// The arguments of `mqtt-broker local`.
+/// The size and the place of a local cluster.
 #[derive(Clone, Debug)]
 pub struct Local {
     /// Number of nodes, 1 to 9.
@@ -39,32 +40,71 @@ pub struct Local {
     pub port: u16,
 }
 
-/// A node: its MQTT address and its configuration file.
-#[derive(Debug)]
-struct Node {
-    name: String,
-    port: u16,
-    config: PathBuf,
+/// How clients get in. By default all may, by TCP only.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Access {
+    /// The users.
+    pub password_file: Option<PathBuf>,
+    /// What they may do.
+    pub acl_file: Option<PathBuf>,
+    /// Node i listens on this port + i for WebSocket.
+    pub websocket_port: Option<u16>,
+}
+
+/// A local cluster with everything that can be chosen.
+#[derive(Clone, Debug)]
+pub struct Cluster {
+    local: Local,
+    access: Access,
 }
 
 impl Local {
+    /// The cluster with this access for clients.
+    pub fn with(&self, access: Access) -> Cluster {
+        Cluster { local: self.clone(), access }
+    }
+
+    /// [`Cluster::print`] with the default access.
+    pub fn print(&self, program: &Path) -> Result<()> {
+        self.with(Access::default()).print(program)
+    }
+
+    /// [`Cluster::run`] with the default access.
+    pub async fn run(&self, program: &Path, stop: StopSignals) -> Result<()> {
+        self.with(Access::default()).run(program, stop).await
+    }
+}
+
+impl Cluster {
     /// Prints one line per node, `HOST:PORT COMMAND`, with the command that starts or restarts that node.
     pub fn print(&self, program: &Path) -> Result<()> {
+        let (nodes, notes) = self.prepare()?;
+        // Programs read the standard output.
+        notes.iter().chain(&console(&nodes)).for_each(|words| note(words));
         let mut out = std::io::stdout().lock();
-        for node in self.prepare()? {
-            writeln!(out, "127.0.0.1:{} {} --config {}", node.port, program.display(), node.config.display())?;
+        for node in &nodes {
+            writeln!(out, "{} {} --config {}", address(node), program.display(), node.file.display())?;
         }
         Ok(())
     }
 
     /// Runs the nodes until SIGINT or SIGTERM, then ends them.
     pub async fn run(&self, program: &Path, mut stop: StopSignals) -> Result<()> {
+        let (nodes, notes) = self.prepare()?;
+        notes.iter().for_each(|words| note(words));
+        if readiness::can_be_asked(&nodes) {
+            tokio::spawn(readiness::announce(nodes.iter().map(|node| node.file.clone()).collect()));
+        } else {
+            note("cannot tell when the cluster is ready: the admin address of a node is missing or in use");
+        }
         let mut running = Vec::new();
-        for node in self.prepare()? {
-            let child = start(program, &node).with_context(|| format!("starting {}", node.name))?;
-            println!("{} serves mqtt://127.0.0.1:{} (process {})", node.name, node.port, child.id());
+        for node in &nodes {
+            let child = start(program, node).with_context(|| format!("starting {}", node.name))?;
+            let urls: Vec<&str> = node.config.listeners.iter().map(|listen| listen.url.as_str()).collect();
+            say(&format!("{} serves {} (process {})", node.name, urls.join(" and "), child.id()));
             running.push((node, child));
         }
+        console(&nodes).iter().for_each(|words| say(words));
         let mut check = tokio::time::interval(Duration::from_millis(250));
         while !running.is_empty() {
             tokio::select! {
@@ -75,7 +115,7 @@ impl Local {
             for (node, mut child) in running {
                 match child.try_wait()? {
                     None => alive.push((node, child)),
-                    Some(status) => report_end(program, &node, status),
+                    Some(status) => report_end(program, node, status),
                 }
             }
             running = alive;
@@ -86,54 +126,63 @@ impl Local {
         end(running.into_iter().map(|(_, child)| child).collect()).await
     }
 
-    fn prepare(&self) -> Result<Vec<Node>> {
-        if self.nodes == 0 || self.nodes > NODES_MAX {
-            bail!("--nodes {}: choose from 1 to {NODES_MAX}", self.nodes);
-        }
-        if self.port.checked_add(PEER_PORT_OFFSET + self.nodes).is_none() {
-            bail!("--port {}: choose at most {}", self.port, u16::MAX - PEER_PORT_OFFSET - self.nodes);
-        }
-        fs::create_dir_all(&self.data_dir).with_context(|| format!("creating {}", self.data_dir.display()))?;
-        let data_dir = self.data_dir.canonicalize()?;
-        let pki = data_dir.join("pki");
-        let marker = data_dir.join("never-initialised");
-        if !pki.exists() {
-            make_certificates(&pki).with_context(|| format!("making certificates in {}", pki.display()))?;
-            fs::write(&marker, "The first node founds the cluster while this file exists, and removes it.\n")?;
-        }
-        (0..self.nodes).map(|index| self.write_config(index, &data_dir, &pki, &marker)).collect()
+    /// Checks the flags and writes the files; returns the nodes, and notes for the user.
+    fn prepare(&self) -> Result<(Vec<Node>, Vec<String>)> {
+        self.check_ports()?;
+        let Access { password_file, acl_file, websocket_port } = &self.access;
+        password_file.as_deref().map(read_passwords).transpose().context("--password-file")?;
+        acl_file.as_deref().map(read_acl).transpose().context("--acl-file")?;
+        // The printed commands work in every directory.
+        let absolute = |file: &Option<PathBuf>| file.as_ref().map(std::path::absolute).transpose();
+        let (password_file, acl_file) = (absolute(password_file)?, absolute(acl_file)?);
+        let data_dir = &self.local.data_dir;
+        fs::create_dir_all(data_dir).with_context(|| format!("creating {}", data_dir.display()))?;
+        let local = Local { data_dir: data_dir.canonicalize()?, ..self.local };
+        files::prepare(&local, &Access { password_file, acl_file, websocket_port: *websocket_port })
     }
 
-    fn write_config(&self, index: u16, data_dir: &Path, pki: &Path, marker: &Path) -> Result<Node> {
-        let (name, port) = (format!("node-{index}"), self.port + index);
-        let peers: Vec<String> =
-            (0..self.nodes).map(|node| format!("\"127.0.0.1:{}\"", self.port + PEER_PORT_OFFSET + node)).collect();
-        let mut text = String::from("# Written by `mqtt-broker local`.\n");
-        writeln!(text, "node: {{ name: {name} }}")?;
-        writeln!(text, "data_dir: {}", quoted(&data_dir.join(&name)))?;
-        writeln!(text, "listeners:\n  - url: mqtt://127.0.0.1:{port}")?;
-        writeln!(text, "admin: {{ listen: \"127.0.0.1:{}\" }}", port + ADMIN_PORT_OFFSET)?;
-        writeln!(text, "cluster:\n  listen: \"127.0.0.1:{}\"", port + PEER_PORT_OFFSET)?;
-        writeln!(text, "  advertise: \"127.0.0.1:{}\"", port + PEER_PORT_OFFSET)?;
-        writeln!(text, "  peers: [{}]", peers.join(", "))?;
-        writeln!(text, "  bootstrap: node-0\n  bootstrap_marker: {}", quoted(marker))?;
-        writeln!(text, "  tls:\n    ca_file: {}", quoted(&pki.join("ca.crt")))?;
-        writeln!(text, "    cert_file: {}", quoted(&pki.join("node.crt")))?;
-        writeln!(text, "    key_file: {}", quoted(&pki.join("node.key")))?;
-        let config = data_dir.join(format!("{name}.yaml"));
-        fs::write(&config, text).with_context(|| format!("writing {}", config.display()))?;
-        Ok(Node { name, port, config })
+    fn check_ports(&self) -> Result<()> {
+        let Local { nodes, port, .. } = self.local;
+        ensure!((1..=NODES_MAX).contains(&nodes), "--nodes {nodes}: choose from 1 to {NODES_MAX}");
+        let port_max = u16::MAX - PEER_PORT_OFFSET - nodes;
+        ensure!(port <= port_max, "--port {port}: choose at most {port_max}");
+        let Some(web) = self.access.websocket_port else { return Ok(()) };
+        let web_max = u16::MAX - (nodes - 1);
+        ensure!((1..=web_max).contains(&web), "--websocket-port {web}: choose from 1 to {web_max}");
+        for first in [port, port + ADMIN_PORT_OFFSET, port + PEER_PORT_OFFSET] {
+            ensure!(
+                first.abs_diff(web) >= nodes,
+                "--websocket-port {web}: its {nodes} ports overlap with the nodes' ports from {first} on; choose another"
+            );
+        }
+        Ok(())
     }
 }
 
-/// A path as a YAML double-quoted scalar.
-fn quoted(path: &Path) -> String {
-    format!("\"{}\"", path.display().to_string().replace('\\', "\\\\").replace('"', "\\\""))
+/// Where a node listens for clients: its first listener.
+fn address(node: &Node) -> SocketAddr {
+    let first = node.config.listeners.iter().flat_map(|listen| &listen.addresses).next();
+    first.copied().unwrap_or((Ipv4Addr::LOCALHOST, 0).into())
+}
+
+/// The line with the address of the console. That of any node shows the whole cluster.
+fn console(nodes: &[Node]) -> Option<String> {
+    nodes.iter().find_map(|node| node.config.admin.as_ref()).map(|admin| format!("console: http://{}/", admin.listen))
+}
+
+/// Prints a line. The cluster runs on if nobody reads it.
+fn say(line: &str) {
+    let _ = writeln!(std::io::stdout(), "{line}");
+}
+
+/// The same on standard error.
+fn note(line: &str) {
+    let _ = writeln!(std::io::stderr(), "{line}");
 }
 
 fn start(program: &Path, node: &Node) -> Result<Child> {
     let mut command = Command::new(program);
-    command.arg("--config").arg(&node.config).stdin(Stdio::null()).stdout(Stdio::inherit()).stderr(Stdio::inherit());
+    command.arg("--config").arg(&node.file).stdin(Stdio::null()).stdout(Stdio::inherit()).stderr(Stdio::inherit());
     // A separate process group: Ctrl-C then reaches only this process, which ends the nodes itself.
     command.process_group(0);
     // SAFETY: only `prctl` is called between fork and exec, and it is async-signal-safe. It makes the kernel end the
@@ -148,12 +197,8 @@ fn start(program: &Path, node: &Node) -> Result<Child> {
 }
 
 fn report_end(program: &Path, node: &Node, status: ExitStatus) {
-    println!(
-        "{} ended ({status}); to start it again: {} --config {}",
-        node.name,
-        program.display(),
-        node.config.display()
-    );
+    let (name, program, file) = (&node.name, program.display(), node.file.display());
+    say(&format!("{name} ended ({status}); to start it again: {program} --config {file}"));
 }
 
 async fn end(mut children: Vec<Child>) -> Result<()> {
@@ -173,56 +218,5 @@ async fn end(mut children: Vec<Child>) -> Result<()> {
     Ok(())
 }
 
-/// Creates a CA and one certificate that all nodes share, by which peers recognize each other.
-fn make_certificates(pki: &Path) -> Result<()> {
-    let mut authority = CertificateParams::default();
-    authority.distinguished_name.push(DnType::CommonName, "mqtt-broker local authority");
-    authority.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    authority.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    let authority_key = KeyPair::generate()?;
-    let authority_certificate = authority.self_signed(&authority_key)?;
-    let issuer = Issuer::from_params(&authority, &authority_key);
-
-    let mut node = CertificateParams::new(vec!["localhost".to_owned(), "127.0.0.1".to_owned()])?;
-    node.distinguished_name.push(DnType::CommonName, "mqtt-broker local node");
-    node.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-    let node_key = KeyPair::generate()?;
-    let node_certificate = node.signed_by(&node_key, &issuer)?;
-
-    // Under a temporary name until complete, so that an interrupted start begins again.
-    let unfinished = pki.with_extension("unfinished");
-    fs::create_dir_all(&unfinished)?;
-    fs::write(unfinished.join("ca.crt"), authority_certificate.pem())?;
-    fs::write(unfinished.join("node.crt"), node_certificate.pem())?;
-    let mut key = fs::OpenOptions::new();
-    key.write(true).create(true).truncate(true).mode(0o600);
-    key.open(unfinished.join("node.key"))?.write_all(node_key.serialize_pem().as_bytes())?;
-    fs::rename(&unfinished, pki)?;
-    Ok(())
-}
-
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn preparing_twice_keeps_certificates_and_founds_once() {
-        let folder = tempfile::tempdir().unwrap();
-        let local = Local { nodes: 3, data_dir: folder.path().join("it's \"quoted\""), port: 21_883 };
-        let nodes = local.prepare().unwrap();
-        assert_eq!(nodes.iter().map(|node| node.port).collect::<Vec<_>>(), [21_883, 21_884, 21_885]);
-        let authority = fs::read(local.data_dir.join("pki/ca.crt")).unwrap();
-        fs::remove_file(local.data_dir.join("never-initialised")).unwrap();
-        local.prepare().unwrap();
-        assert_eq!(fs::read(local.data_dir.join("pki/ca.crt")).unwrap(), authority);
-        assert!(!local.data_dir.join("never-initialised").exists(), "a founded cluster must not be founded again");
-    }
-
-    #[test]
-    fn ports_and_counts_out_of_range_are_named() {
-        let folder = tempfile::tempdir().unwrap();
-        let local = |nodes, port| Local { nodes, data_dir: folder.path().into(), port };
-        assert!(local(0, 1883).prepare().unwrap_err().to_string().contains("--nodes 0"));
-        assert!(local(3, 65_000).prepare().unwrap_err().to_string().contains("--port 65000"));
-    }
-}
+mod tests;

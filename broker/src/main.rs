@@ -5,13 +5,13 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
 use clap::{CommandFactory as _, Parser as _};
-use mqtt_broker::cli::{Cli, Command, Run};
+use mqtt_broker::cli::{Cli, Command, LocalArguments, Run};
 use mqtt_broker::config::Config;
-use mqtt_broker::local::Local;
+use mqtt_broker::local::{Access, Local};
 use mqtt_broker::log_format::Lines;
-use mqtt_broker::node;
 use mqtt_broker::reload::{LOG_FILTER_DEFAULT, SetLogFilter};
 use mqtt_broker::stop_signals::StopSignals;
+use mqtt_broker::{certificates, node};
 use tokio::runtime::Runtime;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -112,10 +112,12 @@ fn run(
             stop.give_back();
             node::recover(&asked)
         }
+        Some(Command::Certificates(asked)) => certificates::make(&asked),
         Some(Command::Local(arguments)) => {
-            let local = Local { nodes: arguments.nodes, data_dir: arguments.data_dir, port: arguments.port };
+            let LocalArguments { nodes, data_dir, port, websocket_port, password_file, acl_file, print } = arguments;
+            let local = Local { nodes, data_dir, port }.with(Access { password_file, acl_file, websocket_port });
             let program = std::env::current_exe()?;
-            if arguments.print { local.print(&program) } else { runtime.block_on(local.run(&program, stop)) }
+            if print { local.print(&program) } else { runtime.block_on(local.run(&program, stop)) }
         }
     }
 }
@@ -129,7 +131,7 @@ async fn serve(run: Run, mut stop: StopSignals, set_log_filter: Option<SetLogFil
     let config = Config::load(&run)?;
     if run.check_config {
         node::check_files(&config)?;
-        for warning in config.warnings() {
+        for warning in config.warnings().into_iter().chain(node::check_peer_certificate(&config)?) {
             println!("{warning}");
         }
         println!("the configuration is valid");

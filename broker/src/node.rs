@@ -5,6 +5,7 @@
 mod admin_client;
 mod ctl;
 mod mqtt_client;
+mod own_certificate;
 mod passwd;
 mod recover;
 mod sys;
@@ -46,7 +47,9 @@ use crate::stop_signals::StopSignals;
 use crate::storage::{self, Log, Options, Place, Recovered, Store};
 use crate::worker::{self, WorkerConfig, WorkerHandle};
 
+pub(crate) use admin_client::AdminClient;
 pub use ctl::ctl;
+pub use own_certificate::check_peer_certificate;
 pub use passwd::passwd;
 pub use recover::recover;
 pub use zone_file::with_zone_from_file;
@@ -78,7 +81,9 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let clock = Clock::system();
 
     let mut listeners = Vec::new();
-    for warning in config.warnings() {
+    // Only a warning: the certificate may be replaced while the node runs, and a cluster of one needs no link.
+    let certificate = check_peer_certificate(&config).unwrap_or_else(|error| Some(format!("{error:#}")));
+    for warning in config.warnings().into_iter().chain(certificate) {
         tracing::warn!("{warning}");
     }
     let capacity = ClientCapacity::of_process();

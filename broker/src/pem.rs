@@ -7,9 +7,10 @@ use rustls::RootCertStore;
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::{self, PemObject as _};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+use x509_parser::prelude::{FromDer as _, X509Certificate, X509Version};
 
 /// Reads the certificates of a file, at least one.
-fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>> {
+pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>> {
     let read = || format!("cannot read certificates from {}", path.display());
     let found: Result<Vec<_>, _> = CertificateDer::pem_file_iter(path).and_then(Iterator::collect);
     let found = found.map_err(unquoted).with_context(read)?;
@@ -32,8 +33,24 @@ pub(crate) fn certified_key(cert_file: &Path, key_file: &Path) -> Result<Certifi
     let key = PrivateKeyDer::from_pem_file(key_file)
         .map_err(unquoted)
         .with_context(|| format!("cannot read a private key from {}", key_file.display()))?;
-    CertifiedKey::from_der(chain, key, &rustls::crypto::aws_lc_rs::default_provider()).with_context(|| {
-        format!("certificate {} and key {} do not belong together", cert_file.display(), key_file.display())
+    let version = chain.first().and_then(|own| Some(X509Certificate::from_der(own).ok()?.1.version()));
+    CertifiedKey::from_der(chain, key, &rustls::crypto::aws_lc_rs::default_provider()).map_err(|error| {
+        let (certificate, key) = (cert_file.display(), key_file.display());
+        match (error, version) {
+            (_, Some(X509Version(version @ (0 | 1)))) => anyhow!(
+                "certificate {certificate} is X.509 version {}, and version 3 is needed: issue it with a subjectAltName \
+                 (`openssl x509 -req` needs -extfile for that)",
+                version + 1
+            ),
+            (rustls::Error::InconsistentKeys(_), _) => anyhow!(
+                "certificate {certificate} and key {key} do not belong together: name the key that it was issued for, and put it \
+                 before the certificates of authorities"
+            ),
+            (error @ rustls::Error::InvalidCertificate(_), _) => {
+                anyhow!("certificate {certificate} cannot be used ({error}): issue a new one")
+            }
+            (error, _) => anyhow!("key {key} cannot be used ({error}): use ECDSA, Ed25519, or RSA of 2048 bits or more"),
+        }
     })
 }
 

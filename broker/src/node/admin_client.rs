@@ -18,14 +18,14 @@ const PATIENCE: Duration = Duration::from_secs(15);
 const ANSWER_BYTES_MAX: u64 = 16 << 20;
 
 /// Where to ask.
-pub(super) struct AdminClient {
+pub(crate) struct AdminClient {
     pub address: SocketAddr,
     token_file: Option<PathBuf>,
 }
 
 impl AdminClient {
     /// The broker of the configuration, or all at the addresses that were given instead.
-    pub(super) fn all(access: &AdminAccess) -> Result<Vec<AdminClient>> {
+    pub(crate) fn all(access: &AdminAccess) -> Result<Vec<AdminClient>> {
         let admin = Config::load(&Run::beside_broker(access.config.clone())?)?.admin;
         let mut addresses = Vec::new();
         for name in &access.admin {
@@ -46,12 +46,12 @@ impl AdminClient {
     }
 
     /// Sends a request with this body, which may be null.
-    pub(super) fn ask(&self, method: &str, path: &str, body: &Value) -> Result<Value> {
+    pub(crate) fn ask(&self, method: &str, path: &str, body: &Value) -> Result<Value> {
         Ok(serde_json::from_str(&self.text(method, path, body)?).unwrap_or_default())
     }
 
     /// The same for an answer that is no JSON.
-    pub(super) fn text(&self, method: &str, path: &str, body: &Value) -> Result<String> {
+    pub(crate) fn text(&self, method: &str, path: &str, body: &Value) -> Result<String> {
         let address = self.address;
         let body = if body.is_null() { String::new() } else { body.to_string() };
         let authorization = match &self.token_file {

@@ -1,0 +1,200 @@
+//! The files of a local cluster: certificates, and one configuration file for each node.
+//!
+//! A configuration file carries the checksum of its settings, and is rewritten only while that is right.
+
+use std::fs;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, bail};
+use rcgen::KeyPair;
+
+use super::{ADMIN_PORT_OFFSET, Access, Local, NODES_MAX, PEER_PORT_OFFSET};
+use crate::certificates::{self, AUTHORITY_DAYS, CERTIFICATE_MODE, KEY_MODE};
+use crate::cli::Run;
+use crate::config::Config;
+
+/// The first line of a configuration file.
+const HEADER: &str = "# Written by `mqtt-broker local`.\n";
+/// The file whose existence lets the first node bootstrap the cluster.
+const MARKER: &str = "never-initialised";
+
+/// A node, as its configuration file describes it.
+#[derive(Debug)]
+pub(super) struct Node {
+    pub name: String,
+    pub file: PathBuf,
+    pub config: Config,
+}
+
+/// Writes what is missing or outdated; returns the nodes, and notes for the user. `local.data_dir` exists and is absolute.
+pub(super) fn prepare(local: &Local, access: &Access) -> Result<(Vec<Node>, Vec<String>)> {
+    let (mut nodes, mut notes, mut outdated) = (Vec::new(), Vec::new(), Vec::new());
+    for index in 0..local.nodes {
+        let name = format!("node-{index}");
+        let file = local.data_dir.join(format!("{name}.yaml"));
+        let text = with_checksum(&settings(local, access, index));
+        let wanted = Config::check(&Run::default(), &text)?;
+        let present = match fs::read(&file) {
+            Ok(bytes) => Some(String::from_utf8_lossy(&bytes).into_owned()),
+            Err(error) if error.kind() == ErrorKind::NotFound => None,
+            Err(error) => return Err(error).with_context(|| format!("reading {}", file.display())),
+        };
+        let config = match present {
+            Some(present) if present == text => wanted,
+            Some(present) if is_edited(&present, index) => keep(&file, wanted, access, &mut notes)?,
+            present => {
+                let before = present.and_then(|present| Config::check(&Run::default(), &present).ok());
+                notes.extend(before.iter().flat_map(|before| dropped_protection(&name, before, access)));
+                outdated.push((file.clone(), text));
+                wanted
+            }
+        };
+        nodes.push(Node { name, file, config });
+    }
+
+    // Nothing is written before all flags are known to apply.
+    let pki = local.data_dir.join("pki");
+    if !pki.exists() {
+        make_certificates(&pki).with_context(|| format!("making certificates in {}", pki.display()))?;
+        let words = "The first node founds the cluster while this file exists, and removes it.\n";
+        fs::write(local.data_dir.join(MARKER), words)?;
+    }
+    for (file, text) in outdated {
+        // In one step, since a partial file would count as edited.
+        let unfinished = file.with_extension("unfinished");
+        let written = fs::write(&unfinished, text).and_then(|()| fs::rename(&unfinished, &file));
+        written.with_context(|| format!("writing {}", file.display()))?;
+    }
+    Ok((nodes, notes))
+}
+
+/// The configuration of an edited file. A flag without a default must be in force there; the others may have been edited on purpose.
+fn keep(file: &Path, wanted: Config, access: &Access, notes: &mut Vec<String>) -> Result<Config> {
+    let shown = file.display();
+    let config = match Config::load(&Run { config: Some(file.to_owned()), ..Run::default() }) {
+        Ok(config) => config,
+        Err(error) if *access != Access::default() => bail!("{shown} was edited and is invalid: {error}"),
+        // The environment may complete it. If not, only this node fails.
+        Err(error) => {
+            notes.push(format!("{shown} was edited and is kept, but it is invalid: {error}"));
+            return Ok(wanted);
+        }
+    };
+    let lacks_listener = |web: bool| {
+        let mut wanted = wanted.listeners.iter().filter(|listen| listen.web_path.is_some() == web);
+        let ports = |addresses: &[std::net::SocketAddr]| addresses.first().map(std::net::SocketAddr::port);
+        wanted.any(|wanted| {
+            let mut present = config.listeners.iter().filter(|listen| listen.web_path.is_some() == web);
+            !present.any(|listen| ports(&listen.addresses) == ports(&wanted.addresses))
+        })
+    };
+    let lacks_file = |wanted: &Option<PathBuf>, present: &Option<PathBuf>| {
+        let real = |path: &Option<PathBuf>| path.as_ref()?.canonicalize().ok();
+        wanted.is_some() && real(wanted) != real(present)
+    };
+    let named = |flags: &[(&'static str, bool)]| {
+        flags.iter().filter(|(_, lacks)| *lacks).map(|(flag, _)| *flag).collect::<Vec<_>>().join(" and ")
+    };
+    let remedy = "make the same change there, or remove the file to have it written anew";
+    let refused = named(&[
+        ("--password-file", lacks_file(&wanted.password_file, &config.password_file)),
+        ("--acl-file", lacks_file(&wanted.acl_file, &config.acl_file)),
+        ("--websocket-port", lacks_listener(true)),
+    ]);
+    if !refused.is_empty() {
+        bail!("{refused} cannot apply, because {shown} was edited and is never overwritten: {remedy}");
+    }
+    let peers = |config: &Config| config.cluster.as_ref().map(|cluster| cluster.peers.len());
+    notes.push(match named(&[("--port", lacks_listener(false)), ("--nodes", peers(&config) != peers(&wanted))]) {
+        ignored if ignored.is_empty() => format!("{shown} was edited and is kept"),
+        ignored => format!("{ignored} cannot apply to {shown}, because it was edited and is kept: {remedy}"),
+    });
+    Ok(config)
+}
+
+/// Notes about users and rules that the previous run had and this one has not.
+fn dropped_protection(name: &str, before: &Config, access: &Access) -> Vec<String> {
+    let flags = [
+        ("--password-file", &before.password_file, &access.password_file, "accepts clients without a password"),
+        ("--acl-file", &before.acl_file, &access.acl_file, "allows every topic"),
+    ];
+    let dropped = flags.into_iter().filter_map(|(flag, before, now, effect)| {
+        let before = before.as_ref().filter(|_| now.is_none())?;
+        Some(format!("{name} now {effect}: the previous run had {flag} {}", before.display()))
+    });
+    dropped.collect()
+}
+
+/// The configuration of a node, without the header.
+fn settings(local: &Local, access: &Access, index: u16) -> String {
+    let port = local.port + index;
+    let path = |name: &str| quoted(&local.data_dir.join(name));
+    let peer = |node: u16| format!("\"127.0.0.1:{}\"", local.port + PEER_PORT_OFFSET + node);
+    let mut lines = vec![
+        format!("node: {{ name: node-{index} }}"),
+        format!("data_dir: {}", path(&format!("node-{index}"))),
+        format!("listeners:\n  - url: mqtt://127.0.0.1:{port}"),
+    ];
+    lines.extend(access.websocket_port.map(|first| format!("  - url: ws://127.0.0.1:{}/mqtt", first + index)));
+    if access.password_file.is_some() || access.acl_file.is_some() {
+        lines.push("auth:".to_owned());
+        lines.extend(access.password_file.iter().map(|file| format!("  password_file: {}", quoted(file))));
+        lines.extend(access.acl_file.iter().map(|file| format!("  acl_file: {}", quoted(file))));
+    }
+    lines.extend([
+        format!("admin: {{ listen: \"127.0.0.1:{}\" }}", port + ADMIN_PORT_OFFSET),
+        format!("cluster:\n  listen: {0}\n  advertise: {0}", peer(index)),
+        format!("  peers: [{}]", (0..local.nodes).map(peer).collect::<Vec<_>>().join(", ")),
+        format!("  bootstrap: node-0\n  bootstrap_marker: {}", path(MARKER)),
+        format!("  tls:\n    ca_file: {}", path("pki/ca.crt")),
+        format!("    cert_file: {}", path("pki/node.crt")),
+        format!("    key_file: {}\n", path("pki/node.key")),
+    ]);
+    lines.join("\n")
+}
+
+fn with_checksum(settings: &str) -> String {
+    let checksum = crc32c::crc32c(settings.as_bytes());
+    format!("{HEADER}# Once you edit this file, it is never overwritten. Checksum: {checksum:08x}\n{settings}")
+}
+
+fn is_edited(text: &str, index: u16) -> bool {
+    let settings = text.splitn(3, '\n').nth(2).unwrap_or_default();
+    text != with_checksum(settings) && as_written_without_checksum(text, index).is_none_or(|written| written != text)
+}
+
+/// Release 0.1.0 wrote no checksum. This is what it wrote for the flags that can be read from the text.
+fn as_written_without_checksum(text: &str, index: u16) -> Option<String> {
+    let cluster = Config::check(&Run::default(), text).ok()?.cluster?;
+    let nodes = u16::try_from(cluster.peers.len()).ok().filter(|nodes| *nodes <= NODES_MAX)?;
+    let port = cluster.listen.rsplit_once(':')?.1.parse::<u16>().ok()?.checked_sub(PEER_PORT_OFFSET + index)?;
+    port.checked_add(PEER_PORT_OFFSET + nodes)?;
+    let local = Local { nodes, data_dir: cluster.bootstrap_marker?.parent()?.to_owned(), port };
+    Some(format!("{HEADER}{}", settings(&local, &Access::default(), index)))
+}
+
+/// A path as a YAML double-quoted scalar.
+fn quoted(path: &Path) -> String {
+    format!("\"{}\"", path.display().to_string().replace('\\', "\\\\").replace('"', "\\\""))
+}
+
+/// Creates a CA and one certificate that all nodes share, by which peers recognize each other.
+fn make_certificates(pki: &Path) -> Result<()> {
+    let (signer, key) = (KeyPair::generate()?, KeyPair::generate()?);
+    let certificate = certificates::sign(&["localhost".into(), "127.0.0.1".into()], &key, &signer, AUTHORITY_DAYS)?;
+    // Under a temporary name until complete, so that an interrupted start begins again.
+    let unfinished = pki.with_extension("unfinished");
+    fs::create_dir_all(&unfinished)?;
+    for (name, text, mode) in [
+        ("ca.crt", certificates::authority().self_signed(&signer)?.pem(), CERTIFICATE_MODE),
+        ("node.crt", certificate, CERTIFICATE_MODE),
+        ("node.key", key.serialize_pem(), KEY_MODE),
+    ] {
+        let file = unfinished.join(name);
+        // It exists only after an interrupted start.
+        let _ = fs::remove_file(&file);
+        certificates::create(&file, &text, mode)?;
+    }
+    Ok(fs::rename(&unfinished, pki)?)
+}

@@ -1,0 +1,93 @@
+//! Tells when a local cluster can be used. `/readyz` of a node answers earlier: when it serves some of the shards.
+
+use std::net::TcpListener;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
+use tokio::time::{Instant, sleep};
+
+use super::files::Node;
+use super::{note, say};
+use crate::cli::AdminAccess;
+use crate::node::AdminClient;
+
+/// How often the nodes are asked.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// After this time the user is told why the cluster is not ready.
+const EXPLAIN_AFTER: Duration = Duration::from_secs(30);
+
+/// Whether the answers at the admin addresses will be those of these nodes, and not of brokers that run already.
+pub(super) fn can_be_asked(nodes: &[Node]) -> bool {
+    nodes.iter().all(|node| node.config.admin.as_ref().is_some_and(|admin| TcpListener::bind(admin.listen).is_ok()))
+}
+
+/// Prints `ready` once the nodes with these configuration files are.
+pub(super) async fn announce(files: Vec<PathBuf>) {
+    let mut explain_at = Some(Instant::now() + EXPLAIN_AFTER);
+    loop {
+        sleep(POLL_INTERVAL).await;
+        let (answer, answered) = tokio::sync::oneshot::channel();
+        let files = files.clone();
+        // Not on the runtime's pool, whose end would wait for a node that does not answer.
+        let asking = std::thread::Builder::new().spawn(move || answer.send(ask_all(&files)));
+        match (asking, answered.await) {
+            (Ok(_), Ok(Ok(()))) => return say("ready: every shard has a leader"),
+            (_, Ok(Err(why))) if explain_at.take_if(|at| *at <= Instant::now()).is_some() => {
+                note(&format!("still waiting for {why:#}"));
+            }
+            _ => {}
+        }
+    }
+}
+
+fn ask_all(files: &[PathBuf]) -> Result<()> {
+    files.iter().try_for_each(|file| {
+        let access = AdminAccess { config: Some(file.clone()), admin: Vec::new(), token_file: None };
+        let asked = AdminClient::all(&access).and_then(|clients| {
+            clients.iter().try_for_each(|client| {
+                client.text("GET", "/readyz", &Value::Null)?;
+                judge(&client.ask("GET", "/api/v1/cluster", &Value::Null)?, files.len())
+            })
+        });
+        asked.with_context(|| file.file_stem().unwrap_or_default().display().to_string())
+    })
+}
+
+/// Whether a cluster of so many nodes is ready, by one node's description of it.
+fn judge(cluster: &Value, nodes: usize) -> Result<()> {
+    ensure!(cluster["by_majority"] == true, "it has no contact with a majority");
+    let leaderless = &cluster["shards"]["without_leader"];
+    ensure!(*leaderless == 0, "{leaderless} shards have no leader");
+    // To kill a node is the first thing that people try.
+    let is_replicated = nodes >= 3 && cluster["replication_factor_wanted"] != 1;
+    let reason = cluster["failover_reason"].as_str().unwrap_or_default();
+    ensure!(!is_replicated || cluster["failover_ready"] == true, "no node may fail yet: {reason}");
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_cluster_is_ready_with_all_leaders_and_the_replicas_that_it_can_have() {
+        for (nodes, by_majority, without_leader, factor, failover_ready, is_ready) in [
+            (3, true, 0, 3, true, true),
+            (3, true, 0, 3, false, false),
+            (3, true, 0, 1, false, true),
+            (1, true, 0, 3, false, true),
+            (1, true, 10, 3, false, false),
+            (2, false, 0, 3, false, false),
+        ] {
+            let cluster = json!({
+                "by_majority": by_majority, "shards": {"without_leader": without_leader},
+                "replication_factor_wanted": factor, "failover_ready": failover_ready,
+            });
+            assert_eq!(judge(&cluster, nodes).is_ok(), is_ready, "{nodes} nodes: {cluster}");
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! `mqtt-broker local`.
+
+use std::net::TcpListener;
+
+use mqtt_test_support::broker::free_address;
+
+use crate::shell::Shell;
+
+/// Distance of the WebSocket ports from those for TCP.
+const WEB: u16 = 10;
+
+fn free_ports() -> u16 {
+    let is_free = |port: u16| {
+        let mut all = [0, WEB, 1000, 2000].into_iter().flat_map(|offset| (0..3).map(move |node| port + offset + node));
+        all.all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok())
+    };
+    // Below the ports that `free_address` gives to the other tests.
+    std::iter::repeat_with(|| free_address().port() - 10_000).find(|port| is_free(*port)).unwrap()
+}
+
+#[test]
+fn a_cluster_with_users_rules_and_websocket_works_when_it_says_ready() {
+    let (mut shell, port) = (Shell::new(), free_ports());
+    let (web, admin) = (port + WEB, port + 1000);
+    shell.run("echo secret | mqtt-broker passwd users alice; printf 'user alice\\ntopic a/#\\n' > rules");
+    let flags = format!("--port {port} --websocket-port {web} --password-file users --acl-file rules");
+    shell.start(&format!("mqtt-broker local --data-dir cluster {flags}"));
+    shell.until("grep -q '^ready' log");
+    for node in 0..3 {
+        assert_eq!(shell.run(&format!("curl -sS --noproxy '*' http://127.0.0.1:{}/readyz", admin + node)), "ready\n");
+    }
+    let log = shell.read("log");
+    assert!(log.contains(&format!("console: http://127.0.0.1:{admin}/\n")), "{log}");
+    assert!(shell.run(&format!("curl -sSf --noproxy '*' http://127.0.0.1:{admin}/")).contains("console.js"));
+
+    let alice = "-h 127.0.0.1 -u alice -P secret -V 5 -q 1";
+    shell.run(&format!("mosquitto_pub {alice} -p {port} -r -t a/b -m hello"));
+    assert_eq!(shell.run(&format!("mosquitto_sub {alice} -p {} -t a/b -C 1 -W 30", port + 2)), "hello\n");
+    let denied = shell.attempt(&format!("mosquitto_pub {alice} -p {port} -t b -m x")).unwrap_or_else(|said| said);
+    assert!(denied.contains("Not authorized"), "{denied}");
+    shell.fails(&format!("mosquitto_pub -h 127.0.0.1 -p {} -t a/b -m x", port + 1), "Connection Refused");
+    let upgrade = "-H 'Connection: Upgrade' -H 'Upgrade: websocket' -H 'Sec-WebSocket-Version: 13' \
+                   -H 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==' -H 'Sec-WebSocket-Protocol: mqtt'";
+    shell.until(&format!("curl -si --noproxy '*' -m 1 {upgrade} http://127.0.0.1:{}/mqtt | grep ' 101 '", web + 1));
+}
+
+#[test]
+fn print_keeps_an_edited_file_and_has_only_commands_on_standard_output() {
+    let shell = Shell::new();
+    let print = "mqtt-broker local --print --data-dir cluster > commands";
+    shell.run(&format!("{print}; echo 'auth: {{ password_file: users }}' >> cluster/node-0.yaml"));
+    let said = shell.run(print);
+    assert!(said.contains("node-0.yaml was edited") && said.contains("console: http://127.0.0.1:2883/"), "{said}");
+    assert!(shell.read("cluster/node-0.yaml").contains("password_file"));
+    let commands = shell.read("commands");
+    let addresses: Vec<&str> = commands.lines().map(|line| line.split(' ').next().unwrap()).collect();
+    assert_eq!(addresses, ["127.0.0.1:1883", "127.0.0.1:1884", "127.0.0.1:1885"]);
+    shell.fails(&format!("{print} --websocket-port 8083"), "--websocket-port cannot apply");
+}
