@@ -1,13 +1,13 @@
 //! Published vulnerabilities of other brokers whose input no other test sends. `docs/internals/threats.md` lists them all.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
+use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::{Duration, Instant};
 
-use crate::broker::{Broker, PATIENCE, free_address};
+use crate::broker::{Broker, free_address};
 use crate::client::Client;
-use crate::connecting::{connected, start};
+use crate::connecting::{connected, start, start_in};
+use crate::sockets::{connected_websocket, frame};
 use crate::wire::*;
 
 /// The broker's resident memory, without mapped files.
@@ -138,26 +138,27 @@ fn a_packet_that_is_longer_than_its_websocket_frame_is_not_published() {
     let _broker = Broker::start(tempfile::tempdir().unwrap(), &config);
     let mut watcher = connected(address, &Connect::clean(V5, "watcher"));
     assert_eq!(watcher.subscribe("a", 0), 0);
-    let mut stream = TcpStream::connect(web).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
-    let read_to = |stream: &mut TcpStream, end: &[u8]| {
-        let (mut read, mut byte) = (Vec::new(), [0]);
-        while !read.ends_with(end) {
-            stream.read_exact(&mut byte).unwrap();
-            read.push(byte[0]);
-        }
-    };
-    // A short binary frame, masked with zeros.
-    let frame = |payload: &[u8]| [&[0x82, 0x80 | payload.len() as u8, 0, 0, 0, 0][..], payload].concat();
-    let head = "GET /mqtt HTTP/1.1\r\nhost: x\r\nupgrade: websocket\r\nconnection: upgrade\r\nsec-websocket-version: 13\r\n\
-                sec-websocket-key: dGhlIHNhbXBsZSBub25jZQ==\r\nsec-websocket-protocol: mqtt\r\n\r\n";
-    stream.write_all(head.as_bytes()).unwrap();
-    read_to(&mut stream, b"\r\n\r\n");
-    stream.write_all(&frame(&Connect::clean(V3, "short").will("a", "will").bytes())).unwrap();
-    read_to(&mut stream, &[0x20, 2, 0, 0]);
+    let mut stream = connected_websocket(web, &Connect::clean(V3, "short").will("a", "will"));
     stream.write_all(&frame(&[&[0x30][..], &variable(4096), &text("a")].concat())).unwrap();
     drop(stream);
     // The will follows whatever its client has published.
     watcher.gets("will");
     watcher.nothing();
+}
+
+/// CVE-2017-7650 (Mosquitto): a client id with a wildcard gets the rights of all clients under a `pattern` rule.
+#[test]
+fn a_wildcard_as_client_id_fills_in_no_pattern() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("acl"), "pattern readwrite dev/%c/#\n").unwrap();
+    let (_broker, address) = start_in(folder, "auth: { acl_file: FOLDER/acl }");
+    let mut owner = connected(address, &Connect::clean(V5, "lamp"));
+    assert_eq!(owner.subscribe("dev/lamp/#", 1), 1);
+    for client_id in ["+", "#"] {
+        let mut client = connected(address, &Connect::clean(V5, client_id));
+        assert_eq!(client.subscribe("dev/lamp/state", 1), 0x87, "{client_id}");
+        let id = client.publish(1, "dev/lamp/state", "forged");
+        assert_eq!(client.answered(PUBACK, id), 0x87, "{client_id}");
+    }
+    owner.nothing();
 }
