@@ -213,7 +213,7 @@ pub enum ToCluster {
         /// Members of shared subscriptions, each of which gets its own copy.
         recipients: Recipients,
     },
-    /// The worker has handled a [`ToWorker::Published`] with a refusal, or [`ToWorker::Overdue`].
+    /// The worker has handled a [`ToWorker::Published`] with a refusal.
     HeardRefusal { connection: ConnectionId, token: u64 },
     /// PUBREL of a persistent session. Answered by [`ToWorker::ExchangeEnded`].
     EndExchange { connection: ConnectionId, client_id: ClientId, epoch: u64, packet_id: u16 },
@@ -346,9 +346,6 @@ pub enum ToWorker {
     Unsettled { connection: ConnectionId, token: u32 },
     /// The answer to [`ToCluster::AwaitArrivals`].
     Arrived { connection: ConnectionId, token: u32 },
-    /// A QoS 2 message of this connection was not answered in time but may still be stored. The worker closes the
-    /// connection, and the client learns the result when it reconnects.
-    Overdue { connection: ConnectionId, token: u64 },
     /// Answered by [`ToCluster::Echoed`], after everything that this worker has for the cluster thread and for other
     /// workers.
     Echo { token: u64 },

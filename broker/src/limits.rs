@@ -149,8 +149,8 @@ pub const MEMORY_WATCH: std::time::Duration = std::time::Duration::from_millis(1
 /// From this part of `limits.memory_bytes` on, a user who has more than half of a shard's persistent sessions gets no more of them,
 /// so that others still find room …
 pub const MEMORY_SHARES_PERCENT: u64 = 70;
-/// … from this on, what would be stored, large packets and subscriptions are refused: 0x97 Quota
-/// exceeded …
+/// … from this on, what would be stored, large packets and subscriptions are refused by ending the connection: 0x89 Server
+/// busy …
 pub const MEMORY_SOFT_PERCENT: u64 = 75;
 /// … and from this on, every CONNECT and PUBLISH.
 pub const MEMORY_HARD_PERCENT: u64 = 90;
@@ -461,8 +461,8 @@ pub const SHARD_EVICTIONS_MAX: usize = 65_536;
 pub const STREAM_MESSAGES_MAX: usize = 4096;
 /// Bytes of its unanswered messages to all shards, behind which the commands of other clients wait; same policy.
 pub const STREAMS_MESSAGE_BYTES_MAX: usize = 4 << 20;
-/// Other unanswered commands of one node to one shard. At the limit, CONNECT is refused (0x88), as are SUBSCRIBE and
-/// UNSUBSCRIBE (0x97).
+/// Other unanswered commands of one node to one shard. At the limit, CONNECT is refused (0x88), and SUBSCRIBE and
+/// UNSUBSCRIBE end the connection (0x89).
 pub const STREAM_COMMANDS_MAX: usize = 65_536;
 /// How long acknowledgements of subscribers wait for another command of their shard, which takes them along into the log. An entry of
 /// their own would cost as much as that of a message.
@@ -471,13 +471,13 @@ pub const UNHURRIED: std::time::Duration = std::time::Duration::from_millis(50);
 pub const GATHERING_COMMANDS_MIN: usize = 8;
 /// … for at most so long.
 pub const GATHERING_PAUSE_MAX: std::time::Duration = std::time::Duration::from_millis(10);
-/// How long a CONNECT, SUBSCRIBE, UNSUBSCRIBE or PUBLISH waits for shards and other nodes before it is refused. Checks
+/// How long a CONNECT, SUBSCRIBE, UNSUBSCRIBE or PUBLISH waits for shards and other nodes before its connection ends. Checks
 /// run every half second, so the client gets its answer within the three seconds of K3.
 pub const ANSWER_WITHIN: std::time::Duration = std::time::Duration::from_millis(2_000);
 /// If a shard has no reachable leader for this long, requests that need it are refused at once. Longer than an
 /// election.
 pub const UNSERVED_AFTER: std::time::Duration = std::time::Duration::from_millis(2_000);
-/// Bytes of one node's unanswered commands to one shard. At the limit, publishes are refused: 0x97 Quota exceeded.
+/// Bytes of one node's unanswered commands to one shard. At the limit, publishers are disconnected: 0x89 Server busy.
 pub const STREAM_BYTES_MAX: usize = 64 << 20;
 
 /// Messages that one shard has leased to one member of a shared subscription; fewer than the default of

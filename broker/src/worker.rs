@@ -20,6 +20,7 @@ mod fanout;
 mod flush;
 mod lifetime;
 mod openings;
+mod outages;
 mod packets;
 mod placeholders;
 mod promises;

@@ -168,19 +168,15 @@ struct PendingPublish {
 /// What the failure of a publish means for its publisher.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PublishKind {
-    AtLeastOnce,
-    ExactlyOnce,
+    /// The publish is refused.
+    Message,
     /// Nothing: the message for which it stands has an answer of its own.
     Placeholder,
 }
 
 impl PublishKind {
     fn of(message: &Message) -> PublishKind {
-        match message.qos {
-            _ if message.is_placeholder() => PublishKind::Placeholder,
-            QoS::ExactlyOnce => PublishKind::ExactlyOnce,
-            QoS::AtMostOnce | QoS::AtLeastOnce => PublishKind::AtLeastOnce,
-        }
+        if message.is_placeholder() { PublishKind::Placeholder } else { PublishKind::Message }
     }
 }
 
@@ -506,7 +502,9 @@ impl Shards for ShardHost {
             ToCluster::Open(open) => {
                 let connection = open.connection;
                 match self.shard_of(&open.client_id) {
-                    Some(shard) if self.cannot_write(shard) => self.refuse(ReplyTo::Open(connection), Refusal::Quota),
+                    Some(shard) if self.cannot_write(shard) => {
+                        self.refuse(ReplyTo::Open(connection), Refusal::Shortage)
+                    }
                     Some(shard) if self.why_refused(shard).is_some() => {
                         self.refuse(ReplyTo::Open(connection), Refusal::Unavailable);
                     }

@@ -510,10 +510,14 @@ pub enum Refusal {
     Quota,
     /// The user would have more persistent sessions than he leaves to others: 0x97 Quota exceeded.
     Share,
-    /// No majority can store the command now: 0x88 Server unavailable.
+    /// No majority can store the command now: CONNACK 0x88 Server unavailable, or DISCONNECT 0x9C Use another server.
     Unavailable,
     /// The session belongs to another user: 0x87 Not authorized.
     NotOwner,
+    /// The node's disk or memory has no room for the command now: CONNACK or DISCONNECT 0x89 Server busy. A node tells this to its
+    /// own workers only; it is in no frame and no log entry.
+    #[serde(skip)]
+    Shortage,
 }
 
 /// A message from a persistent session's queue to its client.

@@ -107,7 +107,9 @@ impl Core {
             ProofStep::Password { .. } | ProofStep::ScramTurn { .. } => {
                 ReasonCode::SERVER_BUSY.with_reason("many passwords are waiting to be checked; try again in a moment")
             }
-            ProofStep::Scram(_) => ReasonCode::NOT_AUTHORIZED.with_reason("the exchange of AUTH packets took too long"),
+            ProofStep::Scram(_) => {
+                ReasonCode::SERVER_UNAVAILABLE.with_reason("the exchange of AUTH packets took too long")
+            }
         };
         self.refuse_unproven(key, why);
     }
@@ -360,6 +362,10 @@ impl Core {
                     Some(connection) if has_lost_subscription(&policy, connection) => LOST_SUBSCRIPTION,
                     _ => return self.send_auth(slot, TOKEN_METHOD, ReasonCode::SUCCESS, None),
                 }
+            }
+            Verdict::Unavailable => {
+                let why = ReasonCode::SERVER_BUSY.with_reason("the token could not be checked; connect again");
+                return self.close(slot, Some(why), Ending::WithWill);
             }
             _ => {
                 self.connections.counters.authentications_failed += 1;

@@ -8,6 +8,7 @@ use super::connections::{Outgoing, name_topic, seconds_left};
 use super::core::{Core, Drain};
 use super::exactly_once::acknowledgement;
 use super::lifetime::{Ending, acknowledge};
+use super::outages::Outage;
 use super::packets::is_at_bound;
 use super::subscribe::filter_work;
 use super::wheel::{ConnectionKey, ticks};
@@ -205,10 +206,6 @@ impl Core {
             }
             ToWorker::Settled { connection, token } => self.settled(key_of(connection), token),
             ToWorker::Unsettled { connection, token } => self.unsettled(key_of(connection), token),
-            ToWorker::Overdue { connection, token } => {
-                self.overdue(key_of(connection));
-                self.tell(ToCluster::HeardRefusal { connection, token });
-            }
             ToWorker::Arrived { connection, token } => self.arrived(key_of(connection), token),
             ToWorker::Echo { token } => {
                 for peer in &mut self.peers {
@@ -303,14 +300,6 @@ impl Core {
         self.tell(ToCluster::Originated { token, permitted, receivers: resolved });
     }
 
-    /// A QoS 2 publish that may be stored was not answered in time.
-    fn overdue(&mut self, key: ConnectionKey) {
-        if self.connections.get(key).is_some() {
-            let words = "no majority of the cluster has answered a PUBLISH in time; connect again and send it again";
-            self.close(key.0, Some(ReasonCode::USE_ANOTHER_SERVER.with_reason(words)), Ending::WithWill);
-        }
-    }
-
     /// Whether this connection has a session of that epoch.
     fn holds(&mut self, key: ConnectionKey, epoch: u64) -> bool {
         let session = self.connections.get(key).and_then(|connection| connection.session());
@@ -323,11 +312,15 @@ impl Core {
             Outcome::Stored(_) | Outcome::Done => ReasonCode::SUCCESS,
             Outcome::Refused(Refusal::Quota) => {
                 self.connections.counters.refused_publish_quota += 1;
-                let words = "a publish found the queues, the retained messages or the disk full";
+                let words = "a publish found the queues or the retained messages full";
                 self.log_denied(key, Happened::LimitReached, ReasonCode::QUOTA_EXCEEDED.with_reason(words), "");
                 ReasonCode::QUOTA_EXCEEDED
             }
-            _ => ReasonCode::UNSPECIFIED_ERROR,
+            _ => {
+                let is_shortage = *outcome == Outcome::Refused(Refusal::Shortage);
+                self.connections.counters.refused_publish_quota += u64::from(is_shortage);
+                return self.disconnect_to_retry(key, Outage::of(outcome));
+            }
         };
         let receive_maximum = usize::from(self.connections.limits.receive_maximum);
         let Some(session) = self.connections.get(key).and_then(|connection| connection.session()) else { return };

@@ -8,6 +8,7 @@ use super::access::{LOST_USER, has_lost_user};
 use super::core::Core;
 use super::events::Who;
 use super::lifetime::{CUT_OFF, Ending};
+use super::outages::Outage;
 use super::subscribe::filter_work;
 use super::wheel::{ConnectionKey, ticks};
 use crate::auth::{AuthResult, Client};
@@ -30,12 +31,13 @@ impl Core {
     pub(super) fn connect(&mut self, key: ConnectionKey, connect: Connect<'_>) {
         let has_large_will = connect.will.is_some_and(|will| will.size() >= LARGE_WILL_BYTES_MIN);
         let refused = if self.draining.is_some() {
-            Err(ReasonCode::USE_ANOTHER_SERVER.with_reason("this node is being drained"))
+            // Not 0x9C: in CONNACK it is a redirection, after which some libraries never return to this address.
+            Err(ReasonCode::SERVER_UNAVAILABLE.with_reason("this node is being drained"))
         } else if !self.serving {
             Err(ReasonCode::SERVER_UNAVAILABLE.with_reason(CUT_OFF))
         } else if self.memory.pressure() >= if has_large_will { Pressure::Soft } else { Pressure::Hard } {
             self.connections.counters.refused_memory += 1;
-            Err(ReasonCode::QUOTA_EXCEEDED.with_reason("the broker's memory is full; try again later"))
+            Err(Outage::Memory.explained())
         } else {
             request::check(&connect)
         };
@@ -151,9 +153,13 @@ impl Core {
                     self.begin_session(key, *opening, epoch, session_present, subscriptions, retained_backlog);
                 }
                 Outcome::Refused(Refusal::Quota) => {
-                    let words =
-                        "the broker has the maximum of sessions or wills, or its disk is full (see GET /api/v1/node)";
+                    let words = "the broker has the maximum of sessions or wills (queues.per_shard)";
                     let why = ReasonCode::QUOTA_EXCEEDED.with_reason(words);
+                    self.connections.counters.refused_session_quota += 1;
+                    self.refuse(slot, opening.version, (&*opening).into(), why, opening.packet_bytes_max);
+                }
+                Outcome::Refused(Refusal::Shortage) => {
+                    let why = Outage::Storage.explained();
                     self.connections.counters.refused_session_quota += 1;
                     self.refuse(slot, opening.version, (&*opening).into(), why, opening.packet_bytes_max);
                 }

@@ -127,7 +127,7 @@ impl Core {
                 let Poll::Ready(verdict) = Pin::new(answer).poll(context) else {
                     return self.poll_gone(key, context);
                 };
-                self.password_checked(key, verdict.unwrap_or(Verdict::Wrong("")));
+                self.password_checked(key, verdict.unwrap_or(Verdict::Unavailable));
                 continue;
             }
             if let State::Authenticating(proof) = &mut connection.state
@@ -144,7 +144,7 @@ impl Core {
                 if let Some(Again::Token(answer)) = authentication.and_then(|known| known.again.as_mut())
                     && let Poll::Ready(verdict) = Pin::new(answer).poll(context)
                 {
-                    self.token_checked(key, verdict.unwrap_or(Verdict::Wrong("")));
+                    self.token_checked(key, verdict.unwrap_or(Verdict::Unavailable));
                     continue;
                 }
                 return Poll::Pending;

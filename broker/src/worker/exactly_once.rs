@@ -3,6 +3,7 @@
 use super::connections::Connections;
 use super::core::Core;
 use super::lifetime::{CUT_OFF, Ending};
+use super::outages::Outage;
 use super::packets::is_at_bound;
 use super::placeholders::Placeholder;
 use super::wheel::ConnectionKey;
@@ -111,10 +112,7 @@ impl Core {
             // A newer connection has taken the session over, and this one is about to be closed.
             Outcome::Stale => {}
             // PUBCOMP cannot report an error.
-            _ => {
-                let why = ReasonCode::USE_ANOTHER_SERVER.with_reason("the end of a QoS 2 exchange could not be stored");
-                self.close(slot, Some(why), Ending::WithWill);
-            }
+            _ => self.disconnect_to_retry(key, Outage::of(outcome)),
         }
         if below_bound {
             self.connections.lift(key, Pauses::RECEIPTS);

@@ -10,6 +10,7 @@ use super::core::Core;
 use super::exactly_once::acknowledgement;
 use super::fanout::FanoutResult;
 use super::lifetime::{CUT_OFF, Ending};
+use super::outages::Outage;
 use super::wheel::ConnectionKey;
 use crate::client_log::Happened;
 use crate::cluster_messages::{AwaitsTaking, RouteOwner, ToCluster};
@@ -319,18 +320,7 @@ impl Core {
             return;
         }
         self.connections.counters.refused_memory += 1;
-        let why = ReasonCode::QUOTA_EXCEEDED.with_reason("the broker's memory is scarce");
-        self.log_denied(key, Happened::LimitReached, why, publish.topic);
-        let read_us = self.connections.receipt_times.turn_us();
-        self.connections.turn.ask();
-        if let Some(session) = self.connections.get(key).and_then(|connection| connection.session()) {
-            if publish.qos == QoS::ExactlyOnce {
-                session.extras.exchanges.begin(publish.packet_id);
-            }
-            session.receipts.push_complete(publish.packet_id, publish.qos, ReasonCode::QUOTA_EXCEEDED.0, read_us);
-        }
-        self.send_receipts(key);
-        self.pause_at_bound(key);
+        self.disconnect_to_retry(key, Outage::Memory);
     }
 
     /// Sends the acknowledgements that are complete, in order.
@@ -340,16 +330,9 @@ impl Core {
         let Some(session) = self.connections.get(key).and_then(|connection| connection.session()) else {
             return;
         };
-        let version = session.params.version;
-        let mut refused = false;
         let mut settled = SmallVec::<[_; 4]>::new();
         while let Some(Settled { packet_id, qos, reason, read_us }) = session.receipts.next_complete() {
             let reason = ReasonCode(reason);
-            if reason.is_error() && version != Version::V5 {
-                // Before 5.0, neither PUBACK nor PUBREC can report an error.
-                refused = true;
-                break;
-            }
             let packet_type = match qos {
                 QoS::ExactlyOnce => {
                     session.extras.exchanges.receive(packet_id, reason.is_error());
@@ -370,9 +353,7 @@ impl Core {
                 Acknowledgement { packet_id, reason, properties }.encode(packet_type, version, out);
             });
         }
-        if refused {
-            self.close(slot, None, Ending::WithWill);
-        } else if below_bound {
+        if below_bound {
             self.connections.lift(key, Pauses::RECEIPTS);
         }
     }
@@ -420,10 +401,7 @@ impl Core {
 /// The Reason String for a reason code in PUBACK or PUBREC.
 fn receipt_reason(reason: ReasonCode) -> ReasonString {
     let why = match reason {
-        ReasonCode::QUOTA_EXCEEDED => {
-            "a subscriber's queue, the retained messages, or the broker's memory or disk are full; try again later"
-        }
-        ReasonCode::UNSPECIFIED_ERROR => "it is not certain that a majority of the cluster has the message; try again",
+        ReasonCode::QUOTA_EXCEEDED => "a subscriber's queue or the retained messages are full",
         _ => "",
     };
     why.into()

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::core::Core;
 use super::lifetime::Ending;
+use super::outages::Outage;
 use super::wheel::ConnectionKey;
 use crate::client_log::Happened;
 use crate::cluster_messages::ToCluster;
@@ -75,6 +76,10 @@ impl Core {
             }
             match self.permit_filter(key, filter, &mut request) {
                 Err(reason) => request.codes.push(reason.0),
+                Ok(()) if self.memory.pressure() > Pressure::None && !self.is_subscribed(key, filter) => {
+                    self.connections.counters.refused_memory += 1;
+                    return self.disconnect_to_retry(key, Outage::Memory);
+                }
                 Ok(()) => {
                     let filter: Arc<str> = filter.into();
                     request.filters.push((request.codes.len(), filter.clone()));
@@ -270,6 +275,12 @@ impl Core {
         let Some(awaited) = session.awaited.iter_mut().find(|awaited| awaited.token == token) else {
             return;
         };
+        let codes = match outcome {
+            Outcome::Codes(codes) => codes,
+            Outcome::Refused(Refusal::Quota) => Vec::new(),
+            // The shard may store the change all the same, as if the connection had failed before the answer.
+            _ => return self.disconnect_to_retry(key, Outage::of(&outcome)),
+        };
         awaited.storing = false;
         let change = match awaited.change {
             Change::Rising | Change::Fallen(true) => Change::Risen,
@@ -278,11 +289,7 @@ impl Core {
         let fallen = std::mem::replace(&mut awaited.change, change) == Change::Fallen(false);
         let (mut refused, mut full) = (Vec::new(), 0);
         for (number, (place, filter)) in awaited.filters.iter().enumerate() {
-            let code = match &outcome {
-                Outcome::Codes(codes) => codes.get(number).copied().unwrap_or(ReasonCode::UNSPECIFIED_ERROR.0),
-                Outcome::Refused(Refusal::Quota) => ReasonCode::QUOTA_EXCEEDED.0,
-                _ => ReasonCode::UNSPECIFIED_ERROR.0,
-            };
+            let code = codes.get(number).copied().unwrap_or(ReasonCode::QUOTA_EXCEEDED.0);
             awaited.codes[*place] = code;
             full += u64::from(ReasonCode(code) == ReasonCode::QUOTA_EXCEEDED);
             if ReasonCode(code).is_error() && awaited.kind == AwaitedKind::Suback {
@@ -321,30 +328,21 @@ impl Core {
         self.answer_if_complete(key, token);
     }
 
-    /// Not every member has applied the route changes in time: refuses the requests that wait for them.
+    /// Not every member has applied the route changes in time: ends the connection whose request waits for them.
     pub(super) fn unsettled(&mut self, key: ConnectionKey, token: u32) {
         let Some(session) = self.connections.get(key).and_then(|connection| connection.session()) else {
             return;
         };
-        let (version, packet_bytes_max) = (session.params.version, session.params.packet_bytes_max);
-        let (client_id, epoch) = (session.params.client_id.clone(), session.params.epoch);
-        let Some(awaited) = session.awaited.iter_mut().find(|awaited| awaited.token == token) else {
-            return;
-        };
-        awaited.settling = false;
-        if let AwaitedKind::Connack(_) = awaited.kind {
-            let words = "not every node of the cluster could be told that the session is here; try again";
-            return self.refuse_session(key, &client_id, version, packet_bytes_max, words);
+        match session.awaited.iter().find(|awaited| awaited.token == token).map(|awaited| &awaited.kind) {
+            None => {}
+            Some(AwaitedKind::Connack(_)) => {
+                let (version, packet_bytes_max) = (session.params.version, session.params.packet_bytes_max);
+                let client_id = session.params.client_id.clone();
+                let words = "not every node of the cluster could be told that the session is here; try again";
+                self.refuse_session(key, &client_id, version, packet_bytes_max, words);
+            }
+            Some(AwaitedKind::Suback | AwaitedKind::Unsuback) => self.disconnect_to_retry(key, Outage::Timeout),
         }
-        let storing = std::mem::replace(&mut awaited.storing, false);
-        let filters: Vec<_> = awaited.filters.iter().map(|(_, filter)| filter.clone()).collect();
-        self.subscribed(key, token, Outcome::Refused(Refusal::Unavailable));
-        if storing {
-            // The shard may have stored the subscription by now, so remove it. The answer is ignored.
-            let (connection, token) = (self.id_of(key.0), self.token());
-            self.tell(ToCluster::Unsubscribe { connection, token, client_id, epoch, filters });
-        }
-        self.tell_deferred(key);
     }
 
     /// Whether every member has applied all route changes of this worker.
@@ -367,10 +365,6 @@ impl Core {
             self.connections.counters.subscriptions_denied += 1;
             self.log_denied(key, Happened::SubscribeDenied, ReasonCode::NOT_AUTHORIZED.into(), filter);
             return Err(ReasonCode::NOT_AUTHORIZED);
-        }
-        if self.memory.pressure() > Pressure::None && !self.is_subscribed(key, filter) {
-            self.connections.counters.refused_memory += 1;
-            return Err(ReasonCode::QUOTA_EXCEEDED);
         }
         let limits = &self.connections.limits;
         let (subscriptions_max, bytes_max, overlapping_max) =
@@ -607,12 +601,9 @@ fn reason_string_of(reason: ReasonCode, subscriptions_max: usize) -> ReasonStrin
         ),
         ReasonCode::QUOTA_EXCEEDED => ReasonString::with(
             "the session has the maximum of {} subscriptions, its filters are too large, too many of them match the same \
-             messages, the user has more than is left for others, or the broker's memory or disk is full",
+             messages, or the user has more than is left for others",
             subscriptions_max as u64,
         ),
-        ReasonCode::UNSPECIFIED_ERROR => {
-            "it is not certain that a majority of the cluster has stored this; try again".into()
-        }
         _ => ReasonString::default(),
     }
 }

@@ -1,5 +1,6 @@
 //! One client's filters, messages and searches against the time and memory of all.
 
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use crate::client::Client;
@@ -139,6 +140,16 @@ fn queues_that_refuse_what_is_too_much_leave_room_for_those_of_others() {
     }
 }
 
+/// Whether a new client gets a subscription. While memory is scarce it must be disconnected, so that it tries again.
+fn is_subscription_granted(address: SocketAddr) -> bool {
+    let mut client = connected(address, &Connect::clean(V5, "newcomer"));
+    client.send(&subscribe(V5, 1, &[], &[("more", 1)]));
+    let got = client.next();
+    let is_granted = got.bytes() == [0x90, 4, 0, 1, 0, 1];
+    assert!(is_granted || (got.first, got.body[0]) == (0xe0, 0x89), "{got:?}");
+    is_granted
+}
+
 #[test]
 fn scarce_memory_refuses_what_would_be_stored_and_comes_back() {
     // The snapshot of a shard takes as much memory at once as its state: of many shards, none takes much.
@@ -158,14 +169,17 @@ fn scarce_memory_refuses_what_would_be_stored_and_comes_back() {
         .find(|number| {
             assert!(begun.elapsed() < Duration::from_secs(60), "nothing is refused");
             let id = hostile.publish(1, &format!("much/{}", number % 8), &large);
-            hostile.answered(PUBACK, id) == 0x97
+            let got = hostile.next();
+            let is_refused = got.bytes() != answer(PUBACK, id);
+            assert!(!is_refused || (got.first, got.body[0]) == (0xe0, 0x89), "{got:?}");
+            is_refused
         })
         .unwrap();
     println!("refused after {refused} messages, at {} MiB", memory_bytes(node) >> 20);
     // A busy machine may look at the memory late; what was on its way is free again soon.
     node.until("memory is scarce, and no more than that", || metric(node, "memory_pressure") == 1);
     node.until("the refusal is counted", || metric(node, "refused_total{reason=\"memory\"}") > 0);
-    assert_eq!(other.subscribe("more", 1), 0x97);
+    assert!(!is_subscription_granted(address));
     // What is for connected clients alone goes on.
     let mut publisher = connected(address, &Connect::clean(V5, "publisher"));
     publisher.publishes(2, "live", &[], "small");
@@ -174,7 +188,7 @@ fn scarce_memory_refuses_what_would_be_stored_and_comes_back() {
         connected(address, &Connect::clean(V5, &format!("hostile {number}"))).disconnect();
     }
     node.until("memory is free again", || metric(node, "memory_pressure") == 0);
-    node.until("subscriptions are granted again", || other.subscribe("more", 1) == 1);
+    node.until("subscriptions are granted again", || is_subscription_granted(address));
 }
 
 #[test]
@@ -182,7 +196,6 @@ fn scarce_memory_is_taken_back_from_packets_that_are_never_finished() {
     const LIMIT: u64 = 300_000_000;
     let brokers = Brokers::one(&format!("limits: {{ memory_bytes: {LIMIT} }}"));
     let (node, address) = (&brokers.nodes[0], brokers.addresses[0]);
-    let mut other = connected(address, &Connect::clean(V5, "other"));
     let large = publish(V5, 0x30, "unfinished", 0, &[], "x".repeat(1_000_000));
     let mut hostile: Vec<Client> =
         (0..400).map(|number| connected(address, &Connect::clean(V5, &format!("hostile {number}")))).collect();
@@ -192,7 +205,7 @@ fn scarce_memory_is_taken_back_from_packets_that_are_never_finished() {
     }
     node.until("connections are closed", || metric(node, "disconnected_memory_total") > 0);
     node.until("memory is no longer scarce", || metric(node, "memory_pressure") == 0);
-    node.until("subscriptions are granted again", || other.subscribe("more", 1) == 1);
+    node.until("subscriptions are granted again", || is_subscription_granted(address));
 }
 
 #[test]

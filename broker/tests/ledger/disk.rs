@@ -5,7 +5,6 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write};
-use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -67,12 +66,12 @@ impl Publisher {
         }
     }
 
-    /// Publishes; returns the reason code of the PUBACK, or of the DISCONNECT that came instead.
+    /// Publishes; returns the reason code of the PUBACK, which must be a success, or of the DISCONNECT that came instead.
     async fn publish(&mut self, topic: &str, payload: &[u8]) -> Result<ReasonCode> {
         self.sent += 1;
         self.sender.publish(QoS::AtLeastOnce, false, self.sent, topic, payload).await?;
         match timeout(PATIENCE, self.receiver.next()).await.context("no PUBACK")?? {
-            Event::PubAck { packet_id, reason } if packet_id == self.sent => Ok(reason),
+            Event::PubAck { packet_id, reason } if packet_id == self.sent && !reason.is_error() => Ok(reason),
             Event::Disconnect { reason } => Ok(reason),
             other => bail!("instead of a PUBACK: {other:?}"),
         }
@@ -134,19 +133,22 @@ pub(crate) async fn a_full_disk_refuses_and_recovers() -> Result<()> {
         ensure!(publisher.publish(STORED, &payload(number)).await? == ReasonCode::SUCCESS, "it is not full yet");
         acknowledged.push(payload(number));
     }
+    let mut refused = Vec::new();
+    for number in 0..3 {
+        refused.push(Publisher::connect(&dial, &format!("refused {number}")).await?);
+    }
     let filler = fill(&nodes[0])?;
-    let mut refused = 0;
-    for number in 20..60 {
-        match publisher.publish(STORED, &payload(number)).await? {
-            ReasonCode::SUCCESS => acknowledged.push(payload(number)),
-            ReasonCode::QUOTA_EXCEEDED => refused += 1,
-            other => bail!("refused with {other:?}"),
-        }
-        if refused >= 10 {
-            break;
+    let mut numbers = 20..60;
+    for mut publisher in refused {
+        loop {
+            let number = numbers.next().context("too few publishes were refused")?;
+            match publisher.publish(STORED, &payload(number)).await? {
+                ReasonCode::SUCCESS => acknowledged.push(payload(number)),
+                ReasonCode::SERVER_BUSY => break,
+                other => bail!("refused with {other:?}"),
+            }
         }
     }
-    ensure!(refused >= 10, "only {refused} publishes were refused");
     nodes[0].until_storage("full").await?;
     for _ in 0..10 {
         ensure!(publisher.publish(PASSING, b"x").await? == ReasonCode::SUCCESS, "what is not stored needs no disk");
@@ -156,96 +158,74 @@ pub(crate) async fn a_full_disk_refuses_and_recovers() -> Result<()> {
         ensure!(topic == PASSING, "{topic}");
     }
     fs::remove_file(filler)?;
-    let number = until_stored(&mut publisher, 100).await?;
+    let number = until_stored(&dial, 100).await?;
     acknowledged.push(payload(number));
     nodes[0].until_storage("healthy").await?;
     nodes[0].check()?;
     assert_stored(&dial, &acknowledged).await
 }
 
-/// A client with a persistent session that publishes at QoS 2, and immediately reuses the packet ids of refused
-/// messages.
+/// A client with a persistent session that publishes at QoS 2, and repeats what was not answered when it reconnects.
 struct Exact {
     sender: Sender,
     receiver: Receiver,
-    /// Free packet ids.
-    ids: Vec<u16>,
+    /// Number of messages so far. Each has its number, from 1, as packet id.
+    count: u16,
+    /// Published, and not yet received.
+    waiting: VecDeque<u16>,
     /// Released, and not yet completed.
     releasing: BTreeSet<u16>,
-    /// Numbers of the messages.
-    acknowledged: BTreeSet<usize>,
-    refused: BTreeSet<usize>,
 }
 
 impl Exact {
     async fn connect(dial: &Dial) -> Result<Exact> {
         let (sender, receiver, _) = connect(dial, &identity("exact", Version::V5, true)).await?;
-        let (acknowledged, refused) = (BTreeSet::new(), BTreeSet::new());
-        Ok(Exact {
-            sender,
-            receiver,
-            ids: (1..=200).rev().collect(),
-            releasing: BTreeSet::new(),
-            acknowledged,
-            refused,
-        })
+        Ok(Exact { sender, receiver, count: 0, waiting: VecDeque::new(), releasing: BTreeSet::new() })
     }
 
-    /// Publishes these messages at once, and releases those that are acknowledged.
-    async fn publish(&mut self, numbers: Range<usize>) -> Result<()> {
-        let mut waiting = VecDeque::new();
-        for number in numbers {
-            let id = self.ids.pop().context("out of packet ids")?;
-            self.sender.publish(QoS::ExactlyOnce, false, id, STORED, &payload(number)).await?;
-            waiting.push_back((id, number));
+    /// Publishes so many messages at once, and waits for their PUBRECs. False if the broker ends the connection instead.
+    async fn publish(&mut self, count: u16) -> Result<bool> {
+        for _ in 0..count {
+            self.count += 1;
+            self.sender.publish(QoS::ExactlyOnce, false, self.count, STORED, &payload(self.count.into())).await?;
+            self.waiting.push_back(self.count);
         }
-        while let Some((id, number)) = waiting.front().copied() {
-            match self.next().await.with_context(|| format!("message {number} is not answered"))? {
-                Event::PubRec { packet_id, reason } if packet_id == id => match reason {
-                    ReasonCode::SUCCESS => {
-                        self.acknowledged.insert(number);
-                        self.releasing.insert(id);
-                        self.sender.release(id).await?;
-                    }
-                    ReasonCode::QUOTA_EXCEEDED => {
-                        self.refused.insert(number);
-                        self.ids.push(id);
-                    }
-                    other => bail!("message {number} is refused with {other:?}"),
-                },
-                other => bail!("instead of the PUBREC of {id}: {other:?}"),
-            }
-            waiting.pop_front();
-        }
-        Ok(())
-    }
-
-    /// The next event that is not a PUBCOMP.
-    async fn next(&mut self) -> Result<Event> {
-        loop {
-            match timeout(PATIENCE, self.receiver.next()).await?? {
+        while let Some(id) = self.waiting.front().copied() {
+            match timeout(PATIENCE, self.receiver.next()).await.with_context(|| format!("{id} is not answered"))?? {
+                Event::PubRec { packet_id, reason: ReasonCode::SUCCESS } if packet_id == id => {
+                    self.waiting.pop_front();
+                    self.releasing.insert(id);
+                    self.sender.release(id).await?;
+                }
                 Event::PubComp { packet_id } => {
                     ensure!(self.releasing.remove(&packet_id), "{packet_id} is not being released");
-                    self.ids.push(packet_id);
                 }
-                other => return Ok(other),
+                event if asks_to_retry(&event) => return Ok(false),
+                other => bail!("instead of the PUBREC of {id}: {other:?}"),
             }
         }
+        Ok(true)
     }
 
-    /// Subscribes to more filters than the disk has space for; returns the reason codes.
-    async fn subscribe(&mut self) -> Result<BTreeSet<u8>> {
-        let filters: Vec<String> = ('a'..='j').map(|name| format!("disk/{name}{}", "x".repeat(4_000))).collect();
-        let filters: Vec<&str> = filters.iter().map(String::as_str).collect();
-        self.sender.subscribe(9, QoS::ExactlyOnce, &filters).await?;
-        match self.next().await.context("no SUBACK")? {
-            Event::SubAck { codes } => Ok(codes.into_iter().collect()),
-            other => bail!("instead of a SUBACK: {other:?}"),
+    /// Connects again and repeats what was not answered. False if that is refused, too.
+    async fn resume(&mut self, dial: &Dial) -> Result<bool> {
+        let Ok(connected) = connect(dial, &identity("exact", Version::V5, true)).await else { return Ok(false) };
+        (self.sender, self.receiver, _) = connected;
+        for id in &self.releasing {
+            self.sender.release(*id).await?;
         }
+        for id in &self.waiting {
+            self.sender.publish(QoS::ExactlyOnce, true, *id, STORED, &payload((*id).into())).await?;
+        }
+        self.publish(0).await
     }
 }
 
-/// The same at QoS 2: refused messages are stored nowhere, and their packet ids are free.
+fn asks_to_retry(event: &Event) -> bool {
+    matches!(event, Event::Disconnect { reason: ReasonCode::SERVER_BUSY | ReasonCode::USE_ANOTHER_SERVER })
+}
+
+/// The same at QoS 2: a publisher that repeats what was not answered loses nothing, and nothing arrives twice.
 pub(crate) async fn a_full_disk_refuses_exactly_once() -> Result<()> {
     let directory = tempfile::tempdir()?;
     let mut nodes = cluster::start_on_small_disks(directory.path(), 1, &[0])?;
@@ -256,43 +236,33 @@ pub(crate) async fn a_full_disk_refuses_exactly_once() -> Result<()> {
     ensure!(matches!(receiver.next().await?, Event::SubAck { .. }), "no SUBACK");
     sender.disconnect().await?;
     let mut exact = Exact::connect(&dial).await?;
-    exact.publish(0..8).await?;
-    ensure!(exact.refused.is_empty(), "it is not full yet");
+    ensure!(exact.publish(8).await?, "it is not full yet");
+    let (mut subscriber, mut answers, _) = connect(&dial, &identity("subscriber", Version::V5, true)).await?;
     let filler = fill(&nodes[0])?;
     // Some are still stored by the publisher's shard, but the shard of the receiving session has no space.
     let length = fs::metadata(&filler)?.len();
     File::options().write(true).open(&filler)?.set_len(length - (24 << 10))?;
-    let mut from = 8;
-    while exact.refused.len() < 40 && from < 120 {
-        exact.publish(from..from + 8).await?;
-        from += 8;
+    while exact.publish(8).await? {
+        ensure!(exact.count < 120, "no publish was refused");
     }
-    ensure!(exact.refused.len() >= 40, "only {} publishes were refused", exact.refused.len());
     nodes[0].until_storage("full").await?;
-    let codes = exact.subscribe().await?;
-    ensure!(codes == BTreeSet::from([ReasonCode::QUOTA_EXCEEDED.0]), "SUBSCRIBE is answered with {codes:x?}");
+    // More filters than the disk has space for.
+    let filters: Vec<String> = ('a'..='j').map(|name| format!("disk/{name}{}", "x".repeat(4_000))).collect();
+    subscriber.subscribe(9, QoS::ExactlyOnce, &filters.iter().map(String::as_str).collect::<Vec<_>>()).await?;
+    let answer = timeout(PATIENCE, answers.next()).await??;
+    ensure!(asks_to_retry(&answer), "SUBSCRIBE is answered with {answer:?}");
     fs::remove_file(filler)?;
     let deadline = Instant::now() + READY_TIMEOUT;
-    let before = exact.acknowledged.len();
-    while exact.acknowledged.len() < before + 20 {
+    while !(exact.resume(&dial).await? && exact.publish(8).await?) {
         ensure!(Instant::now() < deadline, "nothing is stored although there is space");
-        exact.publish(from..from + 4).await?;
-        from += 4;
-        if !exact.refused.is_empty() {
-            sleep(Duration::from_millis(100)).await;
-        }
+        sleep(Duration::from_millis(100)).await;
     }
-    let codes = exact.subscribe().await?;
-    ensure!(codes == BTreeSet::from([2]), "SUBSCRIBE is answered with {codes:x?}");
     nodes[0].check()?;
 
     let (mut sender, mut receiver, present) = connect(&dial, &identity("stored", Version::V5, true)).await?;
     ensure!(present, "the session is gone");
-    // When the last message has arrived, so have the others.
-    exact.publish(from..from + 1).await?;
-    ensure!(exact.acknowledged.contains(&from), "there is space");
-    let mut got = Vec::new();
-    while got.last() != Some(&from) {
+    let mut got: Vec<u16> = Vec::new();
+    while got.last() != Some(&exact.count) {
         match timeout(PATIENCE, receiver.next()).await.with_context(|| format!("{} messages came", got.len()))?? {
             Event::Publish { packet_id, payload, .. } => {
                 got.push(std::str::from_utf8(&payload[..8])?.parse()?);
@@ -302,15 +272,15 @@ pub(crate) async fn a_full_disk_refuses_exactly_once() -> Result<()> {
             other => bail!("instead of a message: {other:?}"),
         }
     }
-    let expected: Vec<usize> = exact.acknowledged.into_iter().collect();
-    ensure!(got == expected, "acknowledged: {expected:?}, received: {got:?}");
+    ensure!(got.iter().copied().eq(1..=exact.count), "{} were published, received: {got:?}", exact.count);
     Ok(())
 }
 
 /// Publishes until a message is stored; returns its number.
-async fn until_stored(publisher: &mut Publisher, from: usize) -> Result<usize> {
+async fn until_stored(dial: &Dial, from: usize) -> Result<usize> {
     let deadline = Instant::now() + READY_TIMEOUT;
     for number in from.. {
+        let mut publisher = Publisher::reconnect(dial, "after").await?;
         if publisher.publish(STORED, &payload(number)).await? == ReasonCode::SUCCESS {
             return Ok(number);
         }
@@ -335,9 +305,8 @@ pub(crate) async fn one_full_disk_of_three_loses_nothing() -> Result<()> {
     for number in 0..200 {
         match publisher.publish(STORED, &payload(number)).await? {
             ReasonCode::SUCCESS => acknowledged.push(payload(number)),
-            // On a busy machine, the node may lose its lease for a moment.
-            ReasonCode::USE_ANOTHER_SERVER => publisher = Publisher::reconnect(&other, "publisher").await?,
-            _ => {}
+            // The leader's disk is full, or on a busy machine the node has lost its lease for a moment.
+            _ => publisher = Publisher::reconnect(&other, "publisher").await?,
         }
     }
     ensure!(acknowledged.len() > 100, "a majority has space, but only {} were stored", acknowledged.len());
@@ -347,7 +316,7 @@ pub(crate) async fn one_full_disk_of_three_loses_nothing() -> Result<()> {
     nodes[0].until_failover_ready().await.context("the node with the full disk has not caught up")?;
     // Now the node that was full is needed for a majority.
     nodes[2].kill()?;
-    let number = until_stored(&mut Publisher::reconnect(&other, "after").await?, 1_000).await?;
+    let number = until_stored(&other, 1_000).await?;
     acknowledged.push(payload(number));
     nodes[0].check()?;
     assert_stored(&other, &acknowledged).await

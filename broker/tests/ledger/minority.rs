@@ -58,8 +58,8 @@ async fn until_publish_refused(
             return Ok(None);
         }
         match timeout(Duration::from_millis(100), receiver.next()).await {
-            Ok(Ok(Event::PubAck { reason: ReasonCode::SUCCESS, .. })) => bail!("acknowledged by a minority"),
-            Ok(Ok(Event::PubAck { reason, .. } | Event::Disconnect { reason })) => return Ok(Some(reason)),
+            Ok(Ok(Event::PubAck { reason, .. })) => bail!("a minority sent PUBACK {reason}"),
+            Ok(Ok(Event::Disconnect { reason })) => return Ok(Some(reason)),
             Ok(Err(_)) => return Ok(None),
             Ok(Ok(_)) | Err(_) => {}
         }
@@ -99,9 +99,7 @@ pub(crate) async fn a_minority_refuses_and_heals() -> Result<()> {
     let (took, starved) = (began.elapsed(), starved(&process) - starved_before);
     println!("all was refused after {took:?}; the node waited {starved:?} for a processor");
     ensure!(took <= REFUSED_MAX + starved, "all was refused only after {took:?}");
-    // PUBACK with 0x97 or 0x80, or DISCONNECT with 0x88 or 0x9C.
-    let allowed = [0x97, 0x80, 0x88, 0x9C].map(ReasonCode);
-    ensure!(heard.is_some_and(|reason| allowed.contains(&reason)), "the 5.0 client heard {heard:?}");
+    ensure!(heard == Some(ReasonCode::USE_ANOTHER_SERVER), "the 5.0 client heard {heard:?}");
     ensure!(older_heard.is_none(), "3.1.1 has no words, but the client heard {older_heard:?}");
 
     for node in &nodes[1..] {

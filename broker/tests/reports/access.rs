@@ -31,21 +31,24 @@ fn clients_that_take_every_descriptor_stop_nothing() {
     let silent: Vec<TcpStream> = (0..60).filter_map(|_| TcpStream::connect(address).ok()).collect();
     // The log must continue in a new file meanwhile.
     let payload = "x".repeat(900_000);
-    let mut refused = 0;
-    for number in 0..90 {
+    let acknowledged = |number: &u32| {
         let id = publisher.publish_with(3, &format!("large/{}", number % 4), &[], &payload);
-        refused += u32::from(publisher.answered(PUBACK, id) >= 0x80);
-    }
+        let got = publisher.next();
+        assert!(got.first == 0xe0 || got.bytes() == answer(PUBACK, id), "{got:?}");
+        got.first == PUBACK
+    };
+    let stored = (0..90).take_while(acknowledged).count();
     drop(silent);
     broker.until("it stores again by itself", || {
-        let id = publisher.publish_with(3, "large/0", &[], "again");
-        publisher.answered(PUBACK, id) < 0x80
+        let mut client = Client::dial(address, V5);
+        client.send(&[Connect::clean(V5, "again").bytes(), publish(V5, 0x33, "large/0", 1, &[], "again")].concat());
+        std::iter::from_fn(|| client.receive()).any(|got| got.bytes() == answer(PUBACK, 1))
     });
     assert!(broker.ask("GET /healthz").contains(" 200 "));
     connected(address, &Connect::kept(V5, "newcomer"));
     let log = std::fs::read_to_string(broker.path("log")).unwrap();
     let warnings = log.lines().filter(|line| line.contains("cannot accept")).count();
-    assert!(warnings <= 60, "{warnings} warnings, {refused} publishes refused");
+    assert!(warnings <= 60, "{warnings} warnings, {stored} publishes stored");
 }
 
 /// The same with a limit that the broker knows from its start: it keeps the reserve free.

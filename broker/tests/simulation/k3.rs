@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use mqtt_broker::message::QoS;
+use mqtt_broker::protocol::ReasonCode;
 use tokio::time::{Instant, sleep};
 
 use crate::brokers::{self, Brokers};
@@ -82,7 +83,7 @@ fn k3_a_broker_that_stood_still_acknowledges_nothing_by_old_routes() {
     seeds(2).for_each(brokers_that_stood_still);
 }
 
-/// Two brokers do not reach each other, and both reach the third: whatever a client asks of either is answered or refused in
+/// Two brokers do not reach each other, and both reach the third: whatever a client asks of either is granted in
 /// three seconds, or the connection ends.
 fn every_request_is_answered(seed: u64) {
     let _ = simulate(seed, async |world| {
@@ -98,7 +99,10 @@ fn every_request_is_answered(seed: u64) {
             }
             world.part(host, other, true);
             for (number, (sender, receiver, _)) in connected.iter_mut().enumerate() {
-                asks_for_everything(sender, receiver, &format!("{round}/{number}")).await;
+                // The order alternates, since the first request may end the connection.
+                if number % 4 < 2 || publishes(sender, receiver, &format!("{round}/{number}")).await {
+                    asks_for_everything(sender, receiver, &format!("{round}/{number}")).await;
+                }
             }
             for number in 0..8 {
                 let who = identity(&format!("during-{round}-{number}"), number % 2 == 0);
@@ -123,20 +127,37 @@ const K3: Duration = Duration::from_secs(3);
 async fn asks_for_everything(sender: &mut client::Sender, receiver: &mut client::Receiver, topic: &str) {
     let asked = Instant::now();
     let _ = sender.subscribe(1, QoS::AtLeastOnce, &["#"]).await;
-    answered(receiver, "SUBSCRIBE", asked, |event| matches!(event, Event::SubAck { .. })).await;
-    let asked = Instant::now();
-    let _ = sender.publish(QoS::AtLeastOnce, false, 2, topic, b"x").await;
-    answered(receiver, "PUBLISH", asked, |event| matches!(event, Event::PubAck { .. })).await;
+    if answered(receiver, "SUBSCRIBE", asked, |event| matches!(event, Event::SubAck { .. })).await {
+        publishes(sender, receiver, topic).await;
+    }
 }
 
-/// Waits for an answer, or for the end of the connection.
-async fn answered(receiver: &mut client::Receiver, what: &str, asked: Instant, is_answer: impl Fn(&Event) -> bool) {
+/// False if the connection ends in place of the PUBACK.
+async fn publishes(sender: &mut client::Sender, receiver: &mut client::Receiver, topic: &str) -> bool {
+    let asked = Instant::now();
+    let _ = sender.publish(QoS::AtLeastOnce, false, 2, topic, b"x").await;
+    answered(receiver, "PUBLISH", asked, |event| matches!(event, Event::PubAck { .. })).await
+}
+
+/// Waits for an answer, which must be no refusal. False if the connection ends instead.
+async fn answered(
+    receiver: &mut client::Receiver,
+    what: &str,
+    asked: Instant,
+    is_answer: impl Fn(&Event) -> bool,
+) -> bool {
     loop {
         let left = K3.saturating_sub(asked.elapsed());
         match tokio::time::timeout(left, receiver.next()).await {
             Err(_) => panic!("{what} was not answered in {K3:?}"),
+            Ok(Ok(Event::Disconnect { reason })) => assert_eq!(reason, ReasonCode::USE_ANOTHER_SERVER),
             Ok(Ok(event)) if !is_answer(&event) => {}
-            Ok(_) => return,
+            Ok(Ok(answer)) => {
+                let is_acknowledged = matches!(answer, Event::PubAck { reason, .. } if !reason.is_error());
+                assert!(is_acknowledged || answer.grants(), "{what} got a final answer: {answer:?}");
+                return true;
+            }
+            Ok(Err(_)) => return false,
         }
     }
 }

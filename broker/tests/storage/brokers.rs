@@ -110,11 +110,7 @@ fn k3_while_the_database_does_not_answer_clients_are_refused_in_time_and_later_s
     proxy.hold(true);
     let begun = Instant::now();
     publisher.publish(1, "a", "meanwhile");
-    // Refused, or disconnected.
-    let answer = publisher.receive();
-    let refused =
-        answer.is_none_or(|answer| answer.first != PUBACK || answer.body.get(2).is_some_and(|reason| *reason >= 0x80));
-    assert!(refused, "it is not stored");
+    publisher.ended(0x9c);
     // Three seconds, and what a busy machine needs: less than the time after which the broker gives the connection up.
     assert!(begun.elapsed() < DATABASE_ANSWER_PATIENCE, "K3: refused after {:?}", begun.elapsed());
     broker

@@ -19,10 +19,9 @@ const VOLUME: &str = "brim";
 const ROOM_DEADLINE: Duration = Duration::from_secs(90);
 /// A broker answers a publish within this time, or the connection has failed.
 const ANSWER_DEADLINE: Duration = Duration::from_secs(30);
-/// The reason code while the volume is full.
-const QUOTA_EXCEEDED: u8 = 0x97;
-/// The test waits for this many refusals, and sends at most this many large messages.
-const REFUSALS: usize = 5;
+/// What `mosquitto_pub` prints for DISCONNECT 0x89 Server busy, the answer while the volume is full.
+const SERVER_BUSY: &str = "DISCONNECT (137)";
+/// The test sends at most this many large messages.
 const MESSAGES_MAX: usize = 200;
 
 /// The broker's data is on a small file system in memory, which a patch of the pod mounts in place of its volume.
@@ -57,30 +56,30 @@ pub(crate) async fn a_full_volume_refuses_and_goes_on(cluster: &Cluster) -> Resu
     let fill = format!("dd if=/dev/zero of={ballast} bs=4096 2>&1; true");
     let said = cluster.node("exec", &[node, "bash", "-c", &fill]).await?;
     ensure!(said.contains("No space left"), "the volume has no end: {said}");
-    // A segment of the log may have reserved space. After that nothing is acknowledged, and each publisher gets a
-    // reason.
+    // A segment of the log may have reserved space. After that nothing is acknowledged: the publisher is disconnected, so
+    // that it sends the message again.
     let large = "x".repeat(50_000);
-    let mut verdicts = Vec::new();
-    while verdicts.iter().filter(|code| **code >= 0x80).count() < REFUSALS {
-        ensure!(verdicts.len() < MESSAGES_MAX, "of {MESSAGES_MAX} large messages too few are refused: {verdicts:x?}");
-        verdicts.push(publisher.say(&large).await?);
+    for sent in 0.. {
+        ensure!(sent < MESSAGES_MAX, "of {MESSAGES_MAX} large messages none is refused");
+        match publisher.try_to_say(&large).await {
+            Ok(verdict) => ensure!(verdict < 0x80, "a full volume is answered with a final PUBACK {verdict:#04x}"),
+            Err(failure) => {
+                println!("a full volume: {failure:#}");
+                // After another end of its connection, the publisher may be refused at CONNECT.
+                if publisher.client.take().is_none() || format!("{failure:#}").contains(SERVER_BUSY) {
+                    break;
+                }
+            }
+        }
     }
-    println!("a full volume: PUBACKs of {verdicts:x?}");
-    let first = verdicts.iter().position(|code| *code >= 0x80).unwrap_or_default();
-    ensure!(
-        verdicts[first..].iter().all(|code| *code == QUOTA_EXCEEDED),
-        "a publisher hears {verdicts:x?} where it must hear {QUOTA_EXCEEDED:#04x}"
-    );
     let words = broker.says("Degraded", "True", "VolumeFull", TRAFFIC_DEADLINE).await?;
     for part in [format!("{VOLUME}-0").as_str(), format!("data-{VOLUME}-0").as_str(), "raise persistence.size"] {
         ensure!(words.contains(part), "the condition does not say {part}: {words}");
     }
 
     cluster.node("exec", &[node, "rm", &ballast]).await?;
-    let end = Instant::now() + ROOM_DEADLINE;
-    while publisher.say("after").await? >= 0x80 {
-        ensure!(Instant::now() < end, "nothing is stored although there is room again");
-    }
+    let stored = publisher.say("after").await.context("nothing is stored although there is room again")?;
+    ensure!(stored < 0x80, "there is room again, and a message is refused with {stored:#04x}");
     broker.says("Degraded", "False", "AsExpected", ROOM_DEADLINE).await.context("there is room again")?;
     broker.available(1, ROOM_DEADLINE).await?;
     let service = cluster.endpoint(SIDE, VOLUME).await?.arguments();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use hashbrown::hash_map::Entry;
 
-use crate::cluster::shards::command_stream::{CommandFate, Overdue, ReplyTo, ShardClient, ticks_of, undo_of};
+use crate::cluster::shards::command_stream::{CommandFate, ReplyTo, ShardClient, ticks_of};
 use crate::cluster::shards::frames::ShardFrame;
 use crate::cluster::shards::retained_reads::PageRequest;
 use crate::cluster::shards::{PendingPublish, PublishKind, PublishOrigin, ShardHost};
@@ -44,12 +44,6 @@ impl ShardHost {
                 }
             }
             ReplyTo::Subscribe { connection, token } => {
-                // The command may be stored although its routes did not reach all nodes in time.
-                if outcome == Outcome::Refused(Refusal::Unavailable)
-                    && let Some(undo) = undo_of(&command)
-                {
-                    self.push(shard, undo, ReplyTo::Nobody);
-                }
                 self.to_worker(connection, ToWorker::Subscribed { connection, token, outcome });
             }
             ReplyTo::PublishOnce { connection, token, topic } => {
@@ -188,7 +182,7 @@ impl ShardHost {
         match key {
             Some(key) if self.is_unserved(shard) => self.publish_part(key, 0, Some(Refusal::Unavailable)),
             Some(key) if self.is_full(shard) || self.cannot_write(shard) => {
-                self.publish_part(key, 0, Some(Refusal::Quota));
+                self.publish_part(key, 0, Some(Refusal::Shortage));
             }
             Some(key) => {
                 self.push(shard, command, ReplyTo::Publish(key));
@@ -219,7 +213,7 @@ impl ShardHost {
                 self.push(shard, Command::Retain { message, publisher_epoch }, reply_to);
             }
             (None, Some(key)) => {
-                let refusal = if shard.is_some() { Refusal::Quota } else { Refusal::Unavailable };
+                let refusal = if shard.is_some() { Refusal::Shortage } else { Refusal::Unavailable };
                 self.publish_part(key, 0, Some(refusal));
             }
             (None, None) => tracing::debug!(topic = %message.topic, "a retained message of QoS 0 was dropped"),
@@ -268,16 +262,8 @@ impl ShardHost {
 
     fn answer_publish(&self, origin: PublishOrigin, outcome: Outcome, kind: PublishKind) {
         let PublishOrigin { connection, token } = origin;
-        match outcome {
-            _ if kind == PublishKind::Placeholder => {
-                self.to_worker(connection, ToWorker::Published { connection, token, outcome: Outcome::Done });
-            }
-            // Some receiver may have the message: after an error, the client would send it again as a new message.
-            Outcome::Refused(Refusal::Unavailable) if kind == PublishKind::ExactlyOnce => {
-                self.to_worker(connection, ToWorker::Overdue { connection, token });
-            }
-            outcome => self.to_worker(connection, ToWorker::Published { connection, token, outcome }),
-        }
+        let outcome = if kind == PublishKind::Placeholder { Outcome::Done } else { outcome };
+        self.to_worker(connection, ToWorker::Published { connection, token, outcome });
     }
 
     /// Refuses requests that have waited too long (K3).
@@ -303,23 +289,10 @@ impl ShardHost {
         if !late.is_empty() {
             self.deps.forwarder.give_up(&late);
         }
-        let mut overdue = Vec::new();
-        for (shard, client) in self.clients.borrow_mut().iter_mut() {
-            overdue.extend(client.take_overdue().into_iter().map(|overdue| (*shard, overdue)));
-        }
-        for (shard, Overdue { reply_to, may_be_stored, undo }) in overdue {
-            if let Some(undo) = undo {
-                self.push(shard, undo, ReplyTo::Nobody);
-            }
-            match reply_to {
-                // If the shard has the message, the packet id is in use; otherwise it is free. The client finds out
-                // when it reconnects.
-                ReplyTo::PublishOnce { connection, token, topic } if may_be_stored => {
-                    self.refusals.borrow_mut().add(connection, token, topic, Refusal::Unavailable);
-                    self.to_worker(connection, ToWorker::Overdue { connection, token });
-                }
-                reply_to => self.refuse(reply_to, Refusal::Unavailable),
-            }
+        let overdue: Vec<ReplyTo> =
+            self.clients.borrow_mut().values_mut().flat_map(ShardClient::take_overdue).collect();
+        for reply_to in overdue {
+            self.refuse(reply_to, Refusal::Unavailable);
         }
     }
 
@@ -330,7 +303,7 @@ impl ShardHost {
         if client.is_unserved() {
             Some(Refusal::Unavailable)
         } else if client.is_crowded() {
-            Some(Refusal::Quota)
+            Some(Refusal::Shortage)
         } else {
             None
         }
@@ -369,11 +342,11 @@ impl ShardHost {
                 settled = client.settle(|seq, command| match command {
                     Command::PublishOnce(publish) => exchange_fate(state, publish),
                     _ if seq < next => CommandFate::Undecided,
-                    _ => CommandFate::Lost(Refusal::Quota),
+                    _ => CommandFate::Lost(Refusal::Shortage),
                 });
             });
             let unknown = client.withdraw_opens().into_iter().chain(client.withdraw_publishes());
-            settled.extend(unknown.map(|reply_to| (reply_to, Outcome::Refused(Refusal::Quota))));
+            settled.extend(unknown.map(|reply_to| (reply_to, Outcome::Refused(Refusal::Shortage))));
         }
         for (reply_to, outcome) in settled {
             self.settle(reply_to, outcome);
@@ -446,7 +419,7 @@ impl ShardHost {
 /// The fate of a QoS 2 PUBLISH, according to a state that contains everything stored.
 fn exchange_fate(state: &Shard, publish: &PublishOnce) -> CommandFate {
     match state.exchange(&publish.client_id, publish.packet_id) {
-        None => CommandFate::Lost(Refusal::Quota),
+        None => CommandFate::Lost(Refusal::Shortage),
         // The shard has the message and delivers it. Only a message to be retained must also be visible to the next
         // subscriber (K8).
         Some(everywhere) if everywhere || !publish.message.retain => CommandFate::Settled(Outcome::Stored(1)),

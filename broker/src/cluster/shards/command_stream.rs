@@ -65,17 +65,6 @@ pub(super) enum CommandFate {
     Lost(Refusal),
 }
 
-/// A client whose command was not answered in time.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct Overdue {
-    /// The receiver of the answer.
-    pub reply_to: ReplyTo,
-    /// The command was sent, so it may still be stored. Otherwise it was removed from the stream.
-    pub may_be_stored: bool,
-    /// The command that undoes it if it is stored, to be sent now.
-    pub undo: Option<Command>,
-}
-
 #[derive(Debug)]
 struct Waiting {
     command: Command,
@@ -335,7 +324,7 @@ impl ShardClient {
 
     /// Returns the clients that have waited too long. A command that was never sent leaves the stream; one that was
     /// sent may still be stored, and stays.
-    pub(super) fn take_overdue(&mut self) -> Vec<Overdue> {
+    pub(super) fn take_overdue(&mut self) -> Vec<ReplyTo> {
         let mut overdue = Vec::new();
         // A publisher sends a refused message again: what it has published since would overtake that (K5), and leaves the stream, too.
         let mut refused: BTreeSet<ClientId> = BTreeSet::new();
@@ -355,17 +344,14 @@ impl ShardClient {
                 continue;
             }
             refused.extend(publisher());
-            let mut undo = None;
             let mut left = ReplyTo::Nobody;
-            match &waiting.command {
-                _ if !may_be_stored => {
-                    waiting.empty(&mut self.bytes, &mut self.message_bytes);
-                    self.keeping.remove(&seq);
-                }
-                Command::Open(_) => left = ReplyTo::Withdrawn,
-                subscribe => undo = undo_of(subscribe),
+            if !may_be_stored {
+                waiting.empty(&mut self.bytes, &mut self.message_bytes);
+                self.keeping.remove(&seq);
+            } else if let Command::Open(_) = waiting.command {
+                left = ReplyTo::Withdrawn;
             }
-            overdue.push(Overdue { reply_to: std::mem::replace(&mut waiting.reply_to, left), may_be_stored, undo });
+            overdue.push(std::mem::replace(&mut waiting.reply_to, left));
         }
         self.forget_unsent_end();
         overdue
@@ -459,19 +445,6 @@ impl ShardClient {
     /// Whether there are commands to send and a leader to send them to.
     pub(super) fn has_unsent(&self) -> bool {
         self.sent < self.queue.len() && self.leader.is_some()
-    }
-}
-
-/// The command that undoes `command` after its client was told that it failed. Only SUBSCRIBE needs one: a session that
-/// was opened is closed, and a publish may be stored without being acknowledged.
-pub(super) fn undo_of(command: &Command) -> Option<Command> {
-    match command {
-        Command::Subscribe { client_id, epoch, subscriptions } => Some(Command::Unsubscribe {
-            client_id: client_id.clone(),
-            epoch: *epoch,
-            filters: subscriptions.iter().map(|subscription| subscription.filter.clone()).collect(),
-        }),
-        _ => None,
     }
 }
 
@@ -655,7 +628,7 @@ mod tests {
     const OPEN: ReplyTo = ReplyTo::Open(ConnectionId { worker: 0, slot: 1, generation: 1 });
 
     /// The commands that are overdue after the longest wait.
-    fn overdue(client: &mut ShardClient, reachable: bool) -> Vec<Overdue> {
+    fn overdue(client: &mut ShardClient, reachable: bool) -> Vec<ReplyTo> {
         for _ in 1..ANSWER_TICKS {
             client.tick(reachable);
             assert_eq!(client.take_overdue(), []);
@@ -672,7 +645,7 @@ mod tests {
         }
         let refused = overdue(&mut client, false);
         assert_eq!(refused.len(), 100);
-        assert!(refused.iter().all(|refused| *refused == Overdue { reply_to: OPEN, may_be_stored: false, undo: None }));
+        assert!(refused.iter().all(|refused| *refused == OPEN));
         assert_eq!((client.queue.len(), client.bytes), (0, 0));
         assert!(client.is_unserved(), "nobody leads");
         push(&mut client, Command::Tick, ReplyTo::Publish(1));
@@ -697,10 +670,7 @@ mod tests {
             client.take_overdue()
         })
         .find(|overdue| !overdue.is_empty())
-        .unwrap()
-        .into_iter()
-        .map(|overdue| overdue.reply_to)
-        .collect();
+        .unwrap();
         assert_eq!(refused, [1, 2, 4].map(ReplyTo::Publish));
         client.leader_known(NodeId(1), 1);
         let left = client.take_unsent();
@@ -708,23 +678,17 @@ mod tests {
     }
 
     #[test]
-    fn what_was_sent_is_refused_in_time_and_taken_back_if_it_comes_true() {
+    fn a_command_that_was_sent_is_refused_in_time_and_only_a_connect_is_taken_back() {
         let mut client = ShardClient::default();
         client.leader_known(NodeId(1), 1);
         push(&mut client, open(), OPEN);
         let connection = ConnectionId { worker: 0, slot: 2, generation: 1 };
-        let filter: std::sync::Arc<str> = "a".into();
-        let subscription = crate::message::Subscription { filter: filter.clone(), options: Default::default() };
+        let subscription = crate::message::Subscription { filter: "a".into(), options: Default::default() };
         let subscribe = Command::Subscribe { client_id: "c".into(), epoch: 3, subscriptions: vec![subscription] };
         let asks = ReplyTo::Subscribe { connection, token: 4 };
         push(&mut client, subscribe, asks.clone());
         assert_eq!(numbers(&client.take_unsent()), [1, 2]);
-        let undo = Command::Unsubscribe { client_id: "c".into(), epoch: 3, filters: vec![filter] };
-        let expected = [
-            Overdue { reply_to: OPEN, may_be_stored: true, undo: None },
-            Overdue { reply_to: asks, may_be_stored: true, undo: Some(undo) },
-        ];
-        assert_eq!(overdue(&mut client, true), expected);
+        assert_eq!(overdue(&mut client, true), [OPEN, asks]);
         assert!(!client.is_unserved(), "whoever leads can be reached");
         assert_eq!(client.answer(1).unwrap().1, ReplyTo::Withdrawn);
         assert_eq!(client.answer(2).unwrap().1, ReplyTo::Nobody);

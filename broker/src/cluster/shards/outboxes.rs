@@ -32,7 +32,7 @@ impl ShardHost {
         let reply_to = ReplyTo::PublishOnce { connection, token, topic };
         let Some(own) = self.shard_of(&publish.client_id) else { return self.refuse(reply_to, Refusal::Unavailable) };
         if self.refuses_once(own, &publish) {
-            return self.refuse(reply_to, Refusal::Quota);
+            return self.refuse(reply_to, Refusal::Shortage);
         }
         self.await_readers(PublishOrigin { connection, token }, &publish.message, targets, &members);
         let fanout = self.fanout(own, &publish.message, targets, members);

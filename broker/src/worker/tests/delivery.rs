@@ -176,7 +176,7 @@ fn a_refused_publish_of_an_old_client_ends_its_connection() {
         publisher.publish(Q1, 1, "stored", "a").await;
         let (connection, _) = node.holder("publisher");
         publisher.expect_nothing().await;
-        let outcome = Outcome::Refused(Refusal::Unavailable);
+        let outcome = Outcome::Refused(Refusal::Quota);
         node.command(0, ToWorker::Published { connection, token: 0, outcome });
         publisher.expect_end().await;
     });

@@ -203,6 +203,24 @@ impl Node {
         client
     }
 
+    /// A client with a persistent session after CONNACK.
+    pub(super) async fn connect_persistent(&self, worker: u16, version: Version, client_id: &str) -> Client {
+        let mut client = self.open(worker).await;
+        let hour = PropertiesBuilder::new().int(PropertyId::SessionExpiryInterval, 3600);
+        client.connect_with(version, client_id, false, &hour).await;
+        assert_eq!(client.receive().await[3], 0);
+        client
+    }
+
+    /// The connection and the token of the last SUBSCRIBE that was sent to a shard.
+    pub(super) fn last_subscribe(&self) -> (ConnectionId, u32) {
+        let found = self.cluster.borrow().told.iter().rev().find_map(|what| match what {
+            ToCluster::Subscribe { connection, token, .. } => Some((*connection, *token)),
+            _ => None,
+        });
+        found.expect("a SUBSCRIBE")
+    }
+
     /// Waits until a condition is true.
     pub(super) async fn until(&self, what: &str, mut is_so: impl FnMut(&mut Cluster) -> bool) {
         let wait = async {
@@ -429,6 +447,17 @@ impl Client {
     }
 
     pub(super) async fn subscribe_with(&mut self, filter: &str, options: SubscriptionOptions, code: u8) {
+        self.send_subscribe_with(filter, options).await;
+        let suback = self.receive().await;
+        assert_eq!((suback[0], suback.last()), (0x90, Some(&code)), "{suback:02x?}");
+    }
+
+    /// Sends SUBSCRIBE and does not wait for SUBACK.
+    pub(super) async fn send_subscribe(&mut self, filter: &str, qos: QoS) {
+        self.send_subscribe_with(filter, SubscriptionOptions { qos, ..Default::default() }).await;
+    }
+
+    async fn send_subscribe_with(&mut self, filter: &str, options: SubscriptionOptions) {
         let mut filters = Vec::new();
         SubscribeFilters::append(&mut filters, filter, options);
         let mut properties = PropertiesBuilder::new();
@@ -441,8 +470,6 @@ impl Client {
             filters: SubscribeFilters::built(&filters),
         }))
         .await;
-        let suback = self.receive().await;
-        assert_eq!((suback[0], suback.last()), (0x90, Some(&code)), "{suback:02x?}");
     }
 
     /// The next packet as bytes.

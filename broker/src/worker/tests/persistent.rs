@@ -365,26 +365,6 @@ fn the_shard_gives_a_shared_subscription_up_once_every_node_knows_the_workers_me
 }
 
 #[test]
-fn a_request_behind_one_that_not_every_node_hears_of_is_answered() {
-    run_test(async {
-        let node = Node::start(1);
-        let mut client = connect(&node, 0, "client").await;
-        client.receive().await;
-        client.subscribe("t", Q1, 1).await;
-        node.cluster.borrow_mut().holds_settlements = true;
-        // SUBSCRIBE to `t` at QoS 0, and UNSUBSCRIBE from `u`.
-        client.send_bytes(&[0x82, 7, 0, 9, 0, 0, 1, b't', 0, 0xa2, 6, 0, 10, 0, 0, 1, b'u']).await;
-        node.until("it waits", |cluster| cluster.waits_for_settlement().is_some()).await;
-        let (connection, token) = node.cluster.borrow().waits_for_settlement().unwrap();
-        node.command(0, ToWorker::Unsettled { connection, token });
-        assert_eq!(client.receive().await[0], 0x90);
-        let is_told =
-            |what: &ToCluster| matches!(what, ToCluster::Unsubscribe { filters, .. } if filters[..] == ["u".into()]);
-        node.until("the shard is told", |cluster| cluster.told.iter().any(is_told)).await;
-    });
-}
-
-#[test]
 fn k13_of_filters_that_a_session_never_had_its_shard_hears_few() {
     run_test(async {
         let node = Node::start(1);

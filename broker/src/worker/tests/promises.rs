@@ -132,30 +132,3 @@ fn a_worker_that_stood_still_reads_before_it_judges_keep_alive() {
         client.expect(Packet::PingResp).await;
     });
 }
-
-#[test]
-fn a_subscribe_that_not_every_node_hears_of_is_refused_and_routed_no_longer() {
-    run_test(async {
-        let node = Node::start(1);
-        node.cluster.borrow_mut().holds_settlements = true;
-        let mut client = node.connect(0, Version::V3_1_1, "subscriber").await;
-        client.send_bytes(&[0x82, 6, 0, 9, 0, 1, b'a', 1]).await;
-        node.until("it waits", |cluster| cluster.waits_for_settlement().is_some()).await;
-        let (connection, token) = node.cluster.borrow().waits_for_settlement().unwrap();
-        node.command(0, ToWorker::Unsettled { connection, token });
-        assert_eq!(client.receive().await, [0x90, 3, 0, 9, 0x80]);
-        client.publish(QoS::AtMostOnce, 0, "a", "x").await;
-        client.expect_nothing().await;
-    });
-}
-
-#[test]
-fn a_publish_that_may_be_stored_ends_the_connection_rather_than_be_answered() {
-    run_test(async {
-        let node = Node::start(1);
-        let mut client = node.connect(0, Version::V5, "publisher").await;
-        let (connection, _) = node.holder("publisher");
-        node.command(0, ToWorker::Overdue { connection, token: 0 });
-        client.expect_disconnect(0x9c).await;
-    });
-}

@@ -316,7 +316,7 @@ fn a_drain_asks_clients_to_go_at_its_rate() {
         assert!(took > Duration::from_millis(1_700) && took < Duration::from_millis(2_300), "{took:?}");
         let mut late = node.open(0).await;
         late.connect_with(Version::V5, "late", true, &PropertiesBuilder::new()).await;
-        assert_eq!(late.receive().await[3], 0x9c);
+        assert_eq!(late.receive().await[3], 0x88);
     });
 }
 
