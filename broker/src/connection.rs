@@ -200,7 +200,7 @@ impl Pauses {
     pub(crate) const OPENING: u8 = 1;
     /// Too many publishes are unacknowledged.
     pub(crate) const RECEIPTS: u8 = 2;
-    /// Too many SUBSCRIBE packets are unanswered.
+    /// Too many SUBSCRIBE packets are unanswered, or a PUBLISH waits for one.
     pub(crate) const AWAITED: u8 = 4;
     /// A receiver of the client's messages is too slow.
     pub(crate) const RECEIVER: u8 = 8;

@@ -20,6 +20,7 @@ mod fanout;
 mod flush;
 mod lifetime;
 mod openings;
+mod order;
 mod outages;
 mod packets;
 mod placeholders;

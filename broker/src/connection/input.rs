@@ -59,6 +59,11 @@ impl Input {
         }
     }
 
+    /// Whether a pause has left data unprocessed.
+    pub(crate) fn has_unprocessed(&self) -> bool {
+        matches!(self.0.as_deref(), Some(Buffered::Unprocessed(_)))
+    }
+
     /// Whether a large packet is arriving.
     pub(crate) fn is_large(&self) -> bool {
         matches!(self.0.as_deref(), Some(Buffered::Large(_)))

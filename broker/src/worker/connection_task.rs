@@ -23,6 +23,7 @@ use crate::transport::poll_after_others;
 use crate::worker::Worker;
 use crate::worker::core::Core;
 use crate::worker::events::Who;
+use crate::worker::order::must_wait;
 use crate::worker::wheel::{ConnectionKey, ticks};
 
 /// The first byte of a CONNECT.
@@ -274,6 +275,12 @@ impl Core {
             if !connection.pauses.none() {
                 connection.input.keep_unprocessed(rest);
                 return;
+            }
+            if let State::Open(session) = &connection.state
+                && let Some(reason) = must_wait(session, rest)
+            {
+                connection.pauses.set(reason);
+                continue;
             }
             // The second byte says whether the packet has more than 127 bytes.
             if rest.len() >= LARGE_PUBLISH_BYTES_MIN

@@ -5,6 +5,7 @@ use std::task::{Context, Poll, Waker};
 
 use super::core::Core;
 use super::lifetime::{Ending, acknowledge};
+use super::order::has_waiting_packets;
 use crate::cluster_messages::{LeaseEnd, ToCluster, ToWorker};
 use crate::connection::{Connection, Pauses, State};
 use crate::identity::ConnectionId;
@@ -241,6 +242,11 @@ impl Core {
                             congestion.progress = self.connections.tick;
                         }
                     }
+                }
+                // The next read fails as well, and ends the connection.
+                Err(_) if has_waiting_packets(connection) => {
+                    connection.output.clear(&mut self.connections.buffer_pool);
+                    break;
                 }
                 Err(_) => failed = true,
             }

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use super::core::Core;
 use super::events::Who;
-use super::subscribe::filter_work;
+use super::subscribe::{filter_work, take_deferred};
 use super::wheel::ticks;
 use crate::client_log::Happened;
 use crate::cluster_messages::{LeaseEnd, ToCluster};
@@ -270,6 +270,10 @@ impl Core {
         let connection = self.id_of(slot);
         if let Some(acknowledge) = acknowledge(connection, &mut session) {
             self.tell(acknowledge);
+        }
+        // The client need not wait for SUBACK or UNSUBACK before it leaves.
+        for change in take_deferred(connection, &mut session, usize::MAX) {
+            self.tell(change);
         }
         self.tell(ToCluster::Close(Close {
             client_id: session.params.client_id.clone(),

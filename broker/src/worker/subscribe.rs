@@ -11,6 +11,7 @@ use super::wheel::ConnectionKey;
 use crate::client_log::Happened;
 use crate::cluster_messages::ToCluster;
 use crate::connection::Pauses;
+use crate::identity::ConnectionId;
 use crate::limits::{
     AWAITED_FILTERS_MAX, CROWDED_FILTER_BYTES, FILTER_BYTES_MAX, FILTER_COPIES, FILTER_WORK, SESSION_SUBSCRIPTIONS_MAX,
     TOPIC_LEVELS_MAX, UNKNOWN_FILTERS_MAX,
@@ -196,26 +197,8 @@ impl Core {
         let Some(session) = self.connections.get(key).and_then(|connection| connection.session()) else {
             return;
         };
-        let (client_id, epoch) = (session.params.client_id.clone(), session.params.epoch);
-        let mut told = Vec::new();
-        if let Some(awaited) = session.awaited.if_any() {
-            for awaited in awaited {
-                if matches!(awaited.change, Change::Falling(_)) {
-                    break;
-                }
-                let token = awaited.token;
-                let client_id = client_id.clone();
-                told.extend(awaited.deferred.take().map(|deferred| match deferred {
-                    Deferred::Subscribe(subscriptions) => {
-                        ToCluster::Subscribe { connection, token, client_id, epoch, subscriptions }
-                    }
-                    Deferred::Unsubscribe(filters) => {
-                        ToCluster::Unsubscribe { connection, token, client_id, epoch, filters }
-                    }
-                }));
-            }
-        }
-        for what in told {
+        let falling = session.awaited.iter().position(|awaited| matches!(awaited.change, Change::Falling(_)));
+        for what in take_deferred(connection, session, falling.unwrap_or(usize::MAX)) {
             self.tell(what);
         }
     }
@@ -239,7 +222,7 @@ impl Core {
                 awaited.change = Change::None;
                 let filters: Vec<Arc<str>> = awaited.filters.iter().map(|(_, filter)| filter.clone()).collect();
                 self.end_crossing(key, &filters);
-                self.answer_if_complete(key, token);
+                self.answer_complete(key);
             }
             Change::None | Change::Rising | Change::Fallen(_) => {}
         }
@@ -310,7 +293,7 @@ impl Core {
             let connection = self.id_of(key.0);
             self.tell(ToCluster::AwaitArrivals { connection, token });
         }
-        self.answer_if_complete(key, token);
+        self.answer_complete(key);
     }
 
     /// Every member has applied the route changes that were sent before this request.
@@ -325,7 +308,7 @@ impl Core {
         let (routes, change) = (awaited.routes, awaited.change);
         self.routes_settled = self.routes_settled.max(routes);
         self.fall(key, token, change);
-        self.answer_if_complete(key, token);
+        self.answer_complete(key);
     }
 
     /// Not every member has applied the route changes in time: ends the connection whose request waits for them.
@@ -510,7 +493,7 @@ impl Core {
             self.fall(key, token, change);
         }
         self.tell_deferred(key);
-        self.answer_if_complete(key, token);
+        self.answer_complete(key);
     }
 
     /// Every node knows that the worker serves the subscriptions of a request that move there: the shard may be told to stop once
@@ -522,20 +505,24 @@ impl Core {
         }
     }
 
-    fn answer_if_complete(&mut self, key: ConnectionKey, token: u32) {
+    /// Answers the requests that are complete, in the order in which they came.
+    fn answer_complete(&mut self, key: ConnectionKey) {
+        let is_complete = |awaited: &Awaited| !awaited.settling && !awaited.storing && awaited.change == Change::None;
+        while let Some(session) = self.connections.get(key).and_then(|connection| connection.session())
+            && session.awaited.first().is_some_and(is_complete)
+        {
+            self.answer_first(key);
+        }
+    }
+
+    fn answer_first(&mut self, key: ConnectionKey) {
         let (slot, _) = key;
         let (awaited_max, subscriptions_max) =
             (self.connections.limits.awaited_max, self.connections.limits.subscriptions_max);
         let Some(session) = self.connections.get(key).and_then(|connection| connection.session()) else {
             return;
         };
-        let complete = |awaited: &Awaited| {
-            awaited.token == token && !awaited.settling && !awaited.storing && awaited.change == Change::None
-        };
-        let Some(at) = session.awaited.iter().position(complete) else {
-            return;
-        };
-        let Awaited { packet_id, kind, codes, .. } = session.awaited.remove(at);
+        let Awaited { token, packet_id, kind, codes, .. } = session.awaited.remove(0);
         if session.awaited.is_empty() {
             session.awaited = Sparse::default();
         }
@@ -572,6 +559,21 @@ impl Core {
             self.connections.lift(key, Pauses::AWAITED);
         }
     }
+}
+
+/// Removes and returns the changes that the first `count` unanswered requests still have for the session's shard.
+pub(super) fn take_deferred(connection: ConnectionId, session: &mut Session, count: usize) -> Vec<ToCluster> {
+    let (client_id, epoch) = (&session.params.client_id, session.params.epoch);
+    let change = |awaited: &mut Awaited| {
+        let (deferred, token, client_id) = (awaited.deferred.take()?, awaited.token, client_id.clone());
+        Some(match deferred {
+            Deferred::Subscribe(subscriptions) => {
+                ToCluster::Subscribe { connection, token, client_id, epoch, subscriptions }
+            }
+            Deferred::Unsubscribe(filters) => ToCluster::Unsubscribe { connection, token, client_id, epoch, filters },
+        })
+    };
+    session.awaited.if_any().into_iter().flatten().take(count).filter_map(change).collect()
 }
 
 /// Whether so many requests of a client are unanswered, or so many filters of them, that the client must not be read: all nodes have

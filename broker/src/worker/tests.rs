@@ -6,6 +6,7 @@ mod ending;
 mod exactly_once;
 mod fixture;
 mod hostile;
+mod order;
 mod outages;
 mod persistent;
 mod promises;

@@ -1,0 +1,81 @@
+//! The packets of one connection take effect in order (K5, K6).
+
+use super::fixture::*;
+use crate::cluster_messages::{RouteOwner, ToCluster, ToWorker};
+use crate::identity::ShardId;
+use crate::message::QoS;
+use crate::protocol::{Packet, Version};
+use crate::shard::Outcome;
+
+const Q0: QoS = QoS::AtMostOnce;
+const Q1: QoS = QoS::AtLeastOnce;
+/// UNSUBSCRIBE of 3.1.1 from `a`, with packet id 10.
+const UNSUBSCRIBE: &[u8] = &[0xa2, 5, 0, 10, 0, 1, b'a'];
+
+fn count(node: &Node, is_wanted: impl Fn(&ToCluster) -> bool) -> usize {
+    node.cluster.borrow().told.iter().filter(|what| is_wanted(what)).count()
+}
+
+fn publishes(node: &Node) -> usize {
+    count(node, |what| matches!(what, ToCluster::Publish { .. }))
+}
+
+#[test]
+fn k6_a_publish_waits_for_the_subscribe_before_it_and_other_packets_do_not() {
+    run_test(async {
+        let node = Node::start(1);
+        node.route(RouteOwner::Shard(ShardId(0)), "request");
+        node.cluster.borrow_mut().holds_subscribes = true;
+        let mut client = node.connect_persistent(0, Version::V5, "client").await;
+        let mut requests = Vec::new();
+        for filter in ["a", "b"] {
+            client.send_subscribe(filter, Q1).await;
+            client.expect_nothing().await;
+            requests.push(node.last_subscribe());
+        }
+        assert_ne!(requests[0], requests[1], "both are on their way");
+        client.publish(Q1, 1, "request", "x").await;
+        client.send(Packet::PingReq).await;
+        for (connection, token) in requests.into_iter().rev() {
+            assert!(client.is_silent().await, "the answers keep their order, too");
+            assert_eq!(publishes(&node), 0);
+            node.command(0, ToWorker::Subscribed { connection, token, outcome: Outcome::Codes(vec![1]) });
+        }
+        for first in [0x90, 0x90, 0xd0, 0x40] {
+            assert_eq!(client.receive().await[0], first);
+        }
+    });
+}
+
+#[test]
+fn k6_a_publish_that_has_waited_is_processed_although_its_client_has_gone() {
+    run_test(async {
+        let node = Node::start(1);
+        node.route(RouteOwner::Shard(ShardId(0)), "request");
+        node.cluster.borrow_mut().holds_subscribes = true;
+        let mut client = node.connect_persistent(0, Version::V5, "client").await;
+        client.send_subscribe("a", Q1).await;
+        client.publish(Q1, 1, "request", "x").await;
+        assert!(client.is_silent().await);
+        drop(client);
+        let (connection, token) = node.last_subscribe();
+        node.command(0, ToWorker::Subscribed { connection, token, outcome: Outcome::Codes(vec![1]) });
+        node.until("it ends", |cluster| matches!(cluster.told.last(), Some(ToCluster::Close(_)))).await;
+        assert_eq!(publishes(&node), 1);
+    });
+}
+
+#[test]
+fn an_unsubscribe_is_stored_although_its_client_leaves_at_once() {
+    run_test(async {
+        let node = Node::start(1);
+        let mut client = node.connect_persistent(0, Version::V3_1_1, "client").await;
+        client.subscribe("a", Q1, 1).await;
+        // With such a subscription, the shard is told only when earlier messages have arrived.
+        client.subscribe("#", Q0, 0).await;
+        node.cluster.borrow_mut().holds_arrivals = true;
+        client.send_bytes(&[UNSUBSCRIBE, &[0xe0, 0]].concat()).await;
+        node.until("it ends", |cluster| matches!(cluster.told.last(), Some(ToCluster::Close(_)))).await;
+        assert_eq!(count(&node, |what| matches!(what, ToCluster::Unsubscribe { .. })), 1);
+    });
+}

@@ -1,0 +1,32 @@
+//! The order of packets and messages as applications rely on it, against real `mqtt-broker` processes: one node with one worker, one
+//! with several, and three nodes (K5, K6, K8).
+
+#![allow(clippy::unwrap_used, missing_docs)]
+#![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
+
+mod nodes;
+mod requests;
+
+use mqtt_test_support::{authority, broker, client, wire};
+
+use crate::nodes::Nodes;
+
+fn check(nodes: &Nodes) {
+    requests::a_reply_reaches_a_client_that_did_not_wait_for_suback(nodes);
+    requests::a_client_gets_what_it_publishes_between_subscribe_and_unsubscribe(nodes);
+}
+
+#[test]
+fn one_worker_keeps_the_order() {
+    check(&Nodes::one(1));
+}
+
+#[test]
+fn several_workers_keep_the_order() {
+    check(&Nodes::one(3));
+}
+
+#[test]
+fn three_nodes_keep_the_order() {
+    check(&Nodes::three());
+}

@@ -1,0 +1,101 @@
+//! The brokers of a test, and their clients.
+
+use std::net::SocketAddr;
+
+use crate::authority::Authority;
+use crate::broker::{Broker, free_address};
+use crate::client::Client;
+use crate::wire::*;
+
+/// One node or a cluster, and where clients reach each node.
+pub(crate) struct Nodes {
+    brokers: Vec<Broker>,
+    addresses: Vec<SocketAddr>,
+    _keys: Option<tempfile::TempDir>,
+}
+
+fn config(name: &str, workers: u16, address: SocketAddr) -> String {
+    format!(
+        "node: {{ name: {name}, workers: {workers} }}\ndata_dir: FOLDER/data\n\
+         listeners: [{{ url: \"mqtt://{address}\", allow_anonymous: true }}]\n"
+    )
+}
+
+impl Nodes {
+    pub(crate) fn one(workers: u16) -> Nodes {
+        let address = free_address();
+        let config = config("node", workers, address) + "replication: { shards: 4 }";
+        let broker = Broker::start(tempfile::tempdir().unwrap(), &config);
+        Nodes { brokers: vec![broker], addresses: vec![address], _keys: None }
+    }
+
+    /// Three nodes with two workers each.
+    pub(crate) fn three() -> Nodes {
+        let keys = tempfile::tempdir().unwrap();
+        Authority::new(keys.path(), "ca").sign("node", &["localhost", "127.0.0.1"]);
+        let [ca, certificate, key] =
+            ["ca.crt", "node.crt", "node.key"].map(|name| keys.path().join(name).display().to_string());
+        let [addresses, peers] = [(); 2].map(|()| [(); 3].map(|()| free_address()));
+        let all = peers.map(|peer| peer.to_string());
+        let spawn = |number: usize| {
+            let cluster = format!(
+                "cluster:\n  listen: \"{}\"\n  peers: {all:?}\n  bootstrap: node-0\n  \
+                 tls: {{ ca_file: {ca}, cert_file: {certificate}, key_file: {key} }}\n\
+                 replication: {{ factor: 3, shards: 4 }}",
+                peers[number]
+            );
+            let config = config(&format!("node-{number}"), 2, addresses[number]) + &cluster;
+            Broker::spawn(tempfile::tempdir().unwrap(), &config)
+        };
+        let brokers: Vec<Broker> = (0..3).map(spawn).collect();
+        for broker in &brokers {
+            broker.until("it is ready", || broker.ask("GET /readyz").contains(" 200 "));
+        }
+        brokers[0].until("all shards have three replicas", || {
+            let metrics = brokers[0].ask("GET /metrics");
+            let lines = ["replication_factor 3", "shards_under_replicated 0", "shards_without_leader 0"];
+            lines.iter().all(|line| metrics.contains(&format!("mqtt_broker_{line}\n")))
+        });
+        Nodes { brokers, addresses: addresses.to_vec(), _keys: Some(keys) }
+    }
+
+    /// A connected client of this node, or of the only one.
+    pub(crate) fn connect(&self, node: usize, connect: &Connect) -> Client {
+        let node = node % self.brokers.len();
+        let mut connected = None;
+        self.brokers[node].until("it accepts a client", || {
+            let client = connected.insert(Client::dial(self.addresses[node], connect.version));
+            client.send(&connect.bytes());
+            client.receive().is_some_and(|answer| answer.first == 0x20 && answer.body[1] == 0)
+        });
+        connected.unwrap()
+    }
+}
+
+/// Clean and persistent sessions of both versions, each with subscriptions at QoS 0 and 1. The client ids begin with `name`.
+pub(crate) fn sessions(name: &str) -> Vec<(Connect, u8)> {
+    let mut sessions = Vec::new();
+    for (version, qos) in [(V3, 0), (V3, 1), (V5, 0), (V5, 1)] {
+        sessions.push((Connect::clean(version, &format!("{name}-clean-{version:?}-{qos}")), qos));
+        sessions.push((Connect::kept(version, &format!("{name}-persistent-{version:?}-{qos}")), qos));
+    }
+    sessions
+}
+
+/// The next message, which is acknowledged. Answers to the client's own packets are passed over, except that PUBREL is completed.
+#[track_caller]
+pub(crate) fn next_message(client: &mut Client) -> crate::client::Message {
+    loop {
+        let got = client.next();
+        assert_ne!(got.first, 0xe0, "{got:?} instead of a message");
+        if got.first == PUBREL {
+            client.send(&packet(PUBCOMP, &got.body[..2]));
+        } else if got.first >> 4 == 3 {
+            let message = got.message(client.version);
+            if message.qos() > 0 {
+                client.send(&answer(if message.qos() == 1 { PUBACK } else { PUBREC }, message.id));
+            }
+            return message;
+        }
+    }
+}
