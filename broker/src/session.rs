@@ -10,6 +10,7 @@ mod crossing;
 mod exchanges;
 mod leased;
 mod overlaps;
+mod postponed;
 mod receipts;
 pub(crate) mod request;
 mod retained_reads;
@@ -32,6 +33,7 @@ pub(crate) use crossing::Crossing;
 pub(crate) use exchanges::{ExchangeStatus, Exchanges};
 use leased::Leased;
 use overlaps::Overlaps;
+pub(crate) use postponed::Postponed;
 pub(crate) use receipts::{Receipts, Settled};
 pub(crate) use request::Opening;
 pub(crate) use retained_reads::{Page, RetainedRead, RetainedReads};
@@ -315,6 +317,7 @@ impl Session {
         let waiting = self.backlog.iter().flat_map(|backlog| backlog.messages());
         let pages = self.retained_reads.iter().filter_map(|reads| reads.page.as_ref());
         let waiting = waiting.chain(pages.flat_map(|page| &page.messages));
+        let waiting = waiting.chain(self.retained_reads.iter().flat_map(|reads| reads.postponed.messages()));
         waiting.chain(self.extras.leased.iter().flat_map(|leased| leased.messages()))
     }
 

@@ -24,6 +24,7 @@ mod order;
 mod outages;
 mod packets;
 mod placeholders;
+mod postponed;
 mod promises;
 mod publish_window;
 mod receipt_times;

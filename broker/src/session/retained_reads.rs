@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use super::postponed::Postponed;
 use crate::message::{Message, SubscriptionOptions};
 use crate::shard::{NewerTopics, RetainedPosition};
 
@@ -24,6 +25,8 @@ pub(crate) struct RetainedReads {
     pub page: Option<Page>,
     /// Size of the messages that were last sent there.
     pub page_bytes: usize,
+    /// Live messages that wait for the retained ones.
+    pub postponed: Postponed,
 }
 
 /// Retained messages for the queue of a persistent session.
@@ -109,13 +112,14 @@ impl RetainedReads {
             None => {
                 let filter = reading.filter.clone();
                 self.remove(&filter);
+                self.postponed.has_read(filter);
             }
         }
     }
 
-    /// Whether there are no reads.
+    /// Whether there are no reads, and nothing waits for them.
     pub(crate) fn is_empty(&self) -> bool {
-        self.due.is_empty()
+        self.due.is_empty() && self.postponed.is_empty()
     }
 
     /// A message that was published with RETAIN was sent.

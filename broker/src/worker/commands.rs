@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use smallvec::SmallVec;
 
-use super::connections::{Outgoing, name_topic, seconds_left};
+use super::connections::{Outgoing, backlog_bounds, name_topic, seconds_left};
 use super::core::{Core, Drain};
 use super::exactly_once::acknowledgement;
 use super::lifetime::{Ending, acknowledge};
@@ -340,6 +340,20 @@ impl Core {
 
     /// Sends messages from a persistent session's queue to its client.
     pub(super) fn deliver(&mut self, key: ConnectionKey, deliveries: Vec<Delivery>) {
+        let bounds = backlog_bounds(&self.connections.limits);
+        let Some(session) = self.connections.get(key).and_then(Connection::session) else { return };
+        let Some(mut deliveries) = session.hold_back(deliveries) else { return };
+        deliveries.retain(|delivery| session.deliver(delivery).is_some());
+        if let Some(retained_reads) = &mut session.retained_reads {
+            deliveries = retained_reads.postponed.sort(deliveries, bounds, session.params.receive_maximum);
+            // Other messages may have waited for these.
+            self.connections.mark_dirty(key.0);
+        }
+        self.send_deliveries(key, &deliveries);
+    }
+
+    /// Writes messages of the queue that the session counts as in flight.
+    pub(super) fn send_deliveries(&mut self, key: ConnectionKey, deliveries: &[Delivery]) {
         let (slot, _) = key;
         if deliveries.is_empty() {
             return;
@@ -354,13 +368,8 @@ impl Core {
         let State::Open(session) = &mut connection.state else {
             return;
         };
-        let Some(deliveries) = session.hold_back(deliveries) else {
-            return;
-        };
-        for delivery in &deliveries {
-            let Some(packet_id) = session.deliver(delivery) else {
-                continue;
-            };
+        for delivery in deliveries {
+            let packet_id = Delivery::packet_id(delivery.seq);
             if delivery.received {
                 let buffer = connection.output.buffer(&mut self.connections.buffer_pool);
                 acknowledgement(packet_id, ReasonCode::SUCCESS).encode(

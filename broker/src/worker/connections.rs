@@ -210,10 +210,12 @@ impl Connections {
         if subscriber.persistent && source.qos > QoS::AtMostOnce && !session.comes_live(source.serial, self.tick) {
             return true;
         }
-        if source.retain
-            && let Some(retained_reads) = &mut session.retained_reads
-        {
-            retained_reads.note(topic);
+        let mut is_postponed = false;
+        if let Some(retained_reads) = &mut session.retained_reads {
+            if source.retain {
+                retained_reads.note(topic);
+            }
+            is_postponed = !source.shared && retained_reads.postponed.applies_to(topic);
         }
         // [MQTT-3.3.1-12], [MQTT-3.3.1-13]
         let retain = subscriber.retain_as_published && source.retain;
@@ -227,6 +229,11 @@ impl Connections {
             if let Some(lease) = source.lease {
                 self.turn.end_lease(lease, LeaseEnd::Done);
             }
+            return true;
+        }
+        if is_postponed {
+            let (message, identifiers) = (source.keep(topic).clone(), Identifiers::from_slice(identifiers));
+            self.postpone(slot, Waiting { message, qos, retain, identifiers, lease: None, held: None });
             return true;
         }
         let room = connection.output.len() < self.limits.output_bytes_max
@@ -452,7 +459,7 @@ pub(super) fn seconds_left(expires_at_ms: u64, now_ms: u64) -> u32 {
 
 /// Writes in the middle of a turn, so that a burst to a fast client needs no more memory than one turn's output.
 #[cold]
-fn make_room(
+pub(super) fn make_room(
     connection: &mut Connection,
     buffer_pool: &mut BufferPool,
     counters: &mut Counters,

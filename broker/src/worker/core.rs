@@ -372,6 +372,7 @@ impl Core {
             return;
         }
         let Some(token_due) = self.check_token(key) else { return };
+        let other_due = token_due.min(self.check_postponed(key));
         let Some(connection) = self.connections.get(key) else { return };
         let silence_ticks_max = match connection.state {
             // The client is not slow while its password waits to be checked.
@@ -384,8 +385,8 @@ impl Core {
             State::Closing { .. } => linger_ticks,
         };
         if silence_ticks_max == 0 {
-            if token_due < u32::MAX {
-                self.look_at_later(key, token_due);
+            if other_due < u32::MAX {
+                self.look_at_later(key, other_due);
             }
             return;
         }
@@ -396,7 +397,7 @@ impl Core {
         }
         let deadline = connection.heard + silence_ticks_max;
         if now < deadline {
-            return self.look_at_later(key, deadline.min(token_due));
+            return self.look_at_later(key, deadline.min(other_due));
         }
         match connection.state {
             // [MQTT-3.1.2-22]
@@ -410,7 +411,7 @@ impl Core {
             // The client is paused, so its silence means nothing.
             State::Open(_) => {
                 connection.heard = now;
-                self.look_at_later(key, token_due.min(now + silence_ticks_max));
+                self.look_at_later(key, other_due.min(now + silence_ticks_max));
             }
             State::Connecting => {
                 self.connections.counters.refused_connect_ms += 1;

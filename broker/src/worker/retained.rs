@@ -2,7 +2,7 @@
 //!
 //! They are read after SUBACK, so that the client gets everything that was acknowledged before it, or something newer
 //! (K8). The next messages are read when the client has taken the last ones. Those above QoS 0 for a persistent session
-//! go through its shard's queue.
+//! go through its shard's queue. Live messages of the subscription wait meanwhile (`postponed`).
 
 use super::connections::Outgoing;
 use super::core::Core;
@@ -34,7 +34,9 @@ impl Core {
     /// Adds a granted subscription whose retained messages must be read after the SUBACK of `token`.
     pub(super) fn queue_retained_read(&mut self, key: ConnectionKey, reading: RetainedRead) {
         if let Some(session) = self.connections.get(key).and_then(|connection| connection.session()) {
+            let filter = reading.filter.clone();
             session.retained_reads.get_or_insert_default().push(reading);
+            self.postpone_live(key, &filter);
         }
     }
 
@@ -42,7 +44,8 @@ impl Core {
     /// differ between nodes, so no shard retains them.
     pub(super) fn repeat_report(&mut self, key: ConnectionKey, token: u32) {
         let session = self.connections.get(key).and_then(|connection| connection.session());
-        let Some(retained_reads) = session.and_then(|session| session.retained_reads.as_ref()) else {
+        // Removed for now: the messages sent here are not live ones.
+        let Some(retained_reads) = session.and_then(|session| session.retained_reads.take()) else {
             return;
         };
         let told: Vec<RetainedRead> =
@@ -58,6 +61,9 @@ impl Core {
                 self.deliver_retained(key.0, self.reported[at].clone(), &options);
             }
         }
+        if let Some(session) = self.connections.get(key).and_then(|connection| connection.session()) {
+            session.retained_reads = Some(retained_reads);
+        }
     }
 
     /// Reads the next messages if the client has taken all previous ones.
@@ -67,6 +73,13 @@ impl Core {
             return;
         };
         let idle = session.nothing_waits() && !session.is_held();
+        if let Some(retained_reads) = session.retained_reads.as_mut().filter(|_| idle) {
+            retained_reads.postponed.backlog_is_sent();
+        }
+        self.send_postponed(key);
+        let Some(session) = self.connections.get(key).and_then(|connection| connection.session()) else {
+            return;
+        };
         let Some(retained_reads) = &mut session.retained_reads else {
             return;
         };
@@ -122,6 +135,11 @@ impl Core {
                 // A separate copy, whatever has reached the client before.
                 queued.push(Message::new(MessageFields { serial: 0, ..message.into_fields() }));
             } else {
+                retained_reads.postponed.sends_retained(&message.topic);
+                self.send_deliveries(
+                    key,
+                    &Vec::from_iter(std::iter::from_fn(|| retained_reads.postponed.next_queued())),
+                );
                 self.deliver_retained(slot, message, &reading.options);
             }
         }
@@ -153,7 +171,9 @@ impl Core {
         let Some(mut page) = retained_reads.page.take() else { return };
         // The shard does not know what the client was sent at QoS 0 while the page waited.
         page.messages.retain(|message| !retained_reads.is_superseded(&message.topic));
-        let Some(filter) = retained_reads.asked(page.token).map(|reading| reading.filter.clone()) else { return };
+        let Some(RetainedRead { filter, options, .. }) = retained_reads.asked(page.token).cloned() else { return };
+        let is_wanted = |message: &&Message| !options.no_local || message.publisher != session.params.client_id;
+        retained_reads.postponed.enqueues(page.messages.iter().filter(is_wanted));
         let (bytes, Page { token, messages, next }) = (page.bytes(), page);
         retained_reads.page_bytes = bytes;
         let (client_id, epoch) = (session.params.client_id.clone(), session.params.epoch);

@@ -467,11 +467,13 @@ impl Core {
     fn remove_subscription(&mut self, key: ConnectionKey, filter: &str) -> Option<SubscriptionOptions> {
         let (slot, _) = key;
         let session = self.connections.get(key).and_then(|connection| connection.session())?;
-        if let Some(retained_reads) = &mut session.retained_reads {
-            retained_reads.remove(filter);
-        }
         let removed = session.remove_subscription(filter);
         let client_id = session.params.client_id.clone();
+        if let Some(retained_reads) = &mut session.retained_reads {
+            retained_reads.remove(filter);
+            retained_reads.postponed.end(filter);
+            self.send_postponed(key);
+        }
         if removed.is_some() {
             self.unroute(slot, &client_id, filter);
         }

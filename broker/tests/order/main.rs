@@ -6,6 +6,7 @@
 
 mod nodes;
 mod requests;
+mod retained;
 
 use mqtt_test_support::{authority, broker, client, wire};
 
@@ -14,6 +15,7 @@ use crate::nodes::Nodes;
 fn check(nodes: &Nodes) {
     requests::a_reply_reaches_a_client_that_did_not_wait_for_suback(nodes);
     requests::a_client_gets_what_it_publishes_between_subscribe_and_unsubscribe(nodes);
+    retained::retained_messages_come_before_live_ones(nodes);
 }
 
 #[test]

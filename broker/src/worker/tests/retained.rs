@@ -4,7 +4,7 @@ use crate::identity::ShardId;
 use crate::limits::ClientLimits;
 use crate::message::{Message, MessageFields, QoS, SubscriptionOptions};
 use crate::protocol::{Packet, Properties, PropertiesBuilder, PropertyId, Publish, Version, decode};
-use crate::shard::RetainedPosition;
+use crate::shard::{Delivery, RetainedPosition};
 use crate::worker::AdminRequest;
 
 const Q0: QoS = QoS::AtMostOnce;
@@ -159,12 +159,107 @@ fn a_newer_message_is_not_followed_by_the_retained_one_of_before() {
         client.subscribe("#", Q0, 0).await;
         let mut publisher = node.connect(0, Version::V5, "publisher").await;
         publish_retained(&mut publisher, Q0, "a", b"newer").await;
-        client.expect_payload("newer").await;
-        let (connection, token) = node.cluster.borrow().last_read.unwrap();
-        let messages = vec![retained("a", Q0), retained("b", Q0)];
-        node.command(0, crate::cluster_messages::ToWorker::Retained { connection, token, messages, next: None });
+        publisher.expect_nothing().await;
+        answer_read(&node, vec![retained("a", Q0), retained("b", Q0)]);
         assert_eq!(receive_publish(&mut client).await.0, "b");
+        client.expect_payload("newer").await;
         client.expect_nothing().await;
+    });
+}
+
+/// Answers the last request for retained messages with the last page.
+fn answer_read(node: &Node, messages: Vec<Message>) {
+    let (connection, token) = node.cluster.borrow().last_read.unwrap();
+    node.command(0, ToWorker::Retained { connection, token, messages, next: None });
+}
+
+#[test]
+fn k8_live_messages_of_a_new_subscription_wait_for_its_retained_ones_and_keep_their_order() {
+    run_test(async {
+        let node = Node::start(1);
+        let mut client = node.connect(0, Version::V5, "client").await;
+        let mut publisher = node.connect(0, Version::V5, "publisher").await;
+        client.subscribe("old", Q0, 0).await;
+        client.expect_nothing().await;
+        node.cluster.borrow_mut().holds_retained = true;
+        client.subscribe("new/#", Q0, 0).await;
+        for topic in ["old", "new/live", "old"] {
+            publisher.publish(Q0, 0, topic, topic).await;
+        }
+        client.expect_payload("old").await;
+        client.expect_nothing().await;
+        answer_read(&node, vec![retained("new/a", Q0)]);
+        for topic in ["new/a", "new/live", "old"] {
+            assert_eq!(receive_publish(&mut client).await.0, topic);
+        }
+    });
+}
+
+#[test]
+fn k9_live_messages_wait_for_retained_ones_only_so_long_and_only_so_many() {
+    run_test(async {
+        let node = Node::with_limits(1, ClientLimits { waiting_items_max: 10, ..ClientLimits::default() });
+        node.cluster.borrow_mut().holds_retained = true;
+        let mut publisher = node.connect(0, Version::V5, "publisher").await;
+        for (count, seconds) in [(4, crate::limits::RETAINED_FIRST_MS / 1000), (5, 0), (100, 0)] {
+            let mut client = node.connect(0, Version::V5, "client").await;
+            client.subscribe("#", Q0, 0).await;
+            let begun = tokio::time::Instant::now();
+            for number in 0..count {
+                publisher.publish(Q0, 0, "live", &number.to_string()).await;
+            }
+            for number in 0..count {
+                client.expect_payload(&number.to_string()).await;
+            }
+            assert_eq!(begun.elapsed().as_secs(), seconds, "{count} messages");
+            answer_read(&node, vec![retained("a", Q0)]);
+            assert_eq!(receive_publish(&mut client).await.0, "a");
+        }
+    });
+}
+
+/// Has the shard of `client` deliver a message: a live one, or the copy of a retained one.
+fn deliver(node: &Node, seq: u64, message: Message, is_live: bool) {
+    let (connection, epoch) = node.holder("client");
+    let message = Message::new(MessageFields { serial: is_live.into(), ..message.into_fields() }).into();
+    let identifiers = Vec::new();
+    let delivery = Delivery { seq, message, qos: Q1, retain: !is_live, dup: false, received: false, identifiers };
+    node.command(0, ToWorker::Deliver { connection, epoch, deliveries: vec![delivery] });
+}
+
+#[test]
+fn k8_retained_messages_pass_the_live_ones_of_a_persistent_queue_while_the_window_has_room() {
+    for (in_flight_max, topics) in [(3, ["a", "1", "2"]), (2, ["1", "2", "a"])] {
+        run_test(async {
+            let node = Node::with_limits(1, ClientLimits { in_flight_max, ..ClientLimits::default() });
+            let mut client = connect_persistent(&node, "client").await;
+            offer(&node, [(vec![retained("a", Q1)], None)]);
+            client.subscribe("#", Q1, 1).await;
+            node.until("it is queued", |cluster| matches!(cluster.told.last(), Some(ToCluster::Enqueue { .. }))).await;
+            let begun = tokio::time::Instant::now();
+            deliver(&node, 1, retained("1", Q1), true);
+            deliver(&node, 2, retained("2", Q1), true);
+            deliver(&node, 3, retained("a", Q1), false);
+            for topic in topics {
+                assert_eq!(receive_publish(&mut client).await.0, topic);
+            }
+            assert_eq!(begun.elapsed().as_secs(), 0);
+        });
+    }
+}
+
+#[test]
+fn k8_a_retained_message_does_not_pass_a_queued_one_of_its_topic() {
+    run_test(async {
+        let node = Node::start(1);
+        node.cluster.borrow_mut().holds_retained = true;
+        let mut client = connect_persistent(&node, "client").await;
+        client.subscribe("#", Q1, 1).await;
+        deliver(&node, 1, retained("a", Q1), true);
+        assert!(client.is_silent().await);
+        answer_read(&node, vec![retained("a", Q0)]);
+        assert_eq!(receive_publish(&mut client).await.2, Q1);
+        assert_eq!(receive_publish(&mut client).await.2, Q0);
     });
 }
 
