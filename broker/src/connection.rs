@@ -198,7 +198,7 @@ pub(crate) struct Pauses(u8);
 impl Pauses {
     /// CONNECT waits for the client's shard.
     pub(crate) const OPENING: u8 = 1;
-    /// Too many publishes are unacknowledged.
+    /// Too many publishes are unacknowledged, or the next one waits for them.
     pub(crate) const RECEIPTS: u8 = 2;
     /// Too many SUBSCRIBE packets are unanswered, or a PUBLISH waits for one.
     pub(crate) const AWAITED: u8 = 4;

@@ -34,7 +34,7 @@ pub(crate) use exchanges::{ExchangeStatus, Exchanges};
 use leased::Leased;
 use overlaps::Overlaps;
 pub(crate) use postponed::Postponed;
-pub(crate) use receipts::{Receipts, Settled};
+pub(crate) use receipts::{Receipts, Settled, Storing};
 pub(crate) use request::Opening;
 pub(crate) use retained_reads::{Page, RetainedRead, RetainedReads};
 pub(crate) use subscriptions::{Awaited, AwaitedKind, Change, Deferred, Interrupted, Request, Subscriptions};
@@ -246,7 +246,7 @@ impl Session {
     /// Whether a message can be sent now; `room` tells whether the connection's output has room. Uses the next packet
     /// id if so.
     pub(crate) fn admit(&mut self, qos: QoS, room: bool) -> Admission {
-        let behind = self.backlog.as_ref().is_some_and(|backlog| backlog.precedes(qos));
+        let behind = self.backlog.as_ref().is_some_and(|backlog| backlog.has_next(self.may_have_more_in_flight()));
         if !room || behind || self.is_held() {
             return Admission::Wait;
         }

@@ -56,7 +56,7 @@ use crate::limits::{ANSWER_WITHIN, CATCH_UP_BYTES_PER_SECOND, PUBLISHES_BYTES_MA
 use crate::message::Message;
 use crate::progress::Progress;
 use crate::replication::{Group, LOOK, LocalFuture};
-use crate::shard::{Open, Outcome, Refusal};
+use crate::shard::{CloseCause, Open, Outcome, Refusal};
 use crate::shared_subscription::Member;
 use crate::storage::Log;
 
@@ -413,8 +413,7 @@ impl ClusterNode {
 
     /// Lets publishers go on that wait for a node or a shard which has stopped answering.
     fn publishers_turn(self: &Rc<Self>) {
-        self.forwards.borrow_mut().tick();
-        if !self.checkpoints.borrow().is_empty() {
+        if self.forwards.borrow_mut().tick() || !self.checkpoints.borrow().is_empty() {
             self.end_of_turn.ask();
         }
     }
@@ -484,6 +483,12 @@ impl ClusterNode {
                 let outcome = Outcome::Refused(Refusal::Unavailable);
                 self.to_worker(connection.worker, ToWorker::Opened { connection, outcome });
             }
+            ToCluster::Close(close) if close.cause == CloseCause::WithWill => {
+                let close = self.forwards.borrow_mut().close(close.client_id.clone(), ToCluster::Close(close));
+                if let Some((shards, close)) = self.shards().zip(close) {
+                    shards.worker(close);
+                }
+            }
             message => {
                 if let Some(shards) = self.shards() {
                     shards.worker(message);
@@ -539,7 +544,11 @@ impl ClusterNode {
         let taken = self.forwards.borrow_mut().take_taken();
         let out_of_sight = self.forwards.borrow_mut().take_out_of_sight();
         let unassigned = self.forwards.borrow_mut().take_unassigned();
+        let closes = self.forwards.borrow_mut().take_closes();
         if let Some(shards) = self.shards() {
+            for close in closes {
+                shards.worker(close);
+            }
             for (key, message) in unassigned {
                 shards.member_lost(key, message);
             }

@@ -2,8 +2,8 @@
 //!
 //! At the limit, QoS 0 drops its oldest message. Messages above QoS 0 are never dropped while the client is connected:
 //! from half of the limit on, their publishers' acknowledgements wait until they have left the backlog ([`Held`]). A
-//! client that takes nothing for a while is disconnected, so that it notices the loss. The two kinds wait separately:
-//! only messages of one QoS are ordered (K5), and a client that acknowledges slowly still gets its QoS 0 messages.
+//! client that takes nothing for a while is disconnected, so that it notices the loss. Messages leave in order (K5),
+//! except that QoS 0 passes those that wait for the Receive Maximum: a client that acknowledges slowly still gets its QoS 0 messages.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -94,7 +94,10 @@ impl BacklogBounds {
 /// The waiting messages of a client.
 #[derive(Debug, Default)]
 pub(crate) struct Backlog {
-    at_most_once: VecDeque<Waiting>,
+    /// Each with the number of messages above QoS 0 that were added before it.
+    at_most_once: VecDeque<(usize, Waiting)>,
+    /// Number of messages above QoS 0 that have left.
+    left: usize,
     acknowledged: VecDeque<Waiting>,
     /// How many of these are placeholders.
     placeholders: usize,
@@ -109,7 +112,8 @@ impl Backlog {
 
     /// The waiting messages.
     pub(crate) fn messages(&self) -> impl Iterator<Item = &Message> {
-        self.acknowledged.iter().chain(&self.at_most_once).map(|waiting| &waiting.message)
+        let at_most_once = self.at_most_once.iter().map(|(_, waiting)| waiting);
+        self.acknowledged.iter().chain(at_most_once).map(|waiting| &waiting.message)
     }
 
     /// Number of waiting messages.
@@ -158,7 +162,7 @@ impl Backlog {
         }
         let mut dropped = 0;
         while !bounds.hold(self.len() + 1, self.bytes + bytes) {
-            let Some(oldest) = self.at_most_once.pop_front() else {
+            let Some((_, oldest)) = self.at_most_once.pop_front() else {
                 let reserved = if bounds.stretched().hold(self.len() + 1, self.bytes + bytes) { 0 } else { bytes };
                 if must_fit || reserved > *reserve_bytes {
                     return (dropped, Some(waiting));
@@ -172,7 +176,7 @@ impl Backlog {
         self.bytes += bytes;
         self.placeholders += usize::from(waiting.message.is_placeholder());
         match waiting.qos {
-            QoS::AtMostOnce => self.at_most_once.push_back(waiting),
+            QoS::AtMostOnce => self.at_most_once.push_back((self.left + self.acknowledged.len(), waiting)),
             QoS::AtLeastOnce | QoS::ExactlyOnce => self.acknowledged.push_back(waiting),
         }
         (dropped, None)
@@ -200,11 +204,12 @@ impl Backlog {
 
     /// Removes and returns the next message; one above QoS 0 only if the window has room.
     pub(crate) fn pop(&mut self, window_has_room: bool) -> Option<Waiting> {
-        let next = match window_has_room {
-            true => self.acknowledged.pop_front(),
-            false => None,
+        let is_first = self.at_most_once.front().is_none_or(|(before, _)| *before > self.left);
+        let next = match self.acknowledged.pop_front_if(|_| window_has_room && is_first) {
+            Some(next) => next,
+            None => self.at_most_once.pop_front()?.1,
         };
-        let next = next.or_else(|| self.at_most_once.pop_front())?;
+        self.left += usize::from(next.qos > QoS::AtMostOnce);
         self.bytes -= next.bytes();
         self.placeholders -= usize::from(next.message.is_placeholder());
         Some(next)
@@ -291,6 +296,18 @@ mod tests {
         backlog.push(waiting("kept", QoS::AtMostOnce), bounds, &mut 0);
         assert!(backlog.push(waiting(&large, QoS::AtMostOnce), bounds, &mut 0).1.is_some());
         assert_eq!(drain(&mut backlog), ["kept"]);
+    }
+
+    #[test]
+    fn k5_messages_leave_in_order_whatever_their_qos() {
+        let bounds = BacklogBounds { items_max: 9, bytes_max: 9_999 };
+        let mut backlog = Backlog::default();
+        for _ in 0..2 {
+            for (payload, qos) in [("a", 0), ("b", 1), ("c", 2), ("d", 0), ("e", 0), ("f", 1)] {
+                backlog.push(waiting(payload, QoS::from_bits(qos).unwrap()), bounds, &mut 0);
+            }
+            assert_eq!(drain(&mut backlog).concat(), "abcdef");
+        }
     }
 
     #[test]

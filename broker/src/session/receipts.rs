@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 
+use crate::identity::keyed_hash;
 use crate::limits::{
     RECEIPTS_BYTES_MAX, SLOW_READER_RECEIPTS_BYTES_MAX, STORING_EARNED_MAX, STORING_MATCHES_MAX, STORING_MIN,
 };
@@ -27,6 +28,8 @@ struct Pending {
     bytes: usize,
     /// How many of them wait for shards.
     storing: u32,
+    /// How many of those are relayed.
+    relaying: u32,
     /// How many shards have answered since this began.
     stored: u32,
     /// Subscriptions of persistent sessions that such a message matches, by the answers so far.
@@ -36,8 +39,15 @@ struct Pending {
 }
 
 impl EmptyValue for Pending {
-    const EMPTY: &'static Self =
-        &Pending { receipts: VecDeque::new(), bytes: 0, storing: 0, stored: 0, matches: 0, awaits_readers: false };
+    const EMPTY: &'static Self = &Pending {
+        receipts: VecDeque::new(),
+        bytes: 0,
+        storing: 0,
+        relaying: 0,
+        stored: 0,
+        matches: 0,
+        awaits_readers: false,
+    };
 
     fn empty() -> Self {
         Pending::default()
@@ -56,8 +66,24 @@ struct Receipt {
     outstanding: u16,
     /// The reason code to send, which is an error if any receiver has reported one.
     reason: u8,
-    /// Shards are storing the message.
-    storing: bool,
+    /// Set while shards are storing the message.
+    storing: Option<Storing>,
+}
+
+/// The way of a message through shards.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Storing {
+    /// Directly to the shards of persistent sessions, with this hash of its topic. Other subscribers do not wait for that.
+    Direct(u32),
+    /// To the publisher's shard, which relays it to all subscribers: QoS 2 of a persistent session.
+    Relayed,
+}
+
+impl Storing {
+    /// The direct way of a message with this topic.
+    pub(crate) fn direct(topic: &str) -> Storing {
+        Storing::Direct(keyed_hash(topic.as_bytes()) as u32)
+    }
 }
 
 /// A receipt that can be sent.
@@ -98,13 +124,13 @@ impl Receipts {
             bytes: 0,
             outstanding: outstanding.max(1),
             reason: 0,
-            storing: false,
+            storing: None,
         })
     }
 
     /// Adds a receipt that is complete but has to wait for earlier ones.
     pub(crate) fn push_complete(&mut self, packet_id: u16, qos: QoS, reason: u8, read_us: u32) {
-        self.push(Receipt { packet_id, qos, read_us, bytes: 0, outstanding: 0, reason, storing: false });
+        self.push(Receipt { packet_id, qos, read_us, bytes: 0, outstanding: 0, reason, storing: None });
     }
 
     /// The message of the last receipt has this size.
@@ -124,13 +150,30 @@ impl Receipts {
     }
 
     /// Shards store the message of the last receipt.
-    pub(crate) fn await_shards(&mut self) {
+    pub(crate) fn await_shards(&mut self, storing: Storing) {
         if let Some(pending) = self.pending.if_any()
             && let Some(last) = pending.receipts.back_mut()
         {
-            last.storing = true;
+            last.storing = Some(storing);
             pending.storing += 1;
+            pending.relaying += u32::from(storing == Storing::Relayed);
         }
+    }
+
+    /// Whether shards are storing any message.
+    pub(crate) fn is_storing(&self) -> bool {
+        self.pending.storing > 0
+    }
+
+    /// Whether any message is being [relayed](Storing::Relayed).
+    pub(crate) fn is_relaying(&self) -> bool {
+        self.pending.relaying > 0
+    }
+
+    /// Whether a message with this topic is on its direct way to shards; rarely, one with another topic.
+    pub(crate) fn is_storing_topic(&self, topic: &str) -> bool {
+        let storing = Some(Storing::direct(topic));
+        self.pending.receipts.iter().any(|receipt| receipt.storing == storing)
     }
 
     /// The receipt of `token`, which is not complete, also waits for the slow readers of a shard.
@@ -145,8 +188,8 @@ impl Receipts {
     /// The shards have answered for the receipt of `token`: the message matched so many subscriptions.
     pub(crate) fn stored(&mut self, token: u64, matches: u32) {
         let (Some(at), Some(pending)) = (token.checked_sub(self.first), self.pending.if_any()) else { return };
-        if let Some(receipt) = pending.receipts.get_mut(at as usize).filter(|receipt| receipt.storing) {
-            receipt.storing = false;
+        if let Some(storing) = pending.receipts.get_mut(at as usize).and_then(|receipt| receipt.storing.take()) {
+            pending.relaying -= u32::from(storing == Storing::Relayed);
             pending.storing -= 1;
             pending.stored += 1;
             // What a client publishes next costs about as much; it may cost less after a while.
@@ -211,7 +254,7 @@ mod tests {
         let mut fill = |matches: u32| {
             while !receipts.is_storing_much() {
                 receipts.push_pending(1, QoS::AtLeastOnce, 1, 0);
-                receipts.await_shards();
+                receipts.await_shards(Storing::direct("t"));
             }
             let pending = receipts.len() as u32;
             receipts.stored(receipts.first, matches);
@@ -233,7 +276,7 @@ mod tests {
         let burst = |_| {
             while !receipts.is_storing_much() {
                 receipts.push_pending(1, QoS::AtLeastOnce, 1, 0);
-                receipts.await_shards();
+                receipts.await_shards(Storing::direct("t"));
             }
             let count = receipts.len() as u32;
             for token in receipts.first..receipts.next_token() {

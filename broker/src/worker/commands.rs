@@ -1,6 +1,6 @@
 //! Messages from the cluster thread to a worker.
 
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 
 use smallvec::SmallVec;
 
@@ -68,8 +68,8 @@ impl Commands {
         self.others.pop_front().or_else(|| self.next_messages())
     }
 
-    /// The next messages. Batches from other nodes whose publishers wait take turns with those of QoS 0 before them: K5 promises
-    /// no order between the two.
+    /// The next messages. Batches from other nodes whose publishers wait take turns with those of QoS 0 before them, unless one
+    /// publisher has messages in both (K5).
     fn next_messages(&mut self) -> Option<ToWorker> {
         let is_batch_of = |command: &ToWorker, flow| match command {
             ToWorker::ForwardBatch { messages, .. } => messages.iter().all(|(_, message)| Flow::of(message) == flow),
@@ -78,7 +78,10 @@ impl Commands {
         let near = self.messages.iter().take(PASSED_MAX);
         let at = near.take_while(|command| is_batch_of(command, Flow::Unacknowledged)).count();
         let is_awaited = |command| is_batch_of(command, Flow::Acknowledged);
-        self.has_passed = !self.has_passed && at > 0 && self.messages.get(at).is_some_and(is_awaited);
+        self.has_passed = !self.has_passed && at > 0 && self.messages.get(at).is_some_and(is_awaited) && {
+            let passing: HashSet<&str> = publishers(&self.messages[at]).collect();
+            !self.messages.range(..at).flat_map(publishers).any(|publisher| passing.contains(publisher))
+        };
         self.messages.remove(if self.has_passed { at } else { 0 })
     }
 
@@ -468,6 +471,12 @@ impl Core {
         }
         self.tell(ToCluster::RoutesApplied { worker: self.index, number });
     }
+}
+
+/// The publisher of each message in a batch from another node.
+fn publishers(command: &ToWorker) -> impl Iterator<Item = &str> {
+    let messages = if let ToWorker::ForwardBatch { messages, .. } = command { &messages[..] } else { &[] };
+    messages.iter().map(|(_, message)| &*message.publisher)
 }
 
 fn key_of(connection: ConnectionId) -> ConnectionKey {

@@ -12,7 +12,7 @@ use crate::connection::Pauses;
 use crate::limits::SESSION_SPAN_MAX;
 use crate::message::{Message, QoS};
 use crate::protocol::{Acknowledgement, Packet, Properties, ReasonCode, ReasonString};
-use crate::session::ExchangeStatus;
+use crate::session::{ExchangeStatus, Storing};
 use crate::shard::Outcome;
 
 /// Messages from the client: PUBLISH and PUBREL.
@@ -54,7 +54,7 @@ impl Core {
         let awaited = 1 + u16::from(placeholder.is_some());
         let token = session.receipts.push_pending(packet_id, QoS::ExactlyOnce, awaited, read_us);
         session.receipts.weigh(message.size());
-        session.receipts.await_shards();
+        session.receipts.await_shards(Storing::Relayed);
         let (client_id, epoch) = (session.params.client_id.clone(), session.params.epoch);
         self.connections.counters.forwarded_to_cluster += 1;
         self.count_publish(key, &message, targets.len() + recipients.len());

@@ -24,7 +24,7 @@ use crate::protocol::{
     ReasonCode, ReasonString, Version, encode_explained,
 };
 use crate::router::Router;
-use crate::session::{ExchangeStatus, Session, Settled};
+use crate::session::{ExchangeStatus, Session, Settled, Storing};
 
 impl Core {
     /// Processes one packet. If the packet has its own buffer, `whole` owns it.
@@ -251,7 +251,7 @@ impl Core {
                 session.receipts.weigh(size(&publish));
                 let targets = fanout_result.beyond.as_ref().map(|(_, targets, _)| targets);
                 if targets.is_some_and(|targets| targets.iter().any(|to| matches!(to, RouteOwner::Shard(_)))) {
-                    session.receipts.await_shards();
+                    session.receipts.await_shards(Storing::direct(publish.topic));
                 }
             } else if session.receipts.is_empty() {
                 // [MQTT-4.3.2-4], [MQTT-4.3.3-8]

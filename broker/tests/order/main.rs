@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, missing_docs)]
 #![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
 
+mod levels;
 mod nodes;
 mod requests;
 mod retained;
@@ -16,11 +17,15 @@ fn check(nodes: &Nodes) {
     requests::a_reply_reaches_a_client_that_did_not_wait_for_suback(nodes);
     requests::a_client_gets_what_it_publishes_between_subscribe_and_unsubscribe(nodes);
     retained::retained_messages_come_before_live_ones(nodes);
+    levels::a_clean_session_gets_the_messages_of_a_publisher_in_order(nodes);
+    levels::a_will_follows_the_messages_of_its_client(nodes);
 }
 
 #[test]
 fn one_worker_keeps_the_order() {
-    check(&Nodes::one(1));
+    let nodes = Nodes::one(1);
+    check(&nodes);
+    levels::a_persistent_session_ends_with_the_last_state_of_a_topic(&nodes);
 }
 
 #[test]

@@ -38,6 +38,10 @@ impl FairQueue {
         self.messages.is_empty()
     }
 
+    pub(super) fn has_from(&self, publisher: &str) -> bool {
+        self.publishers.contains_key(publisher)
+    }
+
     pub(super) fn push(&mut self, waiting: Waiting) {
         let publisher = self.publishers.entry(waiting.message.publisher.clone()).or_default();
         publisher.messages += 1;

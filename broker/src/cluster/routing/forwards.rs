@@ -5,20 +5,27 @@
 //! given up when that run is over: then its subscribers are no longer connected. Publishers of QoS 0 wait for a node that is
 //! behind only while it makes progress; the oldest of their messages is dropped when too much waits.
 //!
+//! The two kinds have a queue and a window each, so that neither waits for a flood of the other. One publisher's messages keep their
+//! order (K5): while one of them waits above QoS 0, all of them are in that queue.
+//!
 //! Pure: frames come out, links are told to it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use crate::cluster::routing::fair_queue::{FairQueue, Waiting};
+use crate::cluster::routing::fair_queue::Waiting;
+use crate::cluster::routing::forward_queue::Queue;
 use crate::cluster::transport::frames::Frame;
+use crate::cluster_messages::ToCluster;
 use crate::encoding::encoded_bytes;
 use crate::faults::{self, Bug};
-use crate::identity::{Incarnation, NodeId, NodeIncarnation};
+use crate::identity::{ClientId, Incarnation, NodeId, NodeIncarnation};
 use crate::limits::{FORWARD_BATCH_BYTES_MAX, FORWARD_WINDOW_BYTES, FORWARDS_QOS0_BYTES_MAX};
 use crate::message::Message;
 
 /// Calls of [`Forwards::tick`] without an answer of a node, after which publishers of QoS 0 no longer wait for it.
 const STALLED_TICKS: u32 = 5;
+/// Calls of [`Forwards::tick`] for which a will waits for the earlier messages of its client.
+const WILL_TICKS: u32 = 20;
 
 /// The messages in transit to each other node, and the last batches received from them.
 #[derive(Default)]
@@ -35,6 +42,8 @@ pub(crate) struct Forwards {
     taken_late: Vec<(u64, NodeId)>,
     /// Messages for members of shared subscriptions whose incarnation has ended: they need another member.
     unassigned: Vec<(u64, Message)>,
+    /// The ends of connections whose messages are not all sent, and the ticks for which each has waited.
+    closes: Vec<(ClientId, ToCluster, u32)>,
     dropped: u64,
 }
 
@@ -45,25 +54,16 @@ struct Outgoing {
     linked: bool,
     /// The number of the last batch.
     sent: u64,
-    /// Messages that somebody waits for.
+    /// Messages that somebody waits for, and the others of their publishers.
     awaited: Queue,
     /// QoS 0 messages, and messages that no client waits for.
     unawaited: Queue,
+    /// Publishers that have added a message of the first kind behind their others in `unawaited`, until [`Outgoing::promote`].
+    promoted: BTreeSet<ClientId>,
     /// The batches, by number.
     unacknowledged: VecDeque<Batch>,
     /// Calls of [`Forwards::tick`] for which messages of QoS 0 have been on their way, and the node has answered nothing.
     silent_ticks: u32,
-}
-
-/// Messages that are not sent yet, in order. Once there are more than go into a batch, those that somebody waits for are in a
-/// [`FairQueue`] behind them.
-#[derive(Default)]
-struct Queue {
-    messages: VecDeque<Waiting>,
-    bytes: usize,
-    behind: FairQueue,
-    /// Bytes of the batches from this queue that the node's workers have not gone through.
-    in_flight_bytes: usize,
 }
 
 struct Batch {
@@ -73,6 +73,8 @@ struct Batch {
     /// The keys of the messages; `None` once a message is taken.
     keys: Vec<Option<u64>>,
     bytes: usize,
+    /// It counts for the window of [`Outgoing::awaited`].
+    is_of_awaited: bool,
     state: BatchState,
 }
 
@@ -92,15 +94,24 @@ impl Forwards {
         let outgoing = self.outgoing.entry(to).or_default();
         let bytes = encoded_bytes(&message);
         let waiting = Waiting { message, key, bytes };
+        let publisher = &waiting.message.publisher;
         match key {
-            Some(_) => outgoing.awaited.push_fairly(waiting),
-            None if outgoing.linked => {
+            Some(_) if outgoing.unawaited.has_from(publisher) => {
+                outgoing.promoted.insert(publisher.clone());
                 outgoing.unawaited.push(waiting);
-                while outgoing.unawaited.bytes > FORWARDS_QOS0_BYTES_MAX && outgoing.unawaited.pop().is_some() {
+            }
+            Some(_) => outgoing.awaited.push_fairly(waiting),
+            None if !outgoing.linked => self.dropped += 1,
+            None if outgoing.awaited.has_from(publisher) => outgoing.push_awaited(waiting, &mut self.dropped),
+            None => {
+                outgoing.unawaited.push(waiting);
+                if outgoing.unawaited.bytes() > FORWARDS_QOS0_BYTES_MAX {
+                    outgoing.promote(&mut self.dropped);
+                }
+                while outgoing.unawaited.bytes() > FORWARDS_QOS0_BYTES_MAX && outgoing.unawaited.pop().is_some() {
                     self.dropped += 1;
                 }
             }
-            None => self.dropped += 1,
         }
     }
 
@@ -108,21 +119,34 @@ impl Forwards {
     pub(crate) fn withdraw(&mut self, keys: &[u64]) {
         let keys: BTreeSet<u64> = keys.iter().copied().collect();
         for outgoing in self.outgoing.values_mut() {
-            let Queue { messages, bytes, behind, .. } = &mut outgoing.awaited;
-            let mut is_wanted = |waiting: &Waiting| {
-                let wanted = waiting.key.is_none_or(|key| !keys.contains(&key));
-                *bytes -= if wanted { 0 } else { waiting.bytes };
-                wanted
-            };
-            messages.retain(&mut is_wanted);
-            behind.retain(is_wanted);
+            outgoing.promote(&mut self.dropped);
+            outgoing.awaited.retain(|waiting| waiting.key.is_none_or(|key| !keys.contains(&key)));
         }
+    }
+
+    /// Returns the end of a connection, unless its will would overtake messages of the client that are not sent. Then
+    /// [`Forwards::take_closes`] returns it later.
+    pub(crate) fn close(&mut self, client_id: ClientId, close: ToCluster) -> Option<ToCluster> {
+        if !has_unsent(&mut self.outgoing, &client_id) {
+            return Some(close);
+        }
+        self.closes.push((client_id, close, 0));
+        None
+    }
+
+    /// The ends of connections that need not wait any longer.
+    pub(crate) fn take_closes(&mut self) -> Vec<ToCluster> {
+        let Forwards { closes, outgoing, .. } = self;
+        let due =
+            closes.extract_if(.., |(client_id, _, ticks)| *ticks >= WILL_TICKS || !has_unsent(outgoing, client_id));
+        due.map(|(_, close, _)| close).collect()
     }
 
     /// The frames of this turn: as much as each node keeps up with.
     pub(crate) fn flush(&mut self) -> Vec<(NodeId, Frame)> {
         let mut frames = Vec::new();
         for (&node, outgoing) in self.outgoing.iter_mut().filter(|(_, outgoing)| outgoing.linked) {
+            outgoing.promote(&mut self.dropped);
             for awaited in [true, false] {
                 frames.extend(std::iter::from_fn(|| outgoing.next_batch(awaited)).map(|frame| (node, frame)));
             }
@@ -132,20 +156,25 @@ impl Forwards {
 
     /// Bytes of messages that somebody waits for and that are not sent.
     pub(crate) fn waiting_bytes(&self) -> usize {
-        self.outgoing.values().map(|outgoing| outgoing.awaited.bytes).sum()
+        self.outgoing.values().map(|outgoing| outgoing.awaited.bytes()).sum()
     }
 
     /// Whether publishers of QoS 0 should wait: a node takes their messages, but not as fast as they come.
     pub(crate) fn is_behind_at_qos0(&self) -> bool {
-        let is_behind = |to: &Outgoing| to.unawaited.bytes >= FORWARD_WINDOW_BYTES && to.silent_ticks < STALLED_TICKS;
+        let is_behind = |to: &Outgoing| {
+            to.unawaited.bytes() + to.awaited.keyless_bytes() >= FORWARD_WINDOW_BYTES && to.silent_ticks < STALLED_TICKS
+        };
         self.outgoing.values().any(is_behind)
     }
 
-    /// Called every 100 ms.
-    pub(crate) fn tick(&mut self) {
+    /// Called every 100 ms. True if [`Forwards::take_closes`] may have something.
+    pub(crate) fn tick(&mut self) -> bool {
         for to in self.outgoing.values_mut() {
-            to.silent_ticks = if to.unawaited.in_flight_bytes > 0 { to.silent_ticks.saturating_add(1) } else { 0 };
+            let is_awaiting = to.unawaited.in_flight_bytes > 0 || to.awaited.keyless_bytes() > 0;
+            to.silent_ticks = if is_awaiting { to.silent_ticks.saturating_add(1) } else { 0 };
         }
+        self.closes.iter_mut().for_each(|(_, _, ticks)| *ticks += 1);
+        !self.closes.is_empty()
     }
 
     /// Handles a new link: returns the frames that the same incarnation has not acknowledged; messages for an earlier
@@ -167,7 +196,9 @@ impl Forwards {
     pub(crate) fn link_down(&mut self, node: NodeId) {
         if let Some(outgoing) = self.outgoing.get_mut(&node) {
             outgoing.linked = false;
-            self.dropped += outgoing.unawaited.messages.len() as u64;
+            outgoing.promote(&mut self.dropped);
+            self.dropped +=
+                outgoing.unawaited.retain(|_| false) + outgoing.awaited.retain(|waiting| waiting.key.is_some());
             outgoing.unawaited = Queue::default();
             outgoing.unacknowledged.retain(|batch| !batch.keys.is_empty());
             for batch in &mut outgoing.unacknowledged {
@@ -193,6 +224,7 @@ impl Forwards {
 
     /// This node starts a new incarnation: the publishers of the old one no longer wait.
     pub(crate) fn begin_run(&mut self) {
+        self.closes.clear();
         for outgoing in self.outgoing.values_mut() {
             outgoing.give_up(&mut self.over, &mut self.unassigned);
         }
@@ -206,7 +238,7 @@ impl Forwards {
             && batch.state != BatchState::Arrived
         {
             outgoing.silent_ticks = 0;
-            let queue = if batch.keys.is_empty() { &mut outgoing.unawaited } else { &mut outgoing.awaited };
+            let queue = if batch.is_of_awaited { &mut outgoing.awaited } else { &mut outgoing.unawaited };
             queue.in_flight_bytes = queue.in_flight_bytes.saturating_sub(batch.in_flight_bytes());
             batch.state = BatchState::Arrived;
             let keys = batch.keys.iter().enumerate().filter(|(place, _)| held.contains(&(*place as u32)));
@@ -279,45 +311,47 @@ impl Forwards {
     }
 }
 
-impl Queue {
-    fn push(&mut self, waiting: Waiting) {
-        self.bytes += waiting.bytes;
-        self.messages.push_back(waiting);
-    }
-
-    fn push_fairly(&mut self, waiting: Waiting) {
-        if self.behind.is_empty() && self.bytes < FORWARD_BATCH_BYTES_MAX {
-            return self.push(waiting);
-        }
-        self.bytes += waiting.bytes;
-        self.behind.push(waiting);
-    }
-
-    fn is_empty(&self) -> bool {
-        self.messages.is_empty() && self.behind.is_empty()
-    }
-
-    fn front(&self) -> Option<&Waiting> {
-        self.messages.front().or_else(|| self.behind.front())
-    }
-
-    fn pop(&mut self) -> Option<Waiting> {
-        let first = self.messages.pop_front().or_else(|| self.behind.pop())?;
-        self.bytes -= first.bytes;
-        Some(first)
-    }
+/// Whether messages of a publisher wait for a linked node.
+fn has_unsent(outgoing: &mut BTreeMap<NodeId, Outgoing>, publisher: &str) -> bool {
+    outgoing.values_mut().any(|to| to.linked && (to.awaited.has_from(publisher) || to.unawaited.has_from(publisher)))
 }
 
 impl Outgoing {
+    /// Adds a message to `awaited`. One that nobody waits for is dropped if there are too many of them.
+    fn push_awaited(&mut self, waiting: Waiting, dropped: &mut u64) {
+        if waiting.key.is_none() && self.awaited.keyless_bytes() >= FORWARDS_QOS0_BYTES_MAX {
+            *dropped += 1;
+        } else {
+            self.awaited.push_fairly(waiting);
+        }
+    }
+
+    /// Moves the messages of the promoted publishers to `awaited`: all in one pass, since there may be thousands of each.
+    fn promote(&mut self, dropped: &mut u64) {
+        if self.promoted.is_empty() {
+            return;
+        }
+        let promoted = std::mem::take(&mut self.promoted);
+        for waiting in self.unawaited.take_all() {
+            match promoted.contains(&waiting.message.publisher) {
+                true => self.push_awaited(waiting, dropped),
+                false => self.unawaited.push(waiting),
+            }
+        }
+    }
+
     /// The next batch, of messages that somebody waits for or of others; `None` if there are none of them, or their window is full.
     fn next_batch(&mut self, awaited: bool) -> Option<Frame> {
         let queue = if awaited { &mut self.awaited } else { &mut self.unawaited };
         if queue.is_empty() || queue.in_flight_bytes >= FORWARD_WINDOW_BYTES {
             return None;
         }
-        let expected = queue.messages.len().min(FORWARD_BATCH_BYTES_MAX / queue.front()?.bytes);
+        let expected = queue.len().min(FORWARD_BATCH_BYTES_MAX / queue.front()?.bytes);
+        // A batch has one kind only: the node's workers treat the two differently.
+        let has_keys = queue.front()?.key.is_some();
         let (mut messages, mut keys, mut bytes) = (Vec::with_capacity(expected), Vec::new(), 0);
         while let Some(first) = queue.front()
+            && first.key.is_some() == has_keys
             && (messages.is_empty() || bytes + first.bytes <= FORWARD_BATCH_BYTES_MAX)
             && let Some(Waiting { message, key, bytes: message_bytes }) = queue.pop()
         {
@@ -329,7 +363,7 @@ impl Outgoing {
         queue.in_flight_bytes += bytes;
         let frame = Frame::Forward { number: self.sent, messages };
         let kept = match &frame {
-            Frame::Forward { messages, .. } if awaited => messages.clone(),
+            Frame::Forward { messages, .. } if has_keys => messages.clone(),
             _ => Vec::new(),
         };
         self.unacknowledged.push_back(Batch {
@@ -337,6 +371,7 @@ impl Outgoing {
             messages: kept,
             keys,
             bytes,
+            is_of_awaited: awaited,
             state: BatchState::Sent,
         });
         Some(frame)
@@ -345,15 +380,14 @@ impl Outgoing {
     fn give_up(&mut self, over: &mut Vec<(u64, Option<NodeId>)>, unassigned: &mut Vec<(u64, Message)>) {
         let sent = self.unacknowledged.drain(..).flat_map(|batch| batch.keys.into_iter().zip(batch.messages));
         let sent = sent.filter_map(|(key, message)| Some((key?, message)));
-        let Queue { messages, behind, .. } = std::mem::take(&mut self.awaited);
-        let waiting = messages.into_iter().chain(behind.into_messages());
+        let waiting = self.awaited.take_all().chain(self.unawaited.take_all());
         for (key, message) in sent.chain(waiting.filter_map(|waiting| Some((waiting.key?, waiting.message)))) {
             match message.recipient {
                 None => over.push((key, None)),
                 Some(_) => unassigned.push((key, message)),
             }
         }
-        self.unawaited = Queue::default();
+        (self.awaited, self.unawaited, self.promoted) = Default::default();
     }
 }
 
@@ -583,16 +617,72 @@ mod tests {
     #[test]
     fn k13_a_flood_at_qos_0_leaves_the_window_of_acknowledged_messages_open() {
         let mut forwards = flooded();
-        forwards.forward(NodeId(2), message("awaited"), Some(1));
+        forwards.forward(NodeId(2), from("other", "awaited"), Some(1));
         let [Frame::Forward { messages, .. }] = &flush(&mut forwards)[..] else { panic!("one batch") };
-        assert_eq!(messages[..], [message("awaited")]);
+        assert_eq!(messages[..], [from("other", "awaited")]);
+    }
+
+    fn from(publisher: &str, topic: &str) -> Message {
+        Message::new(MessageFields { publisher: publisher.into(), ..message(topic).into_fields() })
+    }
+
+    /// The topics of each batch that is sent now.
+    fn topics(forwards: &mut Forwards) -> Vec<String> {
+        let topics = |frame| match frame {
+            Frame::Forward { messages, .. } => messages.iter().map(|message| &*message.topic).collect(),
+            _ => panic!("not a forward"),
+        };
+        flush(forwards).into_iter().map(topics).collect()
+    }
+
+    #[test]
+    fn k5_the_messages_of_a_publisher_keep_their_order_and_wait_for_no_flood_of_another() {
+        let mut forwards = flooded();
+        for (topic, key) in [("a", None), ("b", None), ("c", Some(1)), ("d", None), ("e", Some(2)), ("f", Some(3))] {
+            forwards.forward(NodeId(2), from("mixed", topic), key);
+        }
+        assert_eq!(topics(&mut forwards), ["ab", "c", "d", "ef"]);
+        forwards.forward(NodeId(2), from("mixed", "g"), Some(4));
+        forwards.forward(NodeId(2), from("mixed", "h"), None);
+        assert_eq!(topics(&mut forwards), ["g", "h"]);
+        forwards.forward(NodeId(2), from("mixed", "i"), None);
+        forwards.forward(NodeId(2), from("mixed", "j"), Some(5));
+        forwards.link_down(NodeId(2));
+        assert_eq!(forwards.link_up(origin(2, 1)).len(), 3, "those above QoS 0 are sent again");
+        assert_eq!(topics(&mut forwards), ["j"]);
+    }
+
+    #[test]
+    fn k9_messages_of_qos_0_behind_an_acknowledged_one_are_bounded() {
+        let mut forwards = Forwards::default();
+        forwards.link_up(origin(2, 1));
+        forwards.forward(NodeId(2), large(), Some(1));
+        (0..200).for_each(|_| forwards.forward(NodeId(2), large(), None));
+        assert!(forwards.is_behind_at_qos0() && forwards.dropped() > 100);
+        assert!(forwards.waiting_bytes() < FORWARDS_QOS0_BYTES_MAX + 3 * FORWARD_BATCH_BYTES_MAX);
+    }
+
+    #[test]
+    fn k5_a_will_waits_for_the_messages_of_its_client_but_not_for_long() {
+        let close = || ToCluster::Echoed { token: 0 };
+        let mut forwards = flooded();
+        assert!(forwards.close("other".into(), close()).is_some());
+        for (publisher, key) in [("behind the flood", None), ("next", Some(1))] {
+            forwards.forward(NodeId(2), from(publisher, "a"), key);
+            assert!(forwards.close(publisher.into(), close()).is_none());
+        }
+        assert!(forwards.take_closes().is_empty());
+        flush(&mut forwards);
+        assert_eq!(forwards.take_closes().len(), 1);
+        (0..WILL_TICKS).for_each(|_| assert!(forwards.tick()));
+        assert_eq!(forwards.take_closes().len(), 1);
     }
 
     #[test]
     fn publishers_of_qos_0_wait_for_a_node_only_while_it_makes_progress() {
         let mut forwards = flooded();
         assert!(forwards.is_behind_at_qos0());
-        (0..STALLED_TICKS).for_each(|_| forwards.tick());
+        (0..STALLED_TICKS).for_each(|_| assert!(!forwards.tick()));
         assert!(!forwards.is_behind_at_qos0());
         forwards.acknowledged(NodeId(2), 1, &[]);
         assert!(forwards.is_behind_at_qos0());

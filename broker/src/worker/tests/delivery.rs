@@ -122,10 +122,10 @@ fn acknowledgements_leave_in_the_order_of_the_publishes() {
         node.route(RouteOwner::Node(NodeId(2)), "stored");
         node.cluster.borrow_mut().answers_publishes = false;
         let mut publisher = node.connect(0, Version::V5, "publisher").await;
+        publisher.publish(Q0, 0, "stored", "first").await;
         publisher.publish(Q1, 1, "stored", "a").await;
         publisher.publish(Q1, 2, "nobody", "b").await;
         publisher.publish(Q1, 3, "stored", "c").await;
-        publisher.publish(Q0, 0, "stored", "d").await;
         publisher.expect_nothing().await;
         let mut sent = Vec::new();
         node.until("three publishes are passed on", |cluster| {
@@ -145,15 +145,15 @@ fn acknowledgements_leave_in_the_order_of_the_publishes() {
         // QoS 0 never goes to a shard.
         assert_eq!(
             sent.iter().map(|(_, _, qos, targets)| (*qos, *targets)).collect::<Vec<_>>(),
-            [(Q1, 2), (Q1, 2), (Q0, 1)]
+            [(Q0, 1), (Q1, 2), (Q1, 2)]
         );
         let answer = |number: usize, outcome| {
             let (connection, token, ..) = sent[number];
             node.command(0, ToWorker::Published { connection, token, outcome });
         };
-        answer(1, Outcome::Refused(Refusal::Quota));
+        answer(2, Outcome::Refused(Refusal::Quota));
         publisher.expect_nothing().await;
-        answer(0, Outcome::Stored(1));
+        answer(1, Outcome::Stored(1));
         publisher.expect(puback(1)).await;
         publisher.expect(puback_with(2, 0x10)).await;
         let refused = publisher.receive().await;

@@ -465,6 +465,7 @@ fn k13_messages_whose_publishers_wait_take_turns_with_a_flood_of_qos_0_from_othe
                 topic: "a".into(),
                 payload: batch.to_string().into(),
                 qos,
+                publisher: format!("{qos:?}").into(),
                 ..Default::default()
             });
             ToWorker::ForwardBatch { batch, messages: vec![(0, message)] }

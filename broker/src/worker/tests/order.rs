@@ -3,7 +3,7 @@
 use super::fixture::*;
 use crate::cluster_messages::{RouteOwner, ToCluster, ToWorker};
 use crate::identity::ShardId;
-use crate::message::QoS;
+use crate::message::{Message, MessageFields, QoS};
 use crate::protocol::{Packet, Version};
 use crate::shard::Outcome;
 
@@ -63,6 +63,48 @@ fn k6_a_publish_that_has_waited_is_processed_although_its_client_has_gone() {
         node.until("it ends", |cluster| matches!(cluster.told.last(), Some(ToCluster::Close(_)))).await;
         assert_eq!(publishes(&node), 1);
     });
+}
+
+#[test]
+fn k5_qos_0_waits_for_a_stored_message_of_its_own_topic_only() {
+    run_test(async {
+        let node = Node::start(1);
+        node.route(RouteOwner::Shard(ShardId(0)), "#");
+        node.cluster.borrow_mut().answers_publishes = false;
+        let mut subscriber = node.connect(0, Version::V5, "subscriber").await;
+        subscriber.subscribe("#", Q0, 0).await;
+        let mut publisher = node.connect(0, Version::V5, "publisher").await;
+        for (qos, topic, payload) in [(Q1, "a", "stored"), (Q0, "b", "passes"), (Q0, "a", "waits")] {
+            publisher.publish(qos, qos as u16, topic, payload).await;
+        }
+        subscriber.expect_payload("stored").await;
+        subscriber.expect_payload("passes").await;
+        assert!(subscriber.is_silent().await);
+        let (connection, _) = node.holder("publisher");
+        node.command(0, ToWorker::Published { connection, token: 0, outcome: Outcome::Stored(1) });
+        subscriber.expect_payload("waits").await;
+    });
+}
+
+#[test]
+fn k5_a_batch_from_another_node_passes_only_those_of_other_publishers() {
+    for (publisher, payloads) in [("other", ["1", "0"]), ("same", ["0", "1"])] {
+        run_test(async {
+            let node = Node::start(1);
+            let mut subscriber = node.connect(0, Version::V5, "subscriber").await;
+            subscriber.subscribe("a", Q0, 0).await;
+            subscriber.expect_nothing().await;
+            let batch = |qos: QoS, publisher: &str| {
+                let (topic, payload, publisher) = ("a".into(), (qos as u8).to_string().into(), publisher.into());
+                let message = Message::new(MessageFields { topic, payload, qos, publisher, ..Default::default() });
+                ToWorker::ForwardBatch { batch: qos as u64, messages: vec![(0, message)] }
+            };
+            node.commands(0, vec![batch(Q0, "same"), batch(Q1, publisher)]);
+            for payload in payloads {
+                subscriber.expect_payload(payload).await;
+            }
+        });
+    }
 }
 
 #[test]
