@@ -78,7 +78,7 @@ limits! {
     peer_batches_max: 1..=65_536;
     /// Memory of the whole broker process. From 70 % on, a user who has more than half of the persistent sessions gets no new
     /// ones and no further subscriptions in them (0x97). From 75 % on, SUBSCRIBE, publishes of 16 KiB and more, wills of 4 KiB and more, and publishes that would be
-    /// queued or retained are refused (0x97), and if unfinished packets and unread messages take more than 10 %, the clients that hold most
+    /// queued or retained end the connection (0x89), and if unfinished packets and unread messages take more than 10 %, the clients that hold most
     /// are disconnected (0x97). From 90 % on, every CONNECT and PUBLISH is refused. 0 means the limit of the process's control
     /// group, as Kubernetes sets it, or else the memory of the machine. Defaults to 0.
     memory_bytes: 0..=1_125_899_906_842_624i64;
