@@ -283,7 +283,7 @@ impl Config {
                 None => TAKE_OVER_AFTER_SECONDS_DEFAULT,
                 Some(seconds) => within("replication.take_over_after_seconds", seconds, REPAIR_AFTER_SECONDS_MAX)?,
             },
-            limits: file.limits.unwrap_or_default().over(ClientLimits::default())?,
+            limits: file.limits.unwrap_or_default().resolve()?,
             shared_subscriptions: strategy(file.shared_subscriptions.and_then(|shared| shared.strategy))?,
         })
     }

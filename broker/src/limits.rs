@@ -260,10 +260,10 @@ pub struct ClientLimits {
     /// Unacknowledged QoS 1 and 2 messages that the broker sends to a client at a time, unless the client's Receive Maximum is
     /// lower.
     pub in_flight_max: u16,
-    /// Messages that wait for the client of a session that ends with its connection. At the limit, QoS 0 drops the oldest
-    /// message. From half of the limit on, QoS 1 and 2 messages are acknowledged to their publishers only when the client has
-    /// taken them. Beyond 16 times the limit, the clients of a worker share a reserve of 128 MiB; when that is used up, the client is
-    /// disconnected (0x97).
+    /// Messages that wait for the client of a session that ends with its connection. At the limit, QoS 0 drops the oldest message.
+    /// From half of the limit on, QoS 1 and 2 publishers that have about a quarter of the limit waiting are acknowledged at the client's
+    /// pace; from 8 times the limit on, all are. Beyond 16 times the limit, the clients of a worker share a reserve of 128 MiB; when that
+    /// is used up, the client is disconnected (0x97).
     pub waiting_items_max: usize,
     /// Size of those messages together.
     pub waiting_bytes_max: usize,
@@ -290,10 +290,13 @@ pub struct ClientLimits {
     pub connect_ms: u64,
     /// Time that a client has to take the last packet and close the connection.
     pub linger_ms: u64,
-    /// Time that QoS 0 publishers wait for a slow receiver before messages for it are dropped. A receiver of QoS 1 and 2 that
-    /// takes nothing for so long while more than half of the limit waits is disconnected (0x97). With a persistent
-    /// session it stays connected, and its publishers no longer wait for it.
+    /// Time that QoS 0 publishers wait for a slow receiver before messages for it are dropped. If a receiver takes nothing for so
+    /// long, QoS 1 and 2 publishers go on until its backlog is full. If set, it is also the default of the stall timeout.
     pub congestion_ms: u64,
+    /// Stall timeout. A receiver of QoS 1 and 2 that takes nothing for so long while its backlog is full is disconnected (0x97); half
+    /// full is enough if this is no longer than `congestion_ms`. With a persistent session it stays connected, and its publishers no
+    /// longer wait for it.
+    pub stall_ms: u64,
     /// Batches of messages on their way from one worker to another. At the limit, publishers wait.
     pub peer_batches_max: usize,
     /// Memory of the whole broker process. From 70 % on, a user who has more than half of the persistent sessions gets no new ones and no
@@ -324,6 +327,7 @@ impl Default for ClientLimits {
             connect_ms: 10_000,
             linger_ms: 2_000,
             congestion_ms: 500,
+            stall_ms: 30_000,
             peer_batches_max: 64,
             memory_bytes: 0,
         }
@@ -449,6 +453,8 @@ pub const STREAM_REFUSALS_MAX: usize = 1024;
 pub const SLOW_READERS_MAX: usize = 1024;
 /// Messages that wait for these clients together. At the limit, the client with most of them is not waited for.
 pub const SLOW_READER_QUESTIONS_MAX: usize = 65_536;
+/// Publishers whose shares of these queues are counted, for all queues together. Further ones wait, however little they publish.
+pub const SLOW_READER_SHARES_MAX: usize = 65_536;
 /// The longest that a message waits for such a client.
 pub const SLOW_READER_WAIT_MAX: std::time::Duration = std::time::Duration::from_secs(30);
 /// Replaces [`RECEIPTS_BYTES_MAX`] for a publisher whose messages go to a shard with such clients. Its messages are stored before they

@@ -420,7 +420,7 @@ fn cluster_config(config: &Config, store: Store, Shared { memory, auth, spans }:
             }
         }),
         is_memory_scarce: Box::new(move || memory.is_shared_out()),
-        congestion: Box::new(move || Duration::from_millis(auth.limits().congestion_ms)),
+        congestion: Box::new(move || Duration::from_millis(auth.limits().stall_ms)),
         runnable_time: Box::new(event_loop::runnable_time),
         shards: config.shards,
         factor: config.replication_factor,

@@ -17,6 +17,7 @@ mod retained_reads;
 mod subscriptions;
 mod window;
 
+use std::rc::Rc;
 use std::sync::Arc;
 
 use crate::identity::ClientId;
@@ -277,6 +278,19 @@ impl Session {
         self.backlog.get_or_insert_default().push(waiting, bounds, reserve_bytes)
     }
 
+    /// Decides whether the publisher of a message waits for the client, as [`Backlog::charge`] does.
+    pub(crate) fn charge(
+        &mut self,
+        message: &Message,
+        bounds: BacklogBounds,
+        may_grow: bool,
+        held: impl FnOnce() -> Rc<Held>,
+    ) {
+        if let Some(backlog) = &mut self.backlog {
+            backlog.charge(message, bounds, may_grow, held);
+        }
+    }
+
     /// How much of its worker's reserve the waiting messages take.
     pub(crate) fn reserved_bytes(&self, bounds: BacklogBounds) -> usize {
         self.backlog.as_ref().map_or(0, |backlog| backlog.reserved_bytes(bounds))
@@ -326,12 +340,7 @@ impl Session {
         self.backlog.as_ref().map_or(0, |backlog| backlog.len())
     }
 
-    /// Whether messages above QoS 0 wait, or placeholders.
-    pub(crate) fn has_waiting_acknowledged(&self) -> bool {
-        self.backlog.as_ref().is_some_and(|backlog| backlog.precedes(QoS::AtLeastOnce))
-    }
-
-    /// Number of waiting messages above QoS 0, without placeholders.
+    /// Number of waiting messages above QoS 0.
     pub(crate) fn waiting_acknowledged(&self) -> usize {
         self.backlog.as_ref().map_or(0, |backlog| backlog.acknowledged())
     }

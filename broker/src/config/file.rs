@@ -480,7 +480,7 @@ macro_rules! limits {
             #[cfg(test)]
             pub(super) const BOUNDS: &'static [(&'static str, u64, u64)] = &[$((stringify!($name), $min, $max),)*];
 
-            pub(super) fn over(&self, defaults: ClientLimits) -> Result<ClientLimits, ConfigError> {
+            fn over(&self, defaults: ClientLimits) -> Result<ClientLimits, ConfigError> {
                 // Every limit is named here, so that a new one does not compile without a range.
                 Ok(ClientLimits { $($name: match self.$name {
                     None => defaults.$name,
@@ -493,6 +493,14 @@ macro_rules! limits {
             }
         }
     };
+}
+
+impl Limits {
+    /// The limits that are set, and the defaults of the others. Some defaults follow another limit if that is set.
+    pub(super) fn resolve(mut self) -> Result<ClientLimits, ConfigError> {
+        self.stall_ms = self.stall_ms.or(self.congestion_ms);
+        self.over(ClientLimits::default())
+    }
 }
 
 limits! {
@@ -513,6 +521,7 @@ limits! {
     connect_ms: u64, 100..=600_000;
     linger_ms: u64, 100..=600_000;
     congestion_ms: u64, 1..=600_000;
+    stall_ms: u64, 1..=600_000;
     peer_batches_max: usize, 1..=65_536;
     memory_bytes: u64, 0..=1_125_899_906_842_624_u64;
 }

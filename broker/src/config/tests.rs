@@ -222,6 +222,7 @@ fn every_limit_can_be_set_and_each_default_is_allowed() {
         connect_ms,
         linger_ms,
         congestion_ms,
+        stall_ms,
         peer_batches_max,
         memory_bytes,
     } = ClientLimits::default();
@@ -233,7 +234,7 @@ fn every_limit_can_be_set_and_each_default_is_allowed() {
          subscription_bytes_max: {subscription_bytes_max}, awaited_max: {awaited_max}, \
          topic_aliases_max: {topic_aliases_max}, keep_alive_seconds_max: {keep_alive_seconds_max}, \
          connections_max: {connections_max}, \
-         connect_ms: {connect_ms}, linger_ms: {linger_ms}, congestion_ms: {congestion_ms}, \
+         connect_ms: {connect_ms}, linger_ms: {linger_ms}, congestion_ms: {congestion_ms}, stall_ms: {stall_ms}, \
          peer_batches_max: {peer_batches_max}, memory_bytes: {memory_bytes} }}"
     );
     assert_eq!(load(&text).unwrap().limits, ClientLimits::default());
@@ -243,6 +244,13 @@ fn every_limit_can_be_set_and_each_default_is_allowed() {
         load(&format!("limits: {{{packet}: {LARGEST_PACKET_BYTES}}}")).unwrap();
         refused(&format!("limits: {{{packet}: {}}}", LARGEST_PACKET_BYTES + 1), &["choose from 128 to 16777216"]);
     }
+}
+
+#[test]
+fn the_stall_timeout_follows_a_congestion_time_that_is_set() {
+    let limits = ["", "congestion_ms: 500", "congestion_ms: 500, stall_ms: 7"];
+    let stall_ms = limits.map(|limits| load(&format!("limits: {{{limits}}}")).unwrap().limits.stall_ms);
+    assert_eq!(stall_ms, [30_000, 500, 7]);
 }
 
 #[test]

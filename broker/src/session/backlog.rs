@@ -1,9 +1,11 @@
 //! Messages that wait for the client of an ephemeral session, limited in number and bytes.
 //!
 //! At the limit, QoS 0 drops its oldest message. Messages above QoS 0 are never dropped while the client is connected:
-//! from half of the limit on, their publishers' acknowledgements wait until they have left the backlog ([`Held`]). A
-//! client that takes nothing for a while is disconnected, so that it notices the loss. Messages leave in order (K5),
+//! from half of the limit on, the publishers that fill the backlog wait for their acknowledgements ([`Held`]). A client that takes
+//! nothing from a full backlog for long is disconnected, so that it notices the loss. Messages leave in order (K5),
 //! except that QoS 0 passes those that wait for the Receive Maximum: a client that acknowledges slowly still gets its QoS 0 messages.
+
+mod pacing;
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -11,6 +13,7 @@ use std::rc::Rc;
 
 use smallvec::SmallVec;
 
+use self::pacing::Pacing;
 use crate::cluster_messages::AwaitsTaking;
 use crate::message::{Message, MessageFields, QoS};
 use crate::shared_subscription::MessageLease;
@@ -54,15 +57,17 @@ pub(crate) struct Waiting {
     pub identifiers: Identifiers,
     /// The lease under which the client gets the message.
     pub lease: Option<MessageLease>,
-    /// Delays the publisher's acknowledgement.
-    pub held: Option<Rc<Held>>,
 }
 
 impl Waiting {
     fn bytes(&self) -> usize {
-        let MessageFields { topic, payload, properties, .. } = &*self.message;
-        topic.len() + payload.len() + properties.len() + size_of::<Waiting>() + size_of::<MessageFields>()
+        waiting_bytes(&self.message)
     }
+}
+
+fn waiting_bytes(message: &Message) -> usize {
+    let MessageFields { topic, payload, properties, .. } = &**message;
+    topic.len() + payload.len() + properties.len() + size_of::<Waiting>() + size_of::<MessageFields>()
 }
 
 /// The limits of a [`Backlog`].
@@ -99,8 +104,8 @@ pub(crate) struct Backlog {
     /// Number of messages above QoS 0 that have left.
     left: usize,
     acknowledged: VecDeque<Waiting>,
-    /// How many of these are placeholders.
-    placeholders: usize,
+    /// The account of these, from the first [`Backlog::charge`] until none is left.
+    pacing: Option<Box<Pacing>>,
     bytes: usize,
 }
 
@@ -121,9 +126,9 @@ impl Backlog {
         self.at_most_once.len() + self.acknowledged.len()
     }
 
-    /// Number of waiting messages above QoS 0, without placeholders.
+    /// Number of waiting messages above QoS 0.
     pub(crate) fn acknowledged(&self) -> usize {
-        self.acknowledged.len() - self.placeholders
+        self.acknowledged.len()
     }
 
     /// Bytes of the messages that are beyond the stretched `bounds`, about.
@@ -174,7 +179,9 @@ impl Backlog {
             dropped += 1;
         }
         self.bytes += bytes;
-        self.placeholders += usize::from(waiting.message.is_placeholder());
+        if let Some(pacing) = self.pacing.as_mut().filter(|_| waiting.qos > QoS::AtMostOnce) {
+            pacing.add(&waiting);
+        }
         match waiting.qos {
             QoS::AtMostOnce => self.at_most_once.push_back((self.left + self.acknowledged.len(), waiting)),
             QoS::AtLeastOnce | QoS::ExactlyOnce => self.acknowledged.push_back(waiting),
@@ -182,17 +189,34 @@ impl Backlog {
         (dropped, None)
     }
 
+    /// Decides whether the publisher of a message above QoS 0, or of a placeholder, waits for the client; if so, keeps `held` for that
+    /// time. Called before the message is added. With `may_grow`, publishers with a small share do not wait however many they are.
+    pub(crate) fn charge(
+        &mut self,
+        message: &Message,
+        bounds: BacklogBounds,
+        may_grow: bool,
+        held: impl FnOnce() -> Rc<Held>,
+    ) {
+        let pacing = self.pacing.get_or_insert_with(|| Box::new(Pacing::of(self.acknowledged.iter())));
+        let bytes = (!message.is_placeholder()).then(|| waiting_bytes(message));
+        pacing.charge(&message.publisher, bytes, bounds, may_grow, held);
+    }
+
     /// Lets the publishers of all that waits have their acknowledgements.
     pub(crate) fn let_publishers_go(&mut self) {
-        self.acknowledged.iter_mut().for_each(|waiting| waiting.held = None);
+        if let Some(pacing) = &mut self.pacing {
+            pacing.release_all();
+        }
     }
 
     /// Removes and returns the messages that other members of their shared subscriptions can get.
     pub(crate) fn take_shared(&mut self) -> Vec<(Message, Option<MessageLease>)> {
-        let (shared, rest) = std::mem::take(&mut self.acknowledged).into_iter().partition::<VecDeque<_>, _>(
-            |Waiting { message, .. }| message.recipient.is_some() && !message.is_placeholder(),
-        );
+        let (shared, rest) = std::mem::take(&mut self.acknowledged)
+            .into_iter()
+            .partition::<VecDeque<_>, _>(|Waiting { message, .. }| message.recipient.is_some());
         self.acknowledged = rest;
+        self.pacing = None;
         self.bytes -= shared.iter().map(Waiting::bytes).sum::<usize>();
         shared.into_iter().map(|waiting| (waiting.message, waiting.lease)).collect()
     }
@@ -211,7 +235,12 @@ impl Backlog {
         };
         self.left += usize::from(next.qos > QoS::AtMostOnce);
         self.bytes -= next.bytes();
-        self.placeholders -= usize::from(next.message.is_placeholder());
+        if let Some(pacing) = self.pacing.as_mut().filter(|_| next.qos > QoS::AtMostOnce) {
+            pacing.take(&next);
+            if self.acknowledged.is_empty() {
+                self.pacing = None;
+            }
+        }
         Some(next)
     }
 }
@@ -232,7 +261,6 @@ mod tests {
             retain: false,
             identifiers: Identifiers::new(),
             lease: None,
-            held: None,
         }
     }
 
@@ -271,12 +299,15 @@ mod tests {
         let (bounds, taken) = (BacklogBounds { items_max: 9, bytes_max: 9_999 }, TakenList::default());
         let waits = AwaitsTaking::Worker { connection: crate::identity::ConnectionId::default(), token: 7 };
         let held = Held::new(waits, taken.clone());
-        let copy = || Waiting { held: Some(held.clone()), ..waiting("1", QoS::AtLeastOnce) };
+        let copy = waiting("1", QoS::AtLeastOnce);
         let (mut one, mut other) = (Backlog::default(), Backlog::default());
-        one.push(copy(), bounds, &mut 0);
-        other.push(copy(), bounds, &mut 0);
+        for backlog in [&mut one, &mut other] {
+            (0..3).for_each(|_| drop(backlog.push(copy.clone(), bounds, &mut 0)));
+            backlog.charge(&copy.message, bounds, false, || held.clone());
+            backlog.push(copy.clone(), bounds, &mut 0);
+        }
         drop(held);
-        one.pop(true);
+        drain(&mut one);
         assert!(taken.borrow().is_empty());
         drop(other);
         assert_eq!(*taken.borrow(), [waits]);

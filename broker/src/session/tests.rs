@@ -20,14 +20,7 @@ fn session(persistent: bool, receive_maximum: u16) -> Session {
 }
 
 fn waiting(qos: QoS) -> Waiting {
-    Waiting {
-        message: Message::default(),
-        qos,
-        retain: false,
-        identifiers: Identifiers::new(),
-        lease: None,
-        held: None,
-    }
+    Waiting { message: Message::default(), qos, retain: false, identifiers: Identifiers::new(), lease: None }
 }
 
 fn delivery(seq: u64) -> Delivery {

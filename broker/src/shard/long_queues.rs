@@ -16,13 +16,20 @@ pub struct LongQueue {
     pub message_bytes: Option<usize>,
     /// It has more than three quarters.
     pub is_nearly_full: bool,
+    /// How many more messages of the mean size fit into it.
+    pub room: u64,
 }
 
 impl LongQueue {
+    /// How many messages of the queue take as much of its limits as one of this size.
+    pub fn messages_like(&self, bytes: usize) -> u64 {
+        self.message_bytes.map_or(1, |mean| (bytes / mean.max(1)).max(1)) as u64
+    }
+
     /// How many messages the client must take for a new one of this size, so that its queue does not grow. A queue that is nearly
     /// full must shrink.
     pub fn messages_to_take(&self, bytes: usize) -> u64 {
-        let messages = self.message_bytes.map_or(1, |mean| (bytes / mean.max(1)).max(1)) as u64;
+        let messages = self.messages_like(bytes);
         if self.is_nearly_full { 2 * messages } else { messages }
     }
 }
@@ -51,6 +58,7 @@ impl Shard {
         (is_large || messages > messages_max / 2).then(|| LongQueue {
             message_bytes: is_large.then(|| queue.bytes() / queue.len().max(1)),
             is_nearly_full: messages > messages_max / 4 * 3 || bytes > bytes_max / 4 * 3,
+            room: messages_max.saturating_sub(messages).min(bytes_max.saturating_sub(bytes) * messages / bytes.max(1)),
         })
     }
 

@@ -503,7 +503,7 @@ fn has_lost_subscription(policy: &Policy, connection: &Connection) -> bool {
     let is_denied =
         |filter: &str| !acl.may_subscribe(client, parse_filter(filter).map_or(filter, |parsed| parsed.filter));
     session.subscriptions.iter().any(|subscription| is_denied(&subscription.filter))
-        || session.held_messages().any(|message| !message.is_placeholder() && !acl.may_receive(client, &message.topic))
+        || session.held_messages().any(|message| !acl.may_receive(client, &message.topic))
 }
 
 /// How a client has proven who it is.

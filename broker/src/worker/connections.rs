@@ -21,7 +21,7 @@ use crate::worker::counters::Counters;
 use crate::worker::flush::EndOfTurn;
 use crate::worker::promises::Promises;
 use crate::worker::receipt_times::ReceiptTimes;
-use crate::worker::wheel::ConnectionKey;
+use crate::worker::wheel::{ConnectionKey, ticks};
 
 /// The connections of one worker, and everything needed to write to them.
 pub(super) struct Connections {
@@ -255,31 +255,30 @@ impl Connections {
             }
             Admission::Wait => {
                 let congested = is_congested(session, &self.limits);
-                let waits = source.awaits.filter(|_| congested && qos > QoS::AtMostOnce && source.lease.is_none());
-                let held = waits.map(|waits| source.held.get_or_init(|| Held::new(waits, self.taken.clone())).clone());
                 let waiting = Waiting {
                     message: source.keep(topic).clone(),
                     qos,
                     retain,
                     identifiers: Identifiers::from_slice(identifiers),
                     lease: source.lease,
-                    held,
                 };
-                let bytes = waiting.message.size();
-                self.make_wait(slot, waiting);
                 if congested {
                     self.congest(slot);
                     if let (Some(publisher), QoS::AtMostOnce) = (source.publisher, qos) {
-                        self.slow_down(publisher, slot, bytes);
+                        self.slow_down(publisher, slot, waiting.message.size());
+                    }
+                    if let Some(awaits) = source.awaits.filter(|_| qos > QoS::AtMostOnce && source.lease.is_none()) {
+                        self.charge(slot, &waiting.message, awaits, &source.held);
                     }
                 }
+                self.make_wait(slot, waiting);
             }
         }
         true
     }
 
     /// Adds a message to the backlog of the client at `slot`. The client is disconnected if there is no room for one above QoS 0.
-    pub(super) fn make_wait(&mut self, slot: u32, waiting: Waiting) {
+    fn make_wait(&mut self, slot: u32, waiting: Waiting) {
         let Some(connection) = self.connections.get_mut(slot as usize) else { return };
         let State::Open(session) = &mut connection.state else { return };
         let (dropped, refused) = session.wait(waiting, backlog_bounds(&self.limits), &mut self.reserve_bytes);
@@ -289,8 +288,8 @@ impl Connections {
             // The shard that granted the lease still has the message.
             Some(Waiting { lease: Some(lease), .. }) => self.turn.end_lease(lease, LeaseEnd::Unwanted),
             Some(Waiting { qos: QoS::AtMostOnce, .. }) => self.counters.dropped_slow_client += 1,
-            Some(Waiting { message, .. }) => {
-                self.counters.dropped_slow_client += u64::from(!message.is_placeholder());
+            Some(_) => {
+                self.counters.dropped_slow_client += 1;
                 self.overflowed.push((slot, connection.generation));
                 self.turn.ask();
             }
@@ -315,6 +314,21 @@ impl Connections {
             let begun =
                 Congestion { progress: self.tick, socket_was_full: connection.blocked, ..Congestion::default() };
             connection.extras.congestion = Some(begun);
+        }
+    }
+
+    /// Sets `held` if the publisher of a message above QoS 0 must wait for the congested receiver at `slot`. Nobody waits for a receiver
+    /// that pauses, until its backlog is full. Since a pause ends after `limits.stall_ms`, publishers with a small share may then use
+    /// half of the reserve.
+    pub(super) fn charge(&mut self, slot: u32, message: &Message, awaits: AwaitsTaking, held: &OnceCell<Rc<Held>>) {
+        let Some(connection) = self.connections.get_mut(slot as usize) else { return };
+        let Connection { state: State::Open(session), extras, .. } = &mut **connection else { return };
+        let pauses_from = |congestion: &Congestion| congestion.progress + ticks(self.limits.congestion_ms);
+        let pauses = extras.congestion.as_ref().is_some_and(|congestion| self.tick >= pauses_from(congestion));
+        if !pauses || is_full(session, &self.limits) {
+            let may_grow = pauses && self.reserve_bytes > BACKLOG_RESERVE_BYTES / 2;
+            let held = || held.get_or_init(|| Held::new(awaits, self.taken.clone())).clone();
+            session.charge(message, backlog_bounds(&self.limits), may_grow, held);
         }
     }
 
@@ -389,7 +403,7 @@ impl Connections {
             };
             let message = &waiting.message;
             let Some(content) = content_of(message, now_ms) else {
-                self.counters.dropped_expired += u64::from(!message.is_placeholder());
+                self.counters.dropped_expired += 1;
                 if let Some(packet_id) = packet_id {
                     session.give_up(packet_id);
                 }
@@ -423,9 +437,14 @@ pub(super) fn backlog_bounds(limits: &ClientLimits) -> BacklogBounds {
     BacklogBounds { items_max: limits.waiting_items_max, bytes_max: limits.waiting_bytes_max }
 }
 
-/// Whether so many messages wait for a client that its publishers must wait.
+/// Whether so many messages wait for a client that the publishers who add most must wait.
 pub(super) fn is_congested(session: &Session, limits: &ClientLimits) -> bool {
     session.waiting_bytes() > limits.waiting_bytes_max / 2 || session.waiting_items() >= limits.waiting_items_max / 2
+}
+
+/// Whether as many messages wait for a client as its limits allow.
+pub(super) fn is_full(session: &Session, limits: &ClientLimits) -> bool {
+    session.waiting_bytes() >= limits.waiting_bytes_max || session.waiting_items() >= limits.waiting_items_max
 }
 
 /// Replaces the topic with an alias, if the client accepts aliases.

@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use super::commands::Commands;
 use super::connect::Restoring;
 use super::connected_users::ConnectedUsers;
-use super::connections::{Connections, backlog_bounds, is_congested};
+use super::connections::{Connections, backlog_bounds, is_congested, is_full};
 use super::counters::PublishedCounters;
 use super::flush::{EndOfTurn, LargeOutputs};
 use super::lifetime::{Ending, Leaving};
@@ -434,10 +434,11 @@ impl Core {
     }
 
     /// Stops publishers from waiting for slow receivers after a while. A QoS 0 receiver then loses messages. If
-    /// messages above QoS 0 wait for a receiver that has taken none in that time, it is disconnected, so that it
-    /// notices the loss.
+    /// messages above QoS 0 fill the backlog of a receiver that has taken nothing for `limits.stall_ms`, it is disconnected, so
+    /// that it notices the loss.
     fn end_congestion(&mut self) {
-        let patience = ticks(self.connections.limits.congestion_ms);
+        let pause_ticks = ticks(self.connections.limits.congestion_ms);
+        let stall_ticks = ticks(self.connections.limits.stall_ms);
         let now = self.wheel.now();
         let mut congested = std::mem::take(&mut self.connections.congested);
         if !congested.is_empty() {
@@ -460,7 +461,7 @@ impl Core {
             };
             let is_read = connection.pauses.none();
             if connection.blocked
-                && now >= congestion.progress + patience
+                && now >= congestion.progress + pause_ticks.min(stall_ticks)
                 && let Some(quiet) = connection.stream.quiet()
             {
                 congestion.progress = congestion.progress.max(tick_before(now, quiet.sending));
@@ -473,7 +474,13 @@ impl Core {
                         session.let_publishers_go();
                         congestion.progress = now;
                     }
-                    is_read && session.has_waiting_acknowledged() && now >= congestion.progress + patience
+                    // Unless the stall timeout comes first, a pause lets the other half of the backlog fill.
+                    let has_room = stall_ticks > pause_ticks && !is_full(session, limits);
+                    if has_room && now >= congestion.progress + pause_ticks {
+                        session.let_publishers_go();
+                    }
+                    let stalls = is_read && !has_room && now >= congestion.progress + stall_ticks;
+                    stalls && session.waiting_acknowledged() > 0
                 }
                 State::Open(session) => {
                     // What is left may wait for the client as long as it likes, but not its publishers.
@@ -482,7 +489,7 @@ impl Core {
                 }
                 _ => false,
             };
-            if now >= since + patience && !congestion.slow {
+            if now >= since + pause_ticks && !congestion.slow {
                 congestion.slow = true;
                 self.connections.release(&mut congestion);
             }

@@ -2,7 +2,9 @@
 //!
 //! Such a message reaches the subscribers' worker through an outbox, which must not stand still for one slow client. So
 //! the publisher's worker also sends an empty [placeholder](Message::placeholder) the usual way. Where a subscriber is
-//! slow, the placeholder waits in its backlog like any message, and PUBREC waits until it has left. No client gets it.
+//! slow, the placeholder is charged to its backlog in place of the message, and PUBREC waits like any acknowledgement. No client gets it.
+
+use std::cell::OnceCell;
 
 use super::connections::{Connections, is_congested};
 use super::core::Core;
@@ -11,7 +13,6 @@ use crate::cluster_messages::{AwaitsTaking, Recipients, RouteOwner, Targets, ToC
 use crate::connection::State;
 use crate::message::{Message, QoS};
 use crate::router::Subscriber;
-use crate::session::{Held, Identifiers, Waiting};
 
 /// A placeholder, and the nodes with connected receivers of its message.
 pub(super) struct Placeholder {
@@ -41,7 +42,7 @@ impl Core {
         self.tell(ToCluster::Publish { connection, token, epoch: 0, message, targets, recipients });
     }
 
-    /// Puts a placeholder into the backlogs of the slow subscribers on this worker. True if there is one.
+    /// Charges a placeholder to the slow subscribers on this worker. True if its publisher must wait for one.
     pub(super) fn hold_place(&mut self, placeholder: &Message, awaits: AwaitsTaking) -> bool {
         let Core { router, connections, merge_buffer, .. } = self;
         if connections.congested.is_empty() {
@@ -54,25 +55,14 @@ impl Core {
         }
         connections.work += merge_buffer.len() as u64;
         merge_buffer.retain(|subscriber| connections.is_slow(subscriber));
-        if merge_buffer.is_empty() {
-            return false;
-        }
         merge_buffer.sort_by_key(|subscriber| subscriber.slot);
         merge_buffer.dedup_by_key(|subscriber| subscriber.slot);
-        let held = Held::new(awaits, connections.taken.clone());
+        let held = OnceCell::new();
         for subscriber in merge_buffer {
-            let waiting = Waiting {
-                message: placeholder.clone(),
-                qos: subscriber.qos,
-                retain: false,
-                identifiers: Identifiers::new(),
-                lease: None,
-                held: Some(held.clone()),
-            };
-            connections.make_wait(subscriber.slot, waiting);
             connections.congest(subscriber.slot);
+            connections.charge(subscriber.slot, placeholder, awaits, &held);
         }
-        true
+        held.get().is_some()
     }
 }
 

@@ -128,7 +128,7 @@ fn filters_that_come_and_go_leave_time_for_others_on_all_nodes() {
 
 #[test]
 fn queues_of_clients_that_acknowledge_nothing_leave_time_for_others() {
-    let brokers = Brokers::one("replication: { shards: 4 }");
+    let brokers = Brokers::one("replication: { shards: 4 }\nlimits: { stall_ms: 500 }");
     let address = brokers.addresses[0];
     let deaf: Vec<Client> = (0..150)
         .map(|number| {

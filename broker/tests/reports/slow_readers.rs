@@ -218,6 +218,72 @@ fn publishers_do_not_wait_for_a_persistent_reader_that_has_stopped_or_gone() {
     }
 }
 
+/// Reads a message that was sent at `qos`, and acknowledges it.
+fn take_at(subscriber: &mut Client, qos: u8) -> String {
+    let message = subscriber.message();
+    if qos == 1 {
+        subscriber.send(&answer(PUBACK, message.id));
+    } else {
+        subscriber.send(&answer(PUBREC, message.id));
+        assert_eq!(subscriber.answered(PUBREL, message.id), 0);
+        subscriber.send(&answer(PUBCOMP, message.id));
+    }
+    String::from_utf8(message.payload).unwrap()
+}
+
+/// All kinds of subscribers pause at the same time, for four times `congestion_ms`, while a publisher sends more than fits. The stall
+/// timeout is longer than a client of these tests waits for an answer, so a door that waited would fail.
+fn a_pause_loses_nothing_and_a_bystander_does_not_wait(brokers: &Brokers) {
+    const COUNT: u16 = 1_500;
+    let run = |kept: bool, at: usize, qos: u8, group: &str| {
+        let topic = format!("pause {kept} {at} {qos} {}", group.len());
+        let connect = |name: &str, kept| if kept { Connect::kept(V5, name) } else { Connect::clean(V5, name) };
+        let mut subscriber = connected(brokers.address(0), &connect(&topic, kept).with(&two(RECEIVE_MAXIMUM, 1)));
+        let granted = if kept { 1 } else { qos };
+        assert_eq!(subscriber.subscribe(&format!("{group}{topic}"), granted), granted);
+        // At QoS 2, the messages of a persistent session take another way.
+        let mut bulk = connected(brokers.address(at), &connect(&format!("bulk {topic}"), at > 0));
+        let doors = [0, 1].map(|door| connected(brokers.address(door), &connect(&format!("{door} {topic}"), door > 0)));
+        let done = AtomicUsize::new(0);
+        std::thread::scope(|scope| {
+            let publishing = scope.spawn(|| publish_numbered(&mut bulk, qos, &topic, (COUNT, 8), &done));
+            let mut before = 0;
+            while (before < 50 || before != done.load(Ordering::Relaxed)) && !publishing.is_finished() {
+                before = done.load(Ordering::Relaxed);
+                std::thread::sleep(Duration::from_secs(2));
+            }
+            assert!(!publishing.is_finished(), "{topic}: the publisher has not waited");
+            for mut door in doors {
+                door.publishes(qos << 1, &topic, &[], "door");
+            }
+            let got = (0..COUNT + 2).map(|_| take_at(&mut subscriber, granted));
+            let numbers: Vec<u16> = got.filter_map(|payload| payload.parse().ok()).collect();
+            assert_eq!(numbers, (1..=COUNT).collect::<Vec<_>>(), "{topic}");
+        });
+    };
+    let (run, shared) = (&run, "$share/group/");
+    std::thread::scope(|scope| {
+        for (at, qos, group) in [(0, 1, ""), (1, 1, shared), (0, 2, shared), (1, 2, "")] {
+            scope.spawn(move || run(false, at, qos, group));
+        }
+        scope.spawn(move || run(true, 0, 1, shared));
+        scope.spawn(move || run(true, 1, 2, ""));
+    });
+    assert_eq!(brokers.counted("mqtt_broker_messages_dropped_total"), 0);
+}
+
+const LONG_STALL: &str = "queues: { messages_max: 200 }\nlimits: { stall_ms: 600000 }";
+
+#[test]
+fn a_pause_loses_nothing_and_a_bystander_does_not_wait_on_two_workers() {
+    undisturbed(1, LONG_STALL, a_pause_loses_nothing_and_a_bystander_does_not_wait);
+}
+
+#[test]
+fn a_pause_loses_nothing_and_a_bystander_does_not_wait_on_three_nodes() {
+    undisturbed(3, LONG_STALL, a_pause_loses_nothing_and_a_bystander_does_not_wait);
+}
+
 /// Connects without a [`Client`], which reads whole packets, and subscribes at QoS 1.
 fn raw_subscriber(address: SocketAddr, topic: &str) -> TcpStream {
     let mut stream = TcpStream::connect(address).unwrap();
@@ -247,7 +313,7 @@ fn a_reader_on_a_slow_line_makes_progress_by_its_bytes() {
 
 #[test]
 fn a_stuck_subscriber_with_a_full_socket_is_told_its_loss_when_it_reads_again() {
-    let (broker, address) = start("limits: { linger_ms: 100 }");
+    let (broker, address) = start("limits: { linger_ms: 100, stall_ms: 1000 }");
     let mut stuck = connected(address, &Connect::clean(V5, "stuck"));
     assert_eq!(stuck.subscribe("large", 1), 1);
     let mut publisher = connected(address, &Connect::clean(V5, "publisher"));

@@ -40,8 +40,9 @@ limits! {
     /// lower. Defaults to 1024.
     in_flight_max: 1..=65_000;
     /// Messages that wait for the client of a session that ends with its connection. At the limit, QoS 0 drops the oldest message.
-    /// From half of the limit on, QoS 1 and 2 messages are acknowledged to their publishers only when the client has taken them. Beyond
-    /// 16 times the limit, the clients of a worker share a reserve of 128 MiB; when that is used up, the client is disconnected (0x97). Defaults to 1000.
+    /// From half of the limit on, QoS 1 and 2 publishers that have about a quarter of the limit waiting are acknowledged at the client's
+    /// pace; from 8 times the limit on, all are. Beyond 16 times the limit, the clients of a worker share a reserve of 128 MiB; when that
+    /// is used up, the client is disconnected (0x97). Defaults to 1000.
     waiting_items_max: 1..=10_000_000;
     /// Size of those messages together. Defaults to 1048576.
     waiting_bytes_max: 1024..=1_073_741_824;
@@ -70,10 +71,13 @@ limits! {
     connect_ms: 100..=600_000;
     /// Time that a client has to take the last packet and close the connection. Defaults to 2000.
     linger_ms: 100..=600_000;
-    /// Time that QoS 0 publishers wait for a slow receiver before messages for it are dropped. A receiver of QoS 1 and 2 that takes
-    /// nothing for so long while more than half of the limit waits is disconnected (0x97). With a persistent
-    /// session it stays connected, and its publishers no longer wait for it. Defaults to 500.
+    /// Time that QoS 0 publishers wait for a slow receiver before messages for it are dropped. If a receiver takes nothing for so
+    /// long, QoS 1 and 2 publishers go on until its backlog is full. If set, it is also the default of the stall timeout. Defaults to 500.
     congestion_ms: 1..=600_000;
+    /// Stall timeout. A receiver of QoS 1 and 2 that takes nothing for so long while its backlog is full is disconnected (0x97); half
+    /// full is enough if this is no longer than `congestionMs`. With a persistent session it stays connected, and its publishers no
+    /// longer wait for it. Defaults to 30000.
+    stall_ms: 1..=600_000;
     /// Batches of messages on their way from one worker to another. At the limit, publishers wait. Defaults to 64.
     peer_batches_max: 1..=65_536;
     /// Memory of the whole broker process. From 70 % on, a user who has more than half of the persistent sessions gets no new

@@ -61,7 +61,7 @@ pub struct ClusterConfig {
     pub outlived: Box<dyn Fn(u64)>,
     /// Whether so much of this process's memory is in use that users must leave some to others.
     pub is_memory_scarce: Box<dyn Fn() -> bool>,
-    /// For how long publishers wait for a subscriber that takes nothing: `limits.congestion_ms`, which may be reloaded.
+    /// For how long publishers wait for a subscriber that takes nothing: `limits.stall_ms`, which may be reloaded.
     pub congestion: Box<dyn Fn() -> Duration>,
     /// For how long the calling thread has run or waited for a processor, if that is known.
     pub runnable_time: Box<dyn Fn() -> Option<Duration>>,

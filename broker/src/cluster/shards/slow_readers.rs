@@ -3,9 +3,10 @@
 //! The shard stores and answers as always, since its streams must not stand still for one client. But while it has such slow
 //! readers, its leader says so to all nodes. These then ask about each message for the shard, and delay its acknowledgement until
 //! the answer. The leader answers when the slow readers among the message's receivers have taken as much from their queues as the
-//! message adds. So publishers go on at the reader's pace, and do not wait until a long queue is empty.
+//! message adds. So publishers go on at the reader's pace, and do not wait until a long queue is empty. A publisher that adds
+//! little is answered at once, and those that wait make room for its messages too.
 //!
-//! Nothing of this is stored. When a leader or a link is lost, or a reader takes nothing for `limits.congestion_ms`, publishers
+//! Nothing of this is stored. When a leader or a link is lost, or a reader takes nothing for `limits.stall_ms`, publishers
 //! go on, and `queues.overflow` decides as for an absent client.
 
 mod pacing;
@@ -83,7 +84,7 @@ impl ShardHost {
             });
             members.extend(subscribers.into_iter().flatten());
         }
-        readers.charge((from, number), &members, bytes as usize);
+        readers.charge((from, number), &publisher, &members, bytes as usize);
         self.end_of_turn.ask();
     }
 
@@ -106,11 +107,11 @@ impl ShardHost {
         self.end_questions(SlowShards::tick);
         let shards: Vec<ShardId> = self.slow_readers.borrow().keys().copied().collect();
         for shard in shards {
-            let patience = ticks_of(self.deps.directory.congestion());
+            let stall_ticks = ticks_of(self.deps.directory.congestion());
             let has_readers = self.with_led(shard, |group, _| {
                 let mut slow_readers = self.slow_readers.borrow_mut();
                 let Some(readers) = slow_readers.get_mut(&shard) else { return false };
-                if group.with(|state| readers.tick(patience, |client_id| state.long_queue(client_id))) {
+                if group.with(|state| readers.tick(stall_ticks, |client_id| state.long_queue(client_id))) {
                     self.announce_slow_readers(shard);
                 }
                 if let Some(client_id) = readers.take_slowest() {

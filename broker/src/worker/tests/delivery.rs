@@ -439,8 +439,8 @@ fn a_subscriber_that_takes_nothing_is_disconnected_in_words_and_its_publishers_g
                 publisher.expect(puback(number + 1)).await;
             }
             let waited = asked.elapsed();
-            let congestion = Duration::from_millis(ClientLimits::default().congestion_ms);
-            assert!(waited >= congestion && waited < 2 * congestion + Duration::from_secs(1), "{waited:?}");
+            let stall = Duration::from_millis(ClientLimits::default().stall_ms);
+            assert!(waited >= stall && waited < stall + Duration::from_secs(1), "{waited:?}");
             for _ in 0..20 {
                 stuck.expect_publish().await;
             }
@@ -452,6 +452,51 @@ fn a_subscriber_that_takes_nothing_is_disconnected_in_words_and_its_publishers_g
             assert_eq!((counters.dropped_slow_client, counters.disconnected_slow_client), (80, 1));
         });
     }
+}
+
+/// Publishes messages with packet ids from 1 on, each after the acknowledgement of the last.
+async fn publish_each(publisher: &mut Client, count: u16) {
+    for packet_id in 1..=count {
+        publisher.publish(Q1, packet_id, "a", "").await;
+        publisher.expect(puback(packet_id)).await;
+    }
+}
+
+#[test]
+fn a_subscriber_may_pause_for_any_time_while_its_backlog_has_room() {
+    for (stall_ms, disconnected) in [(ClientLimits::default().stall_ms, 0), (ClientLimits::default().congestion_ms, 1)]
+    {
+        run_test(async move {
+            let node = Node::with_limits(1, ClientLimits { in_flight_max: 20, stall_ms, ..ClientLimits::default() });
+            let mut pausing = node.connect(0, Version::V5, "pausing").await;
+            pausing.subscribe("a", Q1, 1).await;
+            let mut publisher = node.connect(0, Version::V5, "publisher").await;
+            let begun = tokio::time::Instant::now();
+            publish_each(&mut publisher, 1_000).await;
+            assert!(begun.elapsed() < Duration::from_secs(2), "{:?}", begun.elapsed());
+            tokio::time::sleep(Duration::from_secs(100)).await;
+            assert_eq!(node.counters(0).await.disconnected_slow_client, disconnected);
+        });
+    }
+}
+
+#[test]
+fn k13_a_subscriber_that_pauses_delays_none_of_many_publishers_that_add_little() {
+    run_test(async {
+        let node = Node::with_limits(1, ClientLimits { waiting_items_max: 10, in_flight_max: 1, ..Default::default() });
+        let mut pausing = node.connect(0, Version::V5, "pausing").await;
+        pausing.subscribe("a", Q1, 1).await;
+        publish_each(&mut node.connect(0, Version::V5, "first").await, 10).await;
+        let begun = tokio::time::Instant::now();
+        for number in 0..200 {
+            publish_each(&mut node.connect(0, Version::V5, &number.to_string()).await, 2).await;
+        }
+        assert!(begun.elapsed() < Duration::from_secs(10), "{:?}", begun.elapsed());
+        for _ in 0..410 {
+            let (packet_id, _) = pausing.expect_publish().await;
+            pausing.send(puback(packet_id)).await;
+        }
+    });
 }
 
 #[test]

@@ -513,7 +513,7 @@ fn k13_acknowledgements_and_messages_do_not_wait_for_the_filters_of_a_session_th
 #[test]
 fn k13_a_subscriber_that_pings_and_acknowledges_nothing_holds_up_no_publisher_for_long() {
     run_test(async {
-        let limits = ClientLimits { waiting_items_max: 10, in_flight_max: 1, ..ClientLimits::default() };
+        let limits = ClientLimits { waiting_items_max: 10, in_flight_max: 1, stall_ms: 1_000, ..Default::default() };
         let node = Node::with_limits(1, limits);
         let mut stuck = node.connect(0, Version::V5, "stuck").await;
         stuck.subscribe("a", QoS::AtLeastOnce, 1).await;
@@ -684,7 +684,8 @@ fn k13_a_large_will_is_refused_while_memory_is_scarce() {
 #[test]
 fn k13_a_subscriber_that_repeats_a_pubrec_makes_no_progress() {
     run_test(async {
-        let node = Node::with_limits(1, ClientLimits { waiting_items_max: 4, in_flight_max: 1, ..Default::default() });
+        let limits = ClientLimits { waiting_items_max: 4, in_flight_max: 1, stall_ms: 1_000, ..Default::default() };
+        let node = Node::with_limits(1, limits);
         let mut stuck = node.connect(0, Version::V5, "stuck").await;
         stuck.subscribe("a", QoS::ExactlyOnce, 2).await;
         let mut publisher = node.connect(0, Version::V5, "publisher").await;

@@ -4,9 +4,20 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use crate::cluster::shards::command_stream::ticks_of;
-use crate::identity::{ClientId, NodeIncarnation};
-use crate::limits::{OVERFLOW_LOG_MS, SLOW_READER_QUESTIONS_MAX, SLOW_READER_WAIT_MAX, SLOW_READERS_MAX};
+use crate::identity::{ClientId, Map, NodeIncarnation, keyed_hash};
+use crate::limits::{
+    OVERFLOW_LOG_MS, SLOW_READER_QUESTIONS_MAX, SLOW_READER_SHARES_MAX, SLOW_READER_WAIT_MAX, SLOW_READERS_MAX,
+};
 use crate::shard::{Ack, LongQueue};
+
+/// Publishers that do not wait may together add one of so many parts of the room that a queue has left …
+const BUDGET_PARTS: u64 = 4;
+/// … and so many messages even if it is full.
+const BUDGET_MIN: u64 = 16;
+/// A publisher waits if it has added one of so many parts of the unused budget.
+const SHARE_PARTS: u64 = 8;
+/// A reader pauses if it has acknowledged nothing for so many calls of [`SlowReaders::tick`].
+const PAUSE_TICKS: u32 = 2;
 
 /// A node, and the number of its question.
 pub(super) type Asker = (NodeIncarnation, u64);
@@ -39,6 +50,19 @@ pub(super) struct Reader {
     has_stopped: bool,
     /// Questions in order.
     waiting: VecDeque<Waiting>,
+    shares: Shares,
+}
+
+/// The messages that publishers have recently added for a reader. The leader does not know whose messages are in the queue, so it halves
+/// these numbers whenever the reader has taken as many as the budget.
+#[derive(Debug, Default)]
+struct Shares {
+    /// By the hash of the publisher's client id.
+    added: Map<u64, u64>,
+    /// Those for which nobody has waited.
+    undelayed: u64,
+    /// [`Reader::taken`] when the numbers were last halved.
+    halved_at: u64,
 }
 
 #[derive(Debug)]
@@ -51,6 +75,37 @@ struct Waiting {
 }
 
 impl Reader {
+    fn budget(&self) -> u64 {
+        (self.queue.room / BUDGET_PARTS).max(BUDGET_MIN)
+    }
+
+    /// Counts a message that is as large as so many of the queue. True if its publisher adds too little to wait. While the reader
+    /// pauses, the budget limits each publisher but not their sum: all would wait for the whole stall timeout.
+    fn count(&mut self, publisher: u64, messages: u64, shares_max: usize) -> bool {
+        let (budget, pauses) = (self.budget(), self.quiet_ticks >= PAUSE_TICKS);
+        let Shares { added, undelayed, .. } = &mut self.shares;
+        let unused = if pauses { budget } else { budget.saturating_sub(*undelayed) };
+        if added.len() >= shares_max && !added.contains_key(&publisher) {
+            return pauses;
+        }
+        let share = added.entry(publisher).or_default();
+        let is_small = *share * SHARE_PARTS < unused && messages <= unused;
+        *share += messages;
+        *undelayed += if is_small { messages } else { 0 };
+        is_small
+    }
+
+    fn age_shares(&mut self) {
+        if self.taken >= self.shares.halved_at + self.budget() {
+            self.shares.halved_at = self.taken;
+            self.shares.undelayed /= 2;
+            self.shares.added.retain(|_, share| {
+                *share /= 2;
+                *share > 0
+            });
+        }
+    }
+
     fn release_all(&mut self, answers: &mut Vec<Asker>) {
         answers.extend(std::mem::take(&mut self.waiting).into_iter().map(|waiting| waiting.asker));
         self.owed = self.taken;
@@ -72,8 +127,8 @@ impl SlowReaders {
             return false;
         };
         if !self.readers.contains_key(client_id) && self.readers.len() < SLOW_READERS_MAX {
-            let waiting = VecDeque::new();
-            let reader = Reader { queue, taken: 0, owed: 0, quiet_ticks: 0, has_stopped: false, waiting };
+            let (waiting, shares) = Default::default();
+            let reader = Reader { queue, taken: 0, owed: 0, quiet_ticks: 0, has_stopped: false, waiting, shares };
             self.readers.insert(client_id.clone(), reader);
         }
         let Some(reader) = self.readers.get_mut(client_id) else { return false };
@@ -81,19 +136,26 @@ impl SlowReaders {
         !reader.has_stopped && !std::mem::replace(&mut self.is_announced, true)
     }
 
-    /// Charges a message of so many bytes to the slow ones of its receivers. Its question waits for the one that owes most.
-    pub(super) fn charge(&mut self, asker: Asker, receivers: &[ClientId], bytes: usize) {
+    /// Charges a message of so many bytes to the slow ones of its receivers. Its question waits for the one that owes most,
+    /// of those in whose queues the publisher has a real share.
+    pub(super) fn charge(&mut self, asker: Asker, publisher: &str, receivers: &[ClientId], bytes: usize) {
         self.questions += 1;
         if self.questions - self.answers.len() > SLOW_READER_QUESTIONS_MAX
             && let Some(reader) = self.readers.values_mut().max_by_key(|reader| reader.waiting.len())
         {
             reader.release_all(&mut self.answers);
         }
+        let publisher = keyed_hash(publisher.as_bytes());
+        let shares_max = SLOW_READER_SHARES_MAX / self.readers.len().max(1);
         let (mut slowest, mut most) = (None, 0);
         for client_id in receivers {
             let Some(reader) = self.readers.get_mut(client_id).filter(|reader| !reader.has_stopped) else { continue };
-            reader.owed += reader.queue.messages_to_take(bytes);
-            if reader.owed > reader.taken + most {
+            let is_small = reader.count(publisher, reader.queue.messages_like(bytes), shares_max);
+            // A debt that nobody waits for would pile up for the next publisher that does. Only credit is used up then.
+            if !is_small || !reader.waiting.is_empty() || reader.owed < reader.taken {
+                reader.owed += reader.queue.messages_to_take(bytes);
+            }
+            if !is_small && reader.owed > reader.taken + most {
                 (slowest, most) = (Some(client_id), reader.owed - reader.taken);
             }
         }
@@ -108,19 +170,20 @@ impl SlowReaders {
         let Some(reader) = self.readers.get_mut(client_id) else { return };
         reader.taken += acks.iter().filter(|ack| matches!(ack, Ack::Done(_) | Ack::Completed(_))).count() as u64;
         (reader.quiet_ticks, reader.has_stopped) = (0, false);
+        reader.age_shares();
         while let Some(waiting) = reader.waiting.pop_front_if(|waiting| waiting.due <= reader.taken) {
             self.answers.push(waiting.asker);
         }
     }
 
     /// Called at intervals. Forgets the readers that have no long queue any more, or no connection, and stops waiting for those that
-    /// have acknowledged nothing for `patience` calls. True if publishers should still wait for one.
-    pub(super) fn tick(&mut self, patience: u32, long_queue: impl Fn(&str) -> Option<LongQueue>) -> bool {
+    /// have acknowledged nothing for `stall_ticks` calls. True if publishers should still wait for one.
+    pub(super) fn tick(&mut self, stall_ticks: u32, long_queue: impl Fn(&str) -> Option<LongQueue>) -> bool {
         self.ticks = self.ticks.wrapping_add(1);
         self.unlogged_ticks = self.unlogged_ticks.saturating_sub(1);
         self.readers.retain(|client_id, reader| {
             reader.quiet_ticks = reader.quiet_ticks.saturating_add(1);
-            reader.has_stopped = reader.quiet_ticks >= patience;
+            reader.has_stopped = reader.quiet_ticks >= stall_ticks;
             let is_slow = long_queue(client_id).is_some();
             let is_overdue = |oldest: &Waiting| self.ticks.wrapping_sub(oldest.since) >= ticks_of(SLOW_READER_WAIT_MAX);
             if reader.has_stopped || !is_slow || reader.waiting.front().is_some_and(is_overdue) {
@@ -163,19 +226,20 @@ mod tests {
     use crate::identity::{Incarnation, NodeId};
 
     const NODE: NodeIncarnation = NodeIncarnation { node: NodeId(1), incarnation: Incarnation(1) };
-    const LONG: LongQueue = LongQueue { message_bytes: None, is_nearly_full: false };
+    const LONG: LongQueue = LongQueue { message_bytes: None, is_nearly_full: false, room: 0 };
 
     fn with(readers: &[(&str, LongQueue)]) -> SlowReaders {
         let mut slow = SlowReaders::default();
         for (at, (name, queue)) in readers.iter().enumerate() {
             assert_eq!(slow.watch(&(*name).into(), Some(*queue)), at == 0, "the first one is announced");
+            slow.readers.get_mut(*name).unwrap().shares.added.insert(keyed_hash(b"bulk"), 1 << 40);
         }
         slow
     }
 
     fn ask(slow: &mut SlowReaders, number: u64, receivers: &[&str], bytes: usize) {
         let receivers: Vec<ClientId> = receivers.iter().map(|name| (*name).into()).collect();
-        slow.charge((NODE, number), &receivers, bytes);
+        slow.charge((NODE, number), "bulk", &receivers, bytes);
     }
 
     fn take(slow: &mut SlowReaders, name: &str, count: usize) -> Vec<u64> {
@@ -201,9 +265,42 @@ mod tests {
         assert_eq!(answers(&mut slow), [6]);
     }
 
+    /// True if the question is answered at once.
+    fn passes(slow: &mut SlowReaders, publisher: &str) -> bool {
+        slow.charge((NODE, 0), publisher, &["slow".into()], 10);
+        answers(slow) == [0]
+    }
+
+    #[test]
+    fn k13_a_publisher_that_adds_little_does_not_wait_and_the_others_make_room_for_it() {
+        for room in [0, 50_000] {
+            let mut slow = with(&[("slow", LongQueue { room, ..LONG })]);
+            ask(&mut slow, 1, &["slow"], 10);
+            assert!(passes(&mut slow, "door"));
+            ask(&mut slow, 2, &["slow"], 10);
+            assert_eq!(take(&mut slow, "slow", 2), [1]);
+            assert_eq!(take(&mut slow, "slow", 1), [2]);
+            for number in 3..20_000 {
+                ask(&mut slow, number, &["slow"], 10);
+                assert!(number % 50 > 0 || passes(&mut slow, "door"), "{number} with room for {room}");
+                take(&mut slow, "slow", 1);
+            }
+        }
+    }
+
+    #[test]
+    fn k9_publishers_that_do_not_wait_add_no_more_than_a_part_of_the_room() {
+        let queue = LongQueue { room: 4_000, ..LONG };
+        let mut slow = with(&[("slow", queue)]);
+        assert_eq!((0..).take_while(|_| passes(&mut slow, "one")).count(), 112);
+        assert_eq!((0..).take_while(|number| passes(&mut slow, &number.to_string())).count(), 1_000 - 112);
+        (0..PAUSE_TICKS).for_each(|_| assert!(slow.tick(60, |_| Some(queue))));
+        assert!(passes(&mut slow, "door") && !passes(&mut slow, "bulk"), "the reader pauses");
+    }
+
     #[test]
     fn a_message_waits_for_the_receiver_that_owes_most() {
-        let large = LongQueue { message_bytes: Some(100), is_nearly_full: true };
+        let large = LongQueue { message_bytes: Some(100), is_nearly_full: true, room: 0 };
         let mut slow = with(&[("long", LONG), ("large", large)]);
         ask(&mut slow, 1, &["long", "large"], 300);
         assert!(take(&mut slow, "long", 1).is_empty() && take(&mut slow, "large", 5).is_empty());
@@ -238,7 +335,7 @@ mod tests {
 
     #[test]
     fn k13_a_reader_of_small_messages_does_not_hold_a_large_one_for_ever() {
-        let small = LongQueue { message_bytes: Some(100), is_nearly_full: false };
+        let small = LongQueue { message_bytes: Some(100), is_nearly_full: false, room: 0 };
         let mut slow = with(&[("slow", small)]);
         ask(&mut slow, 1, &["slow"], 1 << 20);
         for _ in 0..ticks_of(SLOW_READER_WAIT_MAX) {
