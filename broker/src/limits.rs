@@ -281,6 +281,10 @@ pub struct ClientLimits {
     /// Topic aliases of one connection in each direction. A 5.0 client is told this as Topic Alias Maximum; a higher alias
     /// ends the connection (0x94). 0 turns topic aliases off.
     pub topic_aliases_max: u16,
+    /// Topic aliases that the client of a persistent session, or one that connects without Clean Start, may use. Some libraries repeat
+    /// a PUBLISH after a reconnect with the alias of the old connection, and are disconnected for it again and again. If
+    /// `topic_aliases_max` is set, that is the default.
+    pub persistent_topic_aliases_max: u16,
     /// Longest keep-alive. A 5.0 client that asks for more, or for none, is told this as Server Keep Alive. 0 means no limit.
     pub keep_alive_seconds_max: u16,
     /// Connections of one worker. Further ones are closed at once.
@@ -322,6 +326,7 @@ impl Default for ClientLimits {
             subscription_bytes_max: 4 * 1024 * 1024,
             awaited_max: 16,
             topic_aliases_max: 16,
+            persistent_topic_aliases_max: 0,
             keep_alive_seconds_max: 0,
             connections_max: 500_000,
             connect_ms: 10_000,

@@ -402,14 +402,15 @@ impl Session {
         let alias = u16::try_from(alias).ok().filter(|alias| (1..=self.params.aliases_in_max).contains(alias));
         let Some(alias) = alias else {
             let words = ReasonString::with(
-                "a topic alias is above {}, the Topic Alias Maximum here",
+                "a topic alias is above {}, the maximum here (limits.topic_aliases_max, limits.persistent_topic_aliases_max)",
                 self.params.aliases_in_max,
             );
             return Err(ReasonCode::TOPIC_ALIAS_INVALID.with_reason(words));
         };
         if topic.is_empty() {
             let known = self.extras.aliases.as_ref().and_then(|aliases| aliases.topic(alias));
-            return known.ok_or(ReasonCode::PROTOCOL_ERROR.with_reason("a topic alias was not given a topic before"));
+            let words = "a topic alias has no topic on this connection; limits.topic_aliases_max: 0 turns aliases off";
+            return known.ok_or(ReasonCode::PROTOCOL_ERROR.with_reason(words));
         }
         let topic: Arc<str> = topic.into();
         self.extras.aliases.get_or_insert_default().learn(alias, topic.clone());

@@ -499,6 +499,7 @@ impl Limits {
     /// The limits that are set, and the defaults of the others. Some defaults follow another limit if that is set.
     pub(super) fn resolve(mut self) -> Result<ClientLimits, ConfigError> {
         self.stall_ms = self.stall_ms.or(self.congestion_ms);
+        self.persistent_topic_aliases_max = self.persistent_topic_aliases_max.or(self.topic_aliases_max);
         self.over(ClientLimits::default())
     }
 }
@@ -516,6 +517,7 @@ limits! {
     subscription_bytes_max: usize, 1_024..=1_073_741_824;
     awaited_max: usize, 1..=65_535;
     topic_aliases_max: u16, 0..=65_535;
+    persistent_topic_aliases_max: u16, 0..=65_535;
     keep_alive_seconds_max: u16, 0..=65_535;
     connections_max: usize, 1..=10_000_000;
     connect_ms: u64, 100..=600_000;

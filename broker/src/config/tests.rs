@@ -217,6 +217,7 @@ fn every_limit_can_be_set_and_each_default_is_allowed() {
         subscription_bytes_max,
         awaited_max,
         topic_aliases_max,
+        persistent_topic_aliases_max,
         keep_alive_seconds_max,
         connections_max,
         connect_ms,
@@ -233,7 +234,7 @@ fn every_limit_can_be_set_and_each_default_is_allowed() {
          subscriptions_max: {subscriptions_max}, overlapping_max: {overlapping_max}, \
          subscription_bytes_max: {subscription_bytes_max}, awaited_max: {awaited_max}, \
          topic_aliases_max: {topic_aliases_max}, keep_alive_seconds_max: {keep_alive_seconds_max}, \
-         connections_max: {connections_max}, \
+         persistent_topic_aliases_max: {persistent_topic_aliases_max}, connections_max: {connections_max}, \
          connect_ms: {connect_ms}, linger_ms: {linger_ms}, congestion_ms: {congestion_ms}, stall_ms: {stall_ms}, \
          peer_batches_max: {peer_batches_max}, memory_bytes: {memory_bytes} }}"
     );
@@ -251,6 +252,13 @@ fn the_stall_timeout_follows_a_congestion_time_that_is_set() {
     let limits = ["", "congestion_ms: 500", "congestion_ms: 500, stall_ms: 7"];
     let stall_ms = limits.map(|limits| load(&format!("limits: {{{limits}}}")).unwrap().limits.stall_ms);
     assert_eq!(stall_ms, [30_000, 500, 7]);
+}
+
+#[test]
+fn persistent_sessions_get_topic_aliases_only_if_a_limit_is_set() {
+    let limits = ["", "topic_aliases_max: 16", "topic_aliases_max: 16, persistent_topic_aliases_max: 0"];
+    let limits = limits.map(|limits| load(&format!("limits: {{{limits}}}")).unwrap().limits);
+    assert_eq!(limits.map(|limits| limits.persistent_topic_aliases_max), [0, 16, 0]);
 }
 
 #[test]

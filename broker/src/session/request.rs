@@ -31,6 +31,8 @@ pub(crate) struct Opening {
     pub keep_alive_seconds: u16,
     /// The broker has lowered the Keep Alive and must tell the client ([MQTT-3.1.2-21]).
     pub keep_alive_lowered: bool,
+    /// The highest topic alias that the client may use.
+    pub aliases_in_max: u16,
     /// The highest topic alias that the client accepts.
     pub aliases_out_max: u16,
 }
@@ -67,6 +69,8 @@ pub(crate) fn opening(connect: &Connect<'_>, client_id: ClientId, assigned: bool
     let keep_alive_lowered = connect.version == Version::V5 && bound > 0 && (asked == 0 || asked > bound);
     let receive_maximum = properties.int(PropertyId::ReceiveMaximum);
     let receive_maximum = receive_maximum.map_or(u16::MAX, |maximum| maximum as u16);
+    // Without Clean Start, a client repeats its unacknowledged messages even if the broker keeps no session.
+    let may_repeat = session_expiry_seconds > 0 || !connect.clean_start;
     Opening {
         client_id,
         assigned,
@@ -78,6 +82,7 @@ pub(crate) fn opening(connect: &Connect<'_>, client_id: ClientId, assigned: bool
         session_expiry_seconds,
         keep_alive_seconds: if keep_alive_lowered { limits.keep_alive_seconds_max } else { asked },
         keep_alive_lowered,
+        aliases_in_max: if may_repeat { limits.persistent_topic_aliases_max } else { limits.topic_aliases_max },
         aliases_out_max: properties
             .int(PropertyId::TopicAliasMaximum)
             .map_or(0, |maximum| limits.topic_aliases_max.min(maximum as u16)),

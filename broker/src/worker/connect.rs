@@ -219,7 +219,7 @@ impl Core {
             packet_bytes_max: opening.packet_bytes_max,
             wants_reason_strings: opening.wants_reason_strings,
             session_expiry_seconds: opening.session_expiry_seconds,
-            aliases_in_max: self.connections.limits.topic_aliases_max,
+            aliases_in_max: opening.aliases_in_max,
             aliases_out_max: opening.aliases_out_max,
         });
         self.connections.counters.sessions += 1;
@@ -343,8 +343,8 @@ impl Core {
             properties = properties
                 .int(PropertyId::ReceiveMaximum, u32::from(limits.receive_maximum))
                 .int(PropertyId::MaximumPacketSize, limits.packet_bytes_max);
-            if limits.topic_aliases_max > 0 {
-                properties = properties.int(PropertyId::TopicAliasMaximum, u32::from(limits.topic_aliases_max));
+            if opening.aliases_in_max > 0 {
+                properties = properties.int(PropertyId::TopicAliasMaximum, u32::from(opening.aliases_in_max));
             }
             if opening.keep_alive_lowered {
                 properties = properties.int(PropertyId::ServerKeepAlive, u32::from(opening.keep_alive_seconds));

@@ -107,7 +107,7 @@ counters! {
     refused_subscriptions_max,
     /// Too many subscriptions of the session could match the same message.
     refused_overlapping_max,
-    /// A topic alias was above `topic_aliases_max`.
+    /// A topic alias was above `topic_aliases_max` or `persistent_topic_aliases_max`.
     refused_topic_aliases_max,
     /// QoS 0: the broker's memory was scarce.
     dropped_memory,

@@ -61,6 +61,10 @@ limits! {
     /// Topic aliases of one connection in each direction. A 5.0 client is told this as Topic Alias Maximum; a higher alias ends the
     /// connection (0x94). 0 turns topic aliases off. Defaults to 16.
     topic_aliases_max: 0..=65_535;
+    /// Topic aliases that the client of a persistent session, or one that connects without Clean Start, may use. Some libraries repeat
+    /// a PUBLISH after a reconnect with the alias of the old connection, and are disconnected for it again and again. If
+    /// `topicAliasesMax` is set, that is the default. Defaults to 0.
+    persistent_topic_aliases_max: 0..=65_535;
     /// Longest keep-alive. A 5.0 client that asks for more, or for none, is told this as Server Keep Alive. 0 means no limit.
     /// Defaults to 0.
     keep_alive_seconds_max: 0..=65_535;

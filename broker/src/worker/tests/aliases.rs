@@ -79,6 +79,26 @@ fn connack_says_how_many_and_an_operator_may_allow_none() {
 }
 
 #[test]
+fn a_client_that_may_repeat_messages_is_offered_none_by_default() {
+    for (clean_start, expiry_seconds) in [(true, 60), (false, 60), (false, 0)] {
+        for (limit, told) in [(ClientLimits::default().persistent_topic_aliases_max, None), (3, Some(3))] {
+            run_test(async move {
+                let node =
+                    Node::with_limits(1, ClientLimits { persistent_topic_aliases_max: limit, ..Default::default() });
+                let mut client = node.open(0).await;
+                let expiry = PropertiesBuilder::new().int(PropertyId::SessionExpiryInterval, expiry_seconds);
+                client.connect_with(Version::V5, "client", clean_start, &expiry).await;
+                let connack = client.receive().await;
+                let Ok(Some((Packet::ConnAck(connack), _))) = decode(&connack, Version::V5, 1000) else { panic!() };
+                assert_eq!(connack.properties.int(PropertyId::TopicAliasMaximum), told);
+                client.send(aliased("a", &alias(told.unwrap_or(0) + 1), "")).await;
+                client.expect_disconnect(0x94).await;
+            });
+        }
+    }
+}
+
+#[test]
 fn a_client_that_takes_aliases_is_sent_a_long_topic_once() {
     run_test(async {
         let node = Node::start(1);
