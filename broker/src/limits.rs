@@ -271,8 +271,9 @@ pub struct ClientLimits {
     pub output_bytes_max: usize,
     /// Subscriptions of one session; a persistent session has at most 10000, whatever is set. Further ones are refused (0x97).
     pub subscriptions_max: usize,
-    /// Subscriptions of one session that could match the same message: filters count once if their wildcards are at the same
-    /// levels, once for each group of a shared subscription, and once for every 16 levels if they have wildcards. Further ones are refused (0x97).
+    /// Subscriptions of one session that could match the same message. Filters do not count together if they have their wildcards at
+    /// the same levels and differ elsewhere, or if they differ before a first wildcard at the same level. A filter counts once for each
+    /// group that shares it, and once for every 16 levels if it has wildcards. Further ones are refused (0x97).
     pub overlapping_max: usize,
     /// Size of the topic filters of one session together. Further ones are refused (0x97).
     pub subscription_bytes_max: usize,

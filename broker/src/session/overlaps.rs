@@ -1,34 +1,40 @@
 //! How many subscriptions of a session one message can match at most.
 //!
 //! A topic has one text at each level. So of all filters with wildcards at the same levels it matches one at most: whatever
-//! the others say at the remaining levels is different. Such filters make a *pattern*, and a session with few patterns
-//! has few matches for any message, however many subscriptions it has. A match walks every level of a filter with wildcards, so
-//! the pattern of a deep filter counts several times.
+//! the others say at the remaining levels is different. Such filters make a *pattern*, which counts as often as one of them has
+//! subscriptions: once for each group that shares it. In the same way, of all *prefixes* (the levels before the first wildcard) of one
+//! depth, a topic has one at most, and only the patterns below that one count.
+//!
+//! Filters that differ only behind a wildcard cannot match the same message either, but count if their patterns differ: a search walks
+//! each of them to where it differs. It walks every level, so a deep filter counts several times.
 
 use std::collections::BTreeMap;
 
 use smallvec::SmallVec;
 
 use super::Subscriptions;
-use crate::identity::keyed_hash;
+use crate::identity::{Map, keyed_hash};
 use crate::limits::PATTERN_LEVELS;
 use crate::shared_subscription::shared_filter;
 
-/// The patterns of a session's filters.
+/// The count of a session's subscriptions.
 #[derive(Debug, Default)]
 pub(super) struct Overlaps {
-    /// The number of filters of each.
-    filters: BTreeMap<Pattern, u32>,
-    /// The sum of their weights.
-    weight: usize,
+    /// The weight of each filter's subscriptions, by pattern.
+    filters: Alternatives,
+    /// The weight of each prefix's patterns, by depth.
+    prefixes: Alternatives,
+    /// The sum of all depths.
+    weight: isize,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Pattern {
-    /// Hash of the levels of the wildcards, and of the group of a shared subscription, each of which gets the message.
-    hash: u64,
-    /// How often the pattern counts.
-    weight: usize,
+/// Weights in classes. A topic matches one member of a class at most, so a class weighs as much as its heaviest member.
+#[derive(Debug, Default)]
+struct Alternatives {
+    /// The weight of each member, by its hash.
+    members: Map<u64, isize>,
+    /// The number of members of each class and weight.
+    classes: BTreeMap<(u64, isize), u32>,
 }
 
 impl Overlaps {
@@ -41,30 +47,59 @@ impl Overlaps {
     }
 
     pub(super) fn add(&mut self, filter: &str) {
-        let pattern = pattern(filter);
-        let count = self.filters.entry(pattern).or_default();
-        self.weight += if *count == 0 { pattern.weight } else { 0 };
-        *count += 1;
+        self.change(filter, 1);
     }
 
     pub(super) fn remove(&mut self, filter: &str) {
-        let pattern = pattern(filter);
-        if let Some(count) = self.filters.get_mut(&pattern) {
-            *count -= 1;
-            if *count == 0 {
-                self.filters.remove(&pattern);
-                self.weight -= pattern.weight;
-            }
-        }
+        self.change(filter, -1);
     }
 
-    /// Whether there is room for one more filter if the patterns may count for `max`. The last one may be deep.
-    pub(super) fn admits(&self, filter: &str, max: usize) -> bool {
-        self.weight < max || self.filters.contains_key(&pattern(filter))
+    /// Whether there is room for one more subscription if all may count for `max`. The last one may be deep.
+    pub(super) fn admits(&mut self, filter: &str, max: usize) -> bool {
+        let before = self.weight;
+        if before < max as isize {
+            return true;
+        }
+        self.add(filter);
+        let is_free = self.weight == before;
+        self.remove(filter);
+        is_free
+    }
+
+    fn change(&mut self, filter: &str, subscriptions: isize) {
+        let filter = shared_filter(filter).unwrap_or(filter);
+        // Filters without wildcards are one pattern, with a prefix and a depth of their own.
+        let (prefix, depth) = match filter.find(['+', '#']) {
+            Some(at) => (&filter[..at], filter[..at].matches('/').count() as u64),
+            None => ("#", u64::MAX),
+        };
+        let change = subscriptions * weight(filter) as isize;
+        let change = self.filters.change(pattern(prefix, filter), keyed_hash(filter.as_bytes()), change);
+        self.weight += self.prefixes.change(depth, keyed_hash(prefix.as_bytes()), change);
     }
 }
 
-/// Whether the pattern of a filter counts more than once.
+impl Alternatives {
+    /// Changes the weight of a member, and returns the change of its class's.
+    fn change(&mut self, class: u64, member: u64, change: isize) -> isize {
+        let before = self.weight(class);
+        let old = self.members.remove(&member).unwrap_or(0);
+        if let Some(count) = self.classes.remove(&(class, old)).filter(|count| *count > 1) {
+            self.classes.insert((class, old), count - 1);
+        }
+        if old + change > 0 {
+            self.members.insert(member, old + change);
+            *self.classes.entry((class, old + change)).or_default() += 1;
+        }
+        self.weight(class) - before
+    }
+
+    fn weight(&self, class: u64) -> isize {
+        self.classes.range((class, 0)..=(class, isize::MAX)).next_back().map_or(0, |((_, weight), _)| *weight)
+    }
+}
+
+/// Whether a filter counts more than once.
 pub(super) fn is_deep(filter: &str) -> bool {
     weight(shared_filter(filter).unwrap_or(filter)) > 1
 }
@@ -73,16 +108,17 @@ fn weight(filter: &str) -> usize {
     if filter.contains(['+', '#']) { filter.split('/').count().div_ceil(PATTERN_LEVELS) } else { 1 }
 }
 
-fn pattern(filter: &str) -> Pattern {
-    let matched = shared_filter(filter).unwrap_or(filter);
-    let group = &filter[..filter.len() - matched.len()];
-    let mut places: SmallVec<[u8; 64]> = SmallVec::from_slice(group.as_bytes());
-    for (place, level) in matched.split('/').enumerate() {
+/// Hash of a filter's prefix and of the levels of its wildcards.
+fn pattern(prefix: &str, filter: &str) -> u64 {
+    let mut places: SmallVec<[u8; 64]> = SmallVec::from_slice(prefix.as_bytes());
+    // No topic filter has this byte.
+    places.push(0);
+    for (place, level) in filter.split('/').enumerate() {
         if let "+" | "#" = level {
             places.extend([place as u8, level.as_bytes()[0]]);
         }
     }
-    Pattern { hash: keyed_hash(&places), weight: weight(matched) }
+    keyed_hash(&places)
 }
 
 #[cfg(test)]
@@ -93,19 +129,26 @@ mod tests {
     use crate::trie::Trie;
 
     #[test]
-    fn filters_with_wildcards_at_the_same_levels_are_one_pattern() {
-        for (left, right, same) in [
-            ("a/b", "c", true),
-            ("a/+/b", "c/+/d/e", true),
-            ("a/#", "b/#", true),
-            ("a/#", "a/+", false),
-            ("a/#", "a/b/#", false),
-            ("a/+/b", "+/a/b", false),
-            ("$share/g/a", "$share/g/b", true),
-            ("$share/g/a", "$share/h/a", false),
-            ("$share/g/a", "a", false),
+    fn subscriptions_that_no_search_finds_together_count_once() {
+        for (left, right, weight) in [
+            ("a/b", "c", 1),
+            ("a/+/b", "c/+/d/e", 1),
+            ("a/#", "b/#", 1),
+            ("a/+/+", "b/+/c/#", 1),
+            ("a/#", "a/+", 2),
+            ("a/#", "a/b/#", 2),
+            ("a/+/b", "+/a/b", 2),
+            ("$share/g/a", "$share/g/b", 1),
+            ("$share/g/a", "$share/h/b", 1),
+            ("$share/g/+/a", "$share/h/+/b", 1),
+            ("$share/g/a", "$share/h/a", 2),
+            ("$share/g/a/#", "a/#", 2),
         ] {
-            assert_eq!(pattern(left) == pattern(right), same, "{left} and {right}");
+            let mut overlaps = Overlaps::default();
+            overlaps.add(left);
+            assert_eq!(overlaps.admits(right, 1), weight == 1, "{left} and {right}");
+            overlaps.add(right);
+            assert_eq!(overlaps.weight, weight, "{left} and {right}");
         }
     }
 
@@ -130,23 +173,23 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_message_matches_no_more_filters_than_there_are_patterns(
-            filters in prop::collection::btree_set(filter(), 1..60),
+        fn a_message_matches_no_more_subscriptions_than_are_counted(
+            subscriptions in prop::collection::btree_set((filter(), 0..3), 1..60),
             topic in prop::collection::vec(prop_oneof![Just("a"), Just("b")], 1..6),
         ) {
             let (mut overlaps, mut trie) = (Overlaps::default(), Trie::new());
-            for filter in &filters {
-                overlaps.add(filter);
-                trie.insert(filter, ());
+            for (filter, group) in &subscriptions {
+                overlaps.add(&format!("$share/{group}/{filter}"));
+                *trie.entry(filter, || 0).1 += 1;
             }
             let mut matches = 0;
-            trie.for_each_match(&topic.join("/"), |_, ()| matches += 1);
+            trie.for_each_match(&topic.join("/"), |_, groups| matches += groups);
             prop_assert!(matches <= overlaps.weight);
-            for filter in &filters {
-                prop_assert!(overlaps.admits(filter, 0));
-                overlaps.remove(filter);
+            for (filter, group) in &subscriptions {
+                overlaps.remove(&format!("$share/{group}/{filter}"));
             }
             prop_assert!(overlaps.weight == 0 && !overlaps.admits("a", 0));
+            prop_assert!(overlaps.filters.members.is_empty() && overlaps.prefixes.classes.is_empty());
         }
     }
 }

@@ -39,6 +39,8 @@ fn filters_that_all_match_are_few_and_their_messages_come_once() {
             assert_eq!(hostile.subscribe("devices/1", qos), qos, "filters without wildcards match nothing else");
             let shared: Vec<String> = (0..1000).map(|number| format!("$share/{number}/{topic}")).collect();
             assert_eq!(subscribe_all(&mut hostile, &shared, qos), 0);
+            let apart: Vec<String> = (0..80).map(|number| format!("$share/{number}/orders/{number}")).collect();
+            assert_eq!(subscribe_all(&mut hostile, &apart, qos), 80, "no message is for two of these groups");
             let mut publisher = connected(address, &Connect::clean(V5, "publisher"));
             for round in 0..20 {
                 let id = |number: u16| number + 1;

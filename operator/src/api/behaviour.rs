@@ -50,8 +50,9 @@ limits! {
     output_bytes_max: 1024..=1_073_741_824;
     /// Subscriptions of one session. Further ones are refused (0x97). Defaults to 10000.
     subscriptions_max: 1..=1_000_000;
-    /// Subscriptions of one session that could match the same message: filters count once if their wildcards are at the same
-    /// levels, once for each group of a shared subscription, and once for every 16 levels if they have wildcards. Further ones are refused (0x97). Defaults to 64.
+    /// Subscriptions of one session that could match the same message. Filters do not count together if they have their wildcards at
+    /// the same levels and differ elsewhere, or if they differ before a first wildcard at the same level. A filter counts once for each
+    /// group that shares it, and once for every 16 levels if it has wildcards. Further ones are refused (0x97). Defaults to 64.
     overlapping_max: 1..=10_000;
     /// Size of the topic filters of one session together. Further ones are refused (0x97). Defaults to 4194304.
     subscription_bytes_max: 1024..=1_073_741_824;
