@@ -165,6 +165,10 @@ pub const MEMORY_LARGE_BYTES: usize = 16 * 1024;
 /// While memory is scarce, connections may hold this part of `limits.memory_bytes` in unfinished packets, unread output and waiting
 /// messages. Beyond it, those that hold most are closed: 0x97 Quota exceeded.
 pub const HELD_MEMORY_PERCENT: u64 = 10;
+/// Once the kernel's send buffers take that part, a socket with a large one takes no more than so many unsent bytes.
+pub const UNSENT_BYTES_MAX: u32 = 64 << 10;
+/// Large send buffers that a worker measures in one tick.
+pub const SEND_BUFFERS_PER_TICK_MAX: usize = 1024;
 /// A connection that holds less is neither counted nor closed.
 pub const HELD_BYTES_MIN: usize = 8 << 10;
 /// Milliseconds of scarce memory before each look at the connections: clients that read have time to take what they were sent.
@@ -304,7 +308,7 @@ pub struct ClientLimits {
     pub stall_ms: u64,
     /// Batches of messages on their way from one worker to another. At the limit, publishers wait.
     pub peer_batches_max: usize,
-    /// Memory of the whole broker process. From 70 % on, a user who has more than half of the persistent sessions gets no new ones and no
+    /// Memory of the whole broker process, with its socket buffers. From 70 % on, a user who has more than half of the persistent sessions gets no new ones and no
     /// further subscriptions in them (0x97). From 75 % on, SUBSCRIBE, publishes of 16 KiB and more, wills of 4 KiB and more, and publishes that would be
     /// queued or retained end the connection (0x89), and if unfinished packets and unread messages take more than 10 %, the clients that hold most
     /// are disconnected (0x97). From 90 % on, every CONNECT and PUBLISH is refused. 0 means the limit of the process's control

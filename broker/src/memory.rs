@@ -1,10 +1,11 @@
 //! How much memory the process uses of what it may have, so that it refuses work long before the kernel ends it.
 //!
 //! One task looks at it a few times a second, and more often when half of it is used. What counts is memory that the kernel cannot take
-//! back by reading a file again: the pages of mapped files are not among it.
+//! back by reading a file again: the pages of mapped files are not among it, and socket buffers are. The workers count the large send
+//! buffers. A control group knows all buffers, but also those of other processes in it, so it is asked only if its limit is the broker's.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -32,6 +33,8 @@ pub struct MemoryUse {
     pressure: AtomicU8,
     used_bytes: AtomicU64,
     limit_bytes: AtomicU64,
+    /// The sum of the large send buffers of all workers.
+    send_buffer_bytes: AtomicU64,
 }
 
 impl MemoryUse {
@@ -59,6 +62,16 @@ impl MemoryUse {
         self.limit_bytes.load(Ordering::Relaxed)
     }
 
+    /// A send buffer has changed its size.
+    pub(crate) fn count_send_buffer(&self, bytes_before: usize, bytes: usize) {
+        self.send_buffer_bytes.fetch_add((bytes as u64).wrapping_sub(bytes_before as u64), Ordering::Relaxed);
+    }
+
+    /// Whether send buffers take more than this part of the limit.
+    pub(crate) fn send_buffers_exceed(&self, percent: u64) -> bool {
+        is_above(self.send_buffer_bytes.load(Ordering::Relaxed), self.limit_bytes(), percent)
+    }
+
     pub(crate) fn set(&self, used_bytes: u64, limit_bytes: u64) -> Pressure {
         let pressure = pressure(used_bytes, limit_bytes);
         self.used_bytes.store(used_bytes, Ordering::Relaxed);
@@ -70,21 +83,28 @@ impl MemoryUse {
     /// Looks at the process at intervals, for ever. `asked` gives the limit that is set now; 0: what is available.
     pub async fn follow(&self, asked: impl Fn() -> u64) {
         let mut told: Option<Instant> = None;
-        let (mut available, mut read_at) = (available_bytes(), Instant::now());
+        let (mut available, mut read_at) = (read_available(), Instant::now());
+        let (mut kernel_bytes, mut kernel_read_at) = (0, Instant::now());
         loop {
             if read_at.elapsed() >= READ_LIMIT_AFTER {
-                (available, read_at) = (available_bytes(), Instant::now());
+                (available, read_at) = (read_available(), Instant::now());
             }
             let limit_bytes = match asked() {
-                0 => available.unwrap_or(0),
+                0 => available.bytes,
                 bytes => bytes,
             };
-            let used_bytes = used_bytes().unwrap_or(0);
+            if kernel_read_at.elapsed() >= MEMORY_LOOK {
+                let group = available.group.as_deref().filter(|_| limit_bytes >= available.bytes);
+                (kernel_bytes, kernel_read_at) = (group.and_then(kernel_bytes_of).unwrap_or(0), Instant::now());
+            }
+            let socket_bytes = kernel_bytes.max(self.send_buffer_bytes.load(Ordering::Relaxed));
+            let used_bytes = used_bytes().unwrap_or(0) + socket_bytes;
             let pressure = self.set(used_bytes, limit_bytes);
             if pressure > Pressure::None && told.is_none_or(|told| told.elapsed() >= TELL_AFTER) {
                 told = Some(Instant::now());
                 tracing::warn!(
                     used_bytes,
+                    socket_bytes,
                     limit_bytes,
                     "memory is scarce: publishes that would be stored, large ones and subscriptions are refused; \
                      find out what grew (GET /metrics), or give the broker more memory"
@@ -122,9 +142,31 @@ fn used_bytes() -> Option<u64> {
     read_bytes("/proc/self/status", "RssAnon:")
 }
 
+/// The memory that the process may use.
+#[derive(Debug, PartialEq, Eq)]
+struct Available {
+    /// 0 if it is not known.
+    bytes: u64,
+    /// The folder of the control group that has this limit.
+    group: Option<PathBuf>,
+}
+
 /// What the control group allows, or else what the machine has.
-fn available_bytes() -> Option<u64> {
-    control_group_limit().or_else(|| read_bytes("/proc/meminfo", "MemTotal:"))
+fn read_available() -> Available {
+    let machine = || Available { bytes: read_bytes("/proc/meminfo", "MemTotal:").unwrap_or(0), group: None };
+    control_group_limit().unwrap_or_else(machine)
+}
+
+/// Socket buffers of a control group, and in version 2 the kernel's other memory that cannot be reclaimed. Version 1 counts the buffers
+/// only if they have a limit of their own.
+fn kernel_bytes_of(group: &Path) -> Option<u64> {
+    if let Ok(text) = fs::read_to_string(group.join("memory.kmem.tcp.usage_in_bytes")) {
+        return text.trim().parse().ok();
+    }
+    let text = fs::read_to_string(group.join("memory.stat")).ok()?;
+    let lines = text.lines().filter_map(|line| line.split_once(' '));
+    let counted = lines.filter(|(name, _)| matches!(*name, "sock" | "slab_unreclaimable"));
+    counted.map(|(_, bytes)| bytes.parse::<u64>().ok()).sum()
 }
 
 /// The value of a line such as `MemTotal: 4096 kB` in a file.
@@ -135,13 +177,13 @@ fn read_bytes(file: &str, name: &str) -> Option<u64> {
 }
 
 /// The least that a control group of this process, or one above it, may use.
-fn control_group_limit() -> Option<u64> {
+fn control_group_limit() -> Option<Available> {
     limit_of(&fs::read_to_string("/proc/self/cgroup").ok()?, Path::new("/sys/fs/cgroup"))
 }
 
 /// `groups` are the lines of `/proc/self/cgroup`. In a container they may name what is not mounted there; its own group is
 /// the root then.
-fn limit_of(groups: &str, root: &Path) -> Option<u64> {
+fn limit_of(groups: &str, root: &Path) -> Option<Available> {
     let limits = groups.lines().flat_map(|line| {
         let mut fields = line.splitn(3, ':').skip(1);
         let (root, file) = match fields.next() {
@@ -152,11 +194,15 @@ fn limit_of(groups: &str, root: &Path) -> Option<u64> {
             _ => return Vec::new(),
         };
         let group = fields.next().unwrap_or_default().trim_start_matches('/');
-        let groups = Path::new(group).ancestors().map(|group| root.join(group).join(file));
-        groups.filter_map(|path| fs::read_to_string(path).ok()?.trim().parse::<u64>().ok()).collect()
+        let groups = Path::new(group).ancestors().map(|group| root.join(group));
+        let limit = |group: PathBuf| {
+            let bytes = fs::read_to_string(group.join(file)).ok()?.trim().parse().ok()?;
+            Some(Available { bytes, group: Some(group) })
+        };
+        groups.filter_map(limit).collect()
     });
     // Without a limit the first version says a number that no machine has, the second `max`.
-    limits.filter(|bytes| *bytes < 1 << 60).min()
+    limits.filter(|limit| limit.bytes < 1 << 60).min_by_key(|limit| limit.bytes)
 }
 
 #[cfg(test)]
@@ -182,7 +228,7 @@ mod tests {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, text).unwrap();
         };
-        let limit = |groups: &str| limit_of(groups, root.path());
+        let limit = |groups: &str| limit_of(groups, root.path()).map(|limit| limit.bytes);
         assert_eq!(limit("0::/pod/container\n"), None);
         write("pod/memory.max", "2000\n");
         write("pod/container/memory.max", "max\n");
@@ -193,5 +239,11 @@ mod tests {
         write("memory/memory.limit_in_bytes", "9223372036854771712\n");
         assert_eq!(limit("5:cpu,cpuacct:/\n4:memory:/a\n"), Some(500));
         assert_eq!(limit("4:memory:/b\n"), None);
+
+        let kernel_bytes = |groups: &str| kernel_bytes_of(&limit_of(groups, root.path())?.group?);
+        write("memory.stat", "anon 500\nsock 300\nsock_throttled 7\nslab_reclaimable 90\nslab_unreclaimable 20\n");
+        assert_eq!(kernel_bytes("0::/pod/container\n"), Some(320));
+        write("memory/a/memory.kmem.tcp.usage_in_bytes", "40\n");
+        assert_eq!(kernel_bytes("4:memory:/a\n"), Some(40));
     }
 }

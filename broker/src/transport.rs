@@ -4,10 +4,12 @@
 
 mod activity;
 pub mod client_address;
+mod send_buffer;
 pub mod stream;
 pub mod websocket;
 
 pub use activity::Quiet;
 pub use client_address::ClientAddress;
+pub use send_buffer::SendBuffer;
 pub use stream::{Duplex, Stream, poll_after_others};
 pub use websocket::WebSocket;

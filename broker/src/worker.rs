@@ -29,6 +29,7 @@ mod promises;
 mod publish_window;
 mod receipt_times;
 mod retained;
+mod send_buffers;
 mod shared_subscriptions;
 mod shedding;
 mod spans;

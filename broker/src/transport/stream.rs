@@ -9,6 +9,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 
 use crate::transport::activity::{Quiet, quiet};
+use crate::transport::send_buffer::SendBuffer;
 use crate::transport::websocket::WebSocket;
 
 /// Any other byte stream, such as one of a simulated network.
@@ -97,6 +98,16 @@ impl Stream {
             Stream::Tcp(socket) => quiet(socket),
             Stream::Tls(stream) => quiet(stream.get_ref().0),
             Stream::Web(stream) => stream.quiet(),
+            Stream::Other(_) | Stream::Closed => None,
+        }
+    }
+
+    /// The kernel's send buffer, if the stream has a socket.
+    pub fn send_buffer(&self) -> Option<SendBuffer<'_>> {
+        match self {
+            Stream::Tcp(socket) => Some(SendBuffer(socket)),
+            Stream::Tls(stream) => Some(SendBuffer(stream.get_ref().0)),
+            Stream::Web(stream) => stream.send_buffer(),
             Stream::Other(_) | Stream::Closed => None,
         }
     }

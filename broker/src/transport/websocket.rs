@@ -181,6 +181,11 @@ impl WebSocket {
         Some(if self.reading.had_no_data { Quiet { receiving: Duration::MAX, ..quiet } } else { quiet })
     }
 
+    /// See [`Stream::send_buffer`].
+    pub(super) fn send_buffer(&self) -> Option<super::SendBuffer<'_>> {
+        self.stream.send_buffer()
+    }
+
     /// Closes the WebSocket for writing.
     pub fn poll_shutdown(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         if !self.writing.closed {

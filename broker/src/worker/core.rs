@@ -19,6 +19,7 @@ use super::openings::Openings;
 use super::promises::Promises;
 use super::publish_window::PublishWindow;
 use super::retained::RetainedRetry;
+use super::send_buffers::SendBuffers;
 use super::shedding::Shedding;
 use super::spans::MessageSpans;
 use super::traces::Tracer;
@@ -49,6 +50,7 @@ pub(super) struct Core {
     /// How scarce the process's memory is.
     pub(super) memory: Arc<MemoryUse>,
     pub(super) shedding: Shedding,
+    pub(super) send_buffers: SendBuffers,
     /// The buffer into which all connections read. Removed while its bytes are processed.
     pub(super) scratch: Vec<u8>,
     /// Buffer for combining several matching subscriptions of one client.
@@ -203,6 +205,7 @@ impl Core {
             router: Router::default(),
             memory: config.memory,
             shedding: Shedding::default(),
+            send_buffers: SendBuffers::default(),
             scratch: vec![0; SCRATCH_BYTES],
             merge_buffer: Vec::new(),
             wheel: Wheel::default(),
@@ -352,6 +355,7 @@ impl Core {
             self.check_spans();
         }
         self.end_congestion();
+        self.follow_send_buffers();
         self.shed_connections();
         self.check_openings();
         self.retry_retained();

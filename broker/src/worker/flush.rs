@@ -258,6 +258,9 @@ impl Core {
         if failed {
             return self.lost(slot);
         }
+        if self.connections.counters.bytes_sent >= self.send_buffers.next_sample {
+            self.sample_send_buffer(slot);
+        }
         if self.leaves_too_much_unread(slot) {
             let words = "the client goes on sending, and does not read the answers";
             self.connections.counters.disconnected_slow_client += 1;

@@ -1,4 +1,5 @@
-//! Frees what connections hold while memory is scarce: unfinished packets and logins, topic aliases, unread output and waiting messages.
+//! Frees what connections hold while memory is scarce: unfinished packets and logins, topic aliases, unread output, send
+//! buffers and waiting messages.
 //!
 //! Refusing new work is not enough, since clients can keep all of this for as long as they like, and with it the refusals
 //! for everybody else.
@@ -52,7 +53,10 @@ impl Core {
         self.shedding = Shedding::default();
         let mut seen = Map::default();
         let all = self.connections.connections.iter();
-        let all = all.map(|(slot, connection)| (slot as u32, held_bytes(connection, &mut seen)));
+        let all = all.map(|(slot, connection)| {
+            let buffered_bytes = self.send_buffers.bytes((slot as u32, connection.generation));
+            (slot as u32, held_bytes(connection, &mut seen) + buffered_bytes)
+        });
         let mut holders: Vec<(u32, usize)> = all.filter(|(_, bytes)| *bytes >= HELD_BYTES_MIN).collect();
         holders.sort_unstable_by_key(|(slot, bytes)| (Reverse(*bytes), *slot));
         let share = (self.memory.limit_bytes() / 100 * HELD_MEMORY_PERCENT) as usize / self.peers.len().max(1);
@@ -67,6 +71,11 @@ impl Core {
     }
 
     fn shed(&mut self, slot: u32) {
+        if let Some(connection) = self.connections.connections.get(slot as usize)
+            && let Some(buffer) = connection.stream.send_buffer().filter(|buffer| buffer.bytes() >= HELD_BYTES_MIN)
+        {
+            buffer.discard_at_close();
+        }
         match self.connections.connections.get(slot as usize).map(|shed| &shed.state) {
             Some(State::Open(session)) => {
                 self.connections.counters.dropped_memory += session.waiting_acknowledged() as u64

@@ -285,10 +285,10 @@ fn a_pause_loses_nothing_and_a_bystander_does_not_wait_on_three_nodes() {
 }
 
 /// Connects without a [`Client`], which reads whole packets, and subscribes at QoS 1.
-fn raw_subscriber(address: SocketAddr, topic: &str) -> TcpStream {
+fn raw_subscriber(address: SocketAddr, client_id: &str, topic: &str) -> TcpStream {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
-    for packet in [Connect::clean(V3, "raw").bytes(), subscribe(V3, 1, &[], &[(topic, 1)])] {
+    for packet in [Connect::clean(V3, client_id).bytes(), subscribe(V3, 1, &[], &[(topic, 1)])] {
         stream.write_all(&packet).unwrap();
         assert!(stream.read(&mut [0; 5]).unwrap() >= 4);
     }
@@ -299,7 +299,7 @@ fn raw_subscriber(address: SocketAddr, topic: &str) -> TcpStream {
 #[test]
 fn a_reader_on_a_slow_line_makes_progress_by_its_bytes() {
     let (broker, address) = start("limits: { congestion_ms: 1000 }");
-    let mut reader = raw_subscriber(address, "large");
+    let mut reader = raw_subscriber(address, "raw", "large");
     let mut publisher = connected(address, &Connect::clean(V5, "publisher"));
     let large: Vec<u8> = (1..=7).flat_map(|id| publish(V5, 0x32, "large", id, &[], vec![0; 1_000_000])).collect();
     publisher.send(&large);
@@ -326,4 +326,33 @@ fn a_stuck_subscriber_with_a_full_socket_is_told_its_loss_when_it_reads_again() 
     std::thread::sleep(Duration::from_secs(1));
     let last = std::iter::from_fn(|| stuck.receive()).last().unwrap();
     assert_eq!((last.first, last.body[0]), (0xe0, 0x97));
+}
+
+/// Bytes that the kernel holds for the clients of a listener on IPv4.
+fn send_buffer_bytes(address: SocketAddr) -> u64 {
+    let (sockets, port) = (std::fs::read_to_string("/proc/net/tcp").unwrap(), format!(":{:04X}", address.port()));
+    let sockets = sockets.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
+    let own = sockets.filter(|fields| fields[1].ends_with(&port));
+    own.map(|fields| u64::from_str_radix(&fields[4][..8], 16).unwrap()).sum()
+}
+
+#[test]
+fn the_send_buffers_of_subscribers_that_do_not_read_are_limited_and_counted() {
+    const LIMIT: u64 = 200 << 20;
+    let (broker, address) = start(&format!("limits: {{ memory_bytes: {LIMIT}, congestion_ms: 1 }}"));
+    let stopped: Vec<TcpStream> = (0..40).map(|number| raw_subscriber(address, &number.to_string(), "much")).collect();
+    let mut publisher = connected(address, &Connect::clean(V5, "publisher"));
+    let payload = "x".repeat(16_000);
+    (0..300).for_each(|_| publisher.publishes(0, "much", &[], &payload));
+    let buffered = send_buffer_bytes(address);
+    assert!((LIMIT / 20..LIMIT / 5).contains(&buffered), "{} MiB in send buffers", buffered >> 20);
+    let beside_heap = || {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", broker.process_id())).unwrap();
+        let heap = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap();
+        let heap: u64 = heap.trim().strip_suffix(" kB").unwrap().parse().unwrap();
+        counted(&broker, "mqtt_broker_memory_bytes").saturating_sub(heap << 10)
+    };
+    broker.until("the buffers are counted", || beside_heap() > buffered / 4 * 3);
+    drop(stopped);
+    broker.until("they are no longer counted", || beside_heap() < buffered / 4);
 }

@@ -85,7 +85,7 @@ limits! {
     stall_ms: 1..=600_000;
     /// Batches of messages on their way from one worker to another. At the limit, publishers wait. Defaults to 64.
     peer_batches_max: 1..=65_536;
-    /// Memory of the whole broker process. From 70 % on, a user who has more than half of the persistent sessions gets no new
+    /// Memory of the whole broker process, with its socket buffers. From 70 % on, a user who has more than half of the persistent sessions gets no new
     /// ones and no further subscriptions in them (0x97). From 75 % on, SUBSCRIBE, publishes of 16 KiB and more, wills of 4 KiB and more, and publishes that would be
     /// queued or retained end the connection (0x89), and if unfinished packets and unread messages take more than 10 %, the clients that hold most
     /// are disconnected (0x97). From 90 % on, every CONNECT and PUBLISH is refused. 0 means the limit of the process's control

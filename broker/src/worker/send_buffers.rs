@@ -1,0 +1,75 @@
+//! Counts what the kernel holds in the send buffers of a worker's clients, and limits it once it takes much of the broker's memory.
+//!
+//! Asking about every socket would cost too much. So a worker asks after about every 128 KiB that it writes, about the socket at hand,
+//! and then follows that socket until its buffer is small again. The more a socket is sent, the sooner it is found.
+
+use std::collections::BTreeMap;
+
+use super::core::Core;
+use super::wheel::ConnectionKey;
+use crate::limits::{HELD_BYTES_MIN, HELD_MEMORY_PERCENT, SEND_BUFFERS_PER_TICK_MAX, UNSENT_BYTES_MAX};
+
+/// After a large write, the following flushes make up for the samples of so many bytes at most.
+const SAMPLE_LAG_BYTES_MAX: u64 = 16 << 20;
+
+/// The large send buffers of a worker.
+#[derive(Debug, Default)]
+pub(super) struct SendBuffers {
+    /// The number of bytes sent by this worker at which the next socket is asked.
+    pub(super) next_sample: u64,
+    large: BTreeMap<ConnectionKey, LargeBuffer>,
+    /// Where the next tick continues.
+    cursor: ConnectionKey,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct LargeBuffer {
+    bytes: usize,
+    /// [`UNSENT_BYTES_MAX`] is set on the socket.
+    is_limited: bool,
+}
+
+impl SendBuffers {
+    /// Size of a connection's buffer when it was last measured; 0 if it is small.
+    pub(super) fn bytes(&self, key: ConnectionKey) -> usize {
+        self.large.get(&key).map_or(0, |buffer| buffer.bytes)
+    }
+}
+
+impl Core {
+    /// Measures the buffer of the connection at `slot`, which was just written to.
+    #[cold]
+    pub(super) fn sample_send_buffer(&mut self, slot: u32) {
+        let oldest = self.connections.counters.bytes_sent.saturating_sub(SAMPLE_LAG_BYTES_MAX);
+        let last = self.send_buffers.next_sample.max(oldest);
+        // From 64 to 192 KiB. With equal steps, receivers of the same messages would always have the same one of them asked.
+        self.send_buffers.next_sample = last + (64 << 10) + (last.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 47);
+        self.measure_send_buffer((slot, self.id_of(slot).generation));
+    }
+
+    /// Called at every tick: measures the large buffers again, in turn if they are many.
+    pub(super) fn follow_send_buffers(&mut self) {
+        let SendBuffers { large, cursor, .. } = &mut self.send_buffers;
+        let mut keys = large.range(*cursor..).map(|(key, _)| *key);
+        let measured: Vec<ConnectionKey> = keys.by_ref().take(SEND_BUFFERS_PER_TICK_MAX).collect();
+        *cursor = keys.next().unwrap_or_default();
+        for key in measured {
+            self.measure_send_buffer(key);
+        }
+    }
+
+    fn measure_send_buffer(&mut self, key: ConnectionKey) {
+        let before = self.send_buffers.large.remove(&key).unwrap_or_default();
+        let mut bytes = 0;
+        if let Some(buffer) = self.connections.get(key).and_then(|connection| connection.stream.send_buffer()) {
+            bytes = Some(buffer.bytes()).filter(|bytes| *bytes >= HELD_BYTES_MIN).unwrap_or(0);
+            // While there is memory for it, a large buffer lets a client pause without losing messages of QoS 0.
+            let is_limited = bytes > 0 && self.memory.send_buffers_exceed(HELD_MEMORY_PERCENT);
+            if is_limited != before.is_limited {
+                buffer.limit_unsent(if is_limited { UNSENT_BYTES_MAX } else { 0 });
+            }
+            self.send_buffers.large.extend((bytes > 0).then_some((key, LargeBuffer { bytes, is_limited })));
+        }
+        self.memory.count_send_buffer(before.bytes, bytes);
+    }
+}
