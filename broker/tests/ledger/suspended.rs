@@ -22,7 +22,8 @@ fn identity(client_id: String, persistent: bool) -> Identity {
 }
 
 /// Suspends each node in turn. Meanwhile a client subscribes on another node and receives its SUBACK; then clients of
-/// the suspended node publish. What the node acknowledges afterwards must reach the subscriber.
+/// the suspended node publish. What the node acknowledges afterwards must reach the subscriber. A subscriber of the suspended node
+/// that has missed an acknowledged message must lose its connection.
 pub(crate) async fn a_node_that_stood_still_acknowledges_nothing_by_old_routes() -> Result<()> {
     let directory = tempfile::tempdir()?;
     let mut nodes = cluster::start(directory.path(), 3, &[])?;
@@ -46,6 +47,10 @@ async fn stand_still(round: usize, still: &Node, elsewhere: &Node) -> Result<()>
     for number in 0..PUBLISHERS {
         publishers.push(let_in(&still.dial(), &identity(format!("publisher-{round}-{number}"), false)).await?);
     }
+    let missed_topic = format!("missed/{round}");
+    let (mut frozen, mut frozen_events, _) = let_in(&still.dial(), &identity(format!("frozen-{round}"), false)).await?;
+    frozen.subscribe(1, QoS::AtLeastOnce, &[&missed_topic]).await?;
+    ensure!(frozen_events.next().await?.grants(), "no SUBACK");
     still.signal("STOP")?;
     tokio::time::sleep(STANDS_STILL).await;
     let persistent = round.is_multiple_of(2);
@@ -56,7 +61,12 @@ async fn stand_still(round: usize, still: &Node, elsewhere: &Node) -> Result<()>
     for (number, (sender, _, _)) in publishers.iter_mut().enumerate() {
         sender.publish(QoS::AtLeastOnce, false, 1, &topic, number.to_string().as_bytes()).await?;
     }
+    subscriber.publish(QoS::AtLeastOnce, false, 2, &missed_topic, b"missed").await?;
+    let answer = timeout(READY_TIMEOUT, delivered.next()).await.context("the others wait for the suspended node")??;
+    ensure!(matches!(answer, Event::PubAck { reason, .. } if !reason.is_error()), "{answer:?} for a publish");
     still.signal("CONT")?;
+    let told = timeout(ANSWERED_MAX, frozen_events.next()).await.context("a subscriber has missed a message unawares")?;
+    ensure!(matches!(told, Ok(Event::Disconnect { .. }) | Err(_)), "{told:?} for a subscriber that has missed a message");
     let mut acknowledged = 0;
     for (_, answers, _) in &mut publishers {
         let answer = timeout(ANSWERED_MAX, answers.next()).await.context("neither answered nor disconnected")?;
