@@ -118,6 +118,9 @@ pub const RECEIPTS_BYTES_MAX: usize = 8 << 20;
 /// `limits.waiting_bytes_max`): many publishers may send at one moment, and a member of a shared subscription leaves all its messages to the
 /// others. None while memory is scarce. At the limit, the client is disconnected: 0x97 Quota exceeded.
 pub const BACKLOG_RESERVE_BYTES: usize = 128 << 20;
+/// Bytes of one publisher for a client that pauses and uses that reserve. A publisher has so many only if it does not wait for its
+/// acknowledgements but connects again and again. At the limit, the client is disconnected before it has used up the reserve.
+pub const PAUSED_SHARE_BYTES_MAX: usize = 3 * RECEIPTS_BYTES_MAX;
 /// Bytes of messages of shared subscriptions that a worker keeps until one client acknowledges them. At the limit, further messages wait
 /// as if the client's Receive Maximum were reached.
 pub const LEASED_BYTES_MAX: usize = 16 << 20;

@@ -291,6 +291,11 @@ impl Session {
         }
     }
 
+    /// See [`Backlog::share_bytes`].
+    pub(crate) fn share_bytes(&self, publisher: &str) -> usize {
+        self.backlog.as_ref().map_or(0, |backlog| backlog.share_bytes(publisher))
+    }
+
     /// How much of its worker's reserve the waiting messages take.
     pub(crate) fn reserved_bytes(&self, bounds: BacklogBounds) -> usize {
         self.backlog.as_ref().map_or(0, |backlog| backlog.reserved_bytes(bounds))

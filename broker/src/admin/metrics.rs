@@ -131,7 +131,11 @@ impl Snapshot {
                 status.totals.retained_items as i64,
             ),
             ("retained_bytes", "Size of those retained messages in bytes", status.totals.retained_bytes as i64),
-            ("memory_bytes", "Memory of the process that no file backs, and its socket buffers", node.memory.used_bytes() as i64),
+            (
+                "memory_bytes",
+                "Memory of the process that no file backs, and its socket buffers",
+                node.memory.used_bytes() as i64,
+            ),
             (
                 "memory_limit_bytes",
                 "What limits.memory_bytes or the control group allows, or else what the machine has",

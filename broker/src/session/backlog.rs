@@ -203,6 +203,11 @@ impl Backlog {
         pacing.charge(&message.publisher, bytes, bounds, may_grow, held);
     }
 
+    /// Size of a publisher's waiting messages above QoS 0; 0 before the first [`Backlog::charge`].
+    pub(crate) fn share_bytes(&self, publisher: &str) -> usize {
+        self.pacing.as_ref().map_or(0, |pacing| pacing.share_bytes(publisher))
+    }
+
     /// Lets the publishers of all that waits have their acknowledgements.
     pub(crate) fn let_publishers_go(&mut self) {
         if let Some(pacing) = &mut self.pacing {

@@ -12,7 +12,7 @@ use crate::connection::{
     BufferPool, Congestion, Connection, Content, Form, Layouts, Pauses, Piece, State, packet_bytes,
 };
 use crate::identity::ConnectionId;
-use crate::limits::{BACKLOG_RESERVE_BYTES, BULK_READ_BYTES_MIN, ClientLimits};
+use crate::limits::{BACKLOG_RESERVE_BYTES, BULK_READ_BYTES_MIN, ClientLimits, PAUSED_SHARE_BYTES_MAX};
 use crate::message::{Message, MessageFields, QoS};
 use crate::router::Subscriber;
 use crate::session::{Admission, BacklogBounds, Held, Identifiers, Session, TakenList, Waiting};
@@ -322,13 +322,21 @@ impl Connections {
     /// half of the reserve.
     pub(super) fn charge(&mut self, slot: u32, message: &Message, awaits: AwaitsTaking, held: &OnceCell<Rc<Held>>) {
         let Some(connection) = self.connections.get_mut(slot as usize) else { return };
-        let Connection { state: State::Open(session), extras, .. } = &mut **connection else { return };
+        let Connection { state: State::Open(session), extras, generation, .. } = &mut **connection else { return };
+        let bounds = backlog_bounds(&self.limits);
         let pauses_from = |congestion: &Congestion| congestion.progress + ticks(self.limits.congestion_ms);
         let pauses = extras.congestion.as_ref().is_some_and(|congestion| self.tick >= pauses_from(congestion));
+        if pauses
+            && session.reserved_bytes(bounds) > 0
+            && session.share_bytes(&message.publisher) > PAUSED_SHARE_BYTES_MAX
+        {
+            self.overflowed.push((slot, *generation));
+            self.turn.ask();
+        }
         if !pauses || is_full(session, &self.limits) {
             let may_grow = pauses && self.reserve_bytes > BACKLOG_RESERVE_BYTES / 2;
             let held = || held.get_or_init(|| Held::new(awaits, self.taken.clone())).clone();
-            session.charge(message, backlog_bounds(&self.limits), may_grow, held);
+            session.charge(message, bounds, may_grow, held);
         }
     }
 

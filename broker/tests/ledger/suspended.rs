@@ -65,8 +65,12 @@ async fn stand_still(round: usize, still: &Node, elsewhere: &Node) -> Result<()>
     let answer = timeout(READY_TIMEOUT, delivered.next()).await.context("the others wait for the suspended node")??;
     ensure!(matches!(answer, Event::PubAck { reason, .. } if !reason.is_error()), "{answer:?} for a publish");
     still.signal("CONT")?;
-    let told = timeout(ANSWERED_MAX, frozen_events.next()).await.context("a subscriber has missed a message unawares")?;
-    ensure!(matches!(told, Ok(Event::Disconnect { .. }) | Err(_)), "{told:?} for a subscriber that has missed a message");
+    let told =
+        timeout(ANSWERED_MAX, frozen_events.next()).await.context("a subscriber has missed a message unawares")?;
+    ensure!(
+        matches!(told, Ok(Event::Disconnect { .. }) | Err(_)),
+        "{told:?} for a subscriber that has missed a message"
+    );
     let mut acknowledged = 0;
     for (_, answers, _) in &mut publishers {
         let answer = timeout(ANSWERED_MAX, answers.next()).await.context("neither answered nor disconnected")?;

@@ -111,6 +111,11 @@ impl Pacing {
         self.delayed.push_back(Delayed { due: self.owed, bytes: size.bytes, _held: held() });
     }
 
+    /// Size of a publisher's waiting messages.
+    pub(super) fn share_bytes(&self, publisher: &str) -> usize {
+        self.shares.get(publisher).map_or(0, |share| share.bytes as usize)
+    }
+
     /// Releases all acknowledgements.
     pub(super) fn release_all(&mut self) {
         self.delayed.clear();
