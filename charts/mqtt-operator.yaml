@@ -416,9 +416,8 @@ spec:
                     type: integer
                   congestionMs:
                     description: |-
-                      Time that QoS 0 publishers wait for a slow receiver before messages for it are dropped. A receiver of QoS 1 and 2 that takes
-                      nothing for so long while more than half of the limit waits is disconnected (0x97). With a persistent
-                      session it stays connected, and its publishers no longer wait for it. Defaults to 500.
+                      Time that QoS 0 publishers wait for a slow receiver before messages for it are dropped. If a receiver takes nothing for so
+                      long, QoS 1 and 2 publishers go on until its backlog is full. If set, it is also the default of the stall timeout. Defaults to 500.
                     format: int64
                     maximum: 600000.0
                     minimum: 1.0
@@ -476,7 +475,7 @@ spec:
                     type: integer
                   memoryBytes:
                     description: |-
-                      Memory of the whole broker process. From 70 % on, a user who has more than half of the persistent sessions gets no new
+                      Memory of the whole broker process, with its socket buffers. From 70 % on, a user who has more than half of the persistent sessions gets no new
                       ones and no further subscriptions in them (0x97). From 75 % on, SUBSCRIBE, publishes of 16 KiB and more, wills of 4 KiB and more, and publishes that would be
                       queued or retained end the connection (0x89), and if unfinished packets and unread messages take more than 10 %, the clients that hold most
                       are disconnected (0x97). From 90 % on, every CONNECT and PUBLISH is refused. 0 means the limit of the process's control
@@ -495,8 +494,9 @@ spec:
                     type: integer
                   overlappingMax:
                     description: |-
-                      Subscriptions of one session that could match the same message: filters count once if their wildcards are at the same
-                      levels, once for each group of a shared subscription, and once for every 16 levels if they have wildcards. Further ones are refused (0x97). Defaults to 64.
+                      Subscriptions of one session that could match the same message. Filters do not count together if they have their wildcards at
+                      the same levels and differ elsewhere, or if they differ before a first wildcard at the same level. A filter counts once for each
+                      group that shares it, and once for every 16 levels if it has wildcards. Further ones are refused (0x97). Defaults to 64.
                     format: int64
                     maximum: 10000.0
                     minimum: 1.0
@@ -518,6 +518,16 @@ spec:
                     minimum: 1.0
                     nullable: true
                     type: integer
+                  persistentTopicAliasesMax:
+                    description: |-
+                      Topic aliases that the client of a persistent session, or one that connects without Clean Start, may use. Some libraries repeat
+                      a PUBLISH after a reconnect with the alias of the old connection, and are disconnected for it again and again. If
+                      `topicAliasesMax` is set, that is the default. Defaults to 0.
+                    format: int64
+                    maximum: 65535.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
                   receiveMaximum:
                     description: |-
                       Unacknowledged QoS 1 and 2 publishes that a client may have at a time. A 5.0 client is told this as Receive Maximum and
@@ -525,6 +535,16 @@ spec:
                       exchange counts until its PUBCOMP. Defaults to 1024.
                     format: int64
                     maximum: 65535.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  stallMs:
+                    description: |-
+                      Stall timeout. A receiver of QoS 1 and 2 that takes nothing for so long while its backlog is full is disconnected (0x97); half
+                      full is enough if this is no longer than `congestionMs`. With a persistent session it stays connected, and its publishers no
+                      longer wait for it. Defaults to 30000.
+                    format: int64
+                    maximum: 600000.0
                     minimum: 1.0
                     nullable: true
                     type: integer
@@ -561,8 +581,9 @@ spec:
                   waitingItemsMax:
                     description: |-
                       Messages that wait for the client of a session that ends with its connection. At the limit, QoS 0 drops the oldest message.
-                      From half of the limit on, QoS 1 and 2 messages are acknowledged to their publishers only when the client has taken them. Beyond
-                      16 times the limit, the clients of a worker share a reserve of 128 MiB; when that is used up, the client is disconnected (0x97). Defaults to 1000.
+                      From half of the limit on, QoS 1 and 2 publishers that have about a quarter of the limit waiting are acknowledged at the client's
+                      pace; from 8 times the limit on, all are. Beyond 16 times the limit, the clients of a worker share a reserve of 128 MiB; when that
+                      is used up, the client is disconnected (0x97). Defaults to 1000.
                     format: int64
                     maximum: 10000000.0
                     minimum: 1.0

@@ -470,7 +470,7 @@ fn a_subscriber_may_pause_for_any_time_while_its_backlog_has_room() {
             let node = Node::with_limits(1, ClientLimits { in_flight_max: 20, stall_ms, ..ClientLimits::default() });
             let mut pausing = node.connect(0, Version::V5, "pausing").await;
             pausing.subscribe("a", Q1, 1).await;
-            let mut publisher = node.connect(0, Version::V5, "publisher").await;
+            let mut publisher = node.connect(0, Version::V3_1_1, "publisher").await;
             let begun = tokio::time::Instant::now();
             publish_each(&mut publisher, 1_000).await;
             assert!(begun.elapsed() < Duration::from_secs(2), "{:?}", begun.elapsed());
