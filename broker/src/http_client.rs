@@ -14,7 +14,7 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 
 use crate::pem;
 
@@ -61,14 +61,28 @@ impl HttpClient {
         bytes_max: usize,
         patience: Duration,
     ) -> Result<(StatusCode, Bytes)> {
-        let exchange = async {
-            let answer = self.0.request(request).await?;
-            let status = answer.status();
-            let body = Limited::new(answer.into_body(), bytes_max).collect().await;
-            let body = body.map_err(|error| anyhow::anyhow!("the answer is too large or cut short: {error}"))?;
-            Ok((status, body.to_bytes()))
-        };
-        timeout(patience, exchange).await.with_context(|| format!("no answer within {patience:?}"))?
+        let (status, body) = self.exchange(request, bytes_max, patience).await?;
+        Ok((status, body?))
+    }
+
+    /// Like [`HttpClient::send`], but returns the status even if the body cannot be read.
+    ///
+    /// # Errors
+    /// If no status arrives within `timeout`.
+    pub(crate) async fn exchange(
+        &self,
+        request: Request<Full<Bytes>>,
+        bytes_max: usize,
+        timeout: Duration,
+    ) -> Result<(StatusCode, Result<Bytes>)> {
+        let (deadline, late) = (Instant::now() + timeout, || format!("no answer within {timeout:?}"));
+        let answer = timeout_at(deadline, self.0.request(request)).await.with_context(late)??;
+        let status = answer.status();
+        let body = timeout_at(deadline, Limited::new(answer.into_body(), bytes_max).collect()).await;
+        let body = body
+            .with_context(late)
+            .and_then(|body| body.map_err(|error| anyhow::anyhow!("the answer is too large or cut short: {error}")));
+        Ok((status, body.map(|body| body.to_bytes())))
     }
 }
 

@@ -3,28 +3,28 @@
 //!
 //! Answers are remembered for a while, under a keyed hash of what was asked. Deliberately absent: which logins need an answer (`auth`).
 
+mod reply;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use arc_swap::ArcSwap;
 use aws_lc_rs::{hmac, rand};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http_body_util::Full;
-use hyper::{Request, StatusCode};
-use serde::Deserialize;
+use hyper::Request;
 use serde_json::json;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
-use crate::auth::{
-    Answer, AskLogin, Granted, Login, LoginServer, LoginServerSettings, Question, Verdict, client_network,
-};
+use self::reply::Reply;
+use crate::auth::{Answer, AskLogin, Login, LoginServer, LoginServerSettings, Question, Verdict, client_network};
 use crate::http_client::HttpClient;
 use crate::limits::{LOGIN_ANSWER_BYTES_MAX, LOGIN_ANSWERS_BYTES_MAX, LOGIN_QUESTIONS_MAX};
 use crate::log_rate::LogRate;
@@ -78,7 +78,7 @@ struct Shared {
     key: hmac::Key,
     known: Mutex<Known>,
     places: Mutex<Places>,
-    /// The last request has got no decision.
+    /// The last request has met an outage.
     is_failing: AtomicBool,
     log_rate: Mutex<LogRate>,
 }
@@ -102,58 +102,65 @@ impl Places {
     }
 }
 
-/// The server's answer.
-#[derive(Clone, Debug, Deserialize)]
-struct Decision {
-    allow: bool,
-    /// Another user name than the client has sent.
-    user: Option<String>,
-    /// What the client may do.
-    #[serde(default)]
-    rules: Vec<String>,
-    /// For how long; then the client is disconnected.
-    seconds: Option<u64>,
-}
-
 impl Shared {
     async fn decide(&self, question: &Question) -> Verdict {
         let tag = self.tag(question);
-        if let Some(login) = lock(&self.known).get(&tag, Some(self.settings.remembered)) {
+        if let Some(login) = lock(&self.known).get(&tag, self.settings.remembered) {
             return Verdict::Login(Box::new(login));
         }
         let network = question.address.map(client_network);
-        let asked = if lock(&self.places).take(network) {
-            let asked = self.request(question).await;
+        let reply = if lock(&self.places).take(network) {
+            let reply = self.ask(question).await;
             lock(&self.places).give_back(network);
-            self.is_failing.store(asked.is_err(), Ordering::Relaxed);
-            asked
+            self.is_failing.store(matches!(reply, Reply::Outage(_)), Ordering::Relaxed);
+            reply
         } else {
-            Err(anyhow::anyhow!("too many requests wait for an answer, of all clients or of this address"))
+            Reply::Outage(anyhow::anyhow!("too many requests wait for an answer, of all clients or of this address"))
         };
-        match asked {
-            Ok((Some(login), bytes)) => {
+        match reply {
+            Reply::Accepted { login, bytes } => {
                 lock(&self.known).put(tag, login.clone(), bytes);
                 Verdict::Login(Box::new(login))
             }
-            Ok((None, _)) => {
+            Reply::Refused(why) => {
                 lock(&self.known).forget(&tag);
-                Verdict::Wrong("the login server of auth.http refuses the client")
+                Verdict::Wrong(why)
             }
-            Err(error) => {
-                if let Some(left_out) = lock(&self.log_rate).admit(Instant::now()) {
-                    let (url, error) = (&self.settings.url, format!("{error:#}"));
-                    tracing::warn!(url, error, left_out, "the login server does not decide");
-                }
+            // It may have been meant as a refusal, so a later outage must not admit the client either.
+            Reply::Invalid(error) => {
+                self.warn(&error);
+                lock(&self.known).forget(&tag);
+                Verdict::Unavailable
+            }
+            Reply::Outage(error) => {
+                self.warn(&error);
                 // A client can take all places itself, so that alone is no failure of the server.
                 let allows_known = self.settings.allows_known && self.is_failing.load(Ordering::Relaxed);
-                let known = lock(&self.known).get(&tag, None).filter(|_| allows_known);
+                let known = lock(&self.known).get(&tag, self.settings.known_age_max).filter(|_| allows_known);
                 known.map_or(Verdict::Unavailable, |login| Verdict::Login(Box::new(login)))
             }
         }
     }
 
-    /// Asks the server; also returns the size of its answer.
-    async fn request(&self, question: &Question) -> Result<(Option<Login>, usize)> {
+    fn warn(&self, error: &anyhow::Error) {
+        if let Some(left_out) = lock(&self.log_rate).admit(Instant::now()) {
+            let (url, error) = (&self.settings.url, format!("{error:#}"));
+            tracing::warn!(url, error, left_out, "the login server does not decide");
+        }
+    }
+
+    async fn ask(&self, question: &Question) -> Reply {
+        let request = match self.request(question) {
+            Ok(request) => request,
+            Err(error) => return Reply::Invalid(error),
+        };
+        match self.client.load_full().exchange(request, LOGIN_ANSWER_BYTES_MAX, self.settings.patience).await {
+            Ok((status, body)) => Reply::read(status, body, &question.user),
+            Err(error) => Reply::Outage(error),
+        }
+    }
+
+    fn request(&self, question: &Question) -> Result<Request<Full<Bytes>>> {
         let mut body = json!({
             "user": question.user, "client_id": question.client_id,
             "address": question.address.map(|address| address.to_canonical().to_string()),
@@ -167,25 +174,7 @@ impl Shared {
         if let Some(token) = self.token()? {
             request = request.header("authorization", format!("Bearer {token}"));
         }
-        let request = request.body(Full::new(Bytes::from(body.to_string())))?;
-        let (status, answer) =
-            self.client.load_full().send(request, LOGIN_ANSWER_BYTES_MAX, self.settings.patience).await?;
-        if status != StatusCode::OK {
-            bail!("the answer is {status}; to refuse a client, answer 200 with {{\"allow\": false}}");
-        }
-        let decision: Decision = serde_json::from_slice(&answer).context("the answer")?;
-        if !decision.allow {
-            return Ok((None, answer.len()));
-        }
-        let rules: Vec<&str> = decision.rules.iter().map(String::as_str).collect();
-        let granted = Granted::parse(&rules).context("the answer has an invalid rule; write such as \"read a/#\"")?;
-        let login = Login {
-            user: decision.user.as_deref().unwrap_or(&question.user).into(),
-            valid_for: decision.seconds.map_or(Duration::MAX, Duration::from_secs),
-            granted: Some(Arc::new(granted)),
-            issuer: None,
-        };
-        Ok((Some(login), answer.len()))
+        Ok(request.body(Full::new(Bytes::from(body.to_string())))?)
     }
 
     /// The token for the server, which may have changed.
@@ -194,9 +183,12 @@ impl Shared {
         Ok(self.settings.token_file.as_ref().map(read).transpose()?.map(|token| token.trim().to_owned()))
     }
 
+    /// Covers everything that the server is told, since its answer may depend on any of it.
     fn tag(&self, question: &Question) -> Tag {
         let mut context = hmac::Context::with_key(&self.key);
-        for part in [question.user.as_bytes(), question.client_id.as_bytes(), &question.password] {
+        let Question { user, client_id, address, password } = question;
+        let address = address.map(|address| address.to_canonical().to_string()).unwrap_or_default();
+        for part in [user.as_bytes(), client_id.as_bytes(), address.as_bytes(), password] {
             context.update(&(part.len() as u64).to_be_bytes());
             context.update(part);
         }
@@ -227,11 +219,11 @@ const ENTRY_BYTES: usize = 256;
 
 impl Known {
     /// The login, if it is not older than this. What the server has limited is over when it is.
-    fn get(&self, tag: &Tag, age_max: Option<Duration>) -> Option<Login> {
+    fn get(&self, tag: &Tag, age_max: Duration) -> Option<Login> {
         let known = self.answers.get(tag)?;
         let age = known.since.elapsed();
         let valid_for = known.login.valid_for.checked_sub(age).filter(|left| !left.is_zero())?;
-        (age_max.is_none_or(|max| age < max)).then(|| Login { valid_for, ..known.login.clone() })
+        (age < age_max).then(|| Login { valid_for, ..known.login.clone() })
     }
 
     fn put(&mut self, tag: Tag, login: Login, bytes: usize) {
@@ -281,14 +273,14 @@ mod tests {
             issuer: None,
         };
         let mut known = Known::default();
-        let minute = Some(Duration::from_secs(60));
+        let minute = Duration::from_secs(60);
         known.put([1; 32], login("ann", 100), 10);
         assert_eq!(known.get(&[1; 32], minute).unwrap().valid_for, Duration::from_secs(100));
         tokio::time::advance(Duration::from_secs(70)).await;
         assert!(known.get(&[1; 32], minute).is_none());
-        assert_eq!(known.get(&[1; 32], None).unwrap().valid_for, Duration::from_secs(30));
+        assert_eq!(known.get(&[1; 32], Duration::MAX).unwrap().valid_for, Duration::from_secs(30));
         tokio::time::advance(Duration::from_secs(40)).await;
-        assert!(known.get(&[1; 32], None).is_none(), "the server has limited it");
+        assert!(known.get(&[1; 32], Duration::MAX).is_none(), "the server has limited it");
 
         // The same client again and again takes one place.
         (0..1000).for_each(|_| known.put([2; 32], login("bob", 100), 10));
@@ -301,8 +293,8 @@ mod tests {
         for number in 0..10_u8 {
             known.put([number; 32], login("cat", 100), LOGIN_ANSWERS_BYTES_MAX / 4);
         }
-        assert!(known.bytes <= LOGIN_ANSWERS_BYTES_MAX && known.get(&[9; 32], None).is_some());
-        assert!(known.get(&[0; 32], None).is_none());
+        assert!(known.bytes <= LOGIN_ANSWERS_BYTES_MAX && known.get(&[9; 32], Duration::MAX).is_some());
+        assert!(known.get(&[0; 32], Duration::MAX).is_none());
         (0..=255).for_each(|number| known.forget(&[number; 32]));
         assert_eq!(known.bytes, 0);
     }

@@ -19,10 +19,12 @@ pub struct LoginServerSettings {
     pub token_file: Option<PathBuf>,
     /// How long an answer may take.
     pub patience: Duration,
-    /// How long an answer is valid for the same client with the same password.
+    /// How long an answer is valid for the same client with the same password and address.
     pub remembered: Duration,
     /// While the server does not answer, accept clients that it has accepted before.
     pub allows_known: bool,
+    /// For how long after the server has last accepted it a client counts as known.
+    pub known_age_max: Duration,
 }
 
 /// A login to decide about.

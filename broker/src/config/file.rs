@@ -294,16 +294,21 @@ pub struct LoginServer {
     /// Range: 100 to 10000.
     /// Reload: yes.
     pub timeout_ms: Option<u64>,
-    /// How long an answer is valid for the same client with the same password. 0: ask each time.
+    /// How long an answer is valid for the same client with the same password and address. 0: ask each time.
     /// Default: `60`.
     /// Range: 0 to 3600.
     /// Reload: yes.
     pub cache_seconds: Option<u64>,
-    /// What happens while the server does not answer: `refuse` tells clients to try again later; `allow_known` accepts those that it has
-    /// accepted before with the same password, on the same node.
+    /// What happens during an outage of the server (no answer, or status 408, 429 or 5xx): `refuse` tells clients to try again later;
+    /// `allow_known` accepts those that it has accepted before with the same password and address, on the same node.
     /// Default: `refuse`.
     /// Reload: yes.
     pub without_answer: Option<String>,
+    /// For how long after the server has last accepted a client `allow_known` admits it.
+    /// Default: `86400`.
+    /// Range: 1 to 31536000.
+    /// Reload: yes.
+    pub known_seconds: Option<u64>,
 }
 
 /// The section `log`.

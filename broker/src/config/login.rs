@@ -15,6 +15,8 @@ const TIMEOUT_MS_MIN: u64 = 100;
 const TIMEOUT_MS_MAX: u64 = 10_000;
 const CACHE_SECONDS_DEFAULT: u64 = 60;
 const CACHE_SECONDS_MAX: u64 = 3_600;
+const KNOWN_SECONDS_DEFAULT: u64 = 86_400;
+const KNOWN_SECONDS_MAX: u64 = 365 * 86_400;
 
 pub(super) fn issuers(all: Vec<file::Jwt>) -> Result<Vec<IssuerSettings>, ConfigError> {
     let mut issuers: Vec<IssuerSettings> = Vec::new();
@@ -101,6 +103,11 @@ pub(super) fn server(file: file::LoginServer) -> Result<LoginServerSettings, Con
         let remedy = format!("choose from 0 to {CACHE_SECONDS_MAX}");
         return Err(ConfigError::value("auth.http.cache_seconds", cache_seconds, &remedy));
     }
+    let known_seconds = file.known_seconds.unwrap_or(KNOWN_SECONDS_DEFAULT);
+    if !(1..=KNOWN_SECONDS_MAX).contains(&known_seconds) {
+        let remedy = format!("choose from 1 to {KNOWN_SECONDS_MAX}");
+        return Err(ConfigError::value("auth.http.known_seconds", known_seconds, &remedy));
+    }
     let allows_known = match file.without_answer.as_deref() {
         None | Some("refuse") => false,
         Some("allow_known") => true,
@@ -119,6 +126,7 @@ pub(super) fn server(file: file::LoginServer) -> Result<LoginServerSettings, Con
         patience: Duration::from_millis(timeout_ms),
         remembered: Duration::from_secs(cache_seconds),
         allows_known,
+        known_age_max: Duration::from_secs(known_seconds),
     })
 }
 

@@ -20,6 +20,8 @@ struct Server {
     /// Takes requests and does not answer.
     hangs: AtomicBool,
     last: Mutex<Value>,
+    /// The status and the body of all answers, if it does not decide by itself.
+    fixed: Mutex<Option<(u16, String)>>,
 }
 
 impl Server {
@@ -51,12 +53,17 @@ impl Server {
                     false => json!({"allow": false}),
                 };
                 *shared.last.lock().unwrap() = asked;
-                let (answer, length) = (answer.to_string(), answer.to_string().len());
-                let head = format!("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n");
+                let (status, answer) = shared.fixed.lock().unwrap().clone().unwrap_or((200, answer.to_string()));
+                let length = answer.len();
+                let head = format!("HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n");
                 let _ = write!(stream, "{head}{answer}");
             }
         });
         server
+    }
+
+    fn answers(&self, status: u16, body: &str) {
+        *self.fixed.lock().unwrap() = Some((status, body.to_owned()));
     }
 
     fn asked(&self) -> u32 {
@@ -106,4 +113,78 @@ fn a_server_decides_once_for_each_login_and_holds_nobody_up_when_it_is_dead() {
     assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
     unknown.refused(0x88, 3);
     known.accepted();
+}
+
+const ALLOW: &str = r#"{"allow":true,"rules":["readwrite #"]}"#;
+
+/// A server, and a broker with these further settings of `auth.http` and of its listener.
+fn start(http: &str, listener: &str) -> (Arc<Server>, Broker, SocketAddr) {
+    let (address, web) = (free_address(), free_address());
+    let server = Server::start(web);
+    let config = format!(
+        "auth: {{ http: {{ url: \"http://{web}/\", timeout_ms: 10000, without_answer: allow_known, {http} }} }}\n\
+         listeners: [{{ url: \"mqtt://{address}\", {listener} }}]"
+    );
+    (server, Broker::start(tempfile::tempdir().unwrap(), &config), address)
+}
+
+#[test]
+fn only_an_outage_admits_a_known_client_and_never_after_a_refusal() {
+    let (server, _broker, address) = start("cache_seconds: 0", "");
+    let large_page = "x".repeat(20_000);
+    let answers = [
+        (200, r#"{"allow":false,"rules":null}"#, 0x86),
+        (403, r#"{"allow":false}"#, 0x86),
+        (401, "", 0x86),
+        (404, "", 0x86),
+        (403, large_page.as_str(), 0x86),
+        (200, large_page.as_str(), 0x88),
+        (200, r#"{"result":"deny"}"#, 0x88),
+        (302, "", 0x88),
+    ];
+    for (number, (status, body, reason)) in answers.into_iter().enumerate() {
+        let attempt = |status, body| {
+            server.answers(status, body);
+            login(address, &format!("client-{number}"), &format!("user-{number}"), "right").next().body[1]
+        };
+        let reasons = [attempt(200, ALLOW), attempt(503, ""), attempt(status, body), attempt(503, "")];
+        assert_eq!(reasons, [0, 0, reason, 0x88], "answer {number}, with status {status}");
+    }
+}
+
+#[test]
+fn a_client_is_known_for_a_limited_time() {
+    let (server, broker, address) = start("cache_seconds: 0, known_seconds: 1", "");
+    login(address, "door", "ann", "right").accepted();
+    server.answers(503, "");
+    broker.until("the login is too old", || login(address, "door", "ann", "right").next().body[1] == 0x88);
+}
+
+#[test]
+fn an_answer_is_valid_for_one_address() {
+    let (server, _broker, address) =
+        start("cache_seconds: 600", "proxy_protocol: true, proxy_protocol_from: [127.0.0.1]");
+    let attempt = |source: &str| {
+        let mut client = Client::dial(address, V5);
+        client.send(format!("PROXY TCP4 {source} 127.0.0.1 40000 1883\r\n").as_bytes());
+        let (user, password) = (Some(b"ann".to_vec()), Some(b"right".to_vec()));
+        client.send(&Connect { user, password, ..Connect::clean(V5, "door") }.bytes());
+        client.next().body[1]
+    };
+    assert_eq!(attempt("192.0.2.1"), 0);
+    server.answers(403, "");
+    assert_eq!([attempt("192.0.2.2"), attempt("192.0.2.1")], [0x86, 0]);
+    server.answers(503, "");
+    assert_eq!(attempt("192.0.2.3"), 0x88);
+}
+
+#[test]
+fn zero_values_in_an_answer_leave_each_client_its_user_and_its_session() {
+    let (server, _broker, address) = start("cache_seconds: 0", "");
+    server.answers(200, r#"{"allow":true,"user":"","rules":null,"seconds":0}"#);
+    let mut ann = login(address, "door", "ann", "right");
+    ann.accepted();
+    login(address, "door", "bob", "right").refused(0x87, 5);
+    login(address, "nameless", "", "right").refused(0x86, 4);
+    ann.nothing();
 }

@@ -115,15 +115,20 @@ pub struct LoginServer {
     #[schemars(range(min = 100, max = 10000))]
     pub timeout_ms: Option<i32>,
 
-    /// How many seconds an answer is valid for the same client with the same password. 0: the server is asked each time. Defaults to 60.
+    /// How many seconds an answer is valid for the same client with the same password and address. 0: the server is asked each time. Defaults to 60.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 3600))]
     pub cache_seconds: Option<i32>,
 
     /// What happens while the server does not answer: `Refuse` tells clients to try again later, `AllowKnown` accepts those that the same
-    /// broker has accepted before with the same password. Defaults to `Refuse`.
+    /// broker has accepted before with the same password and address. Defaults to `Refuse`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub without_answer: Option<WithoutAnswer>,
+
+    /// For how many seconds after the server has last accepted a client `AllowKnown` admits it. Defaults to 86400.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 31_536_000))]
+    pub known_seconds: Option<i32>,
 }
 
 /// What happens while the server does not answer.

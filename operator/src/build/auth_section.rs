@@ -76,7 +76,7 @@ fn issuer(given: &Jwt) -> Value {
 }
 
 fn server(given: &LoginServer) -> Value {
-    let LoginServer { url, ca_secret, token_secret, timeout_ms, cache_seconds, without_answer } = given;
+    let LoginServer { url, ca_secret, token_secret, timeout_ms, cache_seconds, without_answer, known_seconds } = given;
     let without_answer = without_answer.map(|what| match what {
         WithoutAnswer::Refuse => json!("refuse"),
         WithoutAnswer::AllowKnown => json!("allow_known"),
@@ -88,6 +88,7 @@ fn server(given: &LoginServer) -> Value {
         ("timeout_ms", timeout_ms.map(|time| json!(time))),
         ("cache_seconds", cache_seconds.map(|seconds| json!(seconds))),
         ("without_answer", without_answer),
+        ("known_seconds", known_seconds.map(|seconds| json!(seconds))),
     ]))
 }
 
@@ -112,7 +113,8 @@ mod tests {
         let spec = "{auth: {
             jwt: [{issuer: 'https://a/', audience: [mqtt], jwksSecret: {name: keys}, algorithms: [EdDSA], rulesClaim: mqtt},
                   {issuer: b, audience: [mqtt], jwksUrl: 'https://b/keys', caSecret: {name: b, key: root}, refreshSeconds: 60}],
-            http: {url: 'https://accounts/', tokenSecret: {name: accounts}, cacheSeconds: 0, withoutAnswer: AllowKnown}}}";
+            http: {url: 'https://accounts/', tokenSecret: {name: accounts}, cacheSeconds: 0, withoutAnswer: AllowKnown,
+                   knownSeconds: 600}}}";
         let built = Draft::of(spec).build();
         let config: Value = serde_yaml::from_str(config_text(&built.config_map).unwrap()).unwrap();
         let expected = json!({
@@ -124,7 +126,7 @@ mod tests {
                  "jwks_ca_file": "/etc/mqtt-broker/secrets/b/root"},
             ],
             "http": {"url": "https://accounts/", "token_file": "/etc/mqtt-broker/secrets/accounts/token",
-                     "cache_seconds": 0, "without_answer": "allow_known"},
+                     "cache_seconds": 0, "without_answer": "allow_known", "known_seconds": 600},
         });
         assert_eq!(config["auth"], expected);
         let set = serde_yaml::to_string(&built.stateful_set).unwrap();
