@@ -7,6 +7,7 @@
 mod acl;
 mod authenticate;
 mod checking;
+mod lines;
 mod passwords;
 mod scram;
 mod server;
@@ -17,10 +18,11 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
-pub use acl::{Acl, AclError, Client, Granted};
+pub use acl::{Acl, AclError, AclMode, Client, Grant, Granted};
 pub use authenticate::{AuthResult, Claim, exchange};
 pub(crate) use checking::client_network;
 pub use checking::{Checked, PasswordChecker, Verdict};
+pub use lines::Warning;
 pub use passwords::{PasswordError, Passwords, Proofs, Verifier, hash_password};
 pub use scram::{Exchange, METHOD as SCRAM_METHOD, ScramError, ScramVerifier};
 pub use server::{Answer, AskLogin, LoginServer, LoginServerSettings, Question};
@@ -30,6 +32,9 @@ use crate::identity::Principal;
 use crate::limits::ClientLimits;
 use crate::rate::LimitedUsers;
 use crate::shared_subscription::Strategy;
+
+/// Why a subscription is refused although the client may read some of its topics.
+pub(crate) const PARTLY_READABLE: &str = "the client may read only a part of the filter; a shared subscription, or any with auth.acl_mode: strict, needs all of it";
 
 /// The rules for clients. Replaced as a whole when files change.
 #[derive(Debug, Default)]
@@ -86,7 +91,7 @@ impl Policy {
         open && self.acl.as_ref().is_none_or(|acl| acl.may_publish(client, topic))
     }
 
-    /// Whether a client may subscribe to a filter (without `$share` and group).
+    /// Whether a client may have a subscription.
     pub fn may_subscribe(&self, client: Client<'_>, filter: &str) -> bool {
         self.acl.as_ref().is_none_or(|acl| acl.may_subscribe(client, filter))
     }
@@ -96,6 +101,9 @@ impl Policy {
         let rule = self.acl.as_ref().and_then(|acl| acl.denied_by(client, asked, subscribes));
         match rule {
             Some(filter) => format!("denied by the rule `deny {filter}`"),
+            None if subscribes && self.acl.as_ref().is_some_and(|acl| acl.may_receive_part(client, asked)) => {
+                format!("denied: {PARTLY_READABLE}")
+            }
             None if !subscribes && is_reserved(asked) => "denied: $SYS is the broker's own".to_owned(),
             None => format!("denied: no rule of {} allows it", client.user.unwrap_or("anonymous clients")),
         }

@@ -20,7 +20,7 @@ pub use file::CertificateFiles;
 pub use listen::{ClientCertificates, Listen, ListenTls, Network, TlsVersion, UserFrom};
 use rustls_pki_types::ServerName;
 
-use crate::auth::{ClientIdRule, IssuerSettings, LoginServerSettings};
+use crate::auth::{AclMode, ClientIdRule, IssuerSettings, LoginServerSettings};
 use crate::cli::Run;
 use crate::limits::{self, ClientLimits};
 use crate::log_format::LogFormat;
@@ -73,6 +73,8 @@ pub struct Config {
     pub password_file: Option<PathBuf>,
     /// The access control list.
     pub acl_file: Option<PathBuf>,
+    /// How access rules are interpreted.
+    pub acl_mode: AclMode,
     /// Which client ids a user may have.
     pub client_id: ClientIdRule,
     /// Whose signed tokens are accepted as passwords.
@@ -247,6 +249,7 @@ impl Config {
             jwt,
             login_server,
             acl_file: run.acl_file.clone().or(auth.acl_file),
+            acl_mode: auth.acl_mode.unwrap_or_default(),
             log_format: file.log.as_ref().map(|log| log.format).unwrap_or_default(),
             log_filter: log_filter(file.log.and_then(|log| log.filter))?,
             sys_interval_seconds: interval(

@@ -12,7 +12,7 @@ use std::task::Waker;
 
 use tokio::sync::oneshot;
 
-use crate::auth::{Client, Exchange, Login, Verdict};
+use crate::auth::{Acl, Client, Exchange, Login, Verdict};
 use crate::client_log::Happened;
 use crate::identity::{ClientId, Map, Principal};
 use crate::listener::{ConnectionInfo, ConnectionPermit};
@@ -72,6 +72,8 @@ const _: () = assert!(size_of::<Connection>() <= 160);
 pub(crate) struct Extras {
     /// The topic of the last PUBLISH and whether it was allowed; only with an access control list.
     pub verdict: Option<(String, bool)>,
+    /// The rules that each message for the client must pass; only if it may read just a part of a subscription.
+    pub read_rules: Option<Arc<Acl>>,
     /// The result of enhanced authentication (AUTH).
     pub authentication: Option<Box<Authentication>>,
     /// The publishers that wait for this connection, if it is slow.
@@ -100,6 +102,7 @@ pub(crate) struct Token {
 impl EmptyValue for Extras {
     const EMPTY: &'static Self = &Extras {
         verdict: None,
+        read_rules: None,
         authentication: None,
         congestion: None,
         denied: None,
@@ -287,6 +290,13 @@ impl Connection {
     pub(crate) fn client<'a>(&'a self, client_id: &'a str) -> Client<'a> {
         let granted = self.extras.token.as_ref().and_then(|token| token.login.granted.as_deref());
         Client { user: self.user.as_deref(), client_id, granted }
+    }
+
+    /// Whether the client may get a message that matches one of its subscriptions.
+    #[inline]
+    pub(crate) fn may_read(&self, topic: &str) -> bool {
+        let Some(acl) = &self.extras.read_rules else { return true };
+        matches!(&self.state, State::Open(session) if acl.may_receive(self.client(&session.params.client_id), topic))
     }
 
     /// The session, if it has one.

@@ -335,7 +335,7 @@ fn policy(config: &Config) -> Result<Policy> {
         passwords: passwords.map(crate::reload::read_passwords).transpose().context("auth.password_file")?,
         issuers: crate::reload::issuers(&config.jwt).context("auth.jwt")?,
         server: config.login_server.clone().map(login_server::connect).transpose().context("auth.http")?,
-        acl: acl.or_else(|| crate::reload::acl_of_logins(config)),
+        acl: crate::reload::acl_in_force(config, acl),
         limits: config.limits.clone(),
         strategy: config.shared_subscriptions,
         client_id: config.client_id.clone(),

@@ -23,7 +23,7 @@ use serde::Serialize;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::auth::{Acl, Issuer, IssuerSettings, KeySet, KeySource, Passwords, Policy};
+use crate::auth::{Acl, Issuer, IssuerSettings, KeySet, KeySource, Passwords, Policy, Warning};
 use crate::cli::Run;
 use crate::config::{Admin, Config, Listen, ListenTls};
 use crate::limits::{ClientLimits, TOKEN_KEYS_BYTES_MAX};
@@ -34,6 +34,9 @@ use crate::storage::Place;
 /// Interval at which files are checked. A changed file is read when it looks the same twice, so that a file is not read
 /// while it is being written.
 const LOOK: Duration = Duration::from_secs(1);
+
+/// Warnings about the lines of one file that are logged.
+const WARNINGS_MAX: usize = 20;
 
 /// The tokens that `/api` requires; `None`: no token.
 #[derive(Debug, Default)]
@@ -225,7 +228,7 @@ impl Reloader {
             policy.server = server.as_ref().ok().cloned().or(before.server.clone());
             report.note("auth.http".to_owned(), server);
         }
-        policy.acl = policy.acl.or_else(|| acl_of_logins(&self.config));
+        policy.acl = acl_in_force(&self.config, policy.acl);
         self.policy.send_replace(Arc::new(policy));
         if let Some(admin) = &self.config.admin {
             let files = [
@@ -255,6 +258,7 @@ impl Reloader {
             listeners,
             password_file,
             acl_file,
+            acl_mode,
             client_id,
             jwt,
             login_server,
@@ -328,6 +332,10 @@ impl Reloader {
             old.login_server = login_server;
         }
         old.acl_file = acl_file;
+        if acl_mode != old.acl_mode {
+            old.acl_mode = acl_mode;
+            report.reloaded.push("auth.acl_mode".to_owned());
+        }
         if same_admin {
             old.admin = admin;
         }
@@ -433,7 +441,18 @@ pub fn read_passwords(path: &Path) -> Result<Arc<Passwords>> {
 /// If the file cannot be read or is invalid; the error names it.
 pub fn read_acl(path: &Path) -> Result<Arc<Acl>> {
     let text = text::read(path)?;
-    Ok(Arc::new(Acl::parse(&text).with_context(|| path.display().to_string())?))
+    let acl = Acl::parse(&text).with_context(|| path.display().to_string())?;
+    log_warnings(path, acl.warnings());
+    Ok(Arc::new(acl))
+}
+
+fn log_warnings(path: &Path, warnings: &[Warning]) {
+    for warning in warnings.iter().take(WARNINGS_MAX) {
+        tracing::warn!("{}: {warning}", path.display());
+    }
+    if warnings.len() > WARNINGS_MAX {
+        tracing::warn!("{}: {} more lines have warnings", path.display(), warnings.len() - WARNINGS_MAX);
+    }
 }
 
 /// The issuers of tokens, with the keys that are in files.
@@ -451,10 +470,12 @@ pub(crate) fn issuers(all: &[IssuerSettings]) -> Result<Arc<[Arc<Issuer>]>> {
     all.iter().map(issuer).collect()
 }
 
-/// If tokens or the login server have rules, then what no rule allows is denied, also without an access control list.
-pub(crate) fn acl_of_logins(config: &Config) -> Option<Arc<Acl>> {
+/// The list that was read, in the configured mode. If tokens or the login server have rules, then what no rule allows is denied, also
+/// without a file.
+pub(crate) fn acl_in_force(config: &Config, read: Option<Arc<Acl>>) -> Option<Arc<Acl>> {
     let tokens_have_rules = config.jwt.iter().any(|settings| settings.rules_claim.is_some());
-    (tokens_have_rules || config.login_server.is_some()).then(Arc::default)
+    let acl = read.or_else(|| (tokens_have_rules || config.login_server.is_some()).then(Arc::default))?;
+    Some(Arc::new(Arc::unwrap_or_clone(acl).with_mode(config.acl_mode)))
 }
 
 /// Reads the public keys of an issuer.

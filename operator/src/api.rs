@@ -15,7 +15,7 @@ mod status;
 mod storage;
 mod user;
 
-pub use access::{AclsSecret, Auth, PasswordsSecret, ServiceAccounts};
+pub use access::{AclMode, AclsSecret, Auth, PasswordsSecret, ServiceAccounts};
 pub use availability::DisruptionBudget;
 pub use behaviour::{Limits, Log, LogFormat, Overflow, QueueClass, Queues, ShardLimits, SharedSubscriptions, Strategy};
 pub use issuer::IssuerRef;

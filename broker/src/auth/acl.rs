@@ -12,13 +12,19 @@
 //! limit messages_per_second 100         # or bytes_per_second, connections; on each node
 //! ```
 //!
-//! The rules of a client are those of its user, those of its client id, and all patterns. A `deny` rule takes precedence over
-//! all others; topics without a rule are denied. A subscription must be allowed as a whole: one rule must cover everything
-//! that it can match, and no `deny` rule may overlap it.
+//! The rules of a client are those of its user, those of its client id, those of its login, and all patterns. Topics without a
+//! rule are denied, and a `deny` rule takes precedence over all others, with the one exception that [`AclMode`] describes.
 
-use std::borrow::Cow;
+mod file;
+mod rule;
+
 use std::collections::BTreeMap;
 
+use serde::Deserialize;
+
+use self::rule::{Access, Rule};
+use super::lines::Warning;
+use crate::protocol::parse_filter;
 use crate::rate::UserLimits;
 
 /// An error in an access control list.
@@ -55,120 +61,104 @@ impl Granted {
     }
 }
 
+/// How the rules are interpreted, wherever they come from.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AclMode {
+    /// A subscription is granted if the client may read some of its topics, and each message is checked. A user's own rules decide
+    /// before `pattern deny`.
+    #[default]
+    Mosquitto,
+    /// A subscription is granted if the client may read all of its topics. Every `deny` takes precedence.
+    Strict,
+}
+
+/// What a client gets of a subscription.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Grant {
+    /// The subscription is refused.
+    Nothing,
+    /// Each message has to pass [`Acl::may_receive`].
+    Part,
+    /// The client may read every topic that the filter matches.
+    All,
+}
+
 /// The rules of an access control list.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Acl {
+    mode: AclMode,
     patterns: Vec<Rule>,
     anonymous: Vec<Rule>,
     users: BTreeMap<Box<str>, Vec<Rule>>,
     clients: BTreeMap<Box<str>, Vec<Rule>>,
     limits: BTreeMap<Box<str>, UserLimits>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Rule {
-    access: Access,
-    filter: Box<str>,
-    /// The rule contains `%u` or `%c`.
-    substitutes: bool,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Access {
-    Read,
-    Write,
-    ReadWrite,
-    Deny,
-}
-
-enum Heading {
-    Anonymous,
-    User(Box<str>),
-    Client(Box<str>),
+    warnings: Vec<Warning>,
 }
 
 impl Acl {
-    /// Parses an access control list.
-    ///
-    /// # Errors
-    /// The first invalid line.
-    pub fn parse(text: &str) -> Result<Acl, AclError> {
-        let mut acl = Acl::default();
-        let mut heading = Heading::Anonymous;
-        for (index, line) in text.lines().enumerate() {
-            let line = line.trim();
-            if line.is_empty() || line.starts_with('#') {
-                continue;
-            }
-            let refuse = |what: String| AclError { line: index + 1, what };
-            let (word, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
-            let rest = rest.trim();
-            match word {
-                "user" | "client" if rest.is_empty() => return Err(refuse(format!("{word}: write a name after it"))),
-                "user" => {
-                    // A user without rules is known, too.
-                    acl.users.entry(rest.into()).or_default();
-                    heading = Heading::User(rest.into());
-                }
-                "client" => heading = Heading::Client(rest.into()),
-                "topic" | "pattern" => {
-                    let rule = Rule::parse(rest, word == "pattern").map_err(refuse)?;
-                    match &heading {
-                        _ if word == "pattern" => acl.patterns.push(rule),
-                        Heading::Anonymous => acl.anonymous.push(rule),
-                        Heading::User(user) => acl.users.entry(user.clone()).or_default().push(rule),
-                        Heading::Client(client) => acl.clients.entry(client.clone()).or_default().push(rule),
-                    }
-                }
-                "limit" => match &heading {
-                    Heading::User(user) => {
-                        set_limit(acl.limits.entry(user.clone()).or_default(), rest).ok_or_else(|| {
-                            let what =
-                                "write `limit messages_per_second|bytes_per_second|connections NUMBER`, from 1 on";
-                            refuse(what.to_owned())
-                        })?;
-                    }
-                    _ => return Err(refuse("a limit stands below a heading `user NAME`".to_owned())),
-                },
-                // The error never quotes the line: this may be the wrong file, with secrets in it.
-                _ => return Err(refuse("begin a line with user, client, topic, pattern or limit".to_owned())),
-            }
-        }
-        Ok(acl)
+    /// The same rules in another mode.
+    pub fn with_mode(self, mode: AclMode) -> Acl {
+        Acl { mode, ..self }
+    }
+
+    /// Lines of the file that probably do not do what their author expects.
+    pub fn warnings(&self) -> &[Warning] {
+        &self.warnings
     }
 
     /// Whether a client may publish to a topic.
     pub fn may_publish(&self, client: Client<'_>, topic: &str) -> bool {
-        let mut allowed = false;
-        for rule in self.rules_of(client) {
-            if rule.access == Access::Read || !rule.covers(client, topic) {
-                continue;
-            }
-            if rule.access == Access::Deny {
-                return false;
-            }
-            allowed = true;
-        }
-        allowed
+        self.allows(client, Access::Write, topic, |deny| deny.covers(client, topic))
     }
 
-    /// Whether a client may get a message that was published to a topic.
+    /// Whether a client may get a message that was published to a topic, or every message that matches a filter.
     pub fn may_receive(&self, client: Client<'_>, topic: &str) -> bool {
-        self.may_subscribe(client, topic)
+        self.allows(client, Access::Read, topic, |deny| deny.overlaps(client, topic))
     }
 
-    /// Whether a client may subscribe to a filter (without `$share` and group).
-    pub fn may_subscribe(&self, client: Client<'_>, filter: &str) -> bool {
-        let mut allowed = false;
-        for rule in self.rules_of(client) {
-            match rule.access {
-                Access::Write => {}
-                Access::Deny if rule.overlaps(client, filter) => return false,
-                Access::Deny => {}
-                Access::Read | Access::ReadWrite => allowed = allowed || rule.covers(client, filter),
+    /// Whether a client may have a subscription.
+    pub fn may_subscribe(&self, client: Client<'_>, subscription: &str) -> bool {
+        self.grant(client, subscription) != Grant::Nothing
+    }
+
+    /// What a client gets of a subscription, which may be a shared one.
+    pub fn grant(&self, client: Client<'_>, subscription: &str) -> Grant {
+        let parsed = parse_filter(subscription);
+        let filter = parsed.map_or(subscription, |parsed| parsed.filter);
+        if self.may_receive(client, filter) {
+            return Grant::All;
+        }
+        // The node that chooses a member does not know its user, so the group would lose the messages that this one may not read.
+        let is_shared = parsed.is_some_and(|parsed| parsed.share.is_some());
+        if self.mode == AclMode::Mosquitto && !is_shared && self.may_receive_part(client, filter) {
+            return Grant::Part;
+        }
+        Grant::Nothing
+    }
+
+    /// Whether a client may read some of the topics that a filter matches.
+    pub fn may_receive_part(&self, client: Client<'_>, filter: &str) -> bool {
+        let readable = self.rules_of(client).filter(|rule| rule.access.allows(Access::Read));
+        let mut parts = readable.filter_map(|rule| rule.intersection(client, filter));
+        parts.any(|part| self.allows(client, Access::Read, &part, |deny| deny.covers(client, &part)))
+    }
+
+    /// Whether one rule allows all of `asked`, and no `deny` rule that takes precedence `applies`.
+    fn allows(&self, client: Client<'_>, wanted: Access, asked: &str, applies: impl Fn(&Rule) -> bool) -> bool {
+        let allows = |rule: &Rule| rule.access.allows(wanted) && rule.covers(client, asked);
+        let denies = |rule: &Rule| rule.access == Access::Deny && applies(rule);
+        let of_user = self.rules_of_user(client);
+        let of_connection = self.rules_of_connection(client);
+        if of_user.iter().chain(of_connection.clone()).any(denies) {
+            return false;
+        }
+        match of_user.iter().any(allows) {
+            true if self.mode == AclMode::Mosquitto => true,
+            by_user => {
+                (by_user || of_connection.chain(&self.patterns).any(allows)) && !self.patterns.iter().any(denies)
             }
         }
-        allowed
     }
 
     /// The filter of the rule that denies a topic or a subscription, if one does.
@@ -196,121 +186,20 @@ impl Acl {
     }
 
     fn rules_of<'a>(&'a self, client: Client<'a>) -> impl Iterator<Item = &'a Rule> {
-        let of_user = match client.user {
-            None => Some(&self.anonymous),
-            Some(user) => self.users.get(user),
-        };
-        let of_client = self.clients.get(client.client_id);
-        let granted = client.granted.into_iter().flat_map(|granted| &granted.0);
-        of_user.into_iter().chain(of_client).flatten().chain(&self.patterns).chain(granted)
-    }
-}
-
-/// Sets the limit of a line; `None` if there is no such limit.
-fn set_limit(limits: &mut UserLimits, text: &str) -> Option<()> {
-    let (name, number) = text.split_once(char::is_whitespace)?;
-    let limit = match name {
-        "messages_per_second" => &mut limits.rate.messages_per_second,
-        "bytes_per_second" => &mut limits.rate.bytes_per_second,
-        "connections" => &mut limits.connections,
-        _ => return None,
-    };
-    *limit = Some(number.trim().parse::<u64>().ok().filter(|number| *number > 0)?);
-    Some(())
-}
-
-impl Rule {
-    fn parse(text: &str, is_pattern: bool) -> Result<Rule, String> {
-        let (access, filter) = match text.split_once(char::is_whitespace) {
-            Some(("read", filter)) => (Access::Read, filter),
-            Some(("write", filter)) => (Access::Write, filter),
-            Some(("readwrite", filter)) => (Access::ReadWrite, filter),
-            Some(("deny", filter)) => (Access::Deny, filter),
-            // As in Mosquitto. A misspelt `deny` must not allow anything.
-            Some(_) => {
-                let what =
-                    "no access stands there: write read, write, readwrite or deny; also before a topic with spaces";
-                return Err(what.to_owned());
-            }
-            None => (Access::ReadWrite, text),
-        };
-        let filter = filter.trim();
-        if crate::protocol::parse_filter(filter).is_none_or(|parsed| parsed.share.is_some()) {
-            return Err("no topic filter stands there: write `topic read|write|readwrite|deny FILTER`".to_owned());
-        }
-        let substitutes = is_pattern && (filter.contains("%u") || filter.contains("%c"));
-        Ok(Rule { access, filter: filter.into(), substitutes })
+        self.rules_of_user(client).iter().chain(self.rules_of_connection(client)).chain(&self.patterns)
     }
 
-    /// The rule's filter for this client. `None` if the rule does not apply: an anonymous client has no `%u`, and a name with `/` or a
-    /// wildcard must not be allowed more than its level. It is denied more.
-    fn filter_for(&self, client: Client<'_>) -> Option<Cow<'_, str>> {
-        if !self.substitutes {
-            return Some(Cow::Borrowed(&self.filter));
-        }
-        let fits = |name: &str| self.access == Access::Deny || !(name.is_empty() || name.contains(['/', '+', '#']));
-        if self.filter.contains("%u") && !client.user.is_some_and(fits)
-            || self.filter.contains("%c") && !fits(client.client_id)
-        {
-            return None;
-        }
-        // Piece by piece, so that a client id with `%u` in it is not replaced again.
-        let mut filter = String::with_capacity(2 * self.filter.len());
-        let mut rest = &*self.filter;
-        while let Some((before, after)) = rest.split_once('%') {
-            let (text, after) = match after.split_at_checked(1) {
-                Some(("u", after)) => (client.user.unwrap_or_default(), after),
-                Some(("c", after)) => (client.client_id, after),
-                _ => ("%", after),
-            };
-            filter.extend([before, text]);
-            rest = after;
-        }
-        filter.push_str(rest);
-        Some(Cow::Owned(filter))
-    }
-
-    /// Whether this rule covers everything that `asked` (a topic or a filter) matches.
-    fn covers(&self, client: Client<'_>, asked: &str) -> bool {
-        let Some(filter) = self.filter_for(client) else { return false };
-        let (mut rule, mut levels) = (filter.split('/'), asked.split('/'));
-        let mut is_first = true;
-        loop {
-            let (own, asked) = (rule.next(), levels.next());
-            // [MQTT-4.7.2-1]
-            let reserved = is_first && asked.is_some_and(|level| level.starts_with('$'));
-            is_first = false;
-            match (own, asked) {
-                (Some("#"), _) => return !reserved,
-                (None, None) => return true,
-                (None, _) | (_, None) | (_, Some("#")) => return false,
-                (Some("+"), Some(_)) if !reserved => {}
-                (Some(own), Some(asked)) if own == asked && own != "+" => {}
-                _ => return false,
-            }
+    fn rules_of_user(&self, client: Client<'_>) -> &[Rule] {
+        match client.user {
+            None => &self.anonymous,
+            Some(user) => self.users.get(user).map(Vec::as_slice).unwrap_or_default(),
         }
     }
 
-    /// Whether there is a topic that both filters match.
-    fn overlaps(&self, client: Client<'_>, asked: &str) -> bool {
-        let Some(filter) = self.filter_for(client) else { return false };
-        let (mut rule, mut levels) = (filter.split('/'), asked.split('/'));
-        let mut is_first = true;
-        loop {
-            let (own, asked) = (rule.next(), levels.next());
-            let is_reserved = |level: Option<&str>| is_first && level.is_some_and(|level| level.starts_with('$'));
-            match (own, asked) {
-                (Some("#"), asked) => return !is_reserved(asked),
-                (own, Some("#")) => return !is_reserved(own),
-                (None, None) => return true,
-                (None, _) | (_, None) => return false,
-                (Some("+"), asked) if !is_reserved(asked) => {}
-                (own, Some("+")) if !is_reserved(own) => {}
-                (own, asked) if own == asked => {}
-                _ => return false,
-            }
-            is_first = false;
-        }
+    /// The rules of the client id and of the login. Mosquitto has neither, and neither overrides `pattern deny`.
+    fn rules_of_connection<'a>(&'a self, client: Client<'a>) -> impl Iterator<Item = &'a Rule> + Clone {
+        let granted = client.granted.map(|granted| &granted.0);
+        self.clients.get(client.client_id).into_iter().chain(granted).flatten()
     }
 }
 
@@ -371,22 +260,68 @@ pattern read to-%c
         ] {
             assert_eq!(acl.may_publish(who, topic), allowed, "{who:?} {topic}");
         }
-        for (who, filter, allowed) in [
-            (ann, "home/+", false),
-            (ann, "home/door/#", true),
-            (ann, "home/#", false),
-            (ann, "home/+/door", false),
-            (ann, "#", false),
-            (ann, "$SYS/broker/uptime", true),
-            (ann, "to-x", true),
-            (ann, "to-+", false),
-            (client("", "x"), "news/#", true),
-            (client("", "x"), "news/+/x", true),
-            (client("", "x"), "+/x", false),
-            (client("bob", "gate-7"), "gates/7", false),
+        let strict = acl.clone().with_mode(AclMode::Strict);
+        for (who, filter, grant) in [
+            (ann, "home/+", Grant::Part),
+            (ann, "home/door/#", Grant::All),
+            (ann, "home/#", Grant::Part),
+            (ann, "home/+/door", Grant::Part),
+            (ann, "home/safe/+", Grant::Nothing),
+            (ann, "+/safe", Grant::Nothing),
+            (ann, "#", Grant::Part),
+            (ann, "$share/g/home/door/#", Grant::All),
+            (ann, "$share/g/home/#", Grant::Nothing),
+            (ann, "$SYS/broker/uptime", Grant::All),
+            (ann, "to-x", Grant::All),
+            (ann, "to-+", Grant::Nothing),
+            (client("", "x"), "news/#", Grant::All),
+            (client("", "x"), "news/+/x", Grant::All),
+            (client("", "x"), "+/x", Grant::Part),
+            (client("", "x"), "$SYS/#", Grant::Nothing),
+            (client("bob", "gate-7"), "gates/7", Grant::Nothing),
+            (client("bob", "gate-7"), "gates/#", Grant::Nothing),
         ] {
-            assert_eq!(acl.may_subscribe(who, filter), allowed, "{who:?} {filter}");
+            assert_eq!(acl.grant(who, filter), grant, "{who:?} {filter}");
+            assert_eq!(strict.may_subscribe(who, filter), grant == Grant::All, "{who:?} {filter}");
         }
+    }
+
+    #[test]
+    fn only_the_rules_of_a_user_decide_before_a_deny_pattern() {
+        let acl = Acl::parse("user admin\ntopic #\nclient gate\ntopic #\npattern of/%u\npattern deny #").unwrap();
+        assert_eq!(acl.warnings().iter().map(|warning| warning.line).collect::<Vec<_>>(), [6]);
+        let (everything, but_a) = (Granted::parse(&["#"]), Granted::parse(&["deny a"]));
+        let admin = client("admin", "x");
+        assert!(acl.may_publish(admin, "a") && acl.grant(admin, "#") == Grant::All);
+        let bob = client("bob", "x");
+        for (who, topic) in [
+            (bob, "of/bob"),
+            (client("bob", "gate"), "a"),
+            (Client { granted: everything.as_ref(), ..bob }, "a"),
+            (Client { granted: but_a.as_ref(), ..admin }, "a"),
+        ] {
+            assert!(!acl.may_publish(who, topic) && !acl.may_subscribe(who, topic), "{who:?}");
+        }
+        assert!(!acl.may_subscribe(bob, "#"));
+        let strict = acl.with_mode(AclMode::Strict);
+        assert!(!strict.may_publish(admin, "a") && !strict.may_receive(admin, "a"));
+    }
+
+    #[test]
+    fn a_line_that_is_not_what_it_seems_gets_a_warning() {
+        for (line, words) in [
+            ("topic read $share/g/a", "without $share/GROUP/"),
+            ("pattern $share/#", "without $share/GROUP/"),
+            ("user ann\u{a0}lee", "U+00A0"),
+            ("topic deny a\u{200b}", "U+200B"),
+            ("user ann # the owner", "comment"),
+        ] {
+            let acl = Acl::parse(&format!("# first\rtopic a\r{line}\r")).unwrap();
+            let [warning] = acl.warnings() else { panic!("{line}: {:?}", acl.warnings()) };
+            assert!(warning.line == 3 && warning.what.contains(words), "{warning}");
+            assert!(acl.may_subscribe(client("", "x"), "$share/g/a"), "{line}");
+        }
+        assert_eq!(Acl::parse(FILE).unwrap().warnings(), []);
     }
 
     #[test]
@@ -418,6 +353,9 @@ pattern read to-%c
             ("s3cret a", 1, "begin a line with"),
             ("topic read s3cret/#/b", 1, "no topic filter"),
             ("topic", 1, "filter"),
+            ("topic read s3cret-#", 1, "alone"),
+            ("topic read s3cret/# # all of it", 1, "comment"),
+            ("topic s3cret # one", 1, "comment"),
             ("topic dney s3cret/#", 1, "no access"),
             ("limit connections 1", 1, "heading"),
             ("user ann\nlimit s3cret 1", 2, "connections"),
@@ -438,16 +376,24 @@ pattern read to-%c
             }
         }
 
-        /// Whatever a client may subscribe to, it gets no message from a topic that a rule denies.
+        /// No readable topic is lost to a refusal, and no denied one is covered by a subscription whose messages are not checked.
         #[test]
-        fn a_granted_filter_matches_nothing_denied(
-            allow in "[ab+]/[ab+]|[ab+]/#|#", deny in "[ab+]/[ab+]|[ab+]/#|[ab]", filter in "[ab+]/[ab+]|[ab+]/#|#|[ab]", topic in "[ab]/[ab]|[ab]",
+        fn a_grant_agrees_with_the_topics_that_may_be_read(
+            text in "((topic|pattern) (read|write|deny) (([ab+]|\\$s)(/[ab+]){0,2}(/#)?|#)\n){1,5}",
+            filter in "([ab+]|\\$s)(/[ab+]){0,2}(/#)?|#",
         ) {
-            let acl = Acl::parse(&format!("topic {allow}\ntopic deny {deny}")).unwrap();
-            let anyone = client("", "x");
+            let (acl, anyone) = (Acl::parse(&text).unwrap(), client("", "x"));
             let wanted = Rule::parse(&filter, false).unwrap();
-            if acl.may_subscribe(anyone, &filter) && wanted.covers(anyone, &topic) {
-                prop_assert!(acl.may_publish(anyone, &topic));
+            let mut topics = ["a", "b", "c", "$s"].map(String::from).to_vec();
+            for parent in 0..4 + 12 + 36 {
+                topics.extend(["a", "b", "c"].map(|level| format!("{}/{level}", topics[parent])));
+            }
+            topics.retain(|topic| wanted.covers(anyone, topic));
+            let readable = topics.iter().filter(|topic| acl.may_receive(anyone, topic)).count();
+            match acl.grant(anyone, &filter) {
+                Grant::Nothing => prop_assert_eq!(readable, 0),
+                Grant::Part => {}
+                Grant::All => prop_assert_eq!(readable, topics.len()),
             }
         }
     }

@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use serde::Deserialize;
 
 use super::error::ConfigError;
+use crate::auth::AclMode;
 use crate::limits::ClientLimits;
 use crate::log_format::LogFormat;
 use crate::shard::{Overflow, QueueClass, ShardLimits};
@@ -204,6 +205,12 @@ pub struct Auth {
     /// Default: none; every client may publish and subscribe to every topic.
     /// Reload: yes.
     pub acl_file: Option<PathBuf>,
+    /// How the rules of `acl_file`, of tokens and of `http` apply. `mosquitto`: a subscription is granted if the client may read some of its
+    /// topics, and gets only those; a user's own rules decide before `pattern deny`. `strict`: the client must be allowed to read all of
+    /// them, and every `deny` takes precedence.
+    /// Default: `mosquitto`.
+    /// Reload: yes.
+    pub acl_mode: Option<AclMode>,
     /// Issuers of signed tokens (JSON Web Tokens, OpenID Connect) that clients may send as their password.
     pub jwt: Option<Vec<Jwt>>,
     /// HTTP server that decides about logins that neither the password file nor a token decides.

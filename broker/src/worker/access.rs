@@ -10,7 +10,8 @@ use super::events::Who;
 use super::lifetime::Ending;
 use super::wheel::{ConnectionKey, ticks};
 use crate::auth::{
-    AuthResult, Claim, Exchange, Login, Policy, SCRAM_METHOD, ScramError, TOKEN_METHOD, Verdict, exchange, is_reserved,
+    AuthResult, Claim, Exchange, Grant, Login, PARTLY_READABLE, Policy, SCRAM_METHOD, ScramError, TOKEN_METHOD,
+    Verdict, exchange, is_reserved,
 };
 use crate::client_log::Happened;
 use crate::cluster_messages::ToCluster;
@@ -358,10 +359,10 @@ impl Core {
                 let now = self.wheel.now();
                 self.look_at_later(key, now + 1);
                 let policy = self.policy.clone();
-                match self.connections.get(key) {
-                    Some(connection) if has_lost_subscription(&policy, connection) => LOST_SUBSCRIPTION,
-                    _ => return self.send_auth(slot, TOKEN_METHOD, ReasonCode::SUCCESS, None),
+                if self.connections.get(key).is_none_or(|connection| keeps_subscriptions(&policy, connection)) {
+                    return self.send_auth(slot, TOKEN_METHOD, ReasonCode::SUCCESS, None);
                 }
+                LOST_SUBSCRIPTION
             }
             Verdict::Unavailable => {
                 let why = ReasonCode::SERVER_BUSY.with_reason("the token could not be checked; connect again");
@@ -411,21 +412,38 @@ impl Core {
         allowed
     }
 
-    /// Whether the client of a session may subscribe to a filter (without `$share` and group).
-    pub(super) fn may_subscribe(&mut self, key: ConnectionKey, filter: &str) -> bool {
-        if self.policy.acl.is_none() {
-            return true;
-        }
-        let session = self.connections.get(key).and_then(|connection| connection.session());
-        let Some(client_id) = session.map(|session| session.params.client_id.clone()) else { return false };
-        self.may_subscribe_as(key, &client_id, filter)
+    /// What the client of a session would get of a subscription.
+    pub(super) fn grant(&mut self, key: ConnectionKey, subscription: &str) -> Grant {
+        let Some(acl) = &self.policy.acl else { return Grant::All };
+        let Some(connection) = self.connections.get(key) else { return Grant::Nothing };
+        let State::Open(session) = &connection.state else { return Grant::Nothing };
+        acl.grant(connection.client(&session.params.client_id), subscription)
     }
 
-    /// Whether the client, under this client id, may have a subscription.
-    pub(super) fn may_subscribe_as(&mut self, key: ConnectionKey, client_id: &str, filter: &str) -> bool {
-        let filter = parse_filter(filter).map_or(filter, |parsed| parsed.filter);
-        let connection = self.connections.get(key);
-        connection.is_some_and(|connection| self.policy.may_subscribe(connection.client(client_id), filter))
+    /// Whether the client of a session may have a subscription. If it may read only a part of it, each of its messages is checked from
+    /// now on; no subscription may be routed without this call.
+    pub(super) fn authorize_subscription(&mut self, key: ConnectionKey, subscription: &str) -> bool {
+        let grant = self.grant(key, subscription);
+        if grant == Grant::Part
+            && let Some(connection) = self.connections.get(key)
+        {
+            connection.extras.read_rules.clone_from(&self.policy.acl);
+        }
+        grant != Grant::Nothing
+    }
+
+    /// Counts and logs a refused subscription.
+    pub(super) fn deny_subscription(&mut self, key: ConnectionKey, subscription: &str) {
+        self.connections.counters.subscriptions_denied += 1;
+        let filter = parse_filter(subscription).map_or(subscription, |parsed| parsed.filter);
+        let mut words = "";
+        if let (Some(acl), Some(connection)) = (&self.policy.acl, self.connections.get(key))
+            && let State::Open(session) = &connection.state
+            && acl.may_receive_part(connection.client(&session.params.client_id), filter)
+        {
+            words = PARTLY_READABLE;
+        }
+        self.log_denied(key, Happened::SubscribeDenied, ReasonCode::NOT_AUTHORIZED.with_reason(words), subscription);
     }
 
     /// Removes subscriptions of a stored session that its client may no longer have.
@@ -470,10 +488,10 @@ impl Core {
                 }
                 will_topic = extras.will_topic.clone();
             }
+            let denied = !keeps_subscriptions(&policy, connection);
             let State::Open(session) = &connection.state else { continue };
             let gone = has_lost_user(&policy, connection);
             let client = connection.client(&session.params.client_id);
-            let denied = has_lost_subscription(&policy, connection);
             // The node that publishes the will may not have loaded the new rules yet.
             let may_publish_will = will_topic.is_none_or(|topic| policy.may_publish(client, &topic));
             if gone {
@@ -496,14 +514,28 @@ pub(super) fn has_lost_user(policy: &Policy, connection: &Connection) -> bool {
     !policy.knows(&connection.principal()) || token.is_some_and(|token| !policy.accepts(&token.login))
 }
 
-/// Whether the rules no longer allow one of a client's subscriptions, or a message that waits from one that has ended.
-fn has_lost_subscription(policy: &Policy, connection: &Connection) -> bool {
-    let (Some(acl), State::Open(session)) = (&policy.acl, &connection.state) else { return false };
-    let client = connection.client(&session.params.client_id);
-    let is_denied =
-        |filter: &str| !acl.may_subscribe(client, parse_filter(filter).map_or(filter, |parsed| parsed.filter));
-    session.subscriptions.iter().any(|subscription| is_denied(&subscription.filter))
-        || session.held_messages().any(|message| !acl.may_receive(client, &message.topic))
+/// Applies changed rules to the subscriptions of a client. False if they no longer allow one of them, or a message that waits; then the
+/// connection must be closed.
+fn keeps_subscriptions(policy: &Policy, connection: &mut Connection) -> bool {
+    let mut read_rules = None;
+    if let (Some(acl), State::Open(session)) = (&policy.acl, &connection.state) {
+        let client = connection.client(&session.params.client_id);
+        for subscription in session.subscriptions.iter() {
+            match acl.grant(client, &subscription.filter) {
+                Grant::Nothing => return false,
+                Grant::Part => read_rules = Some(acl),
+                Grant::All => {}
+            }
+        }
+        if session.held_messages().any(|message| !acl.may_receive(client, &message.topic))
+        {
+            return false;
+        }
+    }
+    if read_rules.is_some() || connection.extras.read_rules.is_some() {
+        connection.extras.read_rules = read_rules.cloned();
+    }
+    true
 }
 
 /// How a client has proven who it is.

@@ -19,7 +19,7 @@ use crate::connection::{Connection, Content, Form, Pauses, Piece, State, packet_
 use crate::faults::{self, Bug};
 use crate::identity::{ClientId, ConnectionId, Principal};
 use crate::limits::{COMMANDS_WORK_MAX, CUT_OFF_MS};
-use crate::message::Message;
+use crate::message::{Message, QoS};
 use crate::protocol::{PacketType, ReasonCode, Version};
 use crate::shard::{Delivery, Evicted, Outcome, Refusal};
 
@@ -371,6 +371,7 @@ impl Core {
         let State::Open(session) = &mut connection.state else {
             return;
         };
+        let mut for_other_members = Vec::new();
         for delivery in deliveries {
             let packet_id = Delivery::packet_id(delivery.seq);
             if delivery.received {
@@ -389,14 +390,18 @@ impl Core {
                 session.give_up(packet_id);
                 continue;
             }
-            // The current rules decide, since they may have changed and the subscription may have ended since the
-            // message was queued.
+            // A shard queues all that matches, whatever the client may read. And the rules may have changed, and the subscription may have
+            // ended, since then.
             if let Some(acl) = &acl {
                 let (user, granted) = (user.as_deref(), granted.as_deref());
                 let client = Client { user, client_id: &session.params.client_id, granted };
                 if !acl.may_receive(client, message.topic) {
-                    self.connections.counters.dropped_not_authorized += 1;
+                    self.connections.counters.deliveries_denied += 1;
                     session.give_up(packet_id);
+                    // [MQTT-4.8.2-5]: a QoS 2 message that may have been sent goes to no other member.
+                    if !(plain || delivery.dup && delivery.qos == QoS::ExactlyOnce) {
+                        for_other_members.push(delivery.message.decode());
+                    }
                     continue;
                 }
             }
@@ -439,6 +444,9 @@ impl Core {
             }
         }
         self.connections.mark_dirty(slot);
+        for message in for_other_members {
+            self.pass_on(message);
+        }
     }
 
     /// A new leader asks what was sent to a client. The client's acknowledgements are sent to the leader first.

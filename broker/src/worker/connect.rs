@@ -246,7 +246,7 @@ impl Core {
         while self.work() <= ends {
             let Some(subscription) = restoring.subscriptions.next() else { break };
             self.connections.work += filter_work(&subscription.filter);
-            if !self.may_subscribe_as(key, &client_id, &subscription.filter) {
+            if !self.authorize_subscription(key, &subscription.filter) {
                 denied.push(subscription);
                 continue;
             }

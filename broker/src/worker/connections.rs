@@ -200,6 +200,10 @@ impl Connections {
         let Some(connection) = self.connections.get_mut(slot as usize) else {
             return false;
         };
+        if !connection.may_read(source.content.topic) {
+            self.counters.deliveries_denied += 1;
+            return false;
+        }
         let State::Open(session) = &mut connection.state else {
             return false;
         };

@@ -87,6 +87,8 @@ counters! {
     dropped_without_member,
     /// Subscriptions that the access control list refused.
     subscriptions_denied,
+    /// Messages that matched a subscription and were not sent, because its client may not read their topic.
+    deliveries_denied,
     /// CONNECT was not accepted within `connect_ms`.
     refused_connect_ms,
     /// A packet was larger than `packet_bytes_max`.

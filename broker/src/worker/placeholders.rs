@@ -54,7 +54,10 @@ impl Core {
             None => merge_buffer.extend(router.find(&placeholder.topic).local().flatten()),
         }
         connections.work += merge_buffer.len() as u64;
-        merge_buffer.retain(|subscriber| connections.is_slow(subscriber));
+        let may_read = |slot: u32| {
+            connections.connections.get(slot as usize).is_some_and(|connection| connection.may_read(&placeholder.topic))
+        };
+        merge_buffer.retain(|subscriber| connections.is_slow(subscriber) && may_read(subscriber.slot));
         merge_buffer.sort_by_key(|subscriber| subscriber.slot);
         merge_buffer.dedup_by_key(|subscriber| subscriber.slot);
         let held = OnceCell::new();

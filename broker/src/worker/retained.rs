@@ -131,6 +131,11 @@ impl Core {
                 self.connections.counters.dropped_not_authorized += 1;
                 continue;
             }
+            // Here already, so that it takes no room in a queue.
+            if self.connections.get(key).is_some_and(|connection| !connection.may_read(&message.topic)) {
+                self.connections.counters.deliveries_denied += 1;
+                continue;
+            }
             if persistent && message.qos.min(reading.options.qos) > QoS::AtMostOnce {
                 // A separate copy, whatever has reached the client before.
                 queued.push(Message::new(MessageFields { serial: 0, ..message.into_fields() }));

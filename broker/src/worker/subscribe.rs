@@ -342,11 +342,11 @@ impl Core {
     }
 
     fn permit_filter(&mut self, key: ConnectionKey, filter: &str, request: &mut Request) -> Result<(), ReasonCode> {
-        let parsed = parse_filter(filter).filter(|_| filter.len() <= FILTER_BYTES_MAX);
-        let parsed = parsed.ok_or(ReasonCode::TOPIC_FILTER_INVALID)?;
-        if !self.may_subscribe(key, parsed.filter) {
-            self.connections.counters.subscriptions_denied += 1;
-            self.log_denied(key, Happened::SubscribeDenied, ReasonCode::NOT_AUTHORIZED.into(), filter);
+        if filter.len() > FILTER_BYTES_MAX || parse_filter(filter).is_none() {
+            return Err(ReasonCode::TOPIC_FILTER_INVALID);
+        }
+        if !self.authorize_subscription(key, filter) {
+            self.deny_subscription(key, filter);
             return Err(ReasonCode::NOT_AUTHORIZED);
         }
         let limits = &self.connections.limits;

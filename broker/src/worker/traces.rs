@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::core::Core;
 use super::counters::Counters;
 use super::wheel::ConnectionKey;
-use crate::auth::Client;
+use crate::auth::{Client, Grant};
 use crate::client_log::{Trace, Way};
 use crate::cluster_messages::{RouteOwner, ToWorker};
 use crate::connection::State;
@@ -218,8 +218,11 @@ impl Core {
             }
             Packet::Subscribe(subscribe) => {
                 let each = subscribe.filters.iter().take(TRACE_NAMES_MAX).map(|(filter, options)| {
-                    let allowed = self.may_subscribe(key, parse_filter(filter).map_or(filter, |parsed| parsed.filter));
-                    let why = if allowed { String::new() } else { format!(": {}", self.why_denied(key, filter, true)) };
+                    let why = match self.grant(key, filter) {
+                        Grant::All => String::new(),
+                        Grant::Part => ": only the topics that the client may read".to_owned(),
+                        Grant::Nothing => format!(": {}", self.why_denied(key, filter, true)),
+                    };
                     format!("{filter} at QoS {}{why}", options.qos as u8)
                 });
                 ("SUBSCRIBE", each.collect::<Vec<_>>().join("; "))

@@ -15,5 +15,6 @@ mod refusals;
 mod stopping;
 mod tokens;
 mod users;
+mod wide_filters;
 
 use mqtt_test_support::{authority, broker, client, mosquitto, token, wire};

@@ -60,7 +60,7 @@ fn each_refusal_has_its_line_and_is_remembered() {
     client.accepted();
     let id = client.publish(1, "cellar/\nforged line", "x");
     assert_eq!(client.answered(PUBACK, id), 0x87);
-    assert_eq!(client.subscribe("#", 0), 0x87);
+    assert_eq!(client.subscribe("cellar/#", 0), 0x87);
     assert_eq!(client.subscribe("home/a", 0), 0);
     assert_eq!(client.subscribe("home/b", 0), 0x97);
     client.send(PINGRESP);
@@ -75,7 +75,7 @@ fn each_refusal_has_its_line_and_is_remembered() {
         ("client taken over", "twin", "ann", "5.0", "0x8e", ""),
         ("client left", "twin", "ann", "5.0", "0x00", ""),
         ("publish denied", "denied", "ann", "5.0", "0x87", "cellar/\nforged line"),
-        ("subscription denied", "denied", "ann", "5.0", "0x87", "#"),
+        ("subscription denied", "denied", "ann", "5.0", "0x87", "cellar/#"),
         ("limit reached", "denied", "ann", "5.0", "0x97", "home/b"),
         ("client disconnected", "denied", "ann", "5.0", "0x82", ""),
     ] {

@@ -52,7 +52,7 @@ fn users_get_in_by_their_passwords_and_may_what_the_rules_say() {
         publish("-u ann -P right -t home/door");
     });
     assert_eq!(said.trim(), "x");
-    let (_, said) = end(mosquitto("sub", &broker, address, "-u ann -P right -t home/# -W 5"));
+    let (_, said) = end(mosquitto("sub", &broker, address, "-u ann -P right -t home/safe -W 5"));
     assert!(said.contains("denied") || said.contains("ot authorized"), "{said}");
     assert!(broker.ask("GET /metrics").contains("mqtt_broker_messages_dropped_total{reason=\"not_authorized\"}"));
 

@@ -2,6 +2,7 @@
 //! content comes from people or other programs, except where the operator makes the users.
 
 use kube::KubeSchema;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Jwt, LoginServer};
@@ -28,6 +29,12 @@ pub struct Auth {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acls: Option<AclsSecret>,
 
+    /// How the rules of `acls`, `MqttUser`s, tokens and `http` apply. `Mosquitto`: a subscription is granted if the client may read some of
+    /// its topics, and gets only those; a user's own rules decide before `pattern deny`. `Strict`: the client must be allowed to read all of
+    /// them, and every `deny` takes precedence. Defaults to `Mosquitto`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub acl_mode: Option<AclMode>,
+
     /// Further namespaces whose `MqttUser`s this broker takes. It always takes those of its own.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 1000))]
@@ -46,6 +53,15 @@ pub struct Auth {
     /// HTTP server that decides about logins that neither a password of the broker nor a token decides.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub http: Option<LoginServer>,
+}
+
+/// How access rules apply.
+#[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AclMode {
+    /// Each message of a subscription is checked.
+    Mosquitto,
+    /// A subscription is checked as a whole.
+    Strict,
 }
 
 /// Tokens of ServiceAccounts as passwords.

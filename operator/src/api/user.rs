@@ -75,7 +75,7 @@ pub struct MqttUserSpec {
     #[schemars(length(max = 64))]
     pub allow: Vec<Permission>,
 
-    /// Topic filters that the user may neither publish nor subscribe to, whatever `allow` says.
+    /// Topic filters that the user may neither publish to nor receive from, whatever `allow` says.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub deny: Vec<String>,

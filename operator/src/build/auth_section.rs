@@ -8,7 +8,7 @@ use super::{
     user_files::{ACLS_KEY, PASSWORDS_KEY},
 };
 use crate::{
-    api::{CA_KEY, JWKS_KEY, Jwt, LoginServer, SecretKey, TOKEN_KEY, WithoutAnswer},
+    api::{AclMode, CA_KEY, JWKS_KEY, Jwt, LoginServer, SecretKey, TOKEN_KEY, WithoutAnswer},
     users::KEYS_KEY,
 };
 
@@ -19,9 +19,14 @@ pub(super) fn build(input: &BuildInput<'_>) -> Option<Value> {
     let passwords = given.passwords.as_ref().map(|passwords| format!("{PASSWORDS_DIR}/{}", passwords.key));
     let acls = given.acls.as_ref().map(|acls| format!("{ACLS_DIR}/{}", acls.key));
     let issuers: Vec<Value> = cluster_issuer(input).into_iter().chain(given.jwt.iter().map(issuer)).collect();
+    let acl_mode = given.acl_mode.map(|mode| match mode {
+        AclMode::Mosquitto => json!("mosquitto"),
+        AclMode::Strict => json!("strict"),
+    });
     let auth = set([
         ("password_file", passwords.or_else(|| made(PASSWORDS_KEY)).map(Value::from)),
         ("acl_file", acls.or_else(|| made(ACLS_KEY)).map(Value::from)),
+        ("acl_mode", acl_mode),
         ("jwt", (!issuers.is_empty()).then_some(issuers).map(Value::from)),
         ("http", given.http.as_ref().map(server)),
     ]);
@@ -111,6 +116,7 @@ mod tests {
     #[test]
     fn tokens_and_a_login_server_reach_the_brokers_beside_the_users_with_passwords() {
         let spec = "{auth: {
+            aclMode: Strict,
             jwt: [{issuer: 'https://a/', audience: [mqtt], jwksSecret: {name: keys}, algorithms: [EdDSA], rulesClaim: mqtt},
                   {issuer: b, audience: [mqtt], jwksUrl: 'https://b/keys', caSecret: {name: b, key: root}, refreshSeconds: 60}],
             http: {url: 'https://accounts/', tokenSecret: {name: accounts}, cacheSeconds: 0, withoutAnswer: AllowKnown,
@@ -119,6 +125,7 @@ mod tests {
         let config: Value = serde_yaml::from_str(config_text(&built.config_map).unwrap()).unwrap();
         let expected = json!({
             "password_file": "/etc/mqtt-broker/users/passwords", "acl_file": "/etc/mqtt-broker/users/acls",
+            "acl_mode": "strict",
             "jwt": [
                 {"issuer": "https://a/", "audience": ["mqtt"], "jwks_file": "/etc/mqtt-broker/secrets/keys/jwks.json",
                  "algorithms": ["EdDSA"], "rules_claim": "mqtt"},
