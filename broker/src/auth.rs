@@ -23,6 +23,7 @@ pub use authenticate::{AuthResult, Claim, exchange};
 pub(crate) use checking::client_network;
 pub use checking::{Checked, PasswordChecker, Verdict};
 pub use lines::Warning;
+pub(crate) use passwords::without_user;
 pub use passwords::{PasswordError, Passwords, Proofs, Verifier, hash_password};
 pub use scram::{Exchange, METHOD as SCRAM_METHOD, ScramError, ScramVerifier};
 pub use server::{Answer, AskLogin, LoginServer, LoginServerSettings, Question};

@@ -6,7 +6,7 @@
 //! links, which notifications do not report reliably.
 
 mod issuer_keys;
-mod text;
+pub(crate) mod text;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -432,7 +432,9 @@ fn without_files(listen: &Listen) -> Listen {
 /// If the file cannot be read or is invalid; the error names it.
 pub fn read_passwords(path: &Path) -> Result<Arc<Passwords>> {
     let text = text::read(path)?;
-    Ok(Arc::new(Passwords::parse(&text).with_context(|| path.display().to_string())?))
+    let passwords = Passwords::parse(&text).with_context(|| path.display().to_string())?;
+    log_warnings(path, passwords.warnings());
+    Ok(Arc::new(passwords))
 }
 
 /// Reads an access control list, or a folder with its parts.

@@ -89,7 +89,10 @@ impl AuthHandle {
         }
         // A token names its user itself, so MQTT 5.0 needs no user name.
         let unnamed = !policy.issuers.is_empty() && !claim.password.is_empty();
-        match claim.user.or(unnamed.then_some("")) {
+        // Some firmware always sends the field, so an empty name is none. The login server may still know the client by something else.
+        let is_for_server = policy.server.is_some() && !(claim.anonymous && claim.password.is_empty());
+        let named = claim.user.filter(|user| !user.is_empty() || is_for_server);
+        match named.or(unnamed.then_some("")) {
             Some(user) if policy.has_users() => {
                 let proofs = policy.passwords.as_ref().map(|passwords| passwords.proofs_of(user)).unwrap_or_default();
                 let server = policy.server.as_ref().map(|server| {

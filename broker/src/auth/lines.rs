@@ -35,7 +35,7 @@ impl Warning {
 }
 
 /// Splits at LF, CRLF and CR. Any line may begin with a byte order mark, since files get concatenated.
-pub(crate) fn lines(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn lines(text: &str) -> impl Iterator<Item = &str> {
     let lines = text.lines().flat_map(|line| line.trim_end_matches('\r').split('\r'));
     lines.map(|line| line.trim_start_matches('\u{feff}'))
 }

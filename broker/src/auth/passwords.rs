@@ -5,18 +5,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
-use argon2::Argon2;
-use argon2::password_hash::{PasswordHash, PasswordHasher as _, PasswordVerifier as _, SaltString};
+use argon2::password_hash::{PasswordHash, PasswordHasher as _, SaltString};
+use argon2::{Algorithm, Argon2, Params, Version};
 use aws_lc_rs::{constant_time, digest, pbkdf2, rand};
 use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 
+use super::lines::{Warning, entries, lines};
 use super::scram::{ScramDecoys, ScramVerifier};
 use super::server::{LoginServer, Question};
 use super::tokens::Issuer;
 
 /// Bytes of the salt of a new hash.
 const SALT_BYTES: usize = 16;
+/// The PHC string format allows no shorter hash.
+const ARGON2_HASH_BYTES_MIN: usize = 10;
 /// A shorter argon2id hash at the end of a file without a final line break was truncated.
 const CUT_BYTES: usize = 32;
 /// A hash with the parameters of [`hash_password`] that belongs to no known password.
@@ -46,6 +49,7 @@ pub struct Passwords {
     decoys: Vec<(Cost, Arc<Verifier>)>,
     /// Imitates the SCRAM exchanges of unknown users.
     scram_decoys: ScramDecoys,
+    warnings: Vec<Warning>,
 }
 
 #[derive(Debug, Default)]
@@ -127,35 +131,40 @@ impl Passwords {
     /// # Errors
     /// The first invalid line.
     pub fn parse(text: &str) -> Result<Passwords, PasswordError> {
-        let mut passwords =
-            Passwords { users: BTreeMap::new(), decoys: Vec::new(), scram_decoys: ScramDecoys::default() };
-        for (index, line) in text.lines().enumerate() {
-            let line = line.trim();
-            if line.is_empty() || line.starts_with('#') {
-                continue;
-            }
-            let refuse = |what| PasswordError { line: index + 1, what };
-            let (user, proof) = line.split_once(':').ok_or_else(|| refuse("there is no colon after the user"))?;
+        let mut passwords = Passwords {
+            users: BTreeMap::new(),
+            decoys: Vec::new(),
+            scram_decoys: ScramDecoys::default(),
+            warnings: Vec::new(),
+        };
+        for (line, entry) in entries(text) {
+            let refuse = |what| PasswordError { line, what };
+            let (user, proof) = split_entry(entry).ok_or_else(|| refuse("there is no colon after the user"))?;
             if user.is_empty() {
                 return Err(refuse("the user has no name"));
             }
+            if proof.is_empty() {
+                let what = "the user has no password hash, so the line is ignored; write it with `mqtt-broker passwd`";
+                passwords.warnings.push(Warning { line, what: what.to_owned() });
+                continue;
+            }
+            passwords.warnings.extend(Warning::of_invisible(line, "user name", user));
             let proofs = passwords.users.entry(user.into()).or_default();
             if let Some(scram) = ScramVerifier::parse(proof) {
                 proofs.scram = Some(Arc::new(scram));
             } else {
-                let verifier =
-                    Verifier::parse(proof).ok_or_else(|| refuse("what proves the password is of no known kind"))?;
-                proofs.password = Some(Arc::new(verifier));
+                // Mosquitto ignores further fields.
+                let hash = proof.split_once(':').map_or(proof, |(hash, _)| hash.trim_end());
+                proofs.password = Some(Arc::new(Verifier::parse(hash).ok_or_else(|| refuse(why_unreadable(hash)))?));
             }
         }
         // A truncated hash may look like a valid shorter one.
-        if let (Some(last), false) = (text.lines().last(), text.ends_with('\n'))
-            && let Some((_, proof)) = last.trim().split_once(':')
-            && proof.starts_with("$argon2id$")
-            && PasswordHash::new(proof).ok().and_then(|hash| hash.hash).is_some_and(|hash| hash.len() < CUT_BYTES)
+        if !text.ends_with(['\n', '\r'])
+            && let Some((_, proof)) = lines(text).last().and_then(split_entry)
+            && Argon2Hash::parse(proof).is_some_and(|parsed| parsed.hash.len() < CUT_BYTES)
         {
             let what = "the last line does not end, and its hash is short: it looks half written";
-            return Err(PasswordError { line: text.lines().count(), what });
+            return Err(PasswordError { line: lines(text).count(), what });
         }
         for proofs in passwords.users.values_mut() {
             if let (None, Some(scram)) = (&proofs.password, &proofs.scram) {
@@ -172,6 +181,11 @@ impl Passwords {
             passwords.scram_decoys = ScramDecoys::like(first);
         }
         Ok(passwords)
+    }
+
+    /// Lines of the file that probably do not do what their author expects.
+    pub fn warnings(&self) -> &[Warning] {
+        &self.warnings
     }
 
     /// The user's password hash.
@@ -225,9 +239,7 @@ impl Cost {
 impl Verifier {
     fn parse(proof: &str) -> Option<Verifier> {
         if proof.starts_with("$argon2id$") {
-            let hash = PasswordHash::new(proof).ok()?;
-            argon2::Params::try_from(&hash).ok()?;
-            return hash.hash.is_some().then(|| Verifier::Argon2(proof.into()));
+            return Argon2Hash::parse(proof).map(|_| Verifier::Argon2(proof.into()));
         }
         let mut parts = proof.strip_prefix('$')?.split('$');
         let kind = parts.next()?;
@@ -269,10 +281,7 @@ impl Verifier {
     /// Whether the password is correct. Takes milliseconds.
     pub fn verify(&self, password: &[u8]) -> bool {
         match self {
-            Verifier::Argon2(phc) => {
-                let hash = PasswordHash::new(phc);
-                hash.is_ok_and(|hash| Argon2::default().verify_password(password, &hash).is_ok())
-            }
+            Verifier::Argon2(phc) => Argon2Hash::parse(phc).is_some_and(|parsed| parsed.is_of(password)),
             Verifier::Sha512 { salt, hash } => {
                 let salted = [password, salt].concat();
                 constant_time::verify_slices_are_equal(digest::digest(&digest::SHA512, &salted).as_ref(), hash).is_ok()
@@ -283,6 +292,62 @@ impl Verifier {
             Verifier::Scram(scram) => scram.is_of(password),
         }
     }
+}
+
+/// The parts of an argon2id PHC string.
+struct Argon2Hash {
+    function: Argon2<'static>,
+    salt: Vec<u8>,
+    hash: Vec<u8>,
+}
+
+impl Argon2Hash {
+    fn parse(phc: &str) -> Option<Argon2Hash> {
+        // The library's parser takes salts of at most 48 bytes, and Mosquitto writes 64, so it gets the parameters alone.
+        let (rest, hash) = phc.strip_prefix("$argon2id$")?.rsplit_once('$')?;
+        let (parameters, salt) = rest.rsplit_once('$').unwrap_or(("", rest));
+        let head = format!("$argon2id${parameters}");
+        let head = PasswordHash::new(head.trim_end_matches('$')).ok().filter(|head| head.salt.is_none())?;
+        let version = head.version.map_or(Ok(Version::default()), Version::try_from).ok()?;
+        let function = Argon2::new(Algorithm::Argon2id, version, Params::try_from(&head).ok()?);
+        let (salt, hash) = (STANDARD_NO_PAD.decode(salt).ok()?, STANDARD_NO_PAD.decode(hash).ok()?);
+        (hash.len() >= ARGON2_HASH_BYTES_MIN).then_some(Argon2Hash { function, salt, hash })
+    }
+
+    fn is_of(&self, password: &[u8]) -> bool {
+        let mut computed = vec![0; self.hash.len()];
+        self.function.hash_password_into(password, &self.salt, &mut computed).is_ok()
+            && constant_time::verify_slices_are_equal(&computed, &self.hash).is_ok()
+    }
+}
+
+/// The user name and the rest of a line.
+fn split_entry(line: &str) -> Option<(&str, &str)> {
+    line.split_once(':').map(|(user, proof)| (user.trim(), proof.trim()))
+}
+
+/// Names the kind of a hash that cannot be used.
+fn why_unreadable(hash: &str) -> &'static str {
+    match hash.split('$').collect::<Vec<_>>()[..] {
+        ["PBKDF2", _, ..] => "the hash is mosquitto-go-auth's PBKDF2, which is not supported",
+        ["", "2" | "2a" | "2b" | "2x" | "2y", ..] => "the hash is bcrypt, which is not supported",
+        ["", "argon2i" | "argon2d", ..] => "the hash is argon2i or argon2d, and only argon2id is supported",
+        // 64 bytes are 86 characters in the encoding of crypt(3), and 88 in Mosquitto's.
+        ["", "6", .., hash] if hash.len() == 86 => {
+            "the hash is SHA-512 of crypt(3), not Mosquitto's $6$, or is cut short"
+        }
+        ["", "1" | "5" | "y" | "apr1", ..] => "the hash is one of crypt(3) or htpasswd, which are not supported",
+        ["", "6" | "7" | "argon2id", ..] | ["SCRAM-SHA-256", ..] => "the hash is damaged or cut short",
+        ["", ..] => "the hash is of no known kind",
+        _ => "the password is in clear text, or its hash is of no known kind",
+    }
+}
+
+/// The text of a password file without the lines of a user, and whether it had any.
+pub(crate) fn without_user(text: &str, user: &str) -> (String, bool) {
+    let is_of_user = |line: &str| split_entry(line).is_some_and(|(name, _)| name == user);
+    let others = lines(text).filter(|line| !is_of_user(line)).map(|line| format!("{line}\n"));
+    (others.collect(), lines(text).any(is_of_user))
 }
 
 /// The lines of a user for a password file: an argon2id hash and, if `scram`, a SCRAM verifier.
@@ -371,6 +436,55 @@ mod tests {
         for user in ["old", "new"] {
             assert!(passwords.password_of(user).unwrap().verify(b"secret"), "{user}");
             assert!(!passwords.password_of(user).unwrap().verify(b"wrong"), "{user}");
+        }
+    }
+
+    #[test]
+    fn an_argon2id_hash_may_have_the_long_salt_of_mosquitto() {
+        let (salt, mut hash) = ([7; 64], [0; 64]);
+        let function = Argon2::new(Algorithm::Argon2id, Version::V0x13, Params::new(64, 1, 1, None).unwrap());
+        function.hash_password_into(b"secret", &salt, &mut hash).unwrap();
+        let (salt, hash) = (STANDARD_NO_PAD.encode(salt), STANDARD_NO_PAD.encode(hash));
+        let passwords = Passwords::parse(&format!("ann:$argon2id$v=19$m=64,t=1,p=1${salt}${hash}")).unwrap();
+        assert!(passwords.proofs_of("ann").verify(b"secret") && !passwords.proofs_of("ann").verify(b"wrong"));
+    }
+
+    #[test]
+    fn a_file_is_read_and_edited_however_it_was_typed_or_saved() {
+        let salt = STANDARD.encode(b"salt");
+        let hash = format!("$6${salt}${}", STANDARD.encode(digest::digest(&digest::SHA512, b"secretsalt")));
+        for (text, warnings) in [
+            ("ann: HASH\ncat:HASH\n", 0),
+            (" ann\u{a0}:\tHASH \ncat:HASH", 0),
+            ("ann:HASH:Ann Lee\ncat:HASH\n", 0),
+            ("\u{feff}ann:HASH\r\ncat:HASH\r\n", 0),
+            ("# users\rann:HASH\rcat:HASH\r", 0),
+            ("bob:\nann:HASH\ncat:HASH\n", 1),
+            ("bob\u{200b}:HASH\nann:HASH\ncat:HASH\n", 1),
+        ] {
+            let text = text.replace("HASH", &hash);
+            let passwords = Passwords::parse(&text).unwrap();
+            assert!(passwords.proofs_of("ann").verify(b"secret") && !passwords.contains("bob"), "{text:?}");
+            assert_eq!(passwords.warnings().len(), warnings, "{text:?}");
+            let (rest, had_user) = without_user(&text, "ann");
+            let rest = Passwords::parse(&rest).unwrap();
+            assert!(had_user && !rest.contains("ann") && rest.contains("cat"), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn a_hash_of_another_program_is_named() {
+        let crypt = format!("$6$salt${}", "a".repeat(86));
+        for (hash, kind) in [
+            ("PBKDF2$sha512$100000$c2FsdA==$eA==", "go-auth"),
+            ("$2b$10$abc", "bcrypt"),
+            (crypt.as_str(), "crypt(3)"),
+            ("$apr1$a$b", "htpasswd"),
+            ("$7$101$c2FsdA==$eA==", "cut short"),
+            ("secret", "clear text"),
+        ] {
+            let error = Passwords::parse(&format!("ann:{hash}\n")).unwrap_err();
+            assert!(error.what.contains(kind), "{hash}: {error}");
         }
     }
 

@@ -7,8 +7,9 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as
 use anyhow::{Context as _, Result, ensure};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
-use crate::auth::hash_password;
+use crate::auth::{hash_password, without_user};
 use crate::cli::PasswdArguments;
+use crate::reload::text::read_file;
 
 /// Adds, changes or removes the user. The password comes from standard input; a terminal does not show it.
 ///
@@ -16,15 +17,14 @@ use crate::cli::PasswdArguments;
 /// If the file cannot be read or written, or the user to remove does not exist.
 pub fn passwd(asked: &PasswdArguments) -> Result<()> {
     let name = asked.file.display();
-    let before = match fs::read_to_string(&asked.file) {
+    let before = match read_file(&asked.file) {
         Ok(text) => text,
         Err(error) if error.kind() == io::ErrorKind::NotFound && !asked.delete => String::new(),
         Err(error) => return Err(error).with_context(|| name.to_string()),
     };
-    let is_other = |line: &&str| line.split_once(':').is_none_or(|(user, _)| user != asked.user);
-    let mut text: String = before.lines().filter(is_other).map(|line| format!("{line}\n")).collect();
+    let (mut text, had_user) = without_user(&before, &asked.user);
     if asked.delete {
-        ensure!(text.lines().count() < before.lines().count(), "{name} has no user {:?}: check the name", asked.user);
+        ensure!(had_user, "{name} has no user {:?}: check the name", asked.user);
     } else {
         text.push_str(&hash_password(&asked.user, read_password()?.as_bytes(), asked.scram)?);
     }

@@ -173,3 +173,26 @@ listeners:
     assert_eq!(received.trim(), "hello");
     assert!(!end(by_password).1.contains("hello"));
 }
+
+#[test]
+fn an_empty_user_name_is_anonymous() {
+    let (open, closed, folder) = (free_address(), free_address(), tempfile::tempdir().unwrap());
+    passwd(&folder.path().join("users"), "ann", "right", &[]);
+    std::fs::write(folder.path().join("acl"), "topic public\nuser ann\ntopic private\n").unwrap();
+    let config = format!(
+        "auth: {{ password_file: FOLDER/users, acl_file: FOLDER/acl }}\n\
+         listeners: [{{ url: \"mqtt://{open}\", allow_anonymous: true }}, {{ url: \"mqtt://{closed}\" }}]"
+    );
+    let _broker = Broker::start(folder, &config);
+    for version in [V3, V5] {
+        for password in [None, Some(Vec::new()), Some(b"right".to_vec())] {
+            let connect = Connect { user: Some(Vec::new()), password, ..Connect::clean(version, "c") };
+            let [mut accepted, mut refused] = [open, closed].map(|address| Client::dial(address, version));
+            refused.send(&connect.bytes());
+            refused.refused(0x87, 5);
+            accepted.send(&connect.bytes());
+            accepted.accepted();
+            assert!(accepted.subscribe("public", 0) == 0 && accepted.subscribe("private", 0) >= 0x80);
+        }
+    }
+}
