@@ -54,6 +54,8 @@ pub struct Policy {
     pub strategy: Strategy,
     /// Which client ids a user may have.
     pub client_id: ClientIdRule,
+    /// Client ids, topics and properties may have control characters.
+    pub allow_control_characters: bool,
 }
 
 /// Which client ids a user may have, and with them the sessions.

@@ -89,6 +89,8 @@ pub struct Config {
     pub sys_interval_seconds: Option<u64>,
     /// Tell on `$SYS` topics which clients come and go.
     pub sys_client_events: bool,
+    /// Client ids, topics and properties may have control characters.
+    pub allow_control_characters: bool,
     /// How often the probe goes through all shards, in seconds; `None`: never.
     pub probe_interval_seconds: Option<u64>,
     /// Where spans are sent; `None`: there are none.
@@ -258,6 +260,7 @@ impl Config {
                 SYS_INTERVAL_SECONDS_DEFAULT,
             )?,
             sys_client_events: file.sys_client_events.unwrap_or(false),
+            allow_control_characters: file.allow_control_characters.unwrap_or(false),
             probe_interval_seconds: interval(
                 "probe_interval_seconds",
                 file.probe_interval_seconds,

@@ -339,6 +339,7 @@ fn policy(config: &Config) -> Result<Policy> {
         limits: config.limits.clone(),
         strategy: config.shared_subscriptions,
         client_id: config.client_id.clone(),
+        allow_control_characters: config.allow_control_characters,
     })
 }
 

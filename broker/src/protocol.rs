@@ -25,4 +25,4 @@ pub use packet::{
 pub use properties::{Properties, PropertiesBuilder, PropertyId, PropertyValue};
 pub use publish::{PublishLayout, PublishParts, encode_publish};
 pub use reason::{ProtocolError, ReasonCode, connack_code_v3};
-pub use text::{Filter, parse_filter, valid_topic_name};
+pub use text::{Filter, has_control_character, is_control_character, parse_filter, valid_topic_name};

@@ -182,7 +182,8 @@ impl Reloader {
         }
         let (limits, strategy) = (self.config.limits.clone(), self.config.shared_subscriptions);
         let client_id = self.config.client_id.clone();
-        let mut policy = Policy { limits, strategy, client_id, ..Policy::default() };
+        let allow_control_characters = self.config.allow_control_characters;
+        let mut policy = Policy { limits, strategy, client_id, allow_control_characters, ..Policy::default() };
         let before = self.policy.borrow().clone();
         if let Some(path) = &self.config.password_file {
             let read = read_passwords(path).and_then(|new| match &before.passwords {
@@ -267,6 +268,7 @@ impl Reloader {
             sys_interval_seconds,
             probe_interval_seconds,
             sys_client_events,
+            allow_control_characters,
             telemetry,
             admin,
             cluster,
@@ -343,6 +345,10 @@ impl Reloader {
         if limits != old.limits {
             old.limits = limits;
             report.reloaded.push("limits".to_owned());
+        }
+        if allow_control_characters != old.allow_control_characters {
+            old.allow_control_characters = allow_control_characters;
+            report.reloaded.push("allow_control_characters".to_owned());
         }
         if client_id != old.client_id {
             old.client_id = client_id;

@@ -12,6 +12,7 @@ mod connect;
 mod connected_users;
 mod connection_task;
 mod connections;
+mod control_characters;
 mod core;
 mod counters;
 mod events;

@@ -48,9 +48,14 @@ pub struct File {
     /// Range: 0 to 86400.
     pub sys_interval_seconds: Option<u64>,
     /// Whether to publish on `$SYS/broker/clients/ID/connected` and `…/disconnected` when a client comes and goes, at QoS 0 and to the
-    /// subscribers of all nodes. In the topic, `/`, `+`, `#` and `%` of the client id are written as `%2F`, `%2B`, `%23` and `%25`.
+    /// subscribers of all nodes. In the topic, `/`, `+`, `#`, `%` and control characters of the client id are percent-encoded: `%2F`.
     /// Default: `false`.
     pub sys_client_events: Option<bool>,
+    /// Accept control characters and Unicode non-characters in client ids, topics, filters and the text properties of messages. Subscribers
+    /// that use libmosquitto disconnect at each such message.
+    /// Default: `false`.
+    /// Reload: yes.
+    pub allow_control_characters: Option<bool>,
     /// How often this node publishes a message through every shard, and looks whether the one before is still there. It counts in
     /// `mqtt_broker_probe_seconds` and `mqtt_broker_probe_lost_total`. 0 turns the probe off.
     /// Default: `60`.

@@ -11,6 +11,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use crate::client_log::Presence;
 use crate::message::{Message, MessageFields};
+use crate::protocol::is_control_character;
 use crate::worker::{AdminRequest, Counters, WorkerHandle};
 
 /// Publishes reports until the workers have ended.
@@ -40,7 +41,7 @@ pub(super) async fn tell_presence(mut events: mpsc::Receiver<Presence>, workers:
 }
 
 fn presence(event: &Presence) -> Message {
-    let level = event.client_id.replace('%', "%25").replace('/', "%2F").replace('+', "%2B").replace('#', "%23");
+    let level = topic_level(&event.client_id);
     let what = if event.connected { "connected" } else { "disconnected" };
     Message::new(MessageFields {
         topic: format!("$SYS/broker/clients/{level}/{what}").into(),
@@ -48,6 +49,19 @@ fn presence(event: &Presence) -> Message {
         payload: serde_json::to_vec(event).unwrap_or_default().into(),
         ..Default::default()
     })
+}
+
+/// Percent-encodes what would not stay within one level of a topic that every subscriber accepts.
+fn topic_level(client_id: &str) -> String {
+    let mut level = String::new();
+    for letter in client_id.chars() {
+        if matches!(letter, '%' | '/' | '+' | '#') || is_control_character(letter) {
+            level.extend(letter.encode_utf8(&mut [0; 4]).bytes().map(|byte| format!("%{byte:02X}")));
+        } else {
+            level.push(letter);
+        }
+    }
+    level
 }
 
 fn messages(uptime: Duration, counters: &[Counters]) -> Vec<Message> {
@@ -80,6 +94,11 @@ fn messages(uptime: Duration, counters: &[Counters]) -> Vec<Message> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_client_id_becomes_one_level_without_control_characters() {
+        assert_eq!(topic_level("é/+#%\n\u{85}\u{ffff}"), "é%2F%2B%23%25%0A%C2%85%EF%BF%BF");
+    }
 
     #[test]
     fn the_workers_are_added_up() {

@@ -3,6 +3,7 @@
 use super::packet::PacketType;
 use super::reader::Reader;
 use super::reason::ProtocolError;
+use super::text::has_control_character;
 
 /// The value of a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -182,6 +183,37 @@ impl<'a> Properties<'a> {
         self.iter().find_map(|(found, value)| match value {
             PropertyValue::Binary(value) if found == id => Some(value),
             _ => None,
+        })
+    }
+
+    /// Whether a text among them has a [control character](super::is_control_character).
+    #[inline]
+    pub fn have_control_character(&self) -> bool {
+        !self.is_empty() && self.encoded().any(|(_, has_one)| has_one)
+    }
+
+    /// The encoded properties without those that have a control character.
+    pub fn without_control_characters(&self) -> Vec<u8> {
+        self.encoded().filter(|(_, has_one)| !has_one).flat_map(|(bytes, _)| bytes).copied().collect()
+    }
+
+    /// The bytes of each property, and whether it has a control character. Unlike [`Properties::iter`], it does not validate UTF-8 again.
+    fn encoded(&self) -> impl Iterator<Item = (&'a [u8], bool)> + use<'a> {
+        let mut rest = self.raw;
+        std::iter::from_fn(move || {
+            let mut reader = Reader::new(rest);
+            let text = |reader: &mut Reader<'_>| reader.binary().map(has_control_character);
+            let has_one = match PropertyId::from_byte(reader.u8().ok()?)?.kind() {
+                Kind::Text => text(&mut reader).ok()?,
+                Kind::Pair => text(&mut reader).ok()? | text(&mut reader).ok()?,
+                _ => {
+                    reader = Reader::new(rest);
+                    next(&mut reader).ok().map(|_| false)?
+                }
+            };
+            let property;
+            (property, rest) = rest.split_at(rest.len() - reader.rest().len());
+            Some((property, has_one))
         })
     }
 

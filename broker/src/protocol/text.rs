@@ -18,15 +18,48 @@ pub(super) fn utf8(bytes: &[u8]) -> Result<&str, ProtocolError> {
 /// most [`limits::TOPIC_LEVELS_MAX`] levels.
 #[inline]
 pub fn valid_topic_name(topic: &str) -> bool {
-    let mut levels = 1;
-    for byte in topic.bytes() {
-        match byte {
-            b'+' | b'#' => return false,
-            b'/' => levels += 1,
-            _ => {}
-        }
+    let bytes = topic.as_bytes();
+    // `#` and `+` differ in one bit.
+    let has_wildcard = any_byte(bytes, |word| {
+        let zero_at_wildcards = (word | each(b'#' ^ b'+')) ^ each(b'+');
+        zero_at_wildcards.wrapping_sub(each(1)) & !zero_at_wildcards
+    });
+    let is_too_deep = || bytes.iter().filter(|byte| **byte == b'/').count() >= limits::TOPIC_LEVELS_MAX;
+    !(bytes.is_empty() || has_wildcard || bytes.len() >= limits::TOPIC_LEVELS_MAX && is_too_deep())
+}
+
+/// Whether this is a control character or a Unicode non-character. A string should have neither, and its receiver may close the
+/// connection if it does (section 1.5.4); libmosquitto does.
+pub fn is_control_character(letter: char) -> bool {
+    letter.is_control() || matches!(letter, '\u{fdd0}'..='\u{fdef}') || u32::from(letter) & 0xfffe == 0xfffe
+}
+
+/// Whether UTF-8 text has a character for which [`is_control_character`] holds.
+#[inline]
+pub fn has_control_character(text: &[u8]) -> bool {
+    #[cold]
+    fn search(text: &[u8]) -> bool {
+        text.utf8_chunks().any(|chunk| chunk.valid().contains(is_control_character))
     }
-    !topic.is_empty() && levels <= limits::TOPIC_LEVELS_MAX
+    // Below the space, DEL, or not ASCII.
+    any_byte(text, |word| word.wrapping_sub(each(b' ')) | word.wrapping_add(each(1)) | word) && search(text)
+}
+
+/// Looks at eight bytes at a time. `mark` sets the highest bit of some byte if the word has a byte that is searched for, which `a` must
+/// not be.
+#[inline]
+fn any_byte(bytes: &[u8], mark: impl Fn(u64) -> u64) -> bool {
+    let last = match bytes.last_chunk() {
+        Some(last) => u64::from_ne_bytes(*last),
+        None => bytes.iter().fold(each(b'a'), |word, byte| word << 8 | u64::from(*byte)),
+    };
+    let is_marked = |word| mark(word) & each(0x80) != 0;
+    is_marked(last) || bytes.as_chunks().0.iter().any(|word| is_marked(u64::from_ne_bytes(*word)))
+}
+
+/// A word with this value in each byte.
+const fn each(byte: u8) -> u64 {
+    u64::from_ne_bytes([byte; 8])
 }
 
 /// The parts of a topic filter.
@@ -68,4 +101,31 @@ pub fn parse_filter(text: &str) -> Option<Filter<'_>> {
         }
     }
     Some(Filter { share, filter })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_character_is_found_at_every_position_of_a_text() {
+        let others = ['\u{fdcf}', '\u{fdd0}', '\u{fdef}', '\u{fdf0}', '\u{feff}', '\u{fffd}', '\u{fffe}', '\u{ffff}'];
+        for letter in ('\0'..='\u{ff}').chain(others).chain(['\u{1fffd}', '\u{1fffe}', '\u{10ffff}']) {
+            let is_control = matches!(
+                u32::from(letter),
+                0..=0x1f | 0x7f..=0x9f | 0xfdd0 | 0xfdef | 0xfffe | 0xffff | 0x1_fffe | 0x10_ffff
+            );
+            for (before, after) in (0..18).flat_map(|before| (0..10).map(move |after| (before, after))) {
+                let text = format!("{}{letter}{}", "~".repeat(before), " ".repeat(after));
+                assert_eq!(has_control_character(text.as_bytes()), is_control, "{text:?}");
+                assert_eq!(valid_topic_name(&text), !matches!(letter, '+' | '#'), "{text:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_topic_name_has_a_limited_number_of_levels() {
+        assert!(valid_topic_name(&"/".repeat(limits::TOPIC_LEVELS_MAX - 1)));
+        assert!(!valid_topic_name(&"/".repeat(limits::TOPIC_LEVELS_MAX)));
+    }
 }

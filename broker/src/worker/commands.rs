@@ -5,6 +5,7 @@ use std::collections::{HashSet, VecDeque};
 use smallvec::SmallVec;
 
 use super::connections::{Outgoing, backlog_bounds, name_topic, seconds_left};
+use super::control_characters::Sendable;
 use super::core::{Core, Drain};
 use super::exactly_once::acknowledgement;
 use super::lifetime::{Ending, acknowledge};
@@ -294,6 +295,7 @@ impl Core {
         let client = Client { user: author.user.as_deref(), client_id: &message.publisher, granted: None };
         let permitted = self.policy.knows(author) && self.policy.may_keep(client, &message.topic);
         self.connections.counters.dropped_not_authorized += u64::from(!permitted);
+        let permitted = permitted && self.sendable(message.clone()).is_some();
         let mut resolved = Some(Default::default());
         if let Some(source) = Outgoing::of(&message, now_ms) {
             let (_, targets, recipients) = self.resolve_targets(&source);
@@ -412,10 +414,20 @@ impl Core {
                 session.give_up(packet_id);
                 continue;
             }
+            let sendable =
+                Sendable::of(&self.policy, &mut self.connections.counters, message.topic, message.properties);
             let (mut properties, mut payload) = (None, None);
+            let properties = match sendable {
+                Sendable::Whole => Piece::within(delivery.message.bytes(), message.properties, &mut properties),
+                Sendable::With(clean) => Piece::of(properties.insert(clean.into())),
+                Sendable::Nothing => {
+                    session.give_up(packet_id);
+                    continue;
+                }
+            };
             let content = Content {
                 topic: message.topic,
-                properties: Piece::within(delivery.message.bytes(), message.properties, &mut properties),
+                properties,
                 expiry_seconds,
                 payload: Piece::within(delivery.message.bytes(), message.payload, &mut payload),
             };

@@ -39,7 +39,7 @@ impl Core {
             self.connections.counters.refused_memory += 1;
             Err(Outage::Memory.explained())
         } else {
-            request::check(&connect)
+            request::check(&connect).and_then(|()| self.check_connect_text(&connect))
         };
         let begun = match refused {
             Ok(()) => self.identify(key, &connect),

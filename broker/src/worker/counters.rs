@@ -83,6 +83,8 @@ counters! {
     dropped_not_serving,
     /// The publisher may not publish to the topic (MQTT 3.1 and 3.1.1, which cannot be told).
     dropped_not_authorized,
+    /// The stored message has a control character in its topic.
+    dropped_control_character,
     /// The last member of the shared subscription had left.
     dropped_without_member,
     /// Subscriptions that the access control list refused.
@@ -109,6 +111,8 @@ counters! {
     refused_subscriptions_max,
     /// Too many subscriptions of the session could match the same message.
     refused_overlapping_max,
+    /// A client id, topic, filter or property had a control character.
+    refused_control_character,
     /// A topic alias was above `topic_aliases_max` or `persistent_topic_aliases_max`.
     refused_topic_aliases_max,
     /// QoS 0: the broker's memory was scarce.

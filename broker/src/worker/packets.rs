@@ -6,6 +6,7 @@ use bytes::Bytes;
 use smallvec::SmallVec;
 
 use super::connections::{Outgoing, topic_work};
+use super::control_characters::{IN_PROPERTY, IN_TOPIC};
 use super::core::Core;
 use super::exactly_once::acknowledgement;
 use super::fanout::FanoutResult;
@@ -175,6 +176,9 @@ impl Core {
         let version = session.params.version;
         self.connections.work += topic_work(publish.topic);
         let permitted = self.may_publish(key, publish.topic);
+        if permitted && self.refuses_control_character(key, &publish) {
+            return;
+        }
         let author = match publish.retain {
             true => self.connections.get(key).and_then(|connection| connection.user.clone()),
             false => None,
@@ -323,6 +327,20 @@ impl Core {
         self.disconnect_to_retry(key, Outage::Memory);
     }
 
+    /// Answers a PUBLISH above QoS 0 with an error, behind the answers to earlier ones.
+    pub(super) fn answer_refused(&mut self, key: ConnectionKey, publish: &Publish<'_>, reason: ReasonCode) {
+        let read_us = self.connections.receipt_times.turn_us();
+        self.connections.turn.ask();
+        if let Some(session) = self.connections.get(key).and_then(|connection| connection.session()) {
+            if publish.qos == QoS::ExactlyOnce {
+                session.extras.exchanges.begin(publish.packet_id);
+            }
+            session.receipts.push_complete(publish.packet_id, publish.qos, reason.0, read_us);
+        }
+        self.send_receipts(key);
+        self.pause_at_bound(key);
+    }
+
     /// Sends the acknowledgements that are complete, in order.
     pub(super) fn send_receipts(&mut self, key: ConnectionKey) {
         let (slot, _) = key;
@@ -402,6 +420,8 @@ impl Core {
 fn receipt_reason(reason: ReasonCode) -> ReasonString {
     let why = match reason {
         ReasonCode::QUOTA_EXCEEDED => "a subscriber's queue or the retained messages are full",
+        ReasonCode::TOPIC_NAME_INVALID => IN_TOPIC,
+        ReasonCode::IMPLEMENTATION_SPECIFIC_ERROR => IN_PROPERTY,
         _ => "",
     };
     why.into()

@@ -345,6 +345,7 @@ impl Core {
         if filter.len() > FILTER_BYTES_MAX || parse_filter(filter).is_none() {
             return Err(ReasonCode::TOPIC_FILTER_INVALID);
         }
+        self.check_filter_text(key, filter)?;
         if !self.authorize_subscription(key, filter) {
             self.deny_subscription(key, filter);
             return Err(ReasonCode::NOT_AUTHORIZED);

@@ -5,6 +5,7 @@
 #![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
 
 mod administrators;
+mod control_characters;
 mod floods;
 mod hostile;
 mod http_login;

@@ -79,7 +79,7 @@ fn text_is_neither_stripped_nor_normalised() {
         let mut client = scene.client("c");
         // A byte order mark, and two encodings of an accented e.
         let topics =
-            ["\u{feff}x", "x", "\u{e9}", "e\u{301}", "\u{fdd0}", "X", "x/", "/x", "x "].map(|topic| scene.name(topic));
+            ["\u{feff}x", "x", "\u{e9}", "e\u{301}", "\u{fffd}", "X", "x/", "/x", "x "].map(|topic| scene.name(topic));
         for topic in &topics {
             assert_eq!(client.subscribe(topic, 0), 0);
             client.publish(0, topic, topic);
