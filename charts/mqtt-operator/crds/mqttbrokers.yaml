@@ -59,6 +59,13 @@ spec:
               auth:
                 description: Authentication and authorization of clients.
                 properties:
+                  aclMode:
+                    description: How the rules of `acls`, `MqttUser`s, tokens and `http` apply. With `Mosquitto`, the default, a subscription is granted if the client may read some of its topics, and gets only those, and the rules of a user decide before `pattern deny`. With `Strict`, the client must be allowed to read all of them, and every `deny` takes precedence.
+                    enum:
+                    - Mosquitto
+                    - Strict
+                    nullable: true
+                    type: string
                   acls:
                     description: Secret with the access control list, in the format of Mosquitto. Without it, users of `passwords` may use every topic.
                     nullable: true
@@ -112,10 +119,17 @@ spec:
                         - name
                         type: object
                       cacheSeconds:
-                        description: 'How many seconds an answer is valid for the same client with the same password. 0: the server is asked each time. Defaults to 60.'
+                        description: 'How many seconds an answer is valid for the same client with the same password and address. 0: the server is asked each time. Defaults to 60.'
                         format: int32
                         maximum: 3600.0
                         minimum: 0.0
+                        nullable: true
+                        type: integer
+                      knownSeconds:
+                        description: For how many seconds after the server has last accepted a client `AllowKnown` admits it. Defaults to 86400.
+                        format: int32
+                        maximum: 31536000.0
+                        minimum: 1.0
                         nullable: true
                         type: integer
                       timeoutMs:

@@ -114,7 +114,7 @@ spec:
                     type: object
                 type: object
               deny:
-                description: Topic filters that the user may neither publish nor subscribe to, whatever `allow` says.
+                description: Topic filters that the user may neither publish to nor receive from, whatever `allow` says.
                 items:
                   type: string
                 maxItems: 64

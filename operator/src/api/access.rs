@@ -29,9 +29,7 @@ pub struct Auth {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acls: Option<AclsSecret>,
 
-    /// How the rules of `acls`, `MqttUser`s, tokens and `http` apply. `Mosquitto`: a subscription is granted if the client may read some of
-    /// its topics, and gets only those; a user's own rules decide before `pattern deny`. `Strict`: the client must be allowed to read all of
-    /// them, and every `deny` takes precedence. Defaults to `Mosquitto`.
+    /// How access rules apply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acl_mode: Option<AclMode>,
 
@@ -55,7 +53,9 @@ pub struct Auth {
     pub http: Option<LoginServer>,
 }
 
-/// How access rules apply.
+/// How the rules of `acls`, `MqttUser`s, tokens and `http` apply. With `Mosquitto`, the default, a subscription is granted if the
+/// client may read some of its topics, and gets only those, and the rules of a user decide before `pattern deny`. With `Strict`, the
+/// client must be allowed to read all of them, and every `deny` takes precedence.
 #[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AclMode {
     /// Each message of a subscription is checked.
