@@ -19,6 +19,7 @@ pub use error::ConfigError;
 pub use file::CertificateFiles;
 pub use listen::{ClientCertificates, Listen, ListenTls, Network, TlsVersion, UserFrom};
 use rustls_pki_types::ServerName;
+pub use storage::StorageSize;
 
 use crate::auth::{AclMode, ClientIdRule, IssuerSettings, LoginServerSettings};
 use crate::cli::Run;
@@ -67,6 +68,8 @@ pub struct Config {
     pub queue_memory_bytes: usize,
     /// Where durable state is stored.
     pub storage: Place,
+    /// The most that this node may store there.
+    pub storage_size: StorageSize,
     /// The listeners for clients, at least one.
     pub listeners: Vec<Listen>,
     /// The password file.
@@ -242,6 +245,7 @@ impl Config {
             zone: zone(run.zone.as_deref(), node.zone)?,
             workers: workers(run.workers, node.workers)?,
             queue_memory_bytes: queue_memory_bytes(node.queue_memory_bytes)?,
+            storage_size: storage::size(run, file.storage.as_ref())?,
             storage: storage::place(run, &node_name, file.data_dir, file.storage.unwrap_or_default())?,
             cluster: file.cluster.map(|cluster| peers(run.advertise.clone(), &node_name, cluster)).transpose()?,
             node_name,

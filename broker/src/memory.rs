@@ -6,7 +6,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
@@ -35,6 +35,7 @@ pub struct MemoryUse {
     limit_bytes: AtomicU64,
     /// The sum of the large send buffers of all workers.
     send_buffer_bytes: AtomicU64,
+    was_scarce_lately: AtomicBool,
 }
 
 impl MemoryUse {
@@ -45,6 +46,11 @@ impl MemoryUse {
             1 => Pressure::Soft,
             _ => Pressure::Hard,
         }
+    }
+
+    /// Whether memory was scarce within the last minute: pressure comes and goes too quickly for whoever asks now and then.
+    pub fn was_scarce_lately(&self) -> bool {
+        self.was_scarce_lately.load(Ordering::Relaxed)
     }
 
     /// Whether what is left must be shared between the users.
@@ -110,6 +116,7 @@ impl MemoryUse {
                      find out what grew (GET /metrics), or give the broker more memory"
                 );
             }
+            self.was_scarce_lately.store(told.is_some_and(|told| told.elapsed() < TELL_AFTER), Ordering::Relaxed);
             sleep(next_look(used_bytes, limit_bytes)).await;
         }
     }

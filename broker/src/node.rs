@@ -33,7 +33,7 @@ use crate::cluster::node::api::{
 use crate::cluster::transport::net::alone::AloneNet;
 use crate::cluster::transport::net::tls::{TlsFiles, TlsNet};
 use crate::cluster_messages::{ToCluster, ToWorker};
-use crate::config::{Config, Peers};
+use crate::config::{Config, Peers, StorageSize};
 use crate::event_loop;
 use crate::identity::{self, Incarnation, NodeId, NodeIncarnation};
 use crate::limits;
@@ -44,7 +44,7 @@ use crate::progress::Progress;
 use crate::replication::{LocalFuture, Settings};
 use crate::spans::{self, Sending, SpanCounts, Spans};
 use crate::stop_signals::StopSignals;
-use crate::storage::{self, Log, Options, Place, Recovered, Store};
+use crate::storage::{self, Log, Options, Place, Recovered, SizeLimit, Store};
 use crate::worker::{self, WorkerConfig, WorkerHandle};
 
 pub(crate) use admin_client::AdminClient;
@@ -297,9 +297,17 @@ fn spawn_cluster(
 ) -> Result<oneshot::Receiver<Result<()>>> {
     let (config, origin) = (config.clone(), started(&store));
     let (end, ended) = oneshot::channel();
+    let size_limit = (config.storage != Place::Memory).then(|| match &config.storage_size {
+        StorageSize::Unlimited => SizeLimit::default(),
+        StorageSize::Bytes(bytes) => SizeLimit::of(*bytes),
+        StorageSize::File(file) => SizeLimit::following(file.clone()),
+    });
     event_loop::spawn("cluster".into(), async move || {
         let running = async move {
             let log = open_log(&store, config.queue_memory_bytes, &|what| channels.tell_start(what)).await?;
+            if let Some(size_limit) = size_limit {
+                log.keep_within(size_limit).await;
+            }
             let net: Rc<dyn crate::cluster::transport::net::Net> = match &config.cluster {
                 None => Rc::new(AloneNet),
                 Some(peers) => Rc::new(TlsNet::new(peer_files(peers), &peers.names).context("cluster.tls")?),

@@ -256,6 +256,7 @@ impl Reloader {
             workers,
             queue_memory_bytes,
             storage,
+            storage_size,
             listeners,
             password_file,
             acl_file,
@@ -294,6 +295,7 @@ impl Reloader {
             if matches!(old.storage, Place::Directory(_)) { "data_dir" } else { "storage" },
             storage == old.storage,
         );
+        changed("storage.size_bytes", storage_size == old.storage_size);
         changed("sys_interval_seconds", sys_interval_seconds == old.sys_interval_seconds);
         changed("sys_client_events", sys_client_events == old.sys_client_events);
         changed("probe_interval_seconds", probe_interval_seconds == old.probe_interval_seconds);

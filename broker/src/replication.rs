@@ -6,6 +6,7 @@
 //! Handles are `!Send`: a group lives on the thread on which it was started.
 
 mod campaign;
+mod compaction;
 mod group;
 mod handover;
 mod log;
@@ -27,6 +28,7 @@ mod openraft_suite;
 mod tests;
 
 pub use campaign::LOOK;
+pub use compaction::{Compaction, Footprint, StateSize, compactions};
 pub use group::{Arriving, ChangeError, Group, ProposeError};
 pub use handover::{Copy, drop_copy, hand_over, has_handed_over, is_only_voter, keep_copy, marked_copy};
 pub use log::term_of;

@@ -16,6 +16,8 @@ pub mod disk;
 pub mod log;
 pub mod snapshot;
 
+mod account;
+mod budget;
 mod identity_record;
 mod index;
 mod node_identity;
@@ -24,6 +26,7 @@ mod queue;
 mod record;
 mod recovery;
 mod segments;
+mod size_limit;
 mod spill;
 mod state;
 mod writer;
@@ -31,9 +34,12 @@ mod writer;
 #[cfg(test)]
 mod tests;
 
+pub use account::Reservation;
+pub use budget::{Budget, Demand, Fill};
 pub use disk::database::postgres::PostgresPlace;
 pub use disk::database::redis::RedisPlace;
-pub use disk::{Crash, Disk, Faults, FileDisk, MemoryDisk, SimulatedDisk};
+pub use disk::{Crash, Disk, Faults, FileDisk, MemoryDisk, SimulatedDisk, Space};
 pub use log::{Damage, ExclusiveGroup, GroupLog, Health, Limits, Log, Options, Recovered, Torn, Usage};
 pub use place::{Place, Store};
+pub use size_limit::SizeLimit;
 pub use snapshot::{SnapshotReader, SnapshotWriter, StoredSnapshot};

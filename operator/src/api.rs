@@ -27,7 +27,7 @@ pub use listeners::{
 pub use login::{Algorithm, Jwt, LoginServer, WithoutAnswer};
 pub use monitoring::Monitoring;
 pub use secret_key::{CA_KEY, JWKS_KEY, SecretKey, TOKEN_KEY};
-pub use status::{Binding, ListenerStatus, MqttBrokerStatus, condition};
+pub use status::{Binding, ListenerStatus, MqttBrokerStatus, StoreStatus, condition};
 pub use storage::{Database, DeletionPolicy, Persistence, Storage, URL_KEY};
 pub use user::{
     Access, BrokerRef, ClientCertificate, MqttUser, MqttUserSpec, MqttUserStatus, PasswordSecret, Permission,
@@ -184,7 +184,8 @@ pub struct MqttBrokerSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage: Option<Storage>,
 
-    /// CPU and memory of each broker.
+    /// CPU and memory of each broker. Unset, a new cluster requests 100m CPU and 256Mi and is limited to 1Gi of memory. Without a CPU
+    /// limit, a broker has one worker thread for each requested core, and at least two.
     #[serde(default, skip_serializing_if = "Resources::is_empty")]
     pub resources: Resources,
 

@@ -210,6 +210,41 @@ pub struct Node {
     pub engine: Engine,
     /// Whether its volume accepts writes.
     pub storage: Storage,
+    /// How full its store is; an older version doesn't say.
+    #[serde(default)]
+    pub space: Option<Space>,
+    /// Whether it has lately refused work for lack of memory.
+    #[serde(default)]
+    pub memory_scarce: bool,
+    /// The session that has last lost a message to its full queue, if that was lately.
+    #[serde(default)]
+    pub last_overflow: Option<Overflow>,
+}
+
+/// How full a broker's store is.
+#[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Eq)]
+#[serde(default)]
+pub struct Space {
+    /// Its size; 0 if that is unknown.
+    pub size_bytes: i64,
+    /// Bytes in use.
+    pub used_bytes: i64,
+    /// Free bytes.
+    pub free_bytes: i64,
+    /// At 100, what would be stored is refused.
+    pub fill_percent: i64,
+}
+
+/// A session that has lost messages to its full queue.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
+#[serde(default)]
+pub struct Overflow {
+    /// Its client id.
+    pub client_id: String,
+    /// All that it has lost.
+    pub dropped_messages: u64,
+    /// When it lost the last one (Unix time).
+    pub at_ms: u64,
 }
 
 /// Where a broker has its state.

@@ -11,6 +11,7 @@ mod disruption_budget;
 mod network_policy;
 mod pod_monitor;
 mod pod_patch;
+mod resources;
 mod secrets;
 mod service_account;
 mod services;

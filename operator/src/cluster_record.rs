@@ -25,6 +25,8 @@ pub(crate) struct ClusterRecord {
     pub in_database: BTreeSet<i32>,
     /// That database, or the last one. Brokers that leave it for volumes need it until all of them have moved.
     pub database: Option<Storage>,
+    /// Its brokers get default CPU and memory. A cluster from before there were defaults may need more, and must not get a limit.
+    pub default_resources: bool,
 }
 
 const TOKEN: &str = "token";
@@ -33,6 +35,7 @@ const FOUNDER: &str = "founder";
 const CLUSTER_ID: &str = "cluster-id";
 const IN_DATABASE: &str = "in-database";
 const DATABASE: &str = "database";
+const DEFAULT_RESOURCES: &str = "default-resources";
 
 impl ClusterRecord {
     /// Reads a Secret; one without a token is no record.
@@ -52,13 +55,14 @@ impl ClusterRecord {
                 .filter_map(|ordinal| ordinal.parse().ok())
                 .collect(),
             database: text(DATABASE).and_then(|database| serde_json::from_str(&database).ok()),
+            default_resources: text(DEFAULT_RESOURCES).is_some(),
         })
     }
 
     /// The content of the Secret.
     pub(crate) fn data(&self) -> BTreeMap<String, ByteString> {
         // No `..`: a field that is not stored does not compile.
-        let Self { token, resource, founder, cluster_id, in_database, database } = self;
+        let Self { token, resource, founder, cluster_id, in_database, database, default_resources } = self;
         let ordinals: Vec<String> = in_database.iter().map(i32::to_string).collect();
         [
             (TOKEN, Some(token.clone())),
@@ -67,6 +71,7 @@ impl ClusterRecord {
             (CLUSTER_ID, cluster_id.clone()),
             (IN_DATABASE, Some(ordinals.join(",")).filter(|ordinals| !ordinals.is_empty())),
             (DATABASE, database.as_ref().map(|database| json!(database).to_string())),
+            (DEFAULT_RESOURCES, default_resources.then(|| "true".to_owned())),
         ]
         .into_iter()
         .filter_map(|(key, value)| Some((key.to_owned(), ByteString(value?.into_bytes()))))
@@ -85,7 +90,8 @@ mod tests {
             ClusterRecord { founder: Some("c".to_owned()), cluster_id: Some("0a".to_owned()), ..told.clone() };
         let database = serde_yaml::from_str("{postgres: {urlSecret: {name: db}}}").unwrap();
         let in_database = ClusterRecord { in_database: [0, 2].into(), database: Some(database), ..founded.clone() };
-        for record in [told, founded, in_database] {
+        let with_defaults = ClusterRecord { default_resources: true, ..told.clone() };
+        for record in [told, founded, in_database, with_defaults] {
             let secret = Secret { data: Some(record.data()), ..Secret::default() };
             assert_eq!(ClusterRecord::read(&secret), Some(record));
         }

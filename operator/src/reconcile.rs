@@ -164,6 +164,9 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
     let now = (context.now)();
     let status = status::status_of(&broker, &observed, &outcome, &context.settings, now);
     publish(&broker, &status, status::course(&broker, &observed, now), &context).await?;
+    if let Some(event) = status::overflow(&observed) {
+        context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, now).await;
+    }
     match failure {
         Some(error) => Err(error),
         None if observed.users_wait && !status.is_true(condition::DEGRADED) => Ok(Action::requeue(WAITING_INTERVAL)),

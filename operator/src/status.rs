@@ -6,6 +6,7 @@
 mod conditions;
 mod diagnosis;
 mod refusal;
+mod space;
 pub(crate) mod unreadable;
 
 use jiff::Timestamp;
@@ -28,7 +29,10 @@ use crate::{
     validate::Invalid,
 };
 
-pub(crate) use self::conditions::{Course, whole_seconds};
+pub(crate) use self::{
+    conditions::{Course, whole_seconds},
+    space::overflow,
+};
 
 /// The result of a reconcile.
 #[derive(Debug)]
@@ -104,6 +108,7 @@ pub(crate) fn status_of(
         version: versions(observed).or_else(|| before.and_then(|status| status.version.clone())),
         volume_size: storage::largest(observed.claims.iter().map(|(_, claim)| claim.as_ref())),
         storage: storage_words(broker, observed),
+        stores: space::stores(broker, observed, &names),
         binding: broker.spec.auth.makes_users().then(|| Binding { name: names.user_secret() }),
         endpoint: broker.spec.served().next().map(address),
         listeners: broker.spec.served().map(listener).collect(),

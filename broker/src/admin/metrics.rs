@@ -50,6 +50,7 @@ struct Snapshot {
     workers: BTreeMap<&'static str, (&'static str, u64)>,
     forwards_dropped: u64,
     rebuilt: u64,
+    overflowed: u64,
     totals: Totals,
     latencies: [(&'static str, &'static str, Latencies); 4],
     probe: Findings,
@@ -108,6 +109,23 @@ impl Snapshot {
                 "storage_refuses",
                 "1 while this node cannot write to its data directory or database, because it is full, away or has failed",
                 i64::from(status.storage != Health::Healthy),
+            ),
+            (
+                "storage_size_bytes",
+                "Size of this node's store: its file system, maxmemory of Redis or the configured size; 0 if unknown",
+                status.fill.size_bytes as i64,
+            ),
+            ("storage_used_bytes", "Bytes of the store that are in use", status.fill.used_bytes as i64),
+            ("storage_free_bytes", "Bytes of the store that are free", status.fill.free_bytes as i64),
+            (
+                "storage_live_bytes",
+                "Sessions, queued messages and retained messages in the store",
+                status.fill.live_bytes as i64,
+            ),
+            (
+                "storage_fill_percent",
+                "How full the store is, with the room that compaction needs; at 100, what would be stored is refused",
+                status.fill.percent as i64,
             ),
             (
                 "serving",
@@ -188,6 +206,7 @@ impl Snapshot {
             workers,
             forwards_dropped,
             rebuilt,
+            overflowed: status.overflows.messages,
             totals,
             latencies,
             probe,
@@ -245,6 +264,11 @@ impl Collector for Snapshot {
         let help = "Damaged replicas of this node that were rebuilt";
         counter.encode(encoder.encode_descriptor("replicas_rebuilt", help, None, counter.metric_type())?)?;
         for (name, help, value) in [
+            (
+                "queue_overflows",
+                "Messages that sessions lost to their full queues while this node led their shards",
+                self.overflowed,
+            ),
             (
                 "probe_lost",
                 "Messages of the probe that were acknowledged and not there later: this must stay 0",

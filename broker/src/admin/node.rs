@@ -9,8 +9,12 @@ use serde::Serialize;
 
 use super::members::{List, Question, gather, text};
 use super::{Shared, health};
+use crate::cluster::control::status::{Overflowed, Status};
 use crate::limits::ADMIN_PAGE_MAX;
-use crate::storage::Health;
+use crate::storage::{Fill, Health};
+
+/// For how long a session is named that has lost a message.
+const OVERFLOW_SHOWN_MS: u64 = 15 * 60 * 1_000;
 
 #[derive(Serialize)]
 pub(super) struct Node {
@@ -28,6 +32,45 @@ pub(super) struct Node {
     /// Where it stores its state: `files`, `postgres`, `redis` or `memory`.
     engine: &'static str,
     storage: Storage,
+    #[serde(flatten)]
+    shortages: Shortages,
+}
+
+/// What the node is short of, or may be soon.
+#[derive(Serialize)]
+struct Shortages {
+    /// Absent if the node has no store, or has not measured it yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    space: Option<Space>,
+    /// Whether it has refused work for lack of memory within the last minute.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    memory_scarce: bool,
+    /// The session that last lost a message to its full queue, in a shard that this node led, if that was lately.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_overflow: Option<Overflowed>,
+}
+
+/// See [`Fill`].
+#[derive(Serialize)]
+struct Space {
+    size_bytes: u64,
+    used_bytes: u64,
+    free_bytes: u64,
+    live_bytes: u64,
+    fill_percent: u64,
+}
+
+impl Shortages {
+    fn of(shared: &Shared, status: &Status) -> Shortages {
+        let Fill { size_bytes, used_bytes, free_bytes, live_bytes, percent: fill_percent, .. } = status.fill;
+        let space = Space { size_bytes, used_bytes, free_bytes, live_bytes, fill_percent };
+        let is_recent = |last: &Overflowed| shared.node.clock.wall_ms() < last.at_ms + OVERFLOW_SHOWN_MS;
+        Shortages {
+            space: (status.fill != Fill::default()).then_some(space),
+            memory_scarce: shared.node.memory.was_scarce_lately(),
+            last_overflow: status.overflows.last.clone().filter(is_recent),
+        }
+    }
 }
 
 /// Whether the data directory accepts writes.
@@ -62,6 +105,8 @@ pub(super) struct Figures {
     /// Why the node is not ready; empty if it is.
     not_ready: String,
     storage: Storage,
+    #[serde(flatten)]
+    shortages: Shortages,
     /// URLs of its listeners.
     listeners: Vec<String>,
     /// Clients that are connected now.
@@ -95,6 +140,7 @@ impl Figures {
             ready: not_ready.is_none(),
             not_ready: not_ready.unwrap_or_default(),
             storage: Storage::of(&status.storage),
+            shortages: Shortages::of(shared, &status),
             listeners: node.listener_states.iter().map(|listener| listener.url.clone()).collect(),
             clients: 0,
             messages_received: 0,
@@ -148,5 +194,6 @@ pub(super) async fn describe(State(shared): State<Arc<Shared>>) -> Json<Node> {
         left: status.left,
         engine: shared.node.engine,
         storage: Storage::of(&status.storage),
+        shortages: Shortages::of(&shared, &status),
     })
 }

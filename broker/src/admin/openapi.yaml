@@ -47,7 +47,7 @@ paths:
       summary: >-
         this node alone: `name`, `version`, `ready`, `not_ready` (why), `cluster_id` of its volume, `empty` (whether the volume holds nothing
         of any cluster), `left` (whether it has left its cluster for good), `storage` (`state`: `healthy`, `full`, `short` or `failed`;
-        `reason`)
+        `reason`), `space` (how full its store is), `memory_scarce`, `last_overflow`
       responses: { '200': { description: this node, content: { application/json: { schema: { $ref: '#/components/schemas/Node' } } } }, default: { $ref: '#/components/responses/Error' } }
   /nodes:
     get:
@@ -302,6 +302,19 @@ components:
         term: { type: integer }
         replicas: { type: array, items: { type: object, properties: { member: { type: string }, votes: { type: boolean }, in_sync: { type: boolean }, lag_entries: { type: integer }, lag_bytes: { type: integer } } } }
     Storage: { type: object, properties: { state: { enum: [healthy, full, short, failed] }, reason: { type: string } } }
+    Space:
+      type: object
+      description: Absent without a store.
+      properties:
+        size_bytes: { type: integer, description: '0: unknown.' }
+        used_bytes: { type: integer }
+        free_bytes: { type: integer }
+        live_bytes: { type: integer, description: 'Sessions, queued and retained messages.' }
+        fill_percent: { type: integer, description: 'At 100, what would be stored is refused.' }
+    Overflow:
+      type: object
+      description: The session that last lost a message to its full queue, for 15 minutes.
+      properties: { client_id: { type: string }, dropped_messages: { type: integer }, at_ms: { type: integer } }
     Node:
       type: object
       properties:
@@ -314,6 +327,9 @@ components:
         left: { type: boolean }
         engine: { enum: [files, postgres, redis, memory], description: Where the node stores its state. }
         storage: { $ref: '#/components/schemas/Storage' }
+        space: { $ref: '#/components/schemas/Space' }
+        memory_scarce: { type: boolean, description: Present if memory was scarce within the last minute. }
+        last_overflow: { $ref: '#/components/schemas/Overflow' }
     Figures:
       type: object
       properties:
@@ -323,6 +339,9 @@ components:
         ready: { type: boolean }
         not_ready: { type: string, description: Why not. }
         storage: { $ref: '#/components/schemas/Storage' }
+        space: { $ref: '#/components/schemas/Space' }
+        memory_scarce: { type: boolean, description: Present if memory was scarce within the last minute. }
+        last_overflow: { $ref: '#/components/schemas/Overflow' }
         listeners: { type: array, items: { type: string }, description: Their URLs. }
         clients: { type: integer, description: Connected now. }
         messages_received: { type: integer, description: From clients. }

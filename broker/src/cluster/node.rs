@@ -5,6 +5,7 @@
 
 mod adapters;
 pub mod api;
+mod compaction;
 mod control_leader;
 mod founding;
 mod identity;
@@ -366,6 +367,9 @@ impl ClusterNode {
         self.tasks.spawn(async move { renewals.lease_loop().await });
         let joins = self.clone();
         self.tasks.spawn(async move { joins.membership_loop().await });
+        if self.log.fill().is_some() {
+            self.tasks.spawn(self.clone().compaction_loop());
+        }
         let turns = self.clone();
         self.tasks.spawn(async move {
             loop {

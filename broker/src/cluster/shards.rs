@@ -46,6 +46,7 @@ use self::redistribution::MemberSelection;
 use self::refusals::Refusals;
 use self::slow_readers::{SlowReaders, SlowShards};
 use crate::cluster::control::replica::{Replica, replica_of};
+use crate::cluster::control::status::Overflows;
 use crate::cluster::shards::command_stream::{ReplyTo, ShardClient, command_bytes};
 use crate::cluster::shards::frames::{SessionPart, ShardFrame};
 use crate::cluster::shards::leadership::ShardLeader;
@@ -139,6 +140,7 @@ pub(super) struct ShardHost {
     /// Frames of this node to itself, handled before the turn ends.
     inbox: RefCell<VecDeque<ShardFrame>>,
     commits: Cell<Latencies>,
+    overflows: RefCell<Overflows>,
     end_of_turn: EndOfTurn,
 }
 
@@ -228,6 +230,7 @@ impl ShardHost {
             large_answers: RefCell::default(),
             inbox: RefCell::default(),
             commits: Cell::default(),
+            overflows: RefCell::default(),
             end_of_turn: EndOfTurn::default(),
         });
         let turns = host.clone();
@@ -520,7 +523,9 @@ impl Shards for ShardHost {
             ToCluster::Subscribe { connection, token, client_id, epoch, subscriptions } => {
                 let reply_to = ReplyTo::Subscribe { connection, token };
                 let Some(shard) = self.shard_of(&client_id) else { return self.refuse(reply_to, Refusal::Unavailable) };
-                match self.why_refused(shard) {
+                let filters = subscriptions.iter().map(|subscription| &*subscription.filter);
+                let lacks_room = self.refuses_filters(shard, &client_id, filters).then_some(Refusal::Quota);
+                match self.why_refused(shard).or(lacks_room) {
                     None => self.push(shard, Command::Subscribe { client_id, epoch, subscriptions }, reply_to),
                     Some(refusal) => self.refuse(reply_to, refusal),
                 }
@@ -824,6 +829,10 @@ impl Shards for ShardHost {
 
     fn commit_latencies(&self) -> Latencies {
         self.commits.get()
+    }
+
+    fn overflows(&self) -> Overflows {
+        self.overflows.borrow().clone()
     }
 
     fn totals(&self) -> Totals {

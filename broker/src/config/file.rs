@@ -118,6 +118,10 @@ pub struct Storage {
     /// Use a database that loses what it has confirmed if its machine fails.
     /// Default: `false`.
     pub accept_weaker: Option<bool>,
+    /// The most that this node may store, where the file system or Redis has more or the size is unknown, as in PostgreSQL.
+    /// Default: the number in the file `storage-size` beside this one, which may change while the broker runs; without it, no limit.
+    /// Range: from 16777216.
+    pub size_bytes: Option<u64>,
 }
 
 /// An element of `listeners`.

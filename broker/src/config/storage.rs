@@ -14,6 +14,33 @@ const SCHEMA_DEFAULT: &str = "mqtt_broker";
 /// Greatest length of a name in PostgreSQL.
 const SCHEMA_BYTES_MAX: usize = 63;
 
+/// The least size of a store.
+const SIZE_BYTES_MIN: u64 = 16 << 20;
+/// The file beside the configuration file that may hold the size. Unlike a key, it does not disturb a broker that does not know it.
+const SIZE_FILE: &str = "storage-size";
+
+/// What limits a store beside its own size.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StorageSize {
+    /// Nothing.
+    Unlimited,
+    /// So many bytes.
+    Bytes(u64),
+    /// The number of bytes in this file, while it exists.
+    File(PathBuf),
+}
+
+pub(super) fn size(run: &Run, storage: Option<&file::Storage>) -> Result<StorageSize, ConfigError> {
+    match (storage.and_then(|storage| storage.size_bytes), &run.config) {
+        (Some(bytes @ ..SIZE_BYTES_MIN), _) => {
+            Err(ConfigError::value("storage.size_bytes", bytes, &format!("choose at least {SIZE_BYTES_MIN}")))
+        }
+        (Some(bytes), _) => Ok(StorageSize::Bytes(bytes)),
+        (None, Some(config)) => Ok(StorageSize::File(config.with_file_name(SIZE_FILE))),
+        (None, None) => Ok(StorageSize::Unlimited),
+    }
+}
+
 /// Flags win over the file, whichever of the two keys they are for.
 pub(super) fn place(
     run: &Run,

@@ -21,6 +21,7 @@ use super::mqtt_client::{Brokers, MqttClient};
 use crate::cli::{CtlArguments, Output, Question};
 use crate::limits::LARGEST_PACKET_BYTES;
 use crate::message::QoS;
+use crate::progress::size;
 
 /// The most items of a page of the API.
 const PAGE: usize = 1000;
@@ -69,7 +70,7 @@ pub fn ctl(asked: &CtlArguments) -> Result<()> {
         Ok::<_, anyhow::Error>(answer(asked, &found, |all| table(columns, &all[path])))
     };
     let text = match &asked.question {
-        Question::Status => answer(asked, &get("cluster")?, status),
+        Question::Status => answer(asked, &with_space(get("cluster")?, &get("nodes").unwrap_or_default()), status),
         Question::Clients { search, limit } => {
             list("clients", &format!("search={}", encoded(search.as_deref().unwrap_or_default())), limit, CLIENT)?
         }
@@ -289,6 +290,35 @@ fn explain(known: &Value) -> String {
     format!("{text}\n{}", table(REFUSAL, &known["refusals"]))
 }
 
+/// The cluster with the figures of the store of each member that has answered.
+fn with_space(mut cluster: Value, nodes: &Value) -> Value {
+    for member in cluster["members"].as_array_mut().into_iter().flatten() {
+        let node = nodes["nodes"].as_array().into_iter().flatten().find(|node| node["node"] == member["name"]);
+        if let Some(space) = node.and_then(|node| node.get("space")) {
+            member["space"] = space.clone();
+        }
+    }
+    cluster
+}
+
+/// A table of the members' stores; empty if none has one.
+fn stores(members: &Value) -> String {
+    let row = |member: &Value| {
+        let space = member.get("space")?;
+        let is_sized = space["size_bytes"] != 0;
+        let bytes = |name: &str| space[name].as_u64().map(size);
+        Some(json!({
+            "name": member["name"],
+            "used": bytes("used_bytes"),
+            "free": bytes("free_bytes").filter(|_| is_sized),
+            "live": bytes("live_bytes"),
+            "fill": is_sized.then(|| format!("{} %", space["fill_percent"])),
+        }))
+    };
+    let rows: Vec<Value> = members.as_array().into_iter().flatten().filter_map(row).collect();
+    if rows.is_empty() { String::new() } else { format!("\n{}", table(STORE, &rows.into())) }
+}
+
 fn status(cluster: &Value) -> String {
     let ready = match cluster["failover_reason"].as_str().unwrap_or_default() {
         "" => "a node may fail: yes".to_owned(),
@@ -303,13 +333,14 @@ fn status(cluster: &Value) -> String {
         .map(|(name, words)| format!("{name} {words}\n"))
         .collect();
     format!(
-        "connections {}, sessions {}, shards {} ({} without a leader, {} with too few replicas)\n{ready}\n{catching_up}\n{}",
+        "connections {}, sessions {}, shards {} ({} without a leader, {} with too few replicas)\n{ready}\n{catching_up}\n{}{}",
         cluster["connections"],
         cluster["sessions"],
         shards["total"],
         shards["without_leader"],
         shards["under_replicated"],
-        table(MEMBER, &cluster["members"])
+        table(MEMBER, &cluster["members"]),
+        stores(&cluster["members"])
     )
 }
 
@@ -323,6 +354,8 @@ const MEMBER: Columns = &[
     ("VERSION", "version"),
     ("WHY IT MUST NOT STOP", "why_not_stop"),
 ];
+const STORE: Columns =
+    &[("STORE OF", "name"), ("USED", "used"), ("FREE", "free"), ("LIVE DATA", "live"), ("FULL", "fill")];
 const CLIENT: Columns = &[
     ("CLIENT", "client_id"),
     ("USER", "user"),

@@ -14,6 +14,7 @@ use openraft::{ChangeMembers, ReadPolicy};
 use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
 
+use super::compaction::{Compaction, Footprint, StateSize};
 use super::log::term_of;
 use super::network::{Answer, Request, SNAPSHOT_BYTES_MAX, Transport};
 use super::raft::{Command, Snapshot, SnapshotMeta, decode, encode};
@@ -24,7 +25,7 @@ use super::state_machine::{EffectSink, Position, StateMachine};
 use super::status::{Leadership, ReplicationStatus};
 use super::tombstone::{Removal, was_erased};
 use crate::identity::{GroupId, NodeId};
-use crate::storage::{GroupLog, SnapshotWriter};
+use crate::storage::{GroupLog, Reservation, SnapshotWriter};
 
 /// A transfer of leadership has failed if it takes longer.
 const TRANSFER_PATIENCE: Duration = Duration::from_millis(2_400);
@@ -89,6 +90,7 @@ struct Incoming {
     meta: SnapshotMeta,
     total: u64,
     written: SnapshotWriter,
+    _room: Reservation,
 }
 
 impl<S: StateMachine> Group<S> {
@@ -143,6 +145,7 @@ impl<S: StateMachine> Group<S> {
     /// Proposes an entry; ready when the entry is committed and applied here. Several entries may be in progress: they
     /// are committed in the order in which these futures were first polled.
     pub async fn propose(&self, entry: Bytes) -> Result<(), ProposeError> {
+        self.throttle(true).await;
         match self.raft().client_write(Command(entry)).await {
             Ok(_) => Ok(()),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward))) => {
@@ -151,6 +154,29 @@ impl<S: StateMachine> Group<S> {
             Err(RaftError::APIError(_)) => Err(ProposeError::Lost),
             Err(RaftError::Fatal(fatal)) => Err(ProposeError::Unavailable(fatal.to_string())),
         }
+    }
+
+    /// Holds a request back while the node's log grows faster than it is compacted.
+    async fn throttle(&self, has_entries: bool) {
+        let replica = &self.inner.replica;
+        if replica.compactor.throttles(&replica.parts.log) {
+            Box::pin(replica.compactor.throttle(&replica.parts.log, has_entries)).await;
+        }
+    }
+
+    /// The size of the state.
+    pub fn state_size(&self) -> StateSize {
+        self.inner.replica.state_size()
+    }
+
+    /// What this replica could free; nothing while it compacts or has stopped.
+    pub fn footprint(&self) -> Footprint {
+        self.inner.replica.footprint()
+    }
+
+    /// Begins to free space. Returns false if there is no room for the snapshot now; what the last one covers is purged all the same.
+    pub fn compact(&self, compaction: Compaction) -> bool {
+        self.inner.replica.compact(compaction)
     }
 
     /// Reads the state. `read` must not propose or wait.
@@ -316,6 +342,12 @@ impl<S: StateMachine> Group<S> {
     /// heartbeats leave together.
     pub fn watch_leader(&self, look: u64, alive: &dyn Fn(NodeId) -> bool) {
         self.inner.replica.watch_leader(look, alive);
+        // A snapshot whose sender has gone must not keep its room.
+        if self.inner.heard.get().is_some_and(|heard| heard.elapsed() >= ARRIVING_FOR)
+            && let Ok(mut incoming) = self.inner.incoming.try_lock()
+        {
+            *incoming = None;
+        }
     }
 
     /// Answers a call from [`Transport::call`] of another node. Calls of one node must be started in the order in which
@@ -348,6 +380,7 @@ impl<S: StateMachine> Group<S> {
         match request {
             Request::Append(rpc) => {
                 self.inner.replica.campaign.leader_heard(&rpc.vote);
+                self.throttle(!rpc.entries.is_empty()).await;
                 raft.append_entries(rpc).await.map_or_else(|e| failed(&e), Answer::Append)
             }
             Request::Vote(rpc) => raft.vote(rpc).await.map_or_else(|e| failed(&e), Answer::Vote),
@@ -381,9 +414,13 @@ impl<S: StateMachine> Group<S> {
         let mut known = match known {
             Some(known) => known,
             None => {
-                let written = self.inner.replica.parts.snapshots.begin(&meta).map_err(failed)?;
+                let parts = &self.inner.replica.parts;
+                let room =
+                    parts.log.reserve_snapshot(total).ok_or_else(|| failed(io::ErrorKind::StorageFull.into()))?;
+                let written = parts.snapshots.begin(&meta).map_err(failed)?;
                 written.reserve(total);
-                Incoming { meta, total, written }
+                self.inner.heard.set(Some(Instant::now()));
+                Incoming { meta, total, written, _room: room }
             }
         };
         if known.written.length() == offset && offset + chunk.len() as u64 <= total {

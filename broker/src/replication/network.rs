@@ -24,6 +24,7 @@ use super::raft::{LogId, Snapshot, SnapshotMeta, Types, Vote, decode, encode};
 use super::snapshot::Data;
 use crate::encoding::encoded_bytes;
 use crate::identity::{GroupId, NodeId};
+use crate::storage::GroupLog;
 
 /// Number of append requests in transit to one follower.
 const PIPELINE_MAX: usize = 16;
@@ -120,6 +121,9 @@ pub(super) enum Answer {
 pub(super) struct Network {
     pub(super) group: GroupId,
     pub(super) transport: Rc<dyn Transport>,
+    pub(super) log: GroupLog,
+    /// Compaction waits for the purge of the entries below this index.
+    pub(super) purge_below: Rc<Cell<u64>>,
 }
 
 impl RaftNetworkFactory<Types> for Network {
@@ -195,9 +199,16 @@ impl PeerClient {
         Ok(())
     }
 
+    /// Whether the member is so far behind that the entries which it lacks fill this node's store. `openraft` purges nothing that it
+    /// is sending; after an error it does, and sends the snapshot.
+    fn is_too_far_behind(&self, rpc: &AppendEntriesRequest<Types>) -> bool {
+        let Network { log, purge_below, .. } = &self.network;
+        rpc.entries.first().is_some_and(|first| first.log_id.index() < purge_below.get()) && log.exceeds_budget()
+    }
+
     /// Lets a request wait whose entries the member has missed: later ones were committed without it.
     async fn paced(&self, rpc: AppendEntriesRequest<Types>) -> AppendEntriesRequest<Types> {
-        let Network { group, transport } = &self.network;
+        let Network { group, transport, .. } = &self.network;
         let missed = rpc.entries.last().is_some_and(|last| Some(last.log_id) < rpc.leader_commit);
         if missed && group.shard().is_some() {
             transport.pace(self.to, *group, encoded_bytes(&rpc.entries)).await;
@@ -228,7 +239,7 @@ impl PeerClient {
         // It is in the log of the peer when it answers, and the disk may be slow: to send it again would make that worse.
         let deadline = if appends { deadline.max(ENTRIES_DEADLINE) } else { deadline };
         let appending = appends.then(|| Appending::begin(&self.appending));
-        let Network { group, transport } = &self.network;
+        let Network { group, transport, .. } = &self.network;
         let call = transport.call(self.to, *group, urgency, encode(request), deadline);
         async move {
             let _appending = appending;
@@ -284,6 +295,10 @@ impl RaftNetworkV2<Types> for PeerClient {
         let results = input
             .then(move |rpc| peer.paced(rpc))
             .map(move |rpc| {
+                if peer.is_too_far_behind(&rpc) {
+                    let error = NetworkError::from_string("the member is too far behind for the log");
+                    return Either::Left(std::future::ready(Err(RPCError::Network(error))));
+                }
                 let prev = rpc.prev_log_id;
                 let last = rpc.entries.last().map(|entry| entry.log_id).or(prev);
                 let only_news = !std::mem::replace(&mut is_first, false) && rpc.entries.is_empty();
@@ -296,7 +311,7 @@ impl RaftNetworkV2<Types> for PeerClient {
                     Either::Right((peer.call(&Request::Append(rpc), option.hard_ttl()), riders))
                 };
                 let option = option.clone();
-                async move {
+                Either::Right(async move {
                     let (call, riders) = match request {
                         Either::Right(sent) => sent,
                         Either::Left((rpc, arrived)) => {
@@ -321,7 +336,7 @@ impl RaftNetworkV2<Types> for PeerClient {
                         }
                         _ => Err(unexpected()),
                     }
-                }
+                })
             })
             .buffered(PIPELINE_MAX)
             // The first failure, conflict or partial success ends the stream: everything sent after it is invalid.

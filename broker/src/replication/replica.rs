@@ -16,6 +16,7 @@ use openraft::async_runtime::WatchReceiver as _;
 use tokio::sync::{Mutex, watch};
 
 use super::campaign::Campaign;
+use super::compaction::Compactor;
 use super::log::RaftLog;
 use super::network::{Network, Transport};
 use super::observation::{Observation, observed, report};
@@ -53,7 +54,7 @@ pub(super) struct Parts<S: StateMachine> {
 
 impl<S: StateMachine> Parts<S> {
     /// Opens the replica, from its current state or from its snapshot.
-    async fn open(&self, keeps_state: bool) -> io::Result<Running<S>> {
+    async fn open(&self, keeps_state: bool, compactor: &Compactor) -> io::Result<Running<S>> {
         if let Some(damage) = self.log.damage() {
             return Err(io::Error::new(io::ErrorKind::InvalidData, damage.reason));
         }
@@ -67,7 +68,10 @@ impl<S: StateMachine> Parts<S> {
         if !keeps_state {
             machine = machine.recover().await?;
         }
-        let network = Network { group: self.id, transport: self.transport.clone() };
+        // A new `Raft` knows of no purge that was postponed.
+        compactor.purge_below.set(0);
+        let (transport, purge_below) = (self.transport.clone(), compactor.purge_below.clone());
+        let network = Network { group: self.id, transport, log: self.log.clone(), purge_below };
         let log = RaftLog::new(self.log.clone());
         if let Some(purged) = log.purged()?.filter(|purged| machine.last_applied() < Some(*purged)) {
             let reason = format!("the snapshot that has the entries up to {} is missing", purged.index());
@@ -88,6 +92,7 @@ pub(super) struct Replica<S: StateMachine> {
     /// Stays true once it is: see [`Replica::may_vouch`].
     vouches: Cell<bool>,
     pub(super) campaign: Campaign,
+    pub(super) compactor: Compactor,
     /// Locked while the replica is opened again; stopping the replica waits for it.
     opening: Mutex<()>,
     /// Keeps the group's log exclusive while the replica lives.
@@ -99,7 +104,8 @@ impl<S: StateMachine> Replica<S> {
     pub(super) async fn start(parts: Parts<S>) -> io::Result<Rc<Replica<S>>> {
         let claim = RefCell::new(Some(parts.log.claim()?));
         let fresh = parts.state.borrow().snapshot().to_bytes();
-        let raft = parts.open(false).await?;
+        let compactor = Compactor::default();
+        let raft = parts.open(false, &compactor).await?;
         let (leadership, _) = watch::channel(Leadership::read(&raft.metrics().borrow_watched()));
         let replica = Rc::new(Replica {
             parts,
@@ -109,6 +115,7 @@ impl<S: StateMachine> Replica<S> {
             stopped: Cell::new(false),
             vouches: Cell::new(false),
             campaign: Campaign::default(),
+            compactor,
             opening: Mutex::default(),
             claim,
         });
@@ -202,7 +209,7 @@ impl<S: StateMachine> Replica<S> {
             self.parts.state.borrow_mut().restore(&self.fresh)?;
             (self.parts.sink)(Default::default(), None);
         }
-        let raft = self.parts.open(keeps_state).await?;
+        let raft = self.parts.open(keeps_state, &self.compactor).await?;
         *self.raft.borrow_mut() = raft;
         self.vouches.set(false);
         Ok(())

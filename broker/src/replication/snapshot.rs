@@ -4,7 +4,7 @@
 //! Its bytes are never collected in memory. Queued messages are written from the spill buffer; once the snapshot is on
 //! disk, the spill buffer uses the snapshot's file, so that the log and older files can free their space.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::io;
 use std::rc::Rc;
 
@@ -14,7 +14,7 @@ use tokio::sync::Mutex;
 use super::raft::{SnapshotMeta, decode, encode};
 use crate::identity::GroupId;
 use crate::spill_buffer::Blob;
-use crate::storage::{GroupLog, SnapshotWriter, StoredSnapshot};
+use crate::storage::{GroupLog, Reservation, SnapshotWriter, StoredSnapshot};
 
 /// Bytes that are read, checked and written before other tasks run.
 const PIECE_BYTES: usize = 256 << 10;
@@ -111,11 +111,21 @@ pub(super) struct Snapshots {
     log: GroupLog,
     turn: Rc<Mutex<()>>,
     newest: Rc<RefCell<Option<(SnapshotMeta, StoredSnapshot)>>>,
+    /// The bytes of the newest that are not [payload](super::StateMachine::payload_bytes).
+    other_bytes: Rc<Cell<u64>>,
+    /// Room for a snapshot that is to be made whether or not it is due.
+    requested: Rc<Cell<Option<Reservation>>>,
 }
 
 impl Snapshots {
     pub(super) fn new(log: GroupLog) -> Snapshots {
-        Snapshots { log, turn: Rc::default(), newest: Rc::default() }
+        Snapshots {
+            log,
+            turn: Rc::default(),
+            newest: Rc::default(),
+            other_bytes: Rc::default(),
+            requested: Rc::default(),
+        }
     }
 
     pub(super) fn group(&self) -> GroupId {
@@ -130,6 +140,29 @@ impl Snapshots {
     /// Size of the newest snapshot.
     pub(super) fn bytes(&self) -> u64 {
         self.newest.borrow().as_ref().map_or(0, |(_, stored)| stored.data.len() as u64)
+    }
+
+    /// The state of the newest snapshot had `payload_bytes`.
+    pub(super) fn calibrate(&self, payload_bytes: u64) {
+        self.other_bytes.set(self.bytes().saturating_sub(payload_bytes));
+    }
+
+    /// About the size of a snapshot of a state with `payload_bytes`.
+    pub(super) fn estimate(&self, payload_bytes: u64) -> u64 {
+        payload_bytes + self.other_bytes.get()
+    }
+
+    /// Room for a snapshot of a state with `payload_bytes`, if there is some.
+    pub(super) fn reserve(&self, payload_bytes: u64) -> Option<Reservation> {
+        self.log.reserve_snapshot(self.estimate(payload_bytes))
+    }
+
+    pub(super) fn request(&self, room: Reservation) {
+        self.requested.set(Some(room));
+    }
+
+    pub(super) fn take_request(&self) -> Option<Reservation> {
+        self.requested.take()
     }
 
     fn newer_than(&self, meta: &SnapshotMeta) -> Option<StoredSnapshot> {

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use crate::limits::{ENTRIES_WORK_MAX, ENTRY_WORK};
 use crate::replication::raft::{LogId, Membership, Snapshot, SnapshotMeta, Types};
 use crate::replication::snapshot::{Data, Image, Snapshots};
+use crate::storage::Reservation;
 
 /// Snapshots from this size on get a line in the log: clients may notice them.
 const LOGGED_SNAPSHOT_BYTES_MIN: usize = 1 << 20;
@@ -46,6 +47,12 @@ pub trait StateMachine: 'static {
 
     /// What the last entry, or its last part, counts for in [`ENTRIES_WORK_MAX`].
     fn last_work(&self) -> usize {
+        0
+    }
+
+    /// About how many bytes of a snapshot the part of the state takes that may grow and shrink quickly. The size of the rest is taken
+    /// from the last snapshot.
+    fn payload_bytes(&self) -> u64 {
         0
     }
 
@@ -157,6 +164,7 @@ impl<S: StateMachine> Machine<S> {
 
     fn replace(&self, meta: &Meta, bytes: &Bytes) -> io::Result<()> {
         self.state.borrow_mut().restore(bytes)?;
+        self.snapshots.calibrate(self.state.borrow().payload_bytes());
         {
             let mut applied = self.applied.borrow_mut();
             applied.last = meta.last_log_id;
@@ -221,14 +229,19 @@ impl<S: StateMachine> RaftStateMachine<Types> for Machine<S> {
     }
 
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder> {
+        let mut room = self.snapshots.take_request();
         {
             let mut applied = self.applied.borrow_mut();
-            if !force && !self.rule.is_due(applied.entries, applied.log_bytes, self.snapshots.bytes()) {
-                return None;
+            if !force && room.is_none() {
+                if !self.rule.is_due(applied.entries, applied.log_bytes, self.snapshots.bytes()) {
+                    return None;
+                }
+                // A snapshot that does not fit would stop the replica.
+                room = Some(self.snapshots.reserve(self.state.borrow().payload_bytes())?);
             }
             (applied.entries, applied.log_bytes) = (0, 0);
         }
-        Some(self.get_snapshot_builder().await)
+        Some(SnapshotBuilder { room, ..self.get_snapshot_builder().await })
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
@@ -244,7 +257,8 @@ impl<S: StateMachine> RaftStateMachine<Types> for Machine<S> {
             }
             tokio::task::yield_now().await;
         };
-        SnapshotBuilder { snapshots: self.snapshots.clone(), meta, image, paused: begun.elapsed() }
+        let (snapshots, payload_bytes) = (self.snapshots.clone(), self.state.borrow().payload_bytes());
+        SnapshotBuilder { snapshots, meta, image, payload_bytes, room: None, paused: begun.elapsed() }
     }
 
     async fn install_snapshot(&mut self, meta: &Meta, snapshot: Data) -> io::Result<()> {
@@ -263,6 +277,8 @@ pub(super) struct SnapshotBuilder {
     snapshots: Snapshots,
     meta: Meta,
     image: Image,
+    payload_bytes: u64,
+    room: Option<Reservation>,
     /// How long the group applied no entries while the image was taken.
     paused: Duration,
 }
@@ -273,6 +289,10 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let begun = Instant::now();
         let stored = self.snapshots.write(&self.meta, std::mem::take(&mut self.image)).await?;
+        drop(self.room.take());
+        if self.snapshots.newest().is_some_and(|(newest, _)| newest == self.meta) {
+            self.snapshots.calibrate(self.payload_bytes);
+        }
         if stored.data.len() >= LOGGED_SNAPSHOT_BYTES_MIN {
             let [paused_ms, took_ms] = [self.paused, self.paused + begun.elapsed()].map(|time| time.as_millis() as u64);
             tracing::info!(group = %self.snapshots.group(), bytes = stored.data.len(), took_ms, paused_ms, "made a snapshot");

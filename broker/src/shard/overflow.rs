@@ -86,6 +86,11 @@ impl Shard {
         (self.queue_policy.class(number).map(|class| class.name.clone()), self.queue_policy.limits(number))
     }
 
+    /// The messages that were lost to full queues: in the whole shard, and by this session.
+    pub fn dropped_messages(&self, client_id: &str) -> (u64, u64) {
+        (self.dropped_queue_full, self.sessions.get(client_id).map_or(0, |session| session.durable.dropped))
+    }
+
     /// Sets the policy. The next command waits until every session has its new class.
     pub(super) fn set_queue_policy(&mut self, policy: QueuePolicy) {
         if policy.classes != self.queue_policy.classes || policy.protected() != self.queue_policy.protected() {

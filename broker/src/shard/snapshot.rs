@@ -206,6 +206,11 @@ impl StateMachine for Shard {
         Ok(())
     }
 
+    fn payload_bytes(&self) -> u64 {
+        let under_way = self.traffic.bytes() + self.leases.bytes() + self.unassigned.bytes();
+        (self.queued.distinct_bytes + self.retained.bytes() + under_way) as u64
+    }
+
     fn is_applying(&self) -> bool {
         Shard::is_applying(self)
     }

@@ -792,6 +792,11 @@ impl Shard {
             dropped_without_member: self.dropped_without_member,
         }
     }
+
+    /// Whether a session has a subscription with this topic filter.
+    pub fn is_subscribed(&self, client_id: &str, filter: &str) -> bool {
+        self.sessions.get(client_id).is_some_and(|session| session.durable.subscriptions.get(filter).is_some())
+    }
 }
 
 /// The size of the message that a command stores itself. The copies of an exchange or a will make room one by one.

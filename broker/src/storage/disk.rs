@@ -65,6 +65,30 @@ pub struct Extent {
     pub length: usize,
 }
 
+/// The size of a disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Space {
+    /// Used and free bytes together.
+    pub size_bytes: u64,
+    /// Bytes that are free.
+    pub free_bytes: u64,
+    /// Bytes of this node's files.
+    pub own_bytes: u64,
+    /// Bytes that can be written beyond the free ones, in order to free more.
+    pub reserve_bytes: u64,
+}
+
+impl Space {
+    /// The size of a disk that does not know its own.
+    pub(super) const UNLIMITED_BYTES: u64 = 1 << 56;
+
+    /// A disk of unknown size on which this node has `own_bytes`.
+    pub fn unlimited(own_bytes: u64) -> Space {
+        let size_bytes = Space::UNLIMITED_BYTES;
+        Space { size_bytes, free_bytes: size_bytes.saturating_sub(own_bytes), own_bytes, reserve_bytes: 0 }
+    }
+}
+
 /// A directory of files that can be written, made durable and read back.
 ///
 /// Changes of one file take effect in the order in which the methods were called; a read sees the changes that were
@@ -79,6 +103,11 @@ pub trait Disk {
     /// Why operations wait at the moment, if they wait for something that may come back.
     fn trouble(&self) -> Option<String> {
         None
+    }
+
+    /// Measures the disk. One that is full makes its reserve available, if it has one.
+    fn space(&self) -> Pending<Space> {
+        Box::pin(std::future::ready(Ok(Space::unlimited(0))))
     }
 
     /// All files and their lengths, ordered by name. Ignores files without a [`FileName`].

@@ -11,11 +11,15 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use tokio::task::AbortHandle;
+use tokio::time::Instant;
 
+use super::account::Reservation;
+use super::budget::{Budget, Demand, Fill};
 use super::disk::{Disk, Durability, FileName};
 use super::identity_record;
 use super::record::ChecksumSeed;
 use super::recovery::{Foreign, Replay};
+use super::size_limit::SizeLimit;
 use super::snapshot::{SnapshotReader, SnapshotWriter, Snapshots, StoredSnapshot};
 use super::spill;
 use super::state::{Piece, State, damaged};
@@ -206,7 +210,8 @@ impl Log {
         }
         tokio::task::spawn_local(writer::run(shared.clone()));
         let spill_buffer = SpillBuffer::bounded(limits.kept_bytes_max);
-        let spilling = tokio::task::spawn_local(spill::run(shared.disk.clone(), spill_buffer.clone())).abort_handle();
+        let spilling = spill::run(shared.disk.clone(), shared.account.clone(), spill_buffer.clone());
+        let spilling = tokio::task::spawn_local(spilling).abort_handle();
         let (claims, node) = (RefCell::default(), options.identity);
         let hold = Rc::new(LogInner { shared, claims, spill_buffer, spilling, node, identity });
         Ok((Log { hold }, recovered))
@@ -283,6 +288,41 @@ impl Log {
     /// The space that the log uses now.
     pub fn usage(&self) -> Usage {
         self.hold.shared.state.borrow().usage()
+    }
+
+    /// Gives the log a [`Budget`] within its disk and `size_limit`. From now on its user has to [plan](Log::plan) at intervals and
+    /// whenever the [space has changed](Log::space_changed), and to purge entries accordingly.
+    pub async fn keep_within(&self, size_limit: SizeLimit) {
+        self.hold.shared.account.limit_to(size_limit);
+        self.plan(Demand::default).await;
+    }
+
+    /// Measures the disk and renews the budget.
+    pub async fn plan(&self, demand: impl FnOnce() -> Demand) -> Budget {
+        let shared = &self.hold.shared;
+        let budget = shared.account.plan(&*shared.disk, demand).await;
+        shared.follow(budget);
+        budget
+    }
+
+    /// Waits until a segment or a snapshot was added or removed, or a write has failed. For one caller.
+    pub async fn space_changed(&self) {
+        self.hold.shared.account.changed.notified().await;
+    }
+
+    /// How full the store was at the last measurement; `None` without a budget.
+    pub fn fill(&self) -> Option<Fill> {
+        self.hold.shared.account.budget().map(|budget| budget.fill)
+    }
+
+    /// Whether new data must be refused, so that there stays room to deliver and delete what is stored.
+    pub fn is_full(&self) -> bool {
+        self.hold.shared.account.is_full()
+    }
+
+    /// Whether some of the free space is [reserved](GroupLog::reserve_snapshot).
+    pub fn writes_snapshots(&self) -> bool {
+        self.hold.shared.account.has_reservations()
     }
 
     /// Writes something that means nothing, durably: whether this process may still write to the place of its log.
@@ -515,6 +555,37 @@ impl GroupLog {
         let bytes: u64 =
             (from..from + measured).filter_map(|index| group.slot(index)).map(|slot| slot.place.bytes()).sum();
         (bytes * to.saturating_sub(from)).checked_div(measured).unwrap_or(0)
+    }
+
+    /// The exact bytes of the entries of `range`, and whether one of them keeps a segment that is beyond the budget.
+    pub fn weigh(&self, range: Range<u64>) -> (u64, bool) {
+        let mut state = self.shared().state.borrow_mut();
+        let within = self.shared().account.budget().map_or(0, |budget| state.segments.first_within(budget.log_bytes));
+        let group = state.group(self.id);
+        let slots = (range.start.max(group.first)..range.end.min(group.next())).filter_map(|index| group.slot(index));
+        slots.fold((0, false), |(bytes, is_old), slot| {
+            (bytes + slot.place.bytes(), is_old || slot.place.segment < within)
+        })
+    }
+
+    /// Whether the node's log is clearly larger than its budget.
+    pub fn exceeds_budget(&self) -> bool {
+        self.shared().account.is_exceeded()
+    }
+
+    /// Whether appends should [wait](GroupLog::until_relieved) for compaction.
+    pub fn is_congested(&self) -> bool {
+        self.shared().account.is_congested()
+    }
+
+    /// Waits until the node's log is no longer [congested](GroupLog::is_congested), or until `deadline`.
+    pub async fn until_relieved(&self, deadline: Instant) {
+        self.shared().account.until_relieved(deadline).await;
+    }
+
+    /// Room for a snapshot of `bytes`; `None` if it does not fit beside those that are being written.
+    pub fn reserve_snapshot(&self, bytes: u64) -> Option<Reservation> {
+        self.shared().account.reserve(bytes)
     }
 
     /// The damage of this group's log or, as far as it was read, of its snapshot. A damaged group refuses everything

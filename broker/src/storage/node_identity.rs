@@ -54,13 +54,24 @@ fn latest([one, other]: [io::Result<Option<NodeIncarnation>>; 2]) -> io::Result<
 
 fn write(directory: &Path, origin: NodeIncarnation) -> io::Result<()> {
     for file in FILES {
-        let new = directory.join(NEW_FILE);
-        let mut written = File::create(&new)?;
-        written.write_all(print(origin).as_bytes())?;
-        written.sync_all()?;
-        fs::rename(&new, directory.join(file))?;
+        let (new, path, text) = (directory.join(NEW_FILE), directory.join(file), print(origin));
+        match File::create(&new).and_then(|new| fill(new, &text)) {
+            Ok(()) => fs::rename(&new, path)?,
+            // A full disk must not prevent the start. If a crash tears this copy, the other one is whole.
+            Err(error) if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) => {
+                fill(File::options().write(true).open(path).map_err(|_| error)?, &text)?;
+            }
+            Err(error) => return Err(error),
+        }
     }
     File::open(directory)?.sync_all()
+}
+
+/// Makes `text` the content of `file`, in the blocks that it has already.
+fn fill(mut file: File, text: &str) -> io::Result<()> {
+    file.write_all(text.as_bytes())?;
+    file.set_len(text.len() as u64)?;
+    file.sync_all()
 }
 
 /// Makes the next start of the node with this data directory count from `start`, if that is higher. Durable when this

@@ -108,6 +108,21 @@ impl Segments {
         (self.0.len() > 1 && (long || large)).then_some(oldest.number)
     }
 
+    /// The oldest segment and the bytes of its live entries, if there is a later one.
+    pub(super) fn oldest(&self) -> Option<(u64, u64)> {
+        self.0.front().filter(|_| self.0.len() > 1).map(|oldest| (oldest.number, oldest.live_bytes))
+    }
+
+    /// The first segment that would stay if the log were cut down to `bytes_max`.
+    pub(super) fn first_within(&self, bytes_max: u64) -> u64 {
+        let mut bytes = 0;
+        let beyond = self.0.iter().rev().find(|segment| {
+            bytes += u64::from(segment.length);
+            bytes > bytes_max
+        });
+        beyond.map_or(0, |segment| segment.number + 1)
+    }
+
     pub(super) fn count(&self) -> usize {
         self.0.len()
     }

@@ -4,6 +4,7 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
+use super::account::Account;
 use super::disk::Disk;
 use crate::spill_buffer::SpillBuffer;
 
@@ -13,10 +14,15 @@ const SPILL_BYTES_MAX: usize = 1 << 20;
 const RETRY: Duration = Duration::from_secs(1);
 
 /// Runs until it is stopped, or returns if the disk does not support it.
-pub(super) async fn run(disk: Rc<dyn Disk>, spill_buffer: SpillBuffer) {
+pub(super) async fn run(disk: Rc<dyn Disk>, account: Rc<Account>, spill_buffer: SpillBuffer) {
     let mut failing = false;
     loop {
         spill_buffer.over().await;
+        if account.budget().is_some_and(|budget| !budget.may_spill) {
+            // The next snapshots move the messages out of memory, and need that space.
+            tokio::time::sleep(RETRY).await;
+            continue;
+        }
         let taken = spill_buffer.take_oldest(SPILL_BYTES_MAX);
         match disk.spill(taken.iter().map(|kept| kept.bytes()).collect()).await {
             Ok(spilt) => {

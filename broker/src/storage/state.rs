@@ -9,6 +9,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
+use super::budget::Budget;
 use super::index::{Group, Place, Slot};
 use super::log::{Health, Limits, Usage};
 use super::queue::{Batch, Done, Item, Queue, Undo, Verdicts};
@@ -21,6 +22,8 @@ use crate::latency::Latencies;
 pub(super) struct State {
     pub seal: ChecksumSeed,
     pub limits: Limits,
+    /// The limit of a segment, or less on a small store.
+    pub segment_bytes: u64,
     pub groups: BTreeMap<GroupId, Group>,
     /// Damage that may also affect groups that are not known.
     pub unattributed: Option<String>,
@@ -48,6 +51,7 @@ impl State {
         let mut state = State {
             seal,
             limits,
+            segment_bytes: limits.segment_bytes_max,
             groups: BTreeMap::new(),
             unattributed: replay.unattributed,
             health: Health::Healthy,
@@ -229,7 +233,7 @@ impl State {
     /// the groups as they are now.
     fn reserve(&mut self, length: usize) -> Place {
         let bytes = (RECORD_HEADER_BYTES + length) as u64;
-        let room = self.segments.room(bytes, self.limits.segment_bytes_max);
+        let room = self.segments.room(bytes, self.segment_bytes);
         let (segment, offset) = room.unwrap_or_else(|| self.begin_segment());
         Place { segment, offset, length: length as u32 }
     }
@@ -424,10 +428,21 @@ impl State {
         self.group(id).slot(index).is_some_and(|slot| slot.place == place)
     }
 
-    /// Live entries of the oldest segment that should be rewritten so that it can be deleted; none while the log is not
-    /// wasteful. Otherwise, an inactive group would keep every later segment.
-    pub(super) fn to_rewrite(&self, bytes_max: u64) -> Vec<(GroupId, u64, Place)> {
-        let Some(oldest) = self.segments.wasteful(self.limits.segment_bytes_max) else {
+    /// The oldest segment, if its live entries should be rewritten so that it can be deleted: the log is wasteful, or exceeds its
+    /// budget and is partly dead. Otherwise, an inactive group would keep every later segment.
+    pub(super) fn to_empty(&self, budget: Option<Budget>) -> Option<u64> {
+        let wasteful = self.segments.wasteful(self.limits.segment_bytes_max);
+        let Some(budget) = budget else { return wasteful };
+        let (oldest, live_bytes) = self.segments.oldest()?;
+        let bytes = self.segments.bytes();
+        let exceeds = budget.is_exceeded_by(bytes) && self.segments.live_bytes() <= bytes / 4 * 3;
+        let fits = (1..=budget.writable_bytes / 2).contains(&live_bytes);
+        ((wasteful.is_some() || exceeds) && fits).then_some(oldest)
+    }
+
+    /// Live entries of [that segment](State::to_empty).
+    pub(super) fn to_rewrite(&self, bytes_max: u64, budget: Option<Budget>) -> Vec<(GroupId, u64, Place)> {
+        let Some(oldest) = self.to_empty(budget) else {
             return Vec::new();
         };
         let mut found = Vec::new();

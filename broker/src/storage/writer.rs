@@ -9,6 +9,8 @@ use bytes::Bytes;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, timeout};
 
+use super::account::Account;
+use super::budget::Budget;
 use super::disk::{Disk, Durability, FileName, Pending, WriteError};
 use super::index::Place;
 use super::log::Health;
@@ -33,6 +35,7 @@ pub(super) struct Shared {
     pub disk: Rc<dyn Disk>,
     pub state: RefCell<State>,
     pub snapshots: Rc<Snapshots>,
+    pub account: Rc<Account>,
     /// Records were queued, or the last handle was dropped.
     work: Notify,
     /// The queue has become shorter.
@@ -48,6 +51,7 @@ impl Shared {
             disk,
             state: RefCell::new(state),
             snapshots,
+            account: Rc::default(),
             work: Notify::new(),
             progress: Notify::new(),
             abandoned: Cell::new(false),
@@ -93,6 +97,25 @@ impl Shared {
     pub(super) fn abandon(&self) {
         self.abandoned.set(true);
         self.work.notify_one();
+    }
+
+    /// Puts a new budget into effect.
+    pub(super) fn follow(&self, budget: Budget) {
+        let has_work = {
+            let mut state = self.state.borrow_mut();
+            state.segment_bytes = budget.segment_bytes.min(state.limits.segment_bytes_max);
+            self.account.note_log_bytes(state.segments.bytes());
+            state.to_empty(Some(budget)).is_some()
+        };
+        if has_work || self.deletable().is_some() {
+            self.work.notify_one();
+        }
+    }
+
+    /// A segment was begun or removed, or could not be written.
+    fn resized(&self) {
+        self.account.note_log_bytes(self.state.borrow().segments.bytes());
+        self.account.changed.notify_one();
     }
 
     /// The oldest segment, if it is no longer needed.
@@ -210,6 +233,9 @@ async fn write(shared: &Shared, sync: bool) -> io::Result<()> {
         Ok(()) => shared.state.borrow_mut().complete(&batch, synced),
         Err((error, health)) => shared.state.borrow_mut().fail(error, health.clone()),
     };
+    if batch.begins_segment || outcome.is_err() {
+        shared.resized();
+    }
     shared.progress.notify_waiters();
     tell(verdicts);
     outcome.map_err(|(error, _)| error)
@@ -280,6 +306,7 @@ async fn delete_oldest(shared: Rc<Shared>) {
             break;
         }
         shared.state.borrow_mut().segments.deleted(number);
+        shared.resized();
     }
     shared.is_deleting.set(false);
 }
@@ -291,9 +318,13 @@ async fn rewrite_oldest(shared: &Shared) {
         if state.closed || state.queue.bytes() > state.limits.queue_bytes_max {
             return;
         }
-        state.to_rewrite(REWRITE_BYTES_MAX)
+        state.to_rewrite(REWRITE_BYTES_MAX, shared.account.budget())
     };
-    let mut payloads = Vec::with_capacity(entries.len());
+    // Appends wait meanwhile, so all are read at once. Only if that fails is each one read, to find the damaged ones.
+    let (mut payloads, entries) = match shared.read_entries(&entries).await {
+        Ok(read) => (entries.into_iter().zip(read).collect(), Vec::new()),
+        Err(_) => (Vec::new(), entries),
+    };
     for entry in entries {
         let (group, index, place) = entry;
         let cached = shared.state.borrow().cached(group, index, place);

@@ -17,15 +17,15 @@ const NODES: usize = 3;
 const SHAPE: Shape = Shape { publishers: 3, persistent: 4, passing: 0, contended: 0, pace: Duration::from_millis(10) };
 
 /// What the brokers of a cluster have in common, and where each is.
-struct Cluster {
+pub(crate) struct Cluster {
     folder: tempfile::TempDir,
     factor: u8,
-    clients: Vec<SocketAddr>,
+    pub clients: Vec<SocketAddr>,
     peers: Vec<SocketAddr>,
 }
 
 impl Cluster {
-    fn new(factor: u8) -> Cluster {
+    pub(crate) fn new(factor: u8) -> Cluster {
         let folder = tempfile::tempdir().expect("a folder");
         Authority::new(folder.path(), "authority").sign("node", &["127.0.0.1"]);
         let addresses = || (0..NODES).map(|_| free_address()).collect();
@@ -33,7 +33,7 @@ impl Cluster {
     }
 
     /// Starts a broker that stores its state at `place`, a line of the configuration.
-    fn spawn(&self, number: usize, place: &str) -> Broker {
+    pub(crate) fn spawn(&self, number: usize, place: &str) -> Broker {
         let (pki, own) = (self.folder.path().display(), self.peers[number]);
         let peers: Vec<String> = self.peers.iter().map(|peer| format!("\"{peer}\"")).collect();
         let config = format!(
@@ -67,7 +67,7 @@ fn described(broker: &Broker) -> serde_json::Value {
 }
 
 /// Waits until each broker has its part of the shards, and each shard all of its replicas.
-fn until_whole(brokers: &[Broker], factor: u8) {
+pub(crate) fn until_whole(brokers: &[Broker], factor: u8) {
     for broker in brokers {
         broker.until("the cluster is whole", || {
             let cluster = described(broker);
@@ -83,14 +83,14 @@ fn until_whole(brokers: &[Broker], factor: u8) {
     }
 }
 
-fn until_led(broker: &Broker) {
+pub(crate) fn until_led(broker: &Broker) {
     broker.until("every shard has a leader", || {
         let cluster = described(broker);
         cluster["by_majority"] == true && cluster["shards"]["without_leader"] == 0
     });
 }
 
-fn signal(broker: &Broker, name: &str) {
+pub(crate) fn signal(broker: &Broker, name: &str) {
     let sent = Command::new("kill").args([name, &broker.process_id().to_string()]).status();
     assert!(sent.is_ok_and(|status| status.success()), "{name}");
 }

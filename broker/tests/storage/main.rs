@@ -2,11 +2,13 @@
 //!
 //! - [`engines`]: the log on each of them.
 //! - [`brokers`]: brokers without a disk, while they and their database are killed, slow and cut off.
+//! - [`budget`]: stores that are small, or full.
 //! - [`clusters`]: one of several such brokers is gone, and brokers that move from one place to another.
 
 #![allow(clippy::disallowed_methods, reason = "servers live in real time")]
 
 mod brokers;
+mod budget;
 mod clusters;
 mod engines;
 mod proxy;

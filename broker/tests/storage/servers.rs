@@ -216,6 +216,16 @@ impl Redis {
         server
     }
 
+    /// Sets `maxmemory` a little below the memory that the server uses.
+    pub(crate) fn limit_to_what_it_uses(&self) {
+        let mut stream = TcpStream::connect(self.address).expect("a connection");
+        stream.write_all(b"INFO memory\r\n").expect("a request");
+        let mut lines = BufReader::new(stream).lines().map_while(Result::ok);
+        let used: Option<u64> = lines.find_map(|line| line.strip_prefix("used_memory:")?.trim().parse().ok());
+        let limit = used.expect("used_memory") / 100 * 97;
+        assert_eq!(self.ask(&format!("CONFIG SET maxmemory {limit}")).as_deref(), Some("+OK"));
+    }
+
     /// What it answers to a command.
     fn ask(&self, command: &str) -> Option<String> {
         let mut stream = TcpStream::connect(self.address).ok()?;

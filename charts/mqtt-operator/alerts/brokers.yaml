@@ -33,6 +33,14 @@ groups:
           summary: "{{ $labels.pod }} can't write to its volume"
           description: "It is full, or has failed: the condition Degraded of the resource says which, and what to do."
           runbook_url: "$DOCS/operating/monitoring.html#mqttbrokercannotstore"
+      - alert: MqttStoreFilling
+        expr: mqtt_broker_storage_fill_percent >= 80
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "the volume or database of {{ $labels.pod }} is {{ $value }} % full"
+          description: "At 100 % messages are refused. Raise persistence.size or maxmemory, let subscribers take their queues, or delete sessions."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttstorefilling"
       - alert: MqttCertificateExpires
         expr: mqtt_broker_certificate_expiry_timestamp_seconds - time() < 3 * 24 * 3600
         for: 1h
@@ -56,6 +64,13 @@ groups:
           summary: "{{ $labels.pod }} misses a message that was acknowledged"
           description: "The log of the broker names its topic and its shard's message. Keep all volumes until the cause is known."
           runbook_url: "$DOCS/operating/monitoring.html#mqttprobelost"
+      - alert: MqttQueueOverflows
+        expr: increase(mqtt_broker_queue_overflows_total[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "sessions on {{ $labels.pod }} lose messages because their queues are full"
+          description: "`kubectl mqtt sessions` names them. Let their clients connect, end the sessions, or raise spec.queues."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttqueueoverflows"
       - alert: MqttMessagesDropped
         expr: sum by (namespace, pod, reason) (rate(mqtt_broker_messages_dropped_total[5m])) > 1
         for: 10m

@@ -96,6 +96,11 @@ pub struct MqttBrokerStatus {
     #[schemars(length(max = 1024))]
     pub storage: Option<String>,
 
+    /// How full the volume or database of each broker is. Figures change in steps of 5 % of its size.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["broker".to_owned()]))]
+    pub stores: Vec<StoreStatus>,
+
     /// The Secret with a user for clients, its password and the address, if the operator makes one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub binding: Option<Binding>,
@@ -112,6 +117,25 @@ pub struct MqttBrokerStatus {
     /// Label selector of the pods, for autoscalers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub selector: Option<String>,
+}
+
+/// How full the volume or database of a broker is.
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct StoreStatus {
+    /// Name of the broker's pod.
+    pub broker: String,
+
+    /// Bytes in use.
+    pub used_bytes: i64,
+
+    /// Free bytes. Unset where the size is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub free_bytes: Option<i64>,
+
+    /// Fill level, with the room that compaction needs. At 100, messages that would be stored are refused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fill_percent: Option<i64>,
 }
 
 /// Where clients reach a listener.

@@ -25,6 +25,9 @@ use crate::settings::ListenOn;
 pub(super) const CONFIG_FILE: &str = "config.yaml";
 /// Name of the file with the names of the brokers whose state is in the database. Pods read it that are made while brokers move.
 pub(super) const NODES_FILE: &str = "in-database";
+/// Name of the file with the size of a volume, which a directory on a node's disk can't tell. Brokers look for it beside their
+/// configuration and follow it while they run; older ones ignore it.
+const SIZE_FILE: &str = "storage-size";
 /// Mount path of the ConfigMap.
 pub(super) const CONFIG_DIR: &str = "/etc/mqtt-broker/config";
 /// Mount path of the admin token.
@@ -56,11 +59,23 @@ pub(super) fn build(input: &BuildInput<'_>) -> ConfigMap {
     let record = &input.plan.record;
     let nodes = record.database.as_ref().map(|_| names_in_database(record, &input.broker.names));
     let nodes = nodes.map(|names| (NODES_FILE.to_owned(), names));
+    let size = volume_bytes(input).map(|bytes| (SIZE_FILE.to_owned(), format!("{bytes}\n")));
     ConfigMap {
         metadata: metadata(input, input.broker.names.config_map()),
-        data: Some([(CONFIG_FILE.to_owned(), file)].into_iter().chain(nodes).collect()),
+        data: Some([(CONFIG_FILE.to_owned(), file)].into_iter().chain(nodes).chain(size).collect()),
         ..ConfigMap::default()
     }
+}
+
+/// The size that the resource asks for, or more if the volumes have more. None while some broker has its state in a database.
+fn volume_bytes(input: &BuildInput<'_>) -> Option<i128> {
+    if input.broker.wants_database() || input.plan.moving {
+        return None;
+    }
+    let bytes = |size: &str| Some(quantity::milli(size)? / 1000);
+    let claims = input.observed.claims.iter().filter_map(|(_, claim)| claim.status.as_ref()?.capacity.as_ref());
+    let granted = claims.filter_map(|capacity| bytes(&capacity.get("storage")?.0));
+    granted.chain(bytes(&input.broker.spec.persistence.size)).max()
 }
 
 /// The brokers whose state is in the database, one a line.

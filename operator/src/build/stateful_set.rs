@@ -1,8 +1,6 @@
 //! The StatefulSet and its pods. The operator itself replaces pods (`OnDelete`), so a change of the template restarts
 //! nothing.
 
-use std::collections::BTreeMap;
-
 use k8s_openapi::{
     api::{
         apps::v1::{
@@ -10,13 +8,11 @@ use k8s_openapi::{
         },
         core::v1::{
             Affinity, Capabilities, Container, ContainerPort, EnvVar, EnvVarSource, HTTPGetAction, ObjectFieldSelector,
-            PodAffinityTerm, PodAntiAffinity, PodSecurityContext, PodSpec, PodTemplateSpec, Probe,
-            ResourceRequirements, SeccompProfile, SecretKeySelector, SecurityContext, TopologySpreadConstraint,
-            WeightedPodAffinityTerm,
+            PodAffinityTerm, PodAntiAffinity, PodSecurityContext, PodSpec, PodTemplateSpec, Probe, SeccompProfile,
+            SecretKeySelector, SecurityContext, TopologySpreadConstraint, WeightedPodAffinityTerm,
         },
     },
     apimachinery::pkg::{
-        api::resource::Quantity,
         apis::meta::v1::{LabelSelector, ObjectMeta},
         util::intstr::IntOrString,
     },
@@ -25,10 +21,10 @@ use k8s_openapi::{
 use super::{
     BuildInput, annotation,
     config_map::{CONFIG_DIR, CONFIG_FILE, NODES_FILE},
-    metadata, pod_patch, volumes,
+    metadata, pod_patch, resources, volumes,
 };
 use crate::{
-    api::{Amount, MqttBrokerSpec, URL_KEY},
+    api::URL_KEY,
     names::{ADMIN_PORT, OPERATOR_ANNOTATION, PEER_PORT, PROBE_PORT, RESTART_HASH_ANNOTATION, ZONE_LABEL},
 };
 
@@ -129,7 +125,7 @@ fn container(input: &BuildInput<'_>) -> Container {
         ),
         // The status shows the last log lines of a failed broker.
         termination_message_policy: Some("FallbackToLogsOnError".to_owned()),
-        resources: requirements(spec),
+        resources: resources::requirements(input),
         security_context: Some(SecurityContext {
             allow_privilege_escalation: Some(false),
             read_only_root_filesystem: Some(true),
@@ -163,6 +159,10 @@ fn environment(input: &BuildInput<'_>) -> Vec<EnvVar> {
             ..EnvVar::default()
         },
     ];
+    if let Some(workers) = resources::workers(input) {
+        let value = Some(workers.to_string());
+        variables.push(EnvVar { name: "MQTT_BROKER_WORKERS".to_owned(), value, ..EnvVar::default() });
+    }
     // The URL has a password, which does not belong into the configuration file.
     if let Some((database, _)) = input.broker.spec.database() {
         let (name, key) = database.url_secret.or(URL_KEY);
@@ -227,18 +227,6 @@ fn spread(input: &BuildInput<'_>, topology_key: &str) -> TopologySpreadConstrain
         }),
         ..TopologySpreadConstraint::default()
     }
-}
-
-fn requirements(spec: &MqttBrokerSpec) -> Option<ResourceRequirements> {
-    let quantities = |amounts: &BTreeMap<String, Amount>| {
-        (!amounts.is_empty())
-            .then(|| amounts.iter().map(|(name, amount)| (name.clone(), Quantity(amount.to_string()))).collect())
-    };
-    (!spec.resources.is_empty()).then(|| ResourceRequirements {
-        requests: quantities(&spec.resources.requests),
-        limits: quantities(&spec.resources.limits),
-        ..ResourceRequirements::default()
-    })
 }
 
 fn port(name: &str, container_port: i32) -> ContainerPort {

@@ -124,10 +124,19 @@ pub(crate) fn decide<E>(
     };
     // Made again where no volume is left, it has nothing to come back to.
     let is_over = |record: &ClusterRecord| record.resource != view.resource && view.homes.is_empty();
+    let is_new = view.nodes.is_empty() && view.homes.iter().all(|home| home.claim.is_none());
     let mut record = match kept {
         Some(record) if !is_over(&record) && !given_up(&record) => record,
-        Some(_) => ClusterRecord { token: draw()?, ..ClusterRecord::default() },
-        None => ClusterRecord { token: draw()?, cluster_id: marked(view), ..ClusterRecord::default() },
+        Some(before) => {
+            let default_resources = is_new || before.default_resources;
+            ClusterRecord { token: draw()?, default_resources, ..ClusterRecord::default() }
+        }
+        None => ClusterRecord {
+            token: draw()?,
+            cluster_id: marked(view),
+            default_resources: is_new,
+            ..ClusterRecord::default()
+        },
     };
     view.resource.clone_into(&mut record.resource);
     if let Some(cluster) = view.cluster
@@ -420,11 +429,13 @@ mod tests {
         let made_again = Some(ClusterRecord { resource: "before".to_owned(), ..record(Some("a"), Some("c1")) });
         let case = Case { record: made_again, claims: vec![], answers: vec![], begin_anew: None, founded: false };
         assert_eq!(decided(&case).0.token, "new");
+        assert!(decided(&case).0.default_resources);
         let with_a_volume = Case { claims: vec![(2, "c", "old")], ..case };
         let (record, _) = decided(&with_a_volume);
         assert_eq!((record.token.as_str(), record.cluster_id.as_deref()), ("old", Some("c1")));
         // The Secret was deleted while the cluster runs.
         let (record, _) = decided(&Case { record: None, founded: true, ..with_a_volume });
         assert_eq!((record.token.as_str(), record.cluster_id.as_deref()), ("new", Some("c1")));
+        assert!(!record.default_resources, "a cluster that runs gets no memory limit");
     }
 }

@@ -9,7 +9,7 @@ use kube::ResourceExt;
 use super::{
     Outcome,
     diagnosis::{self, Diagnosis},
-    refusal,
+    refusal, space,
 };
 use crate::{
     api::{Listener, MqttBroker, MqttBrokerStatus, PAUSED_ANNOTATION, ServiceType, condition},
@@ -212,14 +212,19 @@ fn degraded(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Ti
     if let Some(words) = not_reloaded(observed) {
         return ConditionState::yes("ReloadFailed", words);
     }
+    let names = Names { broker: broker.name_any(), namespace: broker.namespace().unwrap_or_default() };
+    let otherwise = match space::shortage(broker, observed, &names) {
+        Some(Diagnosis { reason, message }) => ConditionState::yes(reason, message),
+        None => ConditionState::no("AsExpected", ""),
+    };
     match observed.known_cluster() {
         Err(reason) if observed.since.silent.is_some_and(|since| now.duration_since(since) >= PASSING) => {
             ConditionState::yes("BrokersSilent", format!("brokers are ready, but {reason}"))
         }
-        Err(_) => ConditionState::no("AsExpected", ""),
+        Err(_) => otherwise,
         Ok(cluster) => match unreachable(cluster, observed, now) {
             Some(message) => ConditionState::yes("MembersUnreachable", message),
-            None => ConditionState::no("AsExpected", ""),
+            None => otherwise,
         },
     }
 }

@@ -143,6 +143,16 @@ function search(label, placeholder, value, changed) {
 
 const figures = { last: new Map(), rates: new Map(), received: [], sent: [], measured: false };
 
+/** From this fill level on, a store is worth a warning. */
+const FILL_WARNING_PERCENT = 80;
+
+/** The figures of a node's store, in words. */
+function store(space) {
+  if (!space) return "";
+  if (!space.size_bytes) return `${size(space.used_bytes)} used`;
+  return h("span", { className: space.fill_percent >= FILL_WARNING_PERCENT ? "bad" : "" }, `${size(space.used_bytes)} used, ${size(space.free_bytes)} free (${space.fill_percent} % full)`);
+}
+
 function health(cluster, nodes) {
   const silent = nodes.missing ?? [];
   const unready = nodes.nodes.filter((node) => !node.ready).map((node) => `${node.node}: ${node.not_ready}`);
@@ -150,8 +160,16 @@ function health(cluster, nodes) {
   const several = (count, one) => `${count === 1 ? "any one" : `any ${count}`} ${one}${count === 1 ? "" : "s"}`;
   if (!cluster.by_majority) return ["bad", "This node has no contact with a majority: it refuses clients, and what you see here may be old."];
   if (cluster.shards.without_leader) return ["bad", `${cluster.shards.without_leader} of ${cluster.shards.total} shards have no leader: sessions and retained messages there are refused.`];
+  const names = (isSo) => nodes.nodes.filter(isSo).map((node) => node.node).join(", ");
+  const [full, filling, scarce] = [(node) => node.storage.state === "full", (node) => node.space?.fill_percent >= FILL_WARNING_PERCENT, (node) => node.memory_scarce].map(names);
+  const [overflow] = nodes.nodes.flatMap((node) => node.last_overflow ?? []).sort((one, other) => other.at_ms - one.at_ms);
+  const makeRoom = "Let subscribers take their queues, delete sessions or retained messages, or enlarge the store.";
+  if (full) return ["bad", `The store of ${full} is full: what would be stored is refused. ${makeRoom}`];
   if (silent.length) return ["warn", `${silent.join(", ")} does not answer. The others serve the clients; ${may ? "another node may still fail" : "none of them may fail now"}.`];
   if (unready.length) return ["warn", `Not ready: ${unready.join("; ")}`];
+  if (scarce) return ["warn", `The memory of ${scarce} is scarce: what would be stored is refused. Give the broker more memory.`];
+  if (overflow) return ["warn", `The queue of ${overflow.client_id} was full and has lost ${number(overflow.dropped_messages)} messages. Let its client connect, end the session, or raise the limits of queues.`];
+  if (filling) return ["warn", `The store of ${filling} is at least ${FILL_WARNING_PERCENT} % full. ${makeRoom}`];
   if (!cluster.failover_ready) return ["warn", `Clients are served, but no node may fail now: ${cluster.failover_reason}.`];
   return ["good", `All is well. ${[several(may, "node"), zones ? several(zones, "zone") : ""].filter(Boolean).join(" or ").replace("any", "Any")} may fail.`];
 }
@@ -233,6 +251,7 @@ const pages = {
           ["In / s", (member) => rate(member, "messages_received"), "number"],
           ["Out / s", (member) => rate(member, "messages_sent"), "number"],
           ["Memory", (member) => (counted.has(member.name) ? size(counted.get(member.name).memory_bytes) : ""), "number"],
+          ...(nodes.nodes.some((node) => node.space) ? [["Store", (member) => store(counted.get(member.name)?.space)]] : []),
           ["Zone", (member) => member.zone, "short"],
           ...(cluster.members.some((member) => member.catching_up) ? [["Catching up", (member) => member.catching_up]] : []),
           ["May stop", (member) => (member.may_stop ? h("span", { className: "good" }, "yes") : h("span", { className: "quiet" }, `no: ${member.why_not_stop}`))],

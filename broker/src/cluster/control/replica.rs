@@ -10,7 +10,8 @@ use crate::cluster::control::reconfiguration::Step;
 use crate::identity::NodeId;
 use crate::replication::LocalFuture;
 use crate::replication::{
-    Arriving, ChangeError, Group, Leadership, ProposeError, Removal, ReplicationStatus, StateMachine,
+    Arriving, ChangeError, Compaction, Footprint, Group, Leadership, ProposeError, Removal, ReplicationStatus,
+    StateMachine, StateSize,
 };
 
 /// A running replica. See [`Group`] for the details of each method.
@@ -29,6 +30,12 @@ pub(crate) trait Replica {
     fn committed_term(&self, index: u64) -> LocalFuture<Option<u64>>;
     /// The snapshot that the replica is getting.
     fn arriving(&self) -> Arriving;
+    /// The size of its state.
+    fn state_size(&self) -> StateSize;
+    /// What it could free of the node's store.
+    fn footprint(&self) -> Footprint;
+    /// Begins to free that; false if there is no room for a snapshot now.
+    fn compact(&self, compaction: Compaction) -> bool;
     /// Whether the replica has ever been part of a group.
     fn is_initialized(&self) -> LocalFuture<bool>;
     /// Creates a group with this node as its only member.
@@ -72,6 +79,18 @@ impl<S: StateMachine> Replica for Group<S> {
     fn committed_term(&self, index: u64) -> LocalFuture<Option<u64>> {
         let group = self.clone();
         Box::pin(async move { Group::committed_term(&group, index).await })
+    }
+
+    fn state_size(&self) -> StateSize {
+        Group::state_size(self)
+    }
+
+    fn footprint(&self) -> Footprint {
+        Group::footprint(self)
+    }
+
+    fn compact(&self, compaction: Compaction) -> bool {
+        Group::compact(self, compaction)
     }
 
     fn arriving(&self) -> Arriving {

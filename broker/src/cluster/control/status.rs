@@ -10,11 +10,11 @@ use crate::cluster::control::recovery::Recovery;
 use crate::cluster::control::state::{Control, MemberState};
 use crate::cluster::control::survival::{Survives, Voters, survives, why_keep};
 use crate::cluster::control::time::TimeReport;
-use crate::identity::{GroupId, NodeId, NodeIncarnation, ShardId};
+use crate::identity::{ClientId, GroupId, NodeId, NodeIncarnation, ShardId};
 use crate::latency::Latencies;
 use crate::progress::size;
 use crate::shard::Totals;
-use crate::storage::Health;
+use crate::storage::{Fill, Health};
 
 /// A log that lacks no more entries, nor bytes, is as good as complete, for people.
 const LATE_ENTRIES: u64 = 1_000;
@@ -185,6 +185,31 @@ pub struct Status {
     /// Whether this node's disk accepts writes. Only about this node, since a node without space may be unable to
     /// report it to others.
     pub storage: Health,
+    /// How full this node's store is.
+    pub fill: Fill,
+    /// Messages lost to full queues.
+    pub overflows: Overflows,
+}
+
+/// The messages that sessions lost to their full queues while this node led their shards. Unlike the counts of the shards, this does
+/// not move with their leadership.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Overflows {
+    /// Their number since the process started.
+    pub messages: u64,
+    /// The last session that lost one.
+    pub last: Option<Overflowed>,
+}
+
+/// A session that has lost messages.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Overflowed {
+    /// Its client id.
+    pub client_id: ClientId,
+    /// All that it has ever lost.
+    pub dropped_messages: u64,
+    /// When it lost the last one, on this node's wall clock.
+    pub at_ms: u64,
 }
 
 /// A replica that the disk has damaged.

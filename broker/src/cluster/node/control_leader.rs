@@ -350,8 +350,10 @@ impl ClusterNode {
         status.rebuilt = self.rebuilt.get();
         status.totals = self.shards().map(|shards| shards.totals()).unwrap_or_default();
         status.commits = self.shards().map(|shards| shards.commit_latencies()).unwrap_or_default();
+        status.overflows = self.shards().map(|shards| shards.overflows()).unwrap_or_default();
         status.syncs = self.log.sync_latencies();
         status.storage = self.storage_health();
+        status.fill = self.log.fill().unwrap_or_default();
         status.not_ready = self.why_not_ready(&status);
         self.status.send_if_modified(|known| {
             let changed = *known != status;
@@ -368,6 +370,7 @@ impl ClusterNode {
             self.full_until.set(Some(now + FULL_FOR));
         }
         match health {
+            Health::Healthy if self.log.is_full() => Health::Full,
             Health::Healthy if self.full_until.get().is_some_and(|until| now < until) => Health::Full,
             health => health,
         }

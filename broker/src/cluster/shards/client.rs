@@ -181,7 +181,7 @@ impl ShardHost {
     pub(super) fn store(&self, key: Option<u64>, shard: ShardId, command: Command) {
         match key {
             Some(key) if self.is_unserved(shard) => self.publish_part(key, 0, Some(Refusal::Unavailable)),
-            Some(key) if self.is_full(shard) || self.cannot_write(shard) => {
+            Some(key) if self.is_full(shard) || self.deps.log.is_full() || self.cannot_write(shard) => {
                 self.publish_part(key, 0, Some(Refusal::Shortage));
             }
             Some(key) => {
@@ -206,7 +206,8 @@ impl ShardHost {
         {
             return self.publish_part(key, 0, Some(Refusal::Unavailable));
         }
-        match (shard.filter(|shard| !self.is_full(*shard)), key) {
+        let has_room = self.has_room_for(&message);
+        match (shard.filter(|shard| has_room && !self.is_full(*shard)), key) {
             (Some(shard), key) => {
                 let reply_to = key.map_or(ReplyTo::Nobody, ReplyTo::Publish);
                 let publisher_epoch = if faults::has(Bug::RetainLateMessages) { 0 } else { epoch };
@@ -353,10 +354,30 @@ impl ShardHost {
         }
     }
 
-    /// Whether to refuse a QoS 2 PUBLISH before it gets a number: it is new, and the disk refuses writes.
+    /// Whether to refuse a QoS 2 PUBLISH before it gets a number: it is new, and the store is full or refuses writes.
     pub(super) fn refuses_once(&self, shard: ShardId, publish: &PublishOnce) -> bool {
         let lost = |state: &Shard| matches!(exchange_fate(state, publish), CommandFate::Lost(_));
-        self.is_full(shard) || (self.cannot_write(shard) && self.with_settled(shard, lost) == Some(true))
+        self.is_full(shard)
+            || !self.has_room_for(&publish.message)
+            || (self.cannot_write(shard) && self.with_settled(shard, lost) == Some(true))
+    }
+
+    /// Whether this node's store takes a message. One that removes a retained message frees more than it takes.
+    fn has_room_for(&self, message: &Message) -> bool {
+        !self.deps.log.is_full() || (message.retain && message.payload.is_empty())
+    }
+
+    /// Whether to refuse a SUBSCRIBE that would add to a full store. Clients repeat their subscriptions whenever they connect, and must
+    /// be able to take their queues.
+    pub(super) fn refuses_filters<'f>(
+        &self,
+        shard: ShardId,
+        client_id: &str,
+        mut filters: impl Iterator<Item = &'f str>,
+    ) -> bool {
+        let hosted = self.hosted.borrow();
+        let group = hosted.get(&shard).and_then(|hosted| hosted.group.as_ref()).filter(|_| self.deps.log.is_full());
+        group.is_some_and(|group| group.with(|state| filters.any(|filter| !state.is_subscribed(client_id, filter))))
     }
 
     /// Reads the state of a shard if this node alone decides its content and no proposal is pending.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::Instant;
 
+use crate::cluster::control::status::Overflowed;
 use crate::cluster::shards::command_stream::ReplyTo;
 use crate::cluster::shards::deliveries::DeliveryAction;
 use crate::cluster::shards::frames::ShardFrame;
@@ -257,7 +258,7 @@ impl ShardHost {
                 Effect::Relayable(to) => {
                     relayable.insert(to);
                 }
-                Effect::Overflowed(client_id) => self.log_overflow(shard, &client_id),
+                Effect::Overflowed(client_id) => self.report_overflow(shard, &client_id),
                 Effect::Unassigned => unassigned_messages = true,
                 Effect::RouteAdded(filter) => self.deps.announcer.change(shard, position.term, filter, true),
                 Effect::RouteRemoved(filter) => self.deps.announcer.change(shard, position.term, filter, false),
@@ -287,10 +288,15 @@ impl ShardHost {
         self.answer_outboxes(shard);
     }
 
-    /// Logs, at most once a minute, that a session loses messages because its queue is full.
-    fn log_overflow(&self, shard: ShardId, client_id: &ClientId) {
+    /// Counts that a session loses messages because its queue is full, and logs it at most once a minute.
+    fn report_overflow(&self, shard: ShardId, client_id: &ClientId) {
         let now_ms = self.deps.clock.cluster_ms();
         self.with_led(shard, |group, leader| {
+            let (all, dropped_messages) = group.with(|state| state.dropped_messages(client_id));
+            let mut overflows = self.overflows.borrow_mut();
+            overflows.messages += all.saturating_sub(std::mem::replace(&mut leader.overflows_counted, all));
+            let at_ms = self.deps.clock.wall_ms();
+            overflows.last = Some(Overflowed { client_id: client_id.clone(), dropped_messages, at_ms });
             let told = &mut leader.overflows_told;
             if told.get(client_id).is_some_and(|at_ms| now_ms < at_ms + limits::OVERFLOW_LOG_MS) {
                 return;
@@ -413,8 +419,9 @@ impl ShardHost {
         let sessions = {
             let mut hosted = self.hosted.borrow_mut();
             let Some(Hosted { group: Some(group), leader }) = hosted.get_mut(&shard) else { return };
-            *leader = Some(ShardLeader::new(term));
-            group.with(Shard::totals).persistent_sessions
+            let totals = group.with(Shard::totals);
+            leader.insert(ShardLeader::new(term)).overflows_counted = totals.dropped_queue_full;
+            totals.persistent_sessions
         };
         tracing::info!(shard = shard.0, term, sessions, "became leader of the shard");
         self.deps.announcer.lead(shard, term);

@@ -29,6 +29,8 @@ pub(super) struct ShardLeader {
     wills_after: Option<ClientEpoch>,
     /// Sessions whose full queue was logged, and when.
     pub overflows_told: BTreeMap<ClientId, u64>,
+    /// The shard's count of messages lost to full queues, as far as this node has counted them or another leader has.
+    pub overflows_counted: u64,
     /// Nodes that wait until these outboxes, up to these numbers, are empty.
     pub outboxes_asked: PendingAnswers<Vec<(Destination, u64)>>,
     /// The last number accepted from each origin, which may be ahead of the applied state.
@@ -70,6 +72,7 @@ impl ShardLeader {
             redistribution: Redistribution::default(),
             wills_after: None,
             overflows_told: BTreeMap::new(),
+            overflows_counted: 0,
             outboxes_asked: PendingAnswers::default(),
             taken: BTreeMap::new(),
             gathered: VecDeque::new(),

@@ -14,6 +14,7 @@ use tokio::sync::oneshot;
 
 use crate::clock::Clock;
 use crate::cluster::control::replica::Replica;
+use crate::cluster::control::status::Overflows;
 use crate::cluster::transport::tasks::Tasks;
 use crate::cluster_messages::{ToCluster, ToWorker};
 use crate::identity::{ClientId, Incarnation, NodeId, NodeIncarnation, ShardId};
@@ -167,6 +168,9 @@ pub(crate) trait Shards {
 
     /// Figures of the shards that this node leads.
     fn totals(&self) -> Totals;
+
+    /// Messages lost to full queues while this node led their shards.
+    fn overflows(&self) -> Overflows;
 
     /// How long entries took that this node proposed, until they were committed and applied here.
     fn commit_latencies(&self) -> Latencies;

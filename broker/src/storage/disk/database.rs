@@ -20,12 +20,12 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf as _, Bytes, BytesMut};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::LocalSet;
 use tokio::time::{Duration, Instant, sleep, timeout};
 
-use super::{Disk, Durability, Extent, FileName, Pending, WriteError};
+use super::{Disk, Durability, Extent, FileName, Pending, Space, WriteError};
 use crate::identity::{NodeId, NodeIncarnation};
 use crate::limits;
 
@@ -66,6 +66,8 @@ pub(super) enum Request {
     Read(Extent),
     /// Count the node's next start from this one, if that is higher.
     RaiseStart(u64),
+    /// Return the size, the free bytes and the reserve of the database, eight bytes each; nothing if it has no limit.
+    Measure,
 }
 
 /// Why a request was not carried out.
@@ -108,6 +110,9 @@ pub(super) trait Server: Send + 'static {
     /// One connection.
     type Session: Session;
 
+    /// Whether the database may have a limit that [`Request::Measure`] finds.
+    const IS_MEASURABLE: bool = false;
+
     /// Makes this process the one that may write as the node, and counts a start of that node.
     async fn claim(&mut self, claimant: Claimant) -> Result<Claimed, Failure>;
 
@@ -138,6 +143,7 @@ pub(in crate::storage) struct Database {
     bulk: mpsc::UnboundedSender<Job>,
     read: mpsc::UnboundedSender<Job>,
     known: Arc<Known>,
+    is_measurable: bool,
 }
 
 struct Job {
@@ -183,7 +189,7 @@ impl Known {
                     files.insert(*to, length);
                 }
             }
-            Request::Connect | Request::Read(_) | Request::RaiseStart(_) => {}
+            Request::Connect | Request::Read(_) | Request::RaiseStart(_) | Request::Measure => {}
         }
     }
 
@@ -209,7 +215,7 @@ impl Database {
     /// # Errors
     /// If the database cannot be used, or does not answer within [`limits::DATABASE_START_PATIENCE`], or if another process uses the
     /// node's files.
-    pub(super) async fn open(mut server: impl Server, claimant: Claimant) -> io::Result<(Database, NodeIncarnation)> {
+    pub(super) async fn open<S: Server>(mut server: S, claimant: Claimant) -> io::Result<(Database, NodeIncarnation)> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (tell, told) = oneshot::channel();
         thread::Builder::new().name("database".to_owned()).spawn(move || {
@@ -226,7 +232,8 @@ impl Database {
                 let (log, log_lane) = Lane::new(Purpose::Log, &server, &known);
                 let (bulk, bulk_lane) = Lane::new(Purpose::Bulk, &server, &known);
                 let (read, read_lane) = Lane::new(Purpose::Read, &server, &known);
-                let _ = tell.send(Ok((Database { log, bulk, read, known }, claimed.origin)));
+                let _ = tell
+                    .send(Ok((Database { log, bulk, read, known, is_measurable: S::IS_MEASURABLE }, claimed.origin)));
                 tokio::join!(log_lane.run(), bulk_lane.run(), read_lane.run());
             });
         })?;
@@ -333,6 +340,24 @@ impl Disk for Database {
     fn trouble(&self) -> Option<String> {
         let troubles = locked(&self.known.troubles);
         troubles.values().next().map(|reason| format!("the database does not answer: {reason}"))
+    }
+
+    fn space(&self) -> Pending<Space> {
+        let measured = self.is_measurable.then(|| self.ask(&self.read, Request::Measure));
+        let known = self.known.clone();
+        Box::pin(async move {
+            let mut answer = match measured {
+                Some(measured) => measured.await?,
+                None => Bytes::new(),
+            };
+            let own_bytes = locked(&known.files).values().sum();
+            Ok(match [(); 3].map(|()| answer.try_get_u64().ok()) {
+                [Some(size_bytes), Some(free_bytes), Some(reserve_bytes)] => {
+                    Space { size_bytes, free_bytes, own_bytes, reserve_bytes }
+                }
+                _ => Space::unlimited(own_bytes),
+            })
+        })
     }
 
     fn list(&self) -> Pending<Vec<(FileName, u64)>> {

@@ -6,6 +6,8 @@
 //! Mapped files are read-only and were written with ordinary writes, so a full disk is an ordinary error. If the disk
 //! can no longer read a mapped page, the kernel ends the process (SIGBUS).
 
+mod space;
+
 use std::fs::{self, File, OpenOptions};
 use std::future::Future;
 use std::hint::black_box;
@@ -13,6 +15,7 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
 use std::thread::{self, JoinHandle};
 
@@ -20,7 +23,7 @@ use bytes::{Bytes, BytesMut};
 use memmap2::{Advice, Mmap, MmapOptions};
 use tokio::sync::oneshot;
 
-use super::{Disk, Durability, Extent, FileName, Pending, WriteError};
+use super::{Disk, Durability, Extent, FileName, Pending, Space, WriteError};
 
 /// Locked while the directory is in use, so that two processes never write one log.
 const LOCK_FILE: &str = "lock";
@@ -42,6 +45,8 @@ pub struct FileDisk {
     bulk: Lane,
     read: Lane,
     spill: Lane,
+    /// Bytes in the files without a name.
+    spilled_bytes: Arc<AtomicU64>,
 }
 
 /// Creates a directory, and those above it, which only this user may enter. An existing one stays as it is.
@@ -77,6 +82,7 @@ impl FileDisk {
             bulk: Lane::start("log-bulk", path, lock.clone())?,
             read: Lane::start("log-read", path, lock.clone())?,
             spill: Lane::start("log-spill", path, lock)?,
+            spilled_bytes: Arc::default(),
         })
     }
 
@@ -168,14 +174,33 @@ struct Spilling {
     filled: usize,
 }
 
+/// The map of such a file, which is counted until nothing of it is used any more.
+struct Spilled {
+    map: Bytes,
+    all_bytes: Arc<AtomicU64>,
+}
+
+impl AsRef<[u8]> for Spilled {
+    fn as_ref(&self) -> &[u8] {
+        &self.map
+    }
+}
+
+impl Drop for Spilled {
+    fn drop(&mut self) {
+        self.all_bytes.fetch_sub(self.map.len() as u64, Ordering::Relaxed);
+    }
+}
+
 impl Spilling {
-    fn begin(path: &Path, length: usize) -> io::Result<Spilling> {
+    fn begin(path: &Path, length: usize, all_bytes: Arc<AtomicU64>) -> io::Result<Spilling> {
         let mut options = OpenOptions::new();
         let file = options.read(true).write(true).create(true).truncate(true).mode(0o600).open(path)?;
         fs::remove_file(path)?;
         file.set_len(length as u64)?;
         let map = map(&file, length)?;
-        Ok(Spilling { file, map, filled: 0 })
+        all_bytes.fetch_add(length as u64, Ordering::Relaxed);
+        Ok(Spilling { file, map: Bytes::from_owner(Spilled { map, all_bytes }), filled: 0 })
     }
 
     fn has_room(&self, bytes: usize) -> bool {
@@ -248,7 +273,13 @@ impl Files {
         for entry in fs::read_dir(&self.path)? {
             let entry = entry?;
             if let Some(file) = entry.file_name().to_str().and_then(FileName::parse) {
-                list.push((file, entry.metadata()?.len()));
+                // A user may have moved a file of a full disk elsewhere, and left a link.
+                match fs::metadata(entry.path()) {
+                    Ok(metadata) => list.push((file, metadata.len())),
+                    // Another thread has removed or renamed it meanwhile.
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                    Err(error) => return Err(error),
+                }
             }
         }
         list.sort_unstable();
@@ -266,6 +297,8 @@ impl Files {
             self.open(extent.file, &options)?.read_exact_at(&mut bytes, extent.offset)?;
             read.push(bytes.freeze());
         }
+        // An open file keeps its space when it is removed.
+        self.open = None;
         Ok(read)
     }
 
@@ -319,12 +352,17 @@ impl Files {
         map(&File::open(self.path(file))?, length as usize)
     }
 
-    fn spill(&mut self, pieces: &[Bytes]) -> io::Result<Vec<Bytes>> {
+    fn space(&self, spilled_bytes: u64) -> io::Result<Space> {
+        let named_bytes: u64 = self.list()?.iter().map(|(_, length)| length).sum();
+        space::measure(&self.directory, &self.path, named_bytes + spilled_bytes)
+    }
+
+    fn spill(&mut self, pieces: &[Bytes], all_bytes: Arc<AtomicU64>) -> io::Result<Vec<Bytes>> {
         let gathered = pieces.concat();
         if self.spilling.as_ref().is_none_or(|spilling| !spilling.has_room(gathered.len())) {
             self.spilling = None;
             let length = gathered.len().max(SPILL_FILE_BYTES);
-            self.spilling = Some(Spilling::begin(&self.path.join(SPILL_FILE), length)?);
+            self.spilling = Some(Spilling::begin(&self.path.join(SPILL_FILE), length, all_bytes)?);
         }
         let Some(spilling) = &mut self.spilling else { return Err(stopped()) };
         let mut at = spilling.filled;
@@ -361,6 +399,11 @@ impl Files {
 }
 
 impl Disk for FileDisk {
+    fn space(&self) -> Pending<Space> {
+        let spilled_bytes = self.spilled_bytes.clone();
+        self.read.pending(move |files| files.space(spilled_bytes.load(Ordering::Relaxed)))
+    }
+
     fn list(&self) -> Pending<Vec<(FileName, u64)>> {
         self.read.pending(|files| files.list())
     }
@@ -378,7 +421,8 @@ impl Disk for FileDisk {
     }
 
     fn spill(&self, pieces: Vec<Bytes>) -> Pending<Vec<Bytes>> {
-        self.spill.pending(move |files| files.spill(&pieces))
+        let all_bytes = self.spilled_bytes.clone();
+        self.spill.pending(move |files| files.spill(&pieces, all_bytes))
     }
 
     fn touch(&self, pieces: Vec<Bytes>) -> Pending<()> {

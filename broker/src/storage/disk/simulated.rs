@@ -17,7 +17,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::memory::{overwrite, slice};
-use super::{Disk, Durability, Extent, FileName, Pending, WriteError};
+use super::{Disk, Durability, Extent, FileName, Pending, Space, WriteError};
 
 const SECTOR_BYTES: usize = 512;
 
@@ -330,6 +330,17 @@ impl SimulatedDisk {
 }
 
 impl Disk for SimulatedDisk {
+    fn space(&self) -> Pending<Space> {
+        self.operation(
+            |_| (),
+            |platter, ()| {
+                let size_bytes = platter.faults.capacity_bytes.min(Space::UNLIMITED_BYTES);
+                let own_bytes = platter.used_bytes();
+                Ok(Space { size_bytes, free_bytes: size_bytes.saturating_sub(own_bytes), own_bytes, reserve_bytes: 0 })
+            },
+        )
+    }
+
     fn list(&self) -> Pending<Vec<(FileName, u64)>> {
         self.operation(
             |_| (),

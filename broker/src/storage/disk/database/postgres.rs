@@ -415,7 +415,7 @@ impl Session for PostgresSession {
             Request::Connect if self.client.is_closed() => {
                 return Err(Failure::Away("the connection was closed".to_owned()));
             }
-            Request::Connect => {}
+            Request::Connect | Request::Measure => {}
             Request::Write { file, offset, bytes } => self.write(*file, *offset, bytes).await?,
             Request::Truncate { file, length } => self.truncate(*file, *length).await?,
             Request::Rename { from, to } => self.rename(*from, *to).await?,

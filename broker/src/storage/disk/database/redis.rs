@@ -1,10 +1,15 @@
 //! Redis or Valkey: a string for each file, and for each node a hash that says who may write them.
 //!
 //! Every change is a script, which the server runs as one step: it finds that this connection may write, and writes.
+//!
+//! A server that has reached `maxmemory` refuses a script only if its first write needs memory. Scripts that must succeed then begin
+//! by deleting a field that does not exist.
 
 use std::fmt;
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::{Bytes, BytesMut};
 use redis::aio::MultiplexedConnection;
@@ -17,10 +22,16 @@ use super::{
 use crate::identity::{Incarnation, NodeId, NodeIncarnation};
 use crate::limits;
 
+/// To free a full server, writes may exceed `maxmemory` by one part in so many,
+const RESERVE_PARTS: u64 = 8;
+/// and at most by this.
+const RESERVE_BYTES_MAX: u64 = 16 << 20;
+
 /// Becomes the node if the process that was it before is still the one that was seen. Returns its id and the number of this start.
 const CLAIM: &str = "
 local node, seen, process, fresh = KEYS[1], ARGV[1], ARGV[2], ARGV[3]
 if (redis.call('HGET', node, 'process') or '') ~= seen then return false end
+redis.call('HDEL', node, 'none')
 redis.call('HSETNX', node, 'id', fresh)
 redis.call('HSET', node, 'process', process)
 return {redis.call('HGET', node, 'id'), tostring(redis.call('HINCRBY', node, 'starts', 1))}
@@ -30,14 +41,16 @@ return {redis.call('HGET', node, 'id'), tostring(redis.call('HINCRBY', node, 'st
 const CONNECT: &str = "
 local node, process, purpose = KEYS[1], ARGV[1], ARGV[2]
 if redis.call('HGET', node, 'process') ~= process then return false end
+redis.call('HDEL', node, 'none')
 return redis.call('HINCRBY', node, purpose, 1)
 ";
 
 /// Changes a file if this connection may. Returns 0 if it may not.
 const CHANGE: &str = "
 local node, files, file, other = KEYS[1], KEYS[2], KEYS[3], KEYS[4]
-local process, purpose, turn, change, name, at, value = unpack(ARGV)
+local process, purpose, turn, change, name, at, value, uses_reserve = unpack(ARGV)
 if redis.call('HGET', node, 'process') ~= process or redis.call('HGET', node, purpose) ~= turn then return 0 end
+if change ~= 'write' or uses_reserve == '1' then redis.call('HDEL', node, 'none') end
 if change == 'write' then
     redis.call('SETRANGE', file, at, value)
     redis.call('SADD', files, name)
@@ -111,6 +124,7 @@ impl RedisPlace {
             keys: Keys(format!("{{{}:{node}}}", self.prefix)),
             node: node.to_owned(),
             process: format!("{:016x}", rand::random::<u64>()),
+            uses_reserve: Arc::default(),
         };
         Database::open(server, claimant).await
     }
@@ -157,6 +171,8 @@ struct Redis {
     keys: Keys,
     node: String,
     process: String,
+    /// Writes may exceed `maxmemory`, according to the last measurement.
+    uses_reserve: Arc<AtomicBool>,
 }
 
 /// By this name a process recognizes the connections of another one.
@@ -220,6 +236,8 @@ impl Redis {
 impl Server for Redis {
     type Session = RedisSession;
 
+    const IS_MEASURABLE: bool = true;
+
     async fn claim(&mut self, claimant: Claimant) -> Result<Claimed, Failure> {
         let mut connection = self.connection().await?;
         self.check_promises(&mut connection).await?;
@@ -261,8 +279,8 @@ impl Server for Redis {
         connect.arg(&self.process).arg(purpose);
         let turn: Option<i64> = connect.invoke_async(&mut connection).await?;
         let turn = turn.ok_or_else(|| Failure::Refused(fenced(&self.node)))?;
-        let (keys, process) = (self.keys.clone(), self.process.clone());
-        Ok(RedisSession { connection, keys, process, purpose, turn, change: Script::new(CHANGE) })
+        let (keys, process, uses_reserve) = (self.keys.clone(), self.process.clone(), self.uses_reserve.clone());
+        Ok(RedisSession { connection, keys, process, purpose, turn, change: Script::new(CHANGE), uses_reserve })
     }
 }
 
@@ -274,9 +292,28 @@ struct RedisSession {
     /// Which of the connections for its purpose this is.
     turn: i64,
     change: Script,
+    uses_reserve: Arc<AtomicBool>,
 }
 
 impl RedisSession {
+    /// The answer to [`Request::Measure`].
+    async fn measure(&mut self) -> Result<Bytes, Failure> {
+        let info: String = cmd("INFO").arg("memory").query_async(&mut self.connection).await?;
+        let number = |name: &str| {
+            let value = info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
+            value.and_then(|value| value.trim().parse::<u64>().ok()).unwrap_or(0)
+        };
+        let size = number("maxmemory");
+        let used = number("used_memory").saturating_sub(number("mem_not_counted_for_evict"));
+        let (free, reserve) = (size.saturating_sub(used), (size / RESERVE_PARTS).min(RESERVE_BYTES_MAX));
+        let reserve_left = reserve.saturating_sub(used.saturating_sub(size));
+        self.uses_reserve.store(free < reserve && reserve_left > 0, Ordering::Relaxed);
+        Ok(match size {
+            0 => Bytes::new(),
+            _ => [size, free, reserve_left].map(u64::to_be_bytes).concat().into(),
+        })
+    }
+
     async fn change(
         &mut self,
         change: &str,
@@ -289,6 +326,7 @@ impl RedisSession {
         asked.key(self.keys.files()).key(self.keys.file(file)).key(self.keys.file(other));
         asked.arg(&self.process).arg(self.purpose).arg(self.turn);
         asked.arg(change).arg(file.to_file_name()).arg(at).arg(value);
+        asked.arg(u8::from(self.uses_reserve.load(Ordering::Relaxed)).to_string());
         match asked.invoke_async::<i64>(&mut self.connection).await? {
             0 => Err(replaced()),
             _ => Ok(()),
@@ -308,6 +346,7 @@ impl Session for RedisSession {
             Request::RaiseStart(start) => {
                 self.change("start", FileName::Identity, *start, &[], FileName::Identity).await?;
             }
+            Request::Measure => return self.measure().await,
             Request::Read(extent) => {
                 let mut asked = cmd("GETRANGE");
                 asked.arg(self.keys.file(extent.file)).arg(extent.offset).arg(extent.offset + extent.length as u64 - 1);

@@ -1,0 +1,140 @@
+//! Keeps a log within its [`Budget`]: measures the store, lets snapshots take turns where they do not fit side by side, and holds
+//! appends back while compaction is behind.
+//!
+//! Deliberately absent: the choice of what to compact, which needs to know the groups.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout_at};
+
+use super::budget::{Budget, Demand};
+use super::disk::{Disk, Space};
+use super::size_limit::SizeLimit;
+
+/// Appends wait no longer when no segment was freed for this long: compaction cannot help then, and subscribers must drain.
+const CONGESTED_FOR_MAX: Duration = Duration::from_secs(5);
+/// A file takes whole blocks.
+const BLOCK_BYTES: u64 = 4 << 10;
+
+/// The space of one log.
+#[derive(Default)]
+pub(super) struct Account {
+    size_limit: RefCell<SizeLimit>,
+    space: Cell<Option<Space>>,
+    /// `None`: the log has no budget.
+    budget: Cell<Option<Budget>>,
+    is_full: Cell<bool>,
+    /// Size of the segments, as of the last change of their number.
+    log_bytes: Cell<u64>,
+    /// Bytes of the snapshots that are being written,
+    reserved_bytes: Cell<u64>,
+    /// and of those that were finished after the last measurement began.
+    unmeasured_bytes: Cell<u64>,
+    /// Since when the log has been too long without losing a segment.
+    congested_since: Cell<Option<Instant>>,
+    relieved: Notify,
+    /// It is worth measuring again.
+    pub changed: Notify,
+}
+
+/// Room for a snapshot, until it is dropped.
+pub struct Reservation {
+    account: Rc<Account>,
+    bytes: u64,
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        let account = &self.account;
+        account.reserved_bytes.set(account.reserved_bytes.get() - self.bytes);
+        account.unmeasured_bytes.set(account.unmeasured_bytes.get() + self.bytes);
+        account.changed.notify_one();
+    }
+}
+
+impl Account {
+    pub(super) fn limit_to(&self, size_limit: SizeLimit) {
+        self.size_limit.replace(size_limit);
+    }
+
+    pub(super) fn budget(&self) -> Option<Budget> {
+        self.budget.get()
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.is_full.get()
+    }
+
+    /// Measures the store, and then makes the budget for `demand`.
+    pub(super) async fn plan(&self, disk: &dyn Disk, demand: impl FnOnce() -> Demand) -> Budget {
+        let finished = self.unmeasured_bytes.get();
+        match disk.space().await {
+            Ok(space) => self.space.set(Some(space)),
+            Err(error) => tracing::debug!(%error, "cannot measure the store"),
+        }
+        self.unmeasured_bytes.set(self.unmeasured_bytes.get().saturating_sub(finished));
+        let space = self.space.get().unwrap_or(Space::unlimited(0));
+        let budget = Budget::of(space, self.size_limit.borrow().bytes(), demand(), self.is_full());
+        let fill = budget.fill;
+        match (self.is_full.replace(fill.is_full), fill.is_full) {
+            (false, true) => tracing::warn!(
+                size_bytes = fill.size_bytes,
+                free_bytes = fill.free_bytes,
+                live_bytes = fill.live_bytes,
+                "the store is full: messages that would be stored are refused; let subscribers take their queues, \
+                 delete sessions or retained messages, or enlarge the store"
+            ),
+            (true, false) => tracing::info!(free_bytes = fill.free_bytes, "the store has room again"),
+            _ => {}
+        }
+        self.budget.set(Some(budget));
+        budget
+    }
+
+    /// The segments have this size now.
+    pub(super) fn note_log_bytes(&self, log_bytes: u64) {
+        let has_shrunk = log_bytes < self.log_bytes.replace(log_bytes);
+        if self.budget().is_some_and(|budget| log_bytes > budget.log_bytes_max) {
+            let since = self.congested_since.get().filter(|_| !has_shrunk);
+            self.congested_since.set(Some(since.unwrap_or_else(Instant::now)));
+        } else if self.congested_since.take().is_some() {
+            self.relieved.notify_waiters();
+        }
+    }
+
+    pub(super) fn has_reservations(&self) -> bool {
+        self.reserved_bytes.get() + self.unmeasured_bytes.get() > 0
+    }
+
+    pub(super) fn is_exceeded(&self) -> bool {
+        self.budget().is_some_and(|budget| budget.is_exceeded_by(self.log_bytes.get())) || self.is_congested()
+    }
+
+    pub(super) fn is_congested(&self) -> bool {
+        self.congested_since.get().is_some_and(|since| since.elapsed() < CONGESTED_FOR_MAX)
+    }
+
+    pub(super) async fn until_relieved(&self, deadline: Instant) {
+        if self.is_congested() {
+            // After the deadline the append is tried all the same.
+            let _ = timeout_at(deadline, self.relieved.notified()).await;
+        }
+    }
+
+    /// Room for a snapshot, if it fits. One alone may take all that is left; several leave the log its room.
+    pub(super) fn reserve(self: &Rc<Self>, bytes: u64) -> Option<Reservation> {
+        let bytes = bytes + BLOCK_BYTES;
+        if let Some(budget) = self.budget() {
+            let reserved = self.reserved_bytes.get();
+            let for_log = if reserved == 0 { 0 } else { budget.log_bytes_max.saturating_sub(self.log_bytes.get()) };
+            if bytes + reserved + self.unmeasured_bytes.get() + for_log > budget.writable_bytes {
+                return None;
+            }
+        }
+        self.reserved_bytes.set(self.reserved_bytes.get() + bytes);
+        Some(Reservation { account: self.clone(), bytes })
+    }
+}

@@ -1,0 +1,179 @@
+//! How a node divides its store between live data, the log, and the room that compaction needs. Pure.
+//!
+//! The node's *capacity* is what its own files take and what is free. Live data may take three quarters of it, and the largest group
+//! counts twice, since its new snapshot is written before the old one is removed. The log gets half of the rest.
+
+use super::disk::Space;
+
+/// Live data leaves one part in so many of the capacity to the log and to compaction.
+const WORKING_PARTS: u64 = 4;
+/// A segment takes one part in so many of the capacity, since space is freed in whole segments,
+const SEGMENT_PARTS: u64 = 64;
+/// but at least this.
+const SEGMENT_BYTES_MIN: u64 = 64 << 10;
+/// The log may always have so many segments.
+const SEGMENTS_MIN: u64 = 4;
+/// A longer log only delays the next start, unless there is so much live data that snapshots cost more.
+const LOG_BYTES_MAX: u64 = 512 << 20;
+/// New data is refused when less is free than one part in so many of the store,
+const FREE_PARTS_MIN: u64 = 32;
+/// or than this on a large store.
+const FREE_BYTES_MIN: u64 = 8 << 20;
+/// A full store accepts new data again below this fill level, so that refusals do not come and go with every message.
+const RESUME_PERCENT: u64 = 95;
+
+/// What the replicas of a node need.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Demand {
+    /// The size of all snapshots if they were made now.
+    pub live_bytes: u64,
+    /// The largest of them.
+    pub largest_bytes: u64,
+    /// By how much the snapshots on disk are larger than that.
+    pub stale_bytes: u64,
+    /// Number of nodes that take from the same free space, if there are several.
+    pub sharing_nodes: u64,
+}
+
+/// How full a store is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Fill {
+    /// Its size; 0 if that is unknown.
+    pub size_bytes: u64,
+    /// Bytes in use, by this node or by anything else.
+    pub used_bytes: u64,
+    /// Bytes that are free; 0 if the size is unknown.
+    pub free_bytes: u64,
+    /// Sessions, queued messages and retained messages of this node's replicas.
+    pub live_bytes: u64,
+    /// The higher of two shares: used bytes of the size, and live data of what it may take. At most 100.
+    pub percent: u64,
+    /// New data is refused.
+    pub is_full: bool,
+}
+
+/// The limits that follow from the size of a store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Budget {
+    /// How full the store is.
+    pub fill: Fill,
+    /// A segment is closed at this size.
+    pub segment_bytes: u64,
+    /// The size that compaction keeps the log at.
+    pub log_bytes: u64,
+    /// Beyond this size, appends wait for compaction.
+    pub(super) log_bytes_max: u64,
+    /// What can be written before a write fails.
+    pub(super) writable_bytes: u64,
+    /// Whether there is room for a further copy of queued messages.
+    pub(super) may_spill: bool,
+}
+
+impl Budget {
+    /// The budget of a node on `space`, of which it may take `size_limit`.
+    pub(super) fn of(space: Space, size_limit: Option<u64>, demand: Demand, was_full: bool) -> Budget {
+        let size_bytes = size_limit.map_or(space.size_bytes, |limit| limit.min(space.size_bytes));
+        let share = space.free_bytes / demand.sharing_nodes.max(1);
+        let capacity = space.own_bytes.saturating_add(share).min(size_bytes);
+        let free_min = (size_bytes / FREE_PARTS_MIN).min(FREE_BYTES_MIN);
+        let live_max = capacity.saturating_sub((capacity / WORKING_PARTS).max(2 * free_min));
+        let needed = demand.live_bytes + demand.largest_bytes;
+        let live_percent = percent(needed, live_max);
+        let is_full = space.free_bytes <= free_min || live_percent >= if was_full { RESUME_PERCENT } else { 100 };
+
+        let segment_bytes = (capacity / SEGMENT_PARTS).max(SEGMENT_BYTES_MIN);
+        let log_min = SEGMENTS_MIN * segment_bytes;
+        let room = capacity.saturating_sub(needed + free_min).max(2 * log_min);
+        let log_bytes = (room / 2).min((capacity / WORKING_PARTS).max(log_min));
+        let log_bytes = log_bytes.min(LOG_BYTES_MAX.max(2 * demand.live_bytes));
+
+        let free_bytes = space.free_bytes.min(size_bytes.saturating_sub(space.own_bytes));
+        let fill = if size_bytes == Space::UNLIMITED_BYTES {
+            Fill { used_bytes: space.own_bytes, live_bytes: demand.live_bytes, ..Fill::default() }
+        } else {
+            let used_bytes = (size_bytes - free_bytes).max(space.own_bytes);
+            let percent = if is_full { 100 } else { live_percent.max(percent(used_bytes, size_bytes)) };
+            Fill { size_bytes, used_bytes, free_bytes, live_bytes: demand.live_bytes, percent, is_full }
+        };
+        Budget {
+            fill,
+            segment_bytes,
+            log_bytes,
+            log_bytes_max: (room / 4 * 3).saturating_sub(demand.stale_bytes).max(log_min),
+            writable_bytes: share + space.reserve_bytes,
+            may_spill: share.min(free_bytes) > demand.largest_bytes + room / 4,
+        }
+    }
+
+    /// Whether a log of this size has outgrown the budget although groups make snapshots.
+    pub(super) fn is_exceeded_by(&self, log_bytes: u64) -> bool {
+        log_bytes > self.log_bytes + self.log_bytes / 4
+    }
+}
+
+fn percent(part: u64, whole: u64) -> u64 {
+    part.saturating_mul(100).checked_div(whole).map_or(100, |percent| percent.min(100))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    fn space(size: u64, own: u64, others: u64) -> Space {
+        let free_bytes = (size - own - others) * MIB;
+        Space { size_bytes: size * MIB, free_bytes, own_bytes: own * MIB, reserve_bytes: 0 }
+    }
+
+    fn live(all: u64, largest: u64) -> Demand {
+        Demand { live_bytes: all * MIB, largest_bytes: largest * MIB, ..Demand::default() }
+    }
+
+    #[test]
+    fn live_data_the_log_and_a_new_snapshot_fit_into_every_store() {
+        for size in [16, 256, 1_024, 100_000] {
+            for (all, largest) in (0..size).step_by(size as usize / 16).flat_map(|all| [(all, all), (all, all / 16)]) {
+                let budget = Budget::of(space(size, all, 0), None, live(all, largest), false);
+                if !budget.fill.is_full {
+                    let peak = (all + largest) * MIB + budget.log_bytes_max + budget.segment_bytes;
+                    assert!(peak < size * MIB, "{all} of {size} MiB: {budget:?}");
+                    assert!(budget.is_exceeded_by(budget.log_bytes_max), "compaction comes before waiting: {budget:?}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_store_is_full_when_its_largest_group_could_not_be_written_again() {
+        let fill = |all, largest, was_full| Budget::of(space(1_024, all, 0), None, live(all, largest), was_full).fill;
+        assert_eq!([0, 192, 384].map(|one| fill(one, one, false).percent), [0, 50, 100]);
+        assert_eq!([383, 384].map(|one| fill(one, one, false).is_full), [false, true]);
+        assert!(!fill(700, 44, false).is_full, "small groups need little room");
+        assert_eq!([383, 360].map(|one| fill(one, one, true).is_full), [true, false]);
+    }
+
+    #[test]
+    fn other_files_and_other_nodes_take_from_the_capacity() {
+        let crowded = Budget::of(space(100_000, 0, 99_000), None, live(10, 1), false);
+        assert_eq!((crowded.fill.is_full, crowded.fill.percent, crowded.log_bytes), (false, 99, 250 * MIB));
+        assert!(Budget::of(space(1_024, 300, 720), None, live(0, 0), false).fill.is_full, "until the log is shorter");
+        let shared = Budget::of(space(240, 0, 0), None, Demand { sharing_nodes: 3, ..Demand::default() }, false);
+        assert_eq!(shared.log_bytes, 20 * MIB);
+    }
+
+    #[test]
+    fn a_configured_size_counts_where_it_is_smaller() {
+        let budget = Budget::of(space(100_000, 2_400, 50_000), Some(1_024 * MIB), live(0, 0), false);
+        assert_eq!((budget.fill.size_bytes, budget.fill.free_bytes, budget.log_bytes), (1_024 * MIB, 0, 256 * MIB));
+        assert!(!budget.fill.is_full && budget.writable_bytes > 1_024 * MIB, "it serves while it shortens its log");
+        assert_eq!(Budget::of(space(256, 0, 0), Some(1_024 * MIB), live(0, 0), false).fill.size_bytes, 256 * MIB);
+    }
+
+    #[test]
+    fn a_store_of_unknown_size_is_never_full_and_its_log_is_bounded() {
+        let budget = Budget::of(Space::unlimited(7), None, live(1, 1), false);
+        assert_eq!(budget.fill, Fill { used_bytes: 7, live_bytes: MIB, ..Fill::default() });
+        assert_eq!(budget.log_bytes, LOG_BYTES_MAX);
+    }
+}

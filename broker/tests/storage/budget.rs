@@ -1,0 +1,335 @@
+//! Stores that are small: what was delivered never fills them, live data is refused in time, and a full one frees itself.
+
+use std::fs::{self, File};
+use std::io::{BufRead as _, BufReader, ErrorKind, Write as _};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::thread;
+
+use mqtt_test_support::broker::{Broker, free_address};
+use mqtt_test_support::client::Client;
+use mqtt_test_support::wire::{Connect, PUBACK, V5};
+use serde_json::Value;
+
+use crate::clusters::{Cluster, signal, until_led, until_whole};
+use crate::servers::{Redis, Server};
+
+const MIB: usize = 1 << 20;
+const SUCCESS: u8 = 0;
+const QUOTA_EXCEEDED: u8 = 0x97;
+/// Bytes that a publisher sends before it waits for their acknowledgements, in at most so many messages.
+const WINDOW_BYTES: usize = 100_000;
+const WINDOW_MESSAGES: usize = 50;
+
+/// A file system in memory, mounted in the namespace of a process that ends with the test.
+struct Volume {
+    holder: Child,
+    folder: tempfile::TempDir,
+}
+
+impl Volume {
+    fn of(bytes: usize) -> Volume {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mount = format!("mount -t tmpfs -o size={bytes} mqtt \"$0\" && echo mounted && exec cat");
+        let mut command = Command::new("unshare");
+        command.args(["--map-root-user", "--mount", "sh", "-c", &mount]).arg(folder.path());
+        let mut holder = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("unshare");
+        let mut said = String::new();
+        BufReader::new(holder.stdout.take().expect("a pipe")).read_line(&mut said).expect("a line");
+        assert_eq!(said, "mounted\n");
+        Volume { holder, folder }
+    }
+
+    fn path(&self) -> PathBuf {
+        format!("/proc/{}/root{}", self.holder.id(), self.folder.path().display()).into()
+    }
+
+    fn place(&self) -> String {
+        format!("data_dir: {}/data", self.path().display())
+    }
+
+    /// Takes all free space but `left` bytes.
+    fn fill(&self, left: u64) {
+        let mut file = File::create(self.path().join("filler")).expect("a file");
+        let error = (0..).find_map(|_| file.write_all(&[0; 4096]).err()).expect("an end");
+        assert_eq!(error.kind(), ErrorKind::StorageFull);
+        file.set_len(file.metadata().expect("a length").len() - left).expect("shorter");
+    }
+}
+
+impl Drop for Volume {
+    fn drop(&mut self) {
+        drop(self.holder.stdin.take());
+        let _ = self.holder.wait();
+    }
+}
+
+fn redis(bytes: usize) -> (Redis, String) {
+    let server = Redis::start_with(&["--maxmemory", &bytes.to_string()]);
+    let place = format!("storage: {{ url: \"{}\" }}", Redis::url(server.address()));
+    (server, place)
+}
+
+fn config(place: &str, address: SocketAddr) -> String {
+    format!("node: {{ name: node, workers: 1 }}\n{place}\nlisteners: [{{ url: \"mqtt://{address}\" }}]")
+}
+
+fn start(place: &str) -> (Broker, SocketAddr) {
+    let address = free_address();
+    (Broker::start(tempfile::tempdir().expect("a folder"), &config(place, address)), address)
+}
+
+fn node(broker: &Broker) -> Value {
+    let answer = broker.ask("GET /api/v1/node");
+    answer.split_once("\r\n\r\n").and_then(|(_, body)| serde_json::from_str(body).ok()).unwrap_or_default()
+}
+
+fn space(broker: &Broker, name: &str) -> usize {
+    node(broker)["space"][name].as_u64().unwrap_or_else(|| panic!("no {name} in {}", node(broker))) as usize
+}
+
+fn until_storage(broker: &Broker, state: &str) {
+    broker.until(state, || node(broker)["storage"]["state"] == state);
+}
+
+fn assert_no_write_failed(broker: &Broker) {
+    let log = fs::read_to_string(broker.path("log")).expect("a log");
+    assert!(!log.contains("cannot write") && !log.contains("replica stopped"), "{log}");
+}
+
+fn connected(address: SocketAddr, connect: &Connect) -> Client {
+    let mut client = Client::dial(address, V5);
+    client.send(&connect.bytes());
+    client.accepted();
+    client
+}
+
+/// A persistent session with the name of its topic.
+fn subscriber(address: SocketAddr, topic: &str) -> Client {
+    let mut client = connected(address, &Connect::kept(V5, topic));
+    assert_eq!(client.subscribe(topic, 1), 1);
+    client
+}
+
+fn payload(number: usize, bytes: usize) -> String {
+    format!("{number:012}{}", "x".repeat(bytes - 12))
+}
+
+/// Passes `total` bytes through 16 persistent sessions that take each message at once. None may be refused.
+fn pass_through(address: SocketAddr, total: usize, message_bytes: usize) {
+    const SESSIONS: usize = 16;
+    // A debug build that is flooded on a busy machine misses its leases.
+    let publishers = if cfg!(debug_assertions) { 2 } else { SESSIONS };
+    let window = (WINDOW_BYTES / message_bytes).clamp(1, WINDOW_MESSAGES);
+    let publish = |publisher: usize| {
+        let topics = (publisher..SESSIONS).step_by(publishers).map(|at| format!("passing-{}-{at}", address.port()));
+        let mut readers: Vec<(Client, String)> = topics.map(|topic| (subscriber(address, &topic), topic)).collect();
+        let mut writer = connected(address, &Connect::clean(V5, &format!("writer-{publisher}")));
+        for first in (0..total / SESSIONS / message_bytes).step_by(window) {
+            let payloads: Vec<String> = (first..first + window).map(|number| payload(number, message_bytes)).collect();
+            for (reader, topic) in &mut readers {
+                let ids: Vec<u16> = payloads.iter().map(|payload| writer.publish(1, topic, payload)).collect();
+                for id in ids {
+                    assert_eq!(writer.answered(PUBACK, id), SUCCESS, "after {first} messages of {topic}");
+                }
+                for payload in &payloads {
+                    reader.gets(payload);
+                }
+            }
+        }
+        for (reader, _) in readers {
+            reader.disconnect();
+        }
+    };
+    thread::scope(|scope| {
+        for publisher in 0..publishers {
+            scope.spawn(move || publish(publisher));
+        }
+    });
+}
+
+/// Publishes to a session that is away, until a message is refused or `bytes_max` are stored. Returns the number of those stored.
+fn queue(address: SocketAddr, topic: &str, bytes_max: usize) -> usize {
+    subscriber(address, topic).disconnect();
+    let mut writer = connected(address, &Connect::clean(V5, "writer"));
+    let is_stored = |number: &usize| {
+        let id = writer.publish(1, topic, &payload(*number, WINDOW_BYTES));
+        let reason = writer.answered(PUBACK, id);
+        assert!([SUCCESS, QUOTA_EXCEEDED].contains(&reason), "{reason:#x}");
+        reason == SUCCESS
+    };
+    (0..bytes_max / WINDOW_BYTES).take_while(is_stored).count()
+}
+
+fn drain(address: SocketAddr, topic: &str, messages: usize) {
+    let mut reader = subscriber(address, topic);
+    for number in 0..messages {
+        reader.gets(&payload(number, WINDOW_BYTES));
+    }
+    reader.disconnect();
+}
+
+/// `times` the size of the store passes through a single broker, beside a queue that stays.
+fn passes_through_one(place: &str, size: usize, times: usize, message_bytes: usize) {
+    let (broker, address) = start(place);
+    let queued = queue(address, "away", (size / 16).min(32 * MIB));
+    pass_through(address, times * size, message_bytes);
+    assert_no_write_failed(&broker);
+    assert!(space(&broker, "fill_percent") < 80, "{}", node(&broker));
+    drop(broker.kill());
+    let (_broker, address) = start(place);
+    drain(address, "away", queued);
+}
+
+/// The same through three brokers, of which one is killed or stands still. Afterwards it catches up.
+fn passes_through_three(places: &[String], size: usize, times: usize, message_bytes: usize, away: &str) {
+    let cluster = Cluster::new(3);
+    let mut brokers: Vec<Broker> = places.iter().enumerate().map(|(at, place)| cluster.spawn(at, place)).collect();
+    until_whole(&brokers, 3);
+    signal(&brokers[2], away);
+    brokers[0].until("it is missed", || brokers[0].ask("GET /api/v1/cluster").contains("\"unreachable\""));
+    until_led(&brokers[0]);
+    let queued = queue(cluster.clients[0], "away", (size / 32).min(32 * MIB));
+    pass_through(cluster.clients[0], times * size, message_bytes);
+    match away {
+        "-STOP" => signal(&brokers[2], "-CONT"),
+        _ => brokers[2] = cluster.spawn(2, &places[2]),
+    }
+    until_whole(&brokers, 3);
+    brokers.iter().for_each(assert_no_write_failed);
+    // Now the broker that was away is needed for a majority.
+    drop(brokers.remove(0).kill());
+    brokers[1].until("it is missed", || brokers[1].ask("GET /api/v1/cluster").contains("\"unreachable\""));
+    until_led(&brokers[1]);
+    drain(cluster.clients[2], "away", queued);
+}
+
+fn passes_through_volumes(size: usize, times: usize, message_bytes: usize, away: &str) {
+    let volumes = [(); 3].map(|()| Volume::of(size));
+    passes_through_three(&volumes.each_ref().map(Volume::place), size, times, message_bytes, away);
+}
+
+#[test]
+fn delivered_messages_never_fill_a_volume() {
+    let volume = Volume::of(16 * MIB);
+    passes_through_one(&volume.place(), 16 * MIB, 4, 100_000);
+    let volume = Volume::of(8 * MIB);
+    passes_through_one(&volume.place(), 8 * MIB, 2, 1_000);
+}
+
+#[test]
+fn delivered_messages_never_fill_redis() {
+    let (_server, place) = redis(32 * MIB);
+    passes_through_one(&place, 32 * MIB, 3, 20_000);
+}
+
+#[test]
+fn delivered_messages_never_fill_a_volume_while_a_broker_is_away() {
+    passes_through_volumes(8 * MIB, 3, 50_000, "-KILL");
+}
+
+#[test]
+#[ignore = "long: e2e/soak runs it"]
+fn twenty_times_the_size_of_a_store_passes_through_it() {
+    for message_bytes in [1_000_000, 10_000, 500] {
+        for size in [256 * MIB, 1_024 * MIB] {
+            println!("volumes of {size} bytes, messages of {message_bytes}");
+            passes_through_one(&Volume::of(size).place(), size, 20, message_bytes);
+            let away = if size == 256 * MIB { "-STOP" } else { "-KILL" };
+            passes_through_volumes(size, 20, message_bytes, away);
+        }
+        println!("Redis, messages of {message_bytes}");
+        let size = 256_000_000;
+        let (server, place) = redis(size);
+        passes_through_one(&place, size, 20, message_bytes);
+        drop(server);
+        let (_server, place) = redis(size);
+        passes_through_three(&[(); 3].map(|()| place.clone()), size, 20, message_bytes, "-KILL");
+    }
+}
+
+#[test]
+fn live_data_is_refused_before_a_write_fails_and_can_be_taken_or_deleted() {
+    let (volume, (_server, in_redis)) = (Volume::of(32 * MIB), redis(32 * MIB));
+    for place in [volume.place(), in_redis] {
+        let (broker, address) = start(&place);
+        let mut client = connected(address, &Connect::clean(V5, "client"));
+        client.publishes(3, "kept", &[], "retained");
+        let queued = queue(address, "away", 32 * MIB);
+        assert!((60..130).contains(&queued), "{queued} messages in {place}");
+        until_storage(&broker, "full");
+        assert!(broker.ask("GET /metrics").contains("\nmqtt_broker_storage_fill_percent 100\n"));
+        let id = client.publish_with(3, "more", &[], "retained");
+        assert_eq!(client.answered(PUBACK, id), QUOTA_EXCEEDED);
+        client.publishes(3, "kept", &[], "");
+        drain(address, "away", queued);
+        until_storage(&broker, "healthy");
+
+        assert!(queue(address, "away", 32 * MIB) < 130);
+        until_storage(&broker, "full");
+        assert!(broker.ask("DELETE /api/v1/sessions/away").contains(" 204 "));
+        until_storage(&broker, "healthy");
+        broker.until("the space is free", || space(&broker, "used_bytes") < 14 * MIB);
+        assert_no_write_failed(&broker);
+    }
+}
+
+#[test]
+fn a_directory_keeps_to_its_configured_size_which_grows_without_a_restart() {
+    let (folder, address) = (tempfile::tempdir().expect("a folder"), free_address());
+    fs::write(folder.path().join("storage-size"), (16 * MIB).to_string()).expect("a file");
+    let broker = Broker::start(folder, &config("data_dir: FOLDER/data", address));
+    assert!((40..70).contains(&queue(address, "away", 16 * MIB)));
+    until_storage(&broker, "full");
+    fs::write(broker.path("storage-size"), (64 * MIB).to_string()).expect("a file");
+    until_storage(&broker, "healthy");
+    assert_eq!(space(&broker, "size_bytes"), 64 * MIB);
+    assert_eq!(space(&broker, "used_bytes") / MIB + space(&broker, "free_bytes") / MIB, 63);
+}
+
+/// Leaves a long log of delivered messages and a short queue in a store that is large enough for them.
+fn leave_a_long_log(place: &str) -> usize {
+    let (broker, address) = start(place);
+    let queued = queue(address, "away", WINDOW_BYTES);
+    pass_through(address, 12 * MIB, 50_000);
+    drop(broker.kill());
+    queued
+}
+
+fn frees_itself(place: &str, queued: usize) {
+    let (broker, address) = start(place);
+    broker.until("it has room", || space(&broker, "free_bytes") > 6 * MIB);
+    until_storage(&broker, "healthy");
+    drain(address, "away", queued);
+    pass_through(address, 16 * MIB, 50_000);
+}
+
+#[test]
+fn a_broker_on_a_full_volume_starts_and_frees_itself() {
+    let volume = Volume::of(128 * MIB);
+    let queued = leave_a_long_log(&volume.place());
+    volume.fill(0);
+    frees_itself(&volume.place(), queued);
+}
+
+#[test]
+fn a_broker_without_a_reserve_needs_little_space_to_free_itself() {
+    let volume = Volume::of(128 * MIB);
+    let queued = leave_a_long_log(&volume.place());
+    fs::remove_file(volume.path().join("data/reserve")).expect("a reserve");
+    volume.fill(0);
+    let broker = Broker::spawn(tempfile::tempdir().expect("a folder"), &config(&volume.place(), free_address()));
+    until_storage(&broker, "full");
+    drop(broker.kill());
+    volume.fill(256 << 10);
+    frees_itself(&volume.place(), queued);
+}
+
+#[test]
+fn a_broker_on_a_full_redis_starts_and_frees_itself() {
+    let (server, place) = redis(0);
+    let queued = leave_a_long_log(&place);
+    server.limit_to_what_it_uses();
+    frees_itself(&place, queued);
+}
