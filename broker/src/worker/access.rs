@@ -527,8 +527,7 @@ fn keeps_subscriptions(policy: &Policy, connection: &mut Connection) -> bool {
                 Grant::All => {}
             }
         }
-        if session.held_messages().any(|message| !acl.may_receive(client, &message.topic))
-        {
+        if session.held_messages().any(|message| !acl.may_receive(client, &message.topic)) {
             return false;
         }
     }
