@@ -237,7 +237,7 @@ impl Connections {
         }
         if is_postponed {
             let (message, identifiers) = (source.keep(topic).clone(), Identifiers::from_slice(identifiers));
-            self.postpone(slot, Waiting { message, qos, retain, identifiers, lease: None, held: None });
+            self.postpone(slot, Waiting { message, qos, retain, identifiers, lease: None });
             return true;
         }
         let room = connection.output.len() < self.limits.output_bytes_max
@@ -282,7 +282,7 @@ impl Connections {
     }
 
     /// Adds a message to the backlog of the client at `slot`. The client is disconnected if there is no room for one above QoS 0.
-    fn make_wait(&mut self, slot: u32, waiting: Waiting) {
+    pub(super) fn make_wait(&mut self, slot: u32, waiting: Waiting) {
         let Some(connection) = self.connections.get_mut(slot as usize) else { return };
         let State::Open(session) = &mut connection.state else { return };
         let (dropped, refused) = session.wait(waiting, backlog_bounds(&self.limits), &mut self.reserve_bytes);
