@@ -1201,7 +1201,9 @@ spec:
                       rule: self == oldSelf
                 type: object
               resources:
-                description: CPU and memory of each broker.
+                description: |-
+                  CPU and memory of each broker. Unset, a new cluster requests 100m CPU and 256Mi and is limited to 1Gi of memory. Without a CPU
+                  limit, a broker has one worker thread for each requested core, and at least two.
                 properties:
                   limits:
                     additionalProperties:
@@ -1615,6 +1617,36 @@ spec:
                 maxLength: 1024
                 nullable: true
                 type: string
+              stores:
+                description: How full the volume or database of each broker is. Figures change in steps of 5 % of its size.
+                items:
+                  description: How full the volume or database of a broker is.
+                  properties:
+                    broker:
+                      description: Name of the broker's pod.
+                      type: string
+                    fillPercent:
+                      description: Fill level, with the room that compaction needs. At 100, messages that would be stored are refused.
+                      format: int64
+                      nullable: true
+                      type: integer
+                    freeBytes:
+                      description: Free bytes. Unset where the size is unknown.
+                      format: int64
+                      nullable: true
+                      type: integer
+                    usedBytes:
+                      description: Bytes in use.
+                      format: int64
+                      type: integer
+                  required:
+                  - broker
+                  - usedBytes
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - broker
+                x-kubernetes-list-type: map
               survives:
                 description: |-
                   How many nodes, and how many zones, may fail at once without a loss, such as `1 node, 1 zone`. Zones are known where

@@ -120,7 +120,7 @@ pub struct Storage {
     pub accept_weaker: Option<bool>,
     /// The most that this node may store, where the file system or Redis has more or the size is unknown, as in PostgreSQL.
     /// Default: the number in the file `storage-size` beside this one, which may change while the broker runs; without it, no limit.
-    /// Range: from 16777216.
+    /// Range: 16777216 to 18446744073709551615.
     pub size_bytes: Option<u64>,
 }
 

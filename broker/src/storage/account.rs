@@ -18,6 +18,8 @@ use super::size_limit::SizeLimit;
 const CONGESTED_FOR_MAX: Duration = Duration::from_secs(5);
 /// A file takes whole blocks.
 const BLOCK_BYTES: u64 = 4 << 10;
+/// No snapshot takes these last bytes: the log needs them to acknowledge and to delete.
+const LOG_BYTES_MIN: u64 = 16 << 10;
 
 /// The space of one log.
 #[derive(Default)]
@@ -124,12 +126,13 @@ impl Account {
         }
     }
 
-    /// Room for a snapshot, if it fits. One alone may take all that is left; several leave the log its room.
+    /// Room for a snapshot, if it fits. One alone may take nearly all that is left; several leave the log its room.
     pub(super) fn reserve(self: &Rc<Self>, bytes: u64) -> Option<Reservation> {
         let bytes = bytes + BLOCK_BYTES;
         if let Some(budget) = self.budget() {
             let reserved = self.reserved_bytes.get();
-            let for_log = if reserved == 0 { 0 } else { budget.log_bytes_max.saturating_sub(self.log_bytes.get()) };
+            let growth = if reserved == 0 { 0 } else { budget.log_bytes_max.saturating_sub(self.log_bytes.get()) };
+            let for_log = growth.max(LOG_BYTES_MIN);
             if bytes + reserved + self.unmeasured_bytes.get() + for_log > budget.writable_bytes {
                 return None;
             }

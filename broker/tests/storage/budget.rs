@@ -293,6 +293,8 @@ fn leave_a_long_log(place: &str) -> usize {
     let (broker, address) = start(place);
     let queued = queue(address, "away", WINDOW_BYTES);
     pass_through(address, 12 * MIB, 50_000);
+    let only_the_queue = format!("\nmqtt_broker_queued_messages {queued}\n");
+    broker.until("the acknowledgements are stored", || broker.ask("GET /metrics").contains(&only_the_queue));
     drop(broker.kill());
     queued
 }

@@ -245,6 +245,8 @@ data:
     shared_subscriptions:
       strategy: hash_topic
     sys_interval_seconds: 60
+  storage-size: |
+    10737418240
 metadata:
   labels:
     app.kubernetes.io/instance: mqtt
@@ -485,6 +487,8 @@ spec:
           value: /etc/mqtt-broker/topology/zone
         - name: MQTT_BROKER_ADVERTISE
           value: $(MQTT_BROKER_NODE_NAME).mqtt-peers.ns.svc.cluster.local:7883
+        - name: MQTT_BROKER_WORKERS
+          value: '2'
         image: registry.example:5000/mqtt-broker:0.1.0
         imagePullPolicy: Always
         livenessProbe:

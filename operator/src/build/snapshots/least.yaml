@@ -185,6 +185,8 @@ data:
         sessions_max: 2000000
     replication:
       shards: 16
+  storage-size: |
+    1073741824
 metadata:
   labels:
     app.kubernetes.io/instance: mqtt
