@@ -143,14 +143,6 @@ impl Backlog {
         self.at_most_once.is_empty() && self.acknowledged.is_empty()
     }
 
-    /// Whether messages of the same kind wait, which must be sent first.
-    pub(crate) fn precedes(&self, qos: QoS) -> bool {
-        match qos {
-            QoS::AtMostOnce => !self.at_most_once.is_empty(),
-            QoS::AtLeastOnce | QoS::ExactlyOnce => !self.acknowledged.is_empty(),
-        }
-    }
-
     /// Adds a message. Returns how many older messages of QoS 0 were dropped to stay within `bounds`, and the message itself if there
     /// is no room for it. Beyond the stretched bounds, a message above QoS 0 is subtracted from `reserve_bytes`.
     pub(crate) fn push(
@@ -351,8 +343,7 @@ mod tests {
         let bounds = BacklogBounds { items_max: 9, bytes_max: 9_999 };
         let mut backlog = Backlog::default();
         backlog.push(waiting("1", QoS::AtLeastOnce), bounds, &mut 0);
-        assert!(backlog.precedes(QoS::AtLeastOnce));
-        assert!(!backlog.precedes(QoS::AtMostOnce));
+        assert_eq!((backlog.len(), backlog.acknowledged()), (1, 1));
         backlog.push(waiting("a", QoS::AtMostOnce), bounds, &mut 0);
         let next = backlog.pop(false).map(|waiting| waiting.qos);
         assert_eq!(next, Some(QoS::AtMostOnce));
