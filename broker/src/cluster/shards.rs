@@ -524,7 +524,7 @@ impl Shards for ShardHost {
                 let reply_to = ReplyTo::Subscribe { connection, token };
                 let Some(shard) = self.shard_of(&client_id) else { return self.refuse(reply_to, Refusal::Unavailable) };
                 let filters = subscriptions.iter().map(|subscription| &*subscription.filter);
-                let lacks_room = self.refuses_filters(shard, &client_id, filters).then_some(Refusal::Quota);
+                let lacks_room = self.refuses_filters(shard, &client_id, filters).then_some(Refusal::Shortage);
                 match self.why_refused(shard).or(lacks_room) {
                     None => self.push(shard, Command::Subscribe { client_id, epoch, subscriptions }, reply_to),
                     Some(refusal) => self.refuse(reply_to, refusal),

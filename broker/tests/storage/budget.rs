@@ -17,7 +17,8 @@ use crate::servers::{Redis, Server};
 
 const MIB: usize = 1 << 20;
 const SUCCESS: u8 = 0;
-const QUOTA_EXCEEDED: u8 = 0x97;
+const DISCONNECT: u8 = 0xE0;
+const SERVER_BUSY: u8 = 0x89;
 /// Bytes that a publisher sends before it waits for their acknowledgements, in at most so many messages.
 const WINDOW_BYTES: usize = 100_000;
 const WINDOW_MESSAGES: usize = 50;
@@ -149,15 +150,25 @@ fn pass_through(address: SocketAddr, total: usize, message_bytes: usize) {
     });
 }
 
+/// Whether a publish is acknowledged; otherwise the broker must have ended the connection because it is busy.
+fn is_acknowledged(client: &mut Client, id: u16) -> bool {
+    let answer = client.next();
+    if answer.first == DISCONNECT {
+        assert_eq!(answer.body[0], SERVER_BUSY);
+        return false;
+    }
+    let reason = *answer.body.get(2).unwrap_or(&SUCCESS);
+    assert_eq!((answer.first, &answer.body[..2], reason), (PUBACK, &id.to_be_bytes()[..], SUCCESS));
+    true
+}
+
 /// Publishes to a session that is away, until a message is refused or `bytes_max` are stored. Returns the number of those stored.
 fn queue(address: SocketAddr, topic: &str, bytes_max: usize) -> usize {
     subscriber(address, topic).disconnect();
     let mut writer = connected(address, &Connect::clean(V5, "writer"));
     let is_stored = |number: &usize| {
         let id = writer.publish(1, topic, &payload(*number, WINDOW_BYTES));
-        let reason = writer.answered(PUBACK, id);
-        assert!([SUCCESS, QUOTA_EXCEEDED].contains(&reason), "{reason:#x}");
-        reason == SUCCESS
+        is_acknowledged(&mut writer, id)
     };
     (0..bytes_max / WINDOW_BYTES).take_while(is_stored).count()
 }
@@ -261,8 +272,8 @@ fn live_data_is_refused_before_a_write_fails_and_can_be_taken_or_deleted() {
         until_storage(&broker, "full");
         assert!(broker.ask("GET /metrics").contains("\nmqtt_broker_storage_fill_percent 100\n"));
         let id = client.publish_with(3, "more", &[], "retained");
-        assert_eq!(client.answered(PUBACK, id), QUOTA_EXCEEDED);
-        client.publishes(3, "kept", &[], "");
+        assert!(!is_acknowledged(&mut client, id));
+        connected(address, &Connect::clean(V5, "client")).publishes(3, "kept", &[], "");
         drain(address, "away", queued);
         until_storage(&broker, "healthy");
 
