@@ -37,13 +37,18 @@ pub struct Outcome {
     pub ledger: Balance,
 }
 
-/// The load of one ledger in the demo.
+/// The load of one ledger in the tests.
 pub fn load(name: &str) -> Load {
     Load { name: name.into(), publishers: 6, subscribers: 3, per_second: 50, window: 16 }
 }
 
+/// The same for the brokers of `cargo demo`, which are not optimised.
+pub fn light_load(name: &str) -> Load {
+    Load { per_second: 12, ..load(name) }
+}
+
 /// Runs the demo on a cluster that is up.
-pub async fn tell(cluster: &Cluster, progress: &mut Progress) -> Result<Vec<Outcome>> {
+pub async fn tell(cluster: &Cluster, load: fn(&str) -> Load, progress: &mut Progress) -> Result<Vec<Outcome>> {
     let broker = Installation::on(cluster);
 
     progress.quote(&cluster.kubectl(["get", "node"]).output().await?);

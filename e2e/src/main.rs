@@ -119,7 +119,7 @@ async fn start(place: Place, arguments: &Demo, progress: &Progress) -> Result<Cl
 }
 
 async fn on_cluster(cluster: &Cluster, keep: bool, progress: &mut Progress) -> Result<()> {
-    let told = unless_interrupted(demo::tell(cluster, progress)).await;
+    let told = unless_interrupted(demo::tell(cluster, demo::light_load, progress)).await;
     match &told {
         Ok(outcomes) => summarise(outcomes, progress.finish()),
         Err(error) if error.is::<Interrupted>() => println!("\ninterrupted in step {}", progress.current()),
