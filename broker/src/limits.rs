@@ -687,7 +687,7 @@ pub const RETAINED_SEARCH_PAUSE_MAX: std::time::Duration = std::time::Duration::
 pub const RETAINED_QUESTIONS_MAX: usize = 65_536;
 /// Milliseconds for which live messages wait behind the retained messages of a new subscription. After that, and when half of
 /// `limits.waiting_items_max` or `limits.waiting_bytes_max` wait, they are sent, and the remaining retained messages follow them.
-pub const RETAINED_FIRST_MS: u64 = 3_000;
+pub const RETAINED_FIRST_MS: u64 = 1_500;
 /// Ticks until retained messages are read again for a session whose queue was full.
 pub const RETAINED_RETRY_TICKS: u32 = 5;
 /// A page goes through the log even if it is refused. Large ones are tried again later, so that those of a worker together have no more
