@@ -317,6 +317,7 @@ components:
       properties: { client_id: { type: string }, dropped_messages: { type: integer }, at_ms: { type: integer } }
     Node:
       type: object
+      required: [name, version, ready, not_ready, cluster_id, empty, left, engine, storage]
       properties:
         name: { type: string }
         version: { type: string }
@@ -332,6 +333,7 @@ components:
         last_overflow: { $ref: '#/components/schemas/Overflow' }
     Figures:
       type: object
+      required: [node, at_ms, version, ready, not_ready, storage, listeners, clients, messages_received, messages_sent, messages_dropped, bytes_received, bytes_sent, connects_refused, queued_messages, retained_messages, memory_bytes, memory_limit_bytes]
       properties:
         node: { type: string }
         at_ms: { type: integer, description: When they were read. }
