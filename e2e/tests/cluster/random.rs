@@ -31,7 +31,7 @@ use super::side::{self, GONE_DEADLINE, SIDE, small};
 use super::{TRAFFIC_DEADLINE, install};
 
 const NAME: &str = "random";
-/// Without `MQTT_E2E_MINUTES`, each operation happens once, in the order that this seed gives.
+/// Without `MQTT_E2E_MINUTES`, each operation of [`SHORT_RUN`] happens once, in the order that this seed gives.
 const SEED: u64 = 1;
 /// How long everything may take to be whole again after an operation.
 const MENDED: Duration = Duration::from_secs(400);
@@ -70,6 +70,15 @@ const OPERATIONS: [Operation; 13] = [
     Operation::LoseVolume,
     Operation::DeleteStatefulSet,
     Operation::MakeAgain,
+];
+
+/// The operations that no other test is about. `e2e/soak` mixes all.
+const SHORT_RUN: [Operation; 5] = [
+    Operation::RestartAll,
+    Operation::RestartOperator,
+    Operation::RestartKubelet,
+    Operation::RestartApiServer,
+    Operation::LoseVolume,
 ];
 
 impl Operation {
@@ -133,8 +142,9 @@ async fn under_load(
     let operations = async {
         let mut replicas = 3;
         let mut pods = until_whole(cluster, broker, replicas, None).await?;
-        let mut order = OPERATIONS;
-        for step in (0..).take_while(|step| *step < OPERATIONS.len() || began.elapsed() < time) {
+        let mut order = if time.is_zero() { SHORT_RUN.to_vec() } else { OPERATIONS.to_vec() };
+        let steps_min = order.len();
+        for step in (0..).take_while(|step| *step < steps_min || began.elapsed() < time) {
             if step % order.len() == 0 {
                 order.shuffle(&mut rng);
             }
