@@ -179,7 +179,16 @@ fn every_default_that_is_a_value_is_the_parsers() {
         let is_value = |value: &&str| !value.contains('`') && !value.starts_with("cluster.");
         let Some(value) = literal.filter(is_value) else { continue };
         let (said, silent) = (load(&file_with(&key.path, Some(value))), load(&file_with(&key.path, None)));
-        assert_eq!(said.unwrap(), silent.unwrap(), "{}: {value} is not the default", key.path);
+        let (mut said, silent) = (said.unwrap(), silent.unwrap());
+        // Each of these is also the default of another limit, but only if it is set.
+        match key.path.as_str() {
+            "limits.congestion_ms" => said.limits.stall_ms = silent.limits.stall_ms,
+            "limits.topic_aliases_max" => {
+                said.limits.persistent_topic_aliases_max = silent.limits.persistent_topic_aliases_max;
+            }
+            _ => {}
+        }
+        assert_eq!(said, silent, "{}: {value} is not the default", key.path);
         checked += 1;
     }
     assert!(checked > 20, "only {checked} were checked");

@@ -60,7 +60,10 @@ spec:
                 description: Authentication and authorization of clients.
                 properties:
                   aclMode:
-                    description: How the rules of `acls`, `MqttUser`s, tokens and `http` apply. With `Mosquitto`, the default, a subscription is granted if the client may read some of its topics, and gets only those, and the rules of a user decide before `pattern deny`. With `Strict`, the client must be allowed to read all of them, and every `deny` takes precedence.
+                    description: |-
+                      How the rules of `acls`, `MqttUser`s, tokens and `http` apply. With `Mosquitto`, the default, a subscription is granted if the
+                      client may read some of its topics, and gets only those, and the rules of a user decide before `pattern deny`. With `Strict`, the
+                      client must be allowed to read all of them, and every `deny` takes precedence.
                     enum:
                     - Mosquitto
                     - Strict

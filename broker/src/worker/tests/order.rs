@@ -60,7 +60,7 @@ fn k6_a_publish_that_has_waited_is_processed_although_its_client_has_gone() {
         drop(client);
         let (connection, token) = node.last_subscribe();
         node.command(0, ToWorker::Subscribed { connection, token, outcome: Outcome::Codes(vec![1]) });
-        node.until("it ends", |cluster| matches!(cluster.told.last(), Some(ToCluster::Close(_)))).await;
+        node.until("it ends", |cluster| cluster.told.iter().any(|what| matches!(what, ToCluster::Close(_)))).await;
         assert_eq!(publishes(&node), 1);
     });
 }
@@ -117,7 +117,7 @@ fn an_unsubscribe_is_stored_although_its_client_leaves_at_once() {
         client.subscribe("#", Q0, 0).await;
         node.cluster.borrow_mut().holds_arrivals = true;
         client.send_bytes(&[UNSUBSCRIBE, &[0xe0, 0]].concat()).await;
-        node.until("it ends", |cluster| matches!(cluster.told.last(), Some(ToCluster::Close(_)))).await;
+        node.until("it ends", |cluster| cluster.told.iter().any(|what| matches!(what, ToCluster::Close(_)))).await;
         assert_eq!(count(&node, |what| matches!(what, ToCluster::Unsubscribe { .. })), 1);
     });
 }
