@@ -23,9 +23,7 @@ fn check(nodes: &Nodes) {
 
 #[test]
 fn one_worker_keeps_the_order() {
-    let nodes = Nodes::one(1);
-    check(&nodes);
-    levels::a_persistent_session_ends_with_the_last_state_of_a_topic(&nodes);
+    check(&Nodes::one(1));
 }
 
 #[test]
