@@ -565,7 +565,7 @@ spec:
                     nullable: true
                     type: integer
                   subscriptionsMax:
-                    description: Subscriptions of one session. Further ones are refused (0x97). Defaults to 10000.
+                    description: Subscriptions of one session; a persistent session has at most 10000, whatever is set. Further ones are refused (0x97). Defaults to 10000.
                     format: int64
                     maximum: 1000000.0
                     minimum: 1.0

@@ -48,7 +48,7 @@ limits! {
     waiting_bytes_max: 1024..=1_073_741_824;
     /// Output that a client's socket has not taken yet. At the limit, further messages wait in the queue. Defaults to 131072.
     output_bytes_max: 1024..=1_073_741_824;
-    /// Subscriptions of one session. Further ones are refused (0x97). Defaults to 10000.
+    /// Subscriptions of one session; a persistent session has at most 10000, whatever is set. Further ones are refused (0x97). Defaults to 10000.
     subscriptions_max: 1..=1_000_000;
     /// Subscriptions of one session that could match the same message. Filters do not count together if they have their wildcards at
     /// the same levels and differ elsewhere, or if they differ before a first wildcard at the same level. A filter counts once for each
