@@ -119,7 +119,10 @@ fn connections_that_send_nothing_are_not_logged() {
     let _last = connected(address, &Connect::clean(V5, "last"));
     let log = || std::fs::read_to_string(broker.path("log")).unwrap();
     broker.until("the last client is logged", || log().contains("client connected"));
-    assert_eq!(log().lines().filter(|line| line.contains("address=127.0.0.1") && line.contains("client")).count(), 1);
+    assert_eq!(
+        log().lines().filter(|line| line.contains("address=127.0.0.1") && !line.contains("listening")).count(),
+        1
+    );
 }
 
 /// eclipse-mosquitto/mosquitto#282: two clients that write fast disconnect each other.
