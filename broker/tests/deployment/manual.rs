@@ -67,6 +67,11 @@ fn three_machines_that_follow_the_page_pass_a_message() {
         assert_eq!(shell.run(&on(machine, &format!("{system}\n{install}"))), "the configuration is valid\n");
         shell.start(&on(machine, setting("ExecStart=")));
     }
+    // The page goes on "once all three run".
+    shell.until(&on(
+        2,
+        "mqtt-broker ctl --config /etc/mqtt-broker/broker.yaml status | grep -c '^mqtt-. *active' | grep -x 3",
+    ));
     let said = shell.until(&on(2, block("mosquitto_pub")));
     assert!(said.contains("mqtt-2") && said.ends_with("world\n"), "{said}");
 }
