@@ -44,6 +44,11 @@ impl Network {
     }
 }
 
+/// Waits until the page's `ctl status` shows three active members.
+fn until_all_run(shell: &Shell, status: &str) {
+    shell.until(&format!("{status} | grep -c '^mqtt-. *active' | grep -x 3"));
+}
+
 #[test]
 fn three_machines_that_follow_the_page_pass_a_message() {
     let (mut shell, network) = (Shell::new(), Network::new());
@@ -67,11 +72,7 @@ fn three_machines_that_follow_the_page_pass_a_message() {
         assert_eq!(shell.run(&on(machine, &format!("{system}\n{install}"))), "the configuration is valid\n");
         shell.start(&on(machine, setting("ExecStart=")));
     }
-    // The page goes on "once all three run".
-    shell.until(&on(
-        2,
-        "mqtt-broker ctl --config /etc/mqtt-broker/broker.yaml status | grep -c '^mqtt-. *active' | grep -x 3",
-    ));
+    until_all_run(&shell, &on(2, block("mosquitto_pub").lines().next().unwrap()));
     let said = shell.until(&on(2, block("mosquitto_pub")));
     assert!(said.contains("mqtt-2") && said.ends_with("world\n"), "{said}");
 }
@@ -119,6 +120,7 @@ fn the_services_of_the_compose_file_pass_a_message() {
     }
     let status = block("compose up").lines().find_map(|line| line.strip_prefix("docker compose exec mqtt-1 ")).unwrap();
     let clients: Vec<&str> = block("mosquitto_pub").lines().filter(|line| line.starts_with("mosquitto")).collect();
+    until_all_run(&shell, &network.on(1, status));
     let said = shell.until(&network.on(1, &format!("{status}\n{}", clients.join("\n"))));
     assert!(said.contains("mqtt-1") && said.ends_with("world\n"), "{said}");
 }

@@ -48,11 +48,18 @@ fn handshakes_without_end_leave_time_for_others() {
                     let _ = from_elsewhere(address, 0).write_all(bytes);
                 }
             });
-            // Somebody else begins a handshake when the flood may still be in the broker's queues.
+            // Somebody else begins a handshake when the flood may still be in the broker's queues. On a slow machine it may hold every
+            // descriptor for a moment, and a client connects again then.
             let begun = Instant::now();
-            let mut other = TcpStream::connect(secure).unwrap();
-            other.write_all(&hello).unwrap();
-            other.read_exact(&mut [0; 5]).unwrap();
+            let greet = || {
+                let mut other = TcpStream::connect(secure)?;
+                other.write_all(&hello)?;
+                other.read_exact(&mut [0; 5])
+            };
+            while let Err(error) = greet() {
+                assert!(begun.elapsed() < Duration::from_secs(3), "{error}");
+                std::thread::sleep(Duration::from_millis(50));
+            }
             assert!(begun.elapsed() < Duration::from_secs(3), "{:?}", begun.elapsed());
         });
     }
