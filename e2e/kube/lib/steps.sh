@@ -19,12 +19,18 @@ step() {
   printf '%5d s, until %5d s  %s\n' $((SECONDS - began)) $SECONDS "$name" >>"$scratch/times"
 }
 
-# beside NAME COMMAND…: runs it beside what follows, with the processor time that nothing else wants.
+# check NAME COMMAND…: a step that nothing depends on. After a failure the script goes on, and all_passed names it.
+check() { (step "$@") || echo "$1: ${alone:-${*:2}}" >>"$scratch/failed"; }
+
+# idly COMMAND…: runs it with the processor time that nothing else wants.
+idly() (chrt --idle --pid 0 "$BASHPID" && "$@")
+
+# beside NAME COMMAND…: runs it beside what follows.
 beside() {
   local name=$1
   shift
   set -m # a process group of its own, to end it by
-  (chrt --idle --pid 0 "$BASHPID" && "$@") >"$scratch/$name.log" 2>&1 &
+  ("$@") >"$scratch/$name.log" 2>&1 &
   groups[$name]=$!
   set +m
 }
@@ -39,6 +45,8 @@ join() {
 }
 
 all_passed() {
-  say "all passed"
   cat "$scratch/times" >&2
+  [ ! -e "$scratch/failed" ] || fail "$(cut -d: -f1 "$scratch/failed" | paste -sd';')" "search the output for 'failed'; to run each alone:
+$(cat "$scratch/failed")"
+  say "all passed"
 }
