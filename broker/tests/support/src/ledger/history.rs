@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write};
 use std::time::Duration;
 
+use mqtt_broker::limits::RETAINED_FIRST_MS;
+
 /// Time since the start of the run.
 pub type At = Duration;
 
@@ -307,7 +309,9 @@ impl History {
         for subscribed in self.subscribed.iter().filter(|subscribed| !subscribed.persistent) {
             for (message, published) in &self.published {
                 let Some(acknowledged) = published.acknowledged else { continue };
-                let lasted = self.end(subscribed.to).is_none_or(|to| to > acknowledged + MARGIN);
+                // The first live messages wait for the retained ones, which a shard without a leader does not send.
+                let due = acknowledged.max(subscribed.from + Duration::from_millis(RETAINED_FIRST_MS));
+                let lasted = self.end(subscribed.to).is_none_or(|to| to > due + MARGIN);
                 let wanted =
                     published.first_attempt() > subscribed.from && matches(&subscribed.filter, &published.topic);
                 if wanted && lasted && !seen.contains(&(subscribed.connection, *message)) {
