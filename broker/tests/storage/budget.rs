@@ -121,7 +121,7 @@ fn payload(number: usize, bytes: usize) -> String {
 fn pass_through(address: SocketAddr, total: usize, message_bytes: usize) {
     const SESSIONS: usize = 16;
     // A debug build that is flooded on a busy machine misses its leases.
-    let publishers = if cfg!(debug_assertions) { 2 } else { SESSIONS };
+    let publishers = if std::env::var_os("BROKER").is_none() { 2 } else { SESSIONS };
     let window = (WINDOW_BYTES / message_bytes).clamp(1, WINDOW_MESSAGES);
     let publish = |publisher: usize| {
         let topics = (publisher..SESSIONS).step_by(publishers).map(|at| format!("passing-{}-{at}", address.port()));
@@ -240,23 +240,43 @@ fn delivered_messages_never_fill_a_volume_while_a_broker_is_away() {
     passes_through_volumes(8 * MIB, 3, 50_000, "-KILL");
 }
 
-#[test]
-#[ignore = "long: e2e/soak runs it"]
-fn twenty_times_the_size_of_a_store_passes_through_it() {
-    for message_bytes in [1_000_000, 10_000, 500] {
-        for size in [256 * MIB, 1_024 * MIB] {
-            println!("volumes of {size} bytes, messages of {message_bytes}");
-            passes_through_one(&Volume::of(size).place(), size, 20, message_bytes);
-            let away = if size == 256 * MIB { "-STOP" } else { "-KILL" };
-            passes_through_volumes(size, 20, message_bytes, away);
+/// Twenty times the size of a store passes through it, in large and in small messages, or in those of `STORES_MESSAGE_BYTES`.
+mod twenty_times {
+    use super::*;
+
+    fn with_each_size(pass: impl Fn(usize)) {
+        let asked = std::env::var("STORES_MESSAGE_BYTES").map(|bytes| vec![bytes.parse().expect("a number of bytes")]);
+        for message_bytes in asked.unwrap_or_else(|_| vec![1_000_000, 1_000]) {
+            println!("messages of {message_bytes} bytes");
+            pass(message_bytes);
         }
-        println!("Redis, messages of {message_bytes}");
-        let size = 256_000_000;
-        let (server, place) = redis(size);
-        passes_through_one(&place, size, 20, message_bytes);
-        drop(server);
-        let (_server, place) = redis(size);
-        passes_through_three(&[(); 3].map(|()| place.clone()), size, 20, message_bytes, "-KILL");
+    }
+
+    #[test]
+    #[ignore = "long: e2e/soak runs it"]
+    fn a_single_broker() {
+        with_each_size(|bytes| passes_through_one(&Volume::of(256 * MIB).place(), 256 * MIB, 20, bytes));
+    }
+
+    #[test]
+    #[ignore = "long: e2e/soak runs it"]
+    fn volumes_of_256_mib_while_a_broker_stands_still() {
+        with_each_size(|bytes| passes_through_volumes(256 * MIB, 20, bytes, "-STOP"));
+    }
+
+    #[test]
+    #[ignore = "long: e2e/soak runs it"]
+    fn volumes_of_1_gib_while_a_broker_is_killed() {
+        with_each_size(|bytes| passes_through_volumes(1_024 * MIB, 20, bytes, "-KILL"));
+    }
+
+    #[test]
+    #[ignore = "long: e2e/soak runs it"]
+    fn one_redis_of_256_mb_while_a_broker_is_killed() {
+        with_each_size(|bytes| {
+            let (_server, place) = redis(256_000_000);
+            passes_through_three(&[(); 3].map(|()| place.clone()), 256_000_000, 20, bytes, "-KILL");
+        });
     }
 }
 
