@@ -151,6 +151,7 @@ fn router(shared: Arc<Shared>) -> Router {
         .route("/limits", get(client_limits))
         .route("/openapi.json", get(openapi::document))
         .route("/cluster/bootstrap", post(bootstrap))
+        .route("/cluster/finalize", post(cluster::finalize))
         .route("/cluster/members/{name}/leave", post(leave).delete(stay))
         .route("/queues", get(queues).put(set_queues))
         .route("/replication", put(set_factor))

@@ -197,6 +197,12 @@ impl AuthHandle {
         self.policy.borrow().limits.clone()
     }
 
+    /// Whether the password file is the only source of users, and does not have this one.
+    pub(crate) fn is_removed(&self, user: &str) -> bool {
+        let Policy { passwords, issuers, server, .. } = &**self.policy.borrow();
+        issuers.is_empty() && server.is_none() && passwords.as_ref().is_some_and(|passwords| !passwords.contains(user))
+    }
+
     /// Whether the policy has changed since the last [`AuthHandle::policy`].
     pub fn has_changed(&self) -> bool {
         self.policy.has_changed().unwrap_or(false)

@@ -286,6 +286,8 @@ pub enum Question {
     },
     /// Have the broker that is asked hand over its shards and ask its clients to go
     Drain,
+    /// End an upgrade: raise the cluster version, after which the older release cannot run in this cluster
+    Finalize,
 }
 
 /// How to connect as an MQTT client.

@@ -23,6 +23,7 @@ pub use storage::StorageSize;
 
 use crate::auth::{AclMode, ClientIdRule, IssuerSettings, LoginServerSettings};
 use crate::cli::Run;
+use crate::cluster_version::ClusterVersion;
 use crate::limits::{self, ClientLimits};
 use crate::log_format::LogFormat;
 use crate::shard::QueuePolicy;
@@ -146,6 +147,8 @@ pub struct Peers {
     pub bootstrap: Option<String>,
     /// The node may found the cluster only while this file exists.
     pub bootstrap_marker: Option<PathBuf>,
+    /// The cluster version, if this node founds the cluster.
+    pub initial_version: ClusterVersion,
     /// CA certificates of the peers (PEM).
     pub ca_file: PathBuf,
     /// Certificate of this node (PEM).
@@ -238,8 +241,7 @@ impl Config {
         let login_server = auth.http.map(login::server).transpose()?;
         let has_users = password_file.is_some() || !jwt.is_empty() || login_server.is_some();
         let listeners = listeners(run, file.listeners, has_users)?;
-        let certified = |listen: &Listen| listen.tls.as_ref().is_some_and(|tls| tls.user_from != UserFrom::Nothing);
-        let authenticates = has_users || listeners.iter().any(certified);
+        let authenticates = has_users || listeners.iter().any(Listen::has_certified_users);
         let node_name = node_name(run.node_name.as_deref(), node.name)?;
         Ok(Config {
             zone: zone(run.zone.as_deref(), node.zone)?,
@@ -326,6 +328,13 @@ fn interval(key: &str, value: Option<u64>, default: u64) -> Result<Option<u64>, 
 }
 
 /// Checks that a value is between 1 and `max`.
+fn initial_version(number: u64) -> Result<ClusterVersion, ConfigError> {
+    u8::try_from(number).ok().and_then(ClusterVersion::from_number).ok_or_else(|| {
+        let remedy = format!("choose from {} to {}", ClusterVersion::OLDEST, ClusterVersion::NEWEST);
+        ConfigError::value("cluster.initial_version", number, &remedy)
+    })
+}
+
 fn within(key: &str, value: u64, max: u16) -> Result<u16, ConfigError> {
     match u16::try_from(value) {
         Ok(value) if (1..=max).contains(&value) => Ok(value),
@@ -452,6 +461,7 @@ fn peers(flag: Option<String>, node_name: &str, file: file::Cluster) -> Result<P
         peers: file.peers,
         bootstrap: file.bootstrap,
         bootstrap_marker: file.bootstrap_marker,
+        initial_version: file.initial_version.map_or(Ok(ClusterVersion::NEWEST), initial_version)?,
         ca_file: file.tls.ca_file,
         cert_file: own(file.tls.cert_file),
         key_file: own(file.tls.key_file),

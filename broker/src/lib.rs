@@ -35,6 +35,7 @@ pub mod storage;
 // The building blocks of the modules above.
 mod client_log;
 pub mod clock;
+pub mod cluster_version;
 mod descriptors;
 mod encoding;
 mod event_loop;

@@ -28,12 +28,14 @@ use crate::client_log::ClientLog;
 use crate::clock::Clock;
 use crate::cluster::control::state::{RUN_BITS, process};
 use crate::cluster::node::api::{
-    self, ClusterChannels, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Founding, TakeOver,
+    self, ClusterChannels, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Founding, IsRemovedUser,
+    TakeOver,
 };
 use crate::cluster::transport::net::alone::AloneNet;
 use crate::cluster::transport::net::tls::{TlsFiles, TlsNet};
 use crate::cluster_messages::{ToCluster, ToWorker};
-use crate::config::{Config, Peers, StorageSize};
+use crate::cluster_version::ClusterVersion;
+use crate::config::{Config, Listen, Peers, StorageSize};
 use crate::event_loop;
 use crate::identity::{self, Incarnation, NodeId, NodeIncarnation};
 use crate::limits;
@@ -429,6 +431,8 @@ fn cluster_config(config: &Config, store: Store, Shared { memory, auth, spans }:
             }
         }),
         is_memory_scarce: Box::new(move || memory.is_shared_out()),
+        is_removed_user: removed_users(config, auth.clone()),
+        initial_version: peers.map_or(ClusterVersion::NEWEST, |peers| peers.initial_version),
         congestion: Box::new(move || Duration::from_millis(auth.limits().stall_ms)),
         runnable_time: Box::new(event_loop::runnable_time),
         shards: config.shards,
@@ -440,6 +444,16 @@ fn cluster_config(config: &Config, store: Store, Shared { memory, auth, spans }:
         spans,
         seed: rand::random::<u64>(),
     }
+}
+
+/// Tells which users can log in no more. The users of client certificates are in no list, so with these it is never certain.
+fn removed_users(config: &Config, auth: AuthHandle) -> IsRemovedUser {
+    let anonymous = config.listeners.iter().any(|listen| listen.anonymous);
+    let certified = config.listeners.iter().any(Listen::has_certified_users);
+    Box::new(move |user| match user {
+        None => !anonymous,
+        Some(user) => !certified && auth.is_removed(user),
+    })
 }
 
 /// How to take over from members whose state is where this node has its own.

@@ -14,6 +14,7 @@ mod leases;
 mod long_queues;
 mod newer_topics;
 mod overflow;
+pub(crate) mod policy_record;
 mod publish;
 mod publisher_epochs;
 mod queue;

@@ -1,14 +1,18 @@
-//! `GET /api/v1/cluster` and `GET /api/v1/shards`: what this node knows of all.
+//! `/api/v1/cluster` and `/api/v1/shards`: what this node knows of all, and the end of an upgrade.
 
 use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
+use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use serde::Serialize;
 
-use super::{Shared, health};
+use super::members::ask_cluster;
+use super::{Shared, health, refuse};
 use crate::cluster::control::status::Status;
+use crate::cluster::node::api::{ClusterRequest, FinalizeError};
+use crate::cluster_version::ClusterVersion;
 use crate::identity::{NodeId, ShardId};
 
 #[derive(Serialize)]
@@ -18,6 +22,9 @@ pub(super) struct Cluster {
     /// Whether the node that answers has contact with a majority, so that all this was true a moment ago.
     by_majority: bool,
     version: &'static str,
+    cluster_version: u8,
+    /// The newest cluster version that the answering node supports.
+    cluster_version_max: u8,
     failover_ready: bool,
     failover_reason: String,
     survives: Survives,
@@ -142,6 +149,15 @@ pub(super) async fn describe(State(shared): State<Arc<Shared>>) -> Json<Cluster>
     Json(Cluster::of(&status, not_ready.as_deref()))
 }
 
+pub(super) async fn finalize(State(shared): State<Arc<Shared>>) -> Response {
+    match ask_cluster(&shared, ClusterRequest::Finalize).await {
+        Ok(Ok(version)) => Json(serde_json::json!({ "cluster_version": version.number() })).into_response(),
+        Ok(Err(error @ FinalizeError::Unavailable)) => refuse(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()),
+        Ok(Err(error)) => refuse(StatusCode::CONFLICT, &error.to_string()),
+        Err(refusal) => refusal,
+    }
+}
+
 /// Why the cluster may not lose a node now, as far as this node knows; empty when it may. One that is not ready knows nothing of now.
 pub(super) fn why_not_failover_ready(status: &Status, not_ready: Option<&str>) -> String {
     match not_ready {
@@ -184,6 +200,8 @@ impl Cluster {
             cluster_id: format!("{:016x}", status.cluster),
             initialised: status.cluster != 0,
             version: env!("CARGO_PKG_VERSION"),
+            cluster_version: status.cluster_version.number(),
+            cluster_version_max: ClusterVersion::NEWEST.number(),
             by_majority: not_ready.is_none(),
             failover_ready: failover_reason.is_empty(),
             failover_reason,

@@ -26,6 +26,16 @@ paths:
         202; this node bootstraps a cluster. 409 if its volume has data of one, or a peer belongs to one. Ask only if there never was a
         cluster of this name
       responses: { '202': { description: it will }, default: { $ref: '#/components/responses/Error' } }
+  /cluster/finalize:
+    post:
+      summary: >-
+        raises the cluster version to the newest of this release; older releases cannot run in the cluster afterwards. 409 while a
+        member is older or cannot be reached
+      responses:
+        '200':
+          description: the cluster has this version
+          content: { application/json: { schema: { type: object, properties: { cluster_version: { type: integer } } } } }
+        default: { $ref: '#/components/responses/Error' }
   /cluster/members/{name}/leave:
     parameters: [{ name: name, in: path, required: true, schema: { type: string } }]
     post:
@@ -267,6 +277,8 @@ components:
         initialised: { type: boolean }
         by_majority: { type: boolean, description: The node has contact with a majority. }
         version: { type: string }
+        cluster_version: { type: integer, description: The formats and rules that the cluster uses. }
+        cluster_version_max: { type: integer, description: The newest cluster version that this node supports. }
         failover_ready: { type: boolean, description: Any one node may fail. }
         failover_reason: { type: string, description: Why not. }
         survives: { type: object, properties: { nodes: { type: integer }, zones: { type: [integer, 'null'] } } }

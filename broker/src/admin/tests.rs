@@ -127,6 +127,9 @@ async fn start_beating(
                     let _ = answer.send(other_members(&question));
                 }
                 ClusterRequest::AnswerMembers(_) => {}
+                ClusterRequest::Finalize(answer) => {
+                    let _ = answer.send(Err(api::FinalizeError::Unreachable { name: "mqtt-2".into() }));
+                }
                 ClusterRequest::StoredSession { client_id, answer } => {
                     let _ = answer.send(Some(stored_session(&client_id)).filter(|_| client_id == "a"));
                 }
@@ -535,6 +538,7 @@ async fn the_cluster_is_described_as_the_operator_reads_it() {
     let json: serde_json::Value = serde_json::from_str(&body).unwrap();
     let expected = serde_json::json!({
         "cluster_id": "0000000000000abc", "initialised": true, "version": env!("CARGO_PKG_VERSION"),
+        "cluster_version": 2, "cluster_version_max": 3,
         "by_majority": true, "failover_ready": false, "failover_reason": "one member",
         "survives": {"nodes": 0, "zones": null}, "replication_factor": 1,
         "replication_factor_wanted": 3, "replication_progress": "",
@@ -548,6 +552,12 @@ async fn the_cluster_is_described_as_the_operator_reads_it() {
         "connections": 4, "sessions": 2, "damaged": [], "recoveries": [],
     });
     assert_eq!(json, expected);
+}
+
+#[tokio::test]
+async fn an_upgrade_that_cannot_be_finalised_names_the_member() {
+    let (code, body) = ask(start(healthy(), None).await, "POST /api/v1/cluster/finalize", "").await;
+    assert!(code == 409 && body.contains("mqtt-2 cannot be reached"), "{code} {body}");
 }
 
 #[tokio::test]
@@ -806,6 +816,8 @@ async fn the_heart_of_a_running_node_beats() {
         founding: api::Founding::Never,
         outlived: Box::new(|_| {}),
         is_memory_scarce: Box::new(|| false),
+        is_removed_user: Box::new(|_| false),
+        initial_version: crate::cluster_version::ClusterVersion::NEWEST,
         congestion: Box::new(|| Duration::from_millis(500)),
         runnable_time: Box::new(|| None),
         founded: Box::new(|| {}),

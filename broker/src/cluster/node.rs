@@ -15,6 +15,7 @@ mod rebuild;
 pub mod recovery;
 mod replicas;
 mod takeover;
+mod upgrade;
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -570,6 +571,10 @@ impl ClusterNode {
             }
         }
         self.take_more_publishes();
+        self.flush_to_workers();
+    }
+
+    fn flush_to_workers(&self) {
         for (worker, batch) in self.to_workers.borrow_mut().iter_mut().enumerate() {
             if !batch.is_empty() {
                 // The next turn is likely to have as many.

@@ -24,6 +24,7 @@ mod refusals;
 mod retained;
 mod retained_barrier;
 mod retained_reads;
+mod settings;
 mod slow_readers;
 mod spans;
 
@@ -360,23 +361,9 @@ impl ShardHost {
         for question in questions {
             self.ask_retained(question);
         }
-        let queues = self.deps.directory.queues();
         for shard in self.led() {
             self.pass_time(shard);
-            let now = self.with_led(shard, |group, _| group.with(Shard::queue_policy));
-            if let (Some(queues), Some(now)) = (&queues, &now)
-                && queues != now
-            {
-                self.push(shard, Command::SetQueues(queues.clone()), ReplyTo::Nobody);
-            }
-            let scarce = self.deps.directory.is_memory_scarce();
-            if self.with_led(shard, |group, _| group.with(Shard::is_memory_scarce)).is_some_and(|now| now != scarce) {
-                self.push(shard, Command::SetMemoryScarce(scarce), ReplyTo::Nobody);
-            }
-            let recoveries = self.deps.directory.recoveries();
-            if self.with_led(shard, |group, _| group.with(Shard::recoveries)).is_some_and(|known| known < recoveries) {
-                self.push(shard, Command::Recovered(recoveries), ReplyTo::Nobody);
-            }
+            self.propose_settings(shard);
             self.redistribute(shard);
             let state =
                 self.with_led(shard, |group, leader| (leader.deliveries.ask_again(), leader.unpublished_wills(group)));
@@ -707,6 +694,12 @@ impl Shards for ShardHost {
     fn ended(&self, origins: &[NodeIncarnation]) {
         for shard in self.led() {
             self.end_runs(shard, origins);
+        }
+    }
+
+    fn version_raised(&self) {
+        for shard in self.led() {
+            self.propose_version(shard);
         }
     }
 

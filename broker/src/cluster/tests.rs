@@ -18,6 +18,7 @@ use crate::cluster::node::api::{
 };
 use crate::cluster::transport::net::memory::MemoryNet;
 use crate::cluster_messages::{RouteOwner, ToCluster, ToWorker};
+use crate::cluster_version::ClusterVersion;
 use crate::identity::{ConnectionId, Incarnation, NodeId, NodeIncarnation};
 use crate::message::{Message, QoS};
 use crate::replication::Settings;
@@ -32,6 +33,7 @@ mod recovering;
 mod retaining;
 mod routing;
 mod taking_over;
+mod upgrading;
 
 const SHARDS: u16 = 4;
 const WORKERS: u16 = 2;
@@ -83,6 +85,7 @@ struct Cluster {
     zones: BTreeMap<&'static str, &'static str>,
     /// Replicas of each shard; `None`: automatic.
     factor: Option<u8>,
+    initial_version: ClusterVersion,
     /// Where all nodes have their state, if others can reach it.
     database: Option<Rc<taking_over::Database>>,
 }
@@ -91,7 +94,17 @@ struct Cluster {
 fn simulate(test: impl AsyncFnOnce(Cluster)) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
     let (net, nodes, zones) = (MemoryNet::new(1), BTreeMap::new(), BTreeMap::new());
-    let cluster = Cluster { net, nodes, founding_runs: 1, boots: 0, apart: None, zones, factor: None, database: None };
+    let cluster = Cluster {
+        net,
+        nodes,
+        founding_runs: 1,
+        boots: 0,
+        apart: None,
+        zones,
+        factor: None,
+        initial_version: ClusterVersion::NEWEST,
+        database: None,
+    };
     LocalSet::new().block_on(&runtime.expect("a runtime"), test(cluster));
 }
 
@@ -127,6 +140,8 @@ impl Cluster {
             founded: Box::new(|| {}),
             outlived: Box::new(|_| {}),
             is_memory_scarce: Box::new(|| false),
+            is_removed_user: Box::new(|_| false),
+            initial_version: self.initial_version,
             congestion: Box::new(|| Duration::from_millis(500)),
             runnable_time: Box::new(|| None),
             shards: SHARDS,

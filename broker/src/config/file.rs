@@ -430,6 +430,9 @@ pub struct Cluster {
     /// File whose existence permits the bootstrap; the node removes it afterwards.
     /// Default: none.
     pub bootstrap_marker: Option<PathBuf>,
+    /// Cluster version of a cluster that this node bootstraps. With an older one, nodes of older releases can join.
+    /// Default: the newest of this release.
+    pub initial_version: Option<u64>,
     /// Certificates of the connections between nodes.
     pub tls: PeerTls,
 }

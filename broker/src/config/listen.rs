@@ -85,6 +85,11 @@ const WEB_PATH_DEFAULT: &str = "/mqtt";
 const URL_REMEDY: &str = "write mqtt://HOST:PORT, mqtts://HOST:PORT, ws://HOST:PORT/PATH or wss://HOST:PORT/PATH";
 
 impl Listen {
+    /// Whether a client's certificate names its user.
+    pub(crate) fn has_certified_users(&self) -> bool {
+        self.tls.as_ref().is_some_and(|tls| tls.user_from != UserFrom::Nothing)
+    }
+
     /// The listener of a `--listen` flag. `anonymous` is the flag `--allow-anonymous`; `users` tells whether there is a
     /// password file.
     pub(super) fn from_flag(

@@ -109,6 +109,10 @@ pub fn ctl(asked: &CtlArguments) -> Result<()> {
             broker.ask("DELETE", &format!("/api/v1/clients/{}", encoded(client_id)), &Value::Null)?;
             format!("{} is disconnected; its session continues\n", printable(client_id))
         }
+        Question::Finalize => {
+            let raised = broker.ask("POST", "/api/v1/cluster/finalize", &Value::Null)?;
+            answer(asked, &raised, |raised| format!("the cluster version is {}\n", raised["cluster_version"]))
+        }
         Question::Drain => {
             broker.ask("POST", "/api/v1/drain", &Value::Null)?;
             format!("the broker at {} hands over its shards and asks its clients to go\n", broker.address)
@@ -319,6 +323,19 @@ fn stores(members: &Value) -> String {
     if rows.is_empty() { String::new() } else { format!("\n{}", table(STORE, &rows.into())) }
 }
 
+/// A line about the cluster version; empty if the broker is of a release that does not tell it.
+fn cluster_version(cluster: &Value) -> String {
+    match (cluster["cluster_version"].as_u64(), cluster["cluster_version_max"].as_u64()) {
+        (Some(version), Some(max)) if version < max && cluster["initialised"] == true => {
+            format!(
+                "cluster version: {version}; once all nodes are upgraded, `mqtt-broker ctl finalize` raises it to {max}\n"
+            )
+        }
+        (Some(version), _) if cluster["initialised"] == true => format!("cluster version: {version}\n"),
+        _ => String::new(),
+    }
+}
+
 fn status(cluster: &Value) -> String {
     let ready = match cluster["failover_reason"].as_str().unwrap_or_default() {
         "" => "a node may fail: yes".to_owned(),
@@ -333,12 +350,13 @@ fn status(cluster: &Value) -> String {
         .map(|(name, words)| format!("{name} {words}\n"))
         .collect();
     format!(
-        "connections {}, sessions {}, shards {} ({} without a leader, {} with too few replicas)\n{ready}\n{catching_up}\n{}{}",
+        "connections {}, sessions {}, shards {} ({} without a leader, {} with too few replicas)\n{ready}\n{}{catching_up}\n{}{}",
         cluster["connections"],
         cluster["sessions"],
         shards["total"],
         shards["without_leader"],
         shards["under_replicated"],
+        cluster_version(cluster),
         table(MEMBER, &cluster["members"]),
         stores(&cluster["members"])
     )

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::message::Digest;
 use crate::sparse::EmptyValue;
 
 /// The exchanges, by packet id.
@@ -21,9 +22,9 @@ pub(crate) struct Exchanges {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     /// PUBREC was not sent yet; there is a receipt for it.
-    Storing,
+    Storing(Digest),
     /// PUBREC was sent.
-    Received,
+    Received(Digest),
     /// PUBREL has arrived and is being stored by the shard. `counted`: the exchange started on this connection.
     Releasing { counted: bool },
 }
@@ -39,6 +40,8 @@ pub(crate) enum ExchangeStatus {
     Received,
     /// The packet id is being released and must not be used before PUBCOMP ([MQTT-2.2.1-3]).
     Releasing,
+    /// Another message with this packet id waits for its PUBREC, which the client would take for both.
+    Conflicting,
 }
 
 impl EmptyValue for Exchanges {
@@ -65,25 +68,35 @@ impl Exchanges {
         self.releasing
     }
 
-    /// How to treat a PUBLISH with this packet id. Does not open an exchange.
-    pub(crate) fn find(&self, packet_id: u16) -> ExchangeStatus {
-        match self.open.get(&packet_id) {
+    /// How to treat a PUBLISH. Does not open an exchange, but ends one whose packet id the client uses for another message
+    /// without a PUBREL.
+    pub(crate) fn find(&mut self, packet_id: u16, digest: impl FnOnce() -> Digest) -> ExchangeStatus {
+        match self.open.get(&packet_id).copied() {
             None => ExchangeStatus::New,
-            Some(Phase::Storing) => ExchangeStatus::Storing,
-            Some(Phase::Received) => ExchangeStatus::Received,
+            Some(Phase::Storing(open)) => match open == digest() {
+                true => ExchangeStatus::Storing,
+                false => ExchangeStatus::Conflicting,
+            },
+            Some(Phase::Received(open)) if open == digest() => ExchangeStatus::Received,
+            Some(Phase::Received(_)) => {
+                self.release(packet_id);
+                ExchangeStatus::New
+            }
             Some(Phase::Releasing { .. }) => ExchangeStatus::Releasing,
         }
     }
 
     /// Opens an exchange.
-    pub(crate) fn begin(&mut self, packet_id: u16) {
-        self.open.insert(packet_id, Phase::Storing);
+    pub(crate) fn begin(&mut self, packet_id: u16, digest: Digest) {
+        self.open.insert(packet_id, Phase::Storing(digest));
     }
 
     /// PUBREC is sent; with an error, this ends the exchange.
     pub(crate) fn receive(&mut self, packet_id: u16, refused: bool) {
-        if let Some(phase @ Phase::Storing) = self.open.get_mut(&packet_id) {
-            *phase = Phase::Received;
+        if let Some(phase) = self.open.get_mut(&packet_id)
+            && let Phase::Storing(digest) = *phase
+        {
+            *phase = Phase::Received(digest);
             self.received += 1;
             if refused {
                 self.open.remove(&packet_id);
@@ -94,7 +107,7 @@ impl Exchanges {
 
     /// Handles PUBREL in an ephemeral session: false if the packet id is unknown.
     pub(crate) fn release(&mut self, packet_id: u16) -> bool {
-        let known = self.open.get(&packet_id) == Some(&Phase::Received);
+        let known = matches!(self.open.get(&packet_id), Some(Phase::Received(_)));
         if known {
             self.open.remove(&packet_id);
             self.received -= 1;
@@ -108,8 +121,8 @@ impl Exchanges {
         let before = self.open.get(&packet_id).copied();
         let counted = match before {
             None => false,
-            Some(Phase::Received) => true,
-            Some(Phase::Storing | Phase::Releasing { .. }) => return false,
+            Some(Phase::Received(_)) => true,
+            Some(Phase::Storing(_) | Phase::Releasing { .. }) => return false,
         };
         self.open.insert(packet_id, Phase::Releasing { counted });
         self.releasing += 1;
@@ -130,19 +143,36 @@ impl Exchanges {
 mod tests {
     use super::*;
 
+    fn digest() -> Digest {
+        Digest::of("t", b"x")
+    }
+
+    #[test]
+    fn another_message_with_the_packet_id_is_never_a_retransmission() {
+        let other = || Digest::of("t", b"y");
+        let mut exchanges = Exchanges::default();
+        exchanges.begin(5, digest());
+        assert_eq!(exchanges.find(5, other), ExchangeStatus::Conflicting);
+        exchanges.receive(5, false);
+        assert_eq!((exchanges.find(5, other), exchanges.counted(), exchanges.len()), (ExchangeStatus::New, 0, 0));
+    }
+
     #[test]
     fn an_exchange_counts_from_publish_to_pubcomp() {
         let mut exchanges = Exchanges::default();
-        assert_eq!(exchanges.find(5), ExchangeStatus::New);
-        exchanges.begin(5);
-        assert_eq!((exchanges.find(5), exchanges.counted()), (ExchangeStatus::Storing, 0));
+        assert_eq!(exchanges.find(5, digest), ExchangeStatus::New);
+        exchanges.begin(5, digest());
+        assert_eq!((exchanges.find(5, digest), exchanges.counted()), (ExchangeStatus::Storing, 0));
         assert!(!exchanges.release(5), "PUBREC has not left");
         exchanges.receive(5, false);
         exchanges.receive(5, false);
-        assert_eq!((exchanges.find(5), exchanges.counted()), (ExchangeStatus::Received, 1));
+        assert_eq!((exchanges.find(5, digest), exchanges.counted()), (ExchangeStatus::Received, 1));
         assert!(exchanges.begin_release(5));
         assert!(!exchanges.begin_release(5), "asked already");
-        assert_eq!((exchanges.find(5), exchanges.counted(), exchanges.releasing()), (ExchangeStatus::Releasing, 1, 1));
+        assert_eq!(
+            (exchanges.find(5, digest), exchanges.counted(), exchanges.releasing()),
+            (ExchangeStatus::Releasing, 1, 1)
+        );
         assert!(exchanges.end_release(5));
         assert!(!exchanges.end_release(5));
         assert_eq!((exchanges.len(), exchanges.counted(), exchanges.releasing()), (0, 0, 0));
@@ -160,9 +190,9 @@ mod tests {
     #[test]
     fn a_refused_exchange_is_over() {
         let mut exchanges = Exchanges::default();
-        exchanges.begin(5);
+        exchanges.begin(5, digest());
         exchanges.receive(5, true);
-        assert_eq!((exchanges.find(5), exchanges.counted()), (ExchangeStatus::New, 0));
+        assert_eq!((exchanges.find(5, digest), exchanges.counted()), (ExchangeStatus::New, 0));
         assert!(!exchanges.release(5));
     }
 }

@@ -8,8 +8,10 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::cluster_version::ClusterVersion;
 use crate::identity::{ClientId, ConnectionId, NodeIncarnation, Principal, ShardId};
 use crate::message::{EncodedMessage, Message, QoS, Subscription};
+use crate::shard::policy_record;
 use crate::shard::queue_policy::QueuePolicy;
 
 /// One entry of a shard's log: a batch of commands.
@@ -175,7 +177,7 @@ pub enum Command {
         fallback: Arc<str>,
     },
     /// Sets the limits of the session queues and of the shard. Queued messages stay.
-    SetQueues(QueuePolicy),
+    SetQueues(#[serde(with = "policy_record")] QueuePolicy),
     /// The results of leases to an incarnation of a node, by lease number.
     EndLoans {
         /// Delivered, or no longer needed.
@@ -187,6 +189,16 @@ pub enum Command {
     SetMemoryScarce(bool),
     /// The cluster was recovered so many times: shards may have lost what they last did, and number everything anew.
     Recovered(u32),
+    /// Later entries are applied by the rules of this version. The version never goes back.
+    SetVersion(ClusterVersion),
+    /// Deletes the session of a user who no longer exists. Answered with [`Outcome::NotFound`] if the session is connected or has
+    /// another owner by now. From version 3 on.
+    DeleteSessionOf {
+        /// The client id.
+        client_id: ClientId,
+        /// The owner from [`Outcome::OwnedBy`].
+        owner: Owner,
+    },
 }
 
 /// The connection that published a message from an outbox.
@@ -328,7 +340,7 @@ impl Owner {
     }
 
     /// The user name; `None` for clients without one, who may be anybody.
-    pub(super) fn user(&self) -> Option<&Arc<str>> {
+    pub(crate) fn user(&self) -> Option<&Arc<str>> {
         Some(&self.0).filter(|name| !name.is_empty())
     }
 }
@@ -501,6 +513,8 @@ pub enum Outcome {
     /// Where to continue reading retained messages for a session; `None` after the last one. The same position as
     /// before if the queue is too full for them now.
     Pending(Option<RetainedPosition>),
+    /// The client id has a session of this other user, and no connection. From version 3 on; before, [`Refusal::NotOwner`].
+    OwnedBy(Owner),
 }
 
 /// Why a shard refuses a command.

@@ -14,7 +14,7 @@ use super::recovery::before_first;
 use super::stored::Stored;
 use super::streams::Stream;
 use crate::identity::{ClientId, NodeIncarnation, ShardId};
-use crate::message::Message;
+use crate::message::{Digest, Message};
 use crate::sparse::EmptyValue;
 
 /// The source of messages for this shard: a shard, and whether the outbox holds messages to be retained.
@@ -41,6 +41,17 @@ pub(super) struct Exchange {
     pub number: u64,
     /// The commands to answer when the message has reached all receivers; `None` once it has.
     pub pending: Option<Pending>,
+    /// Of the message; `None` if the exchange began before version 3. Snapshots hold it in a section of its own.
+    #[serde(skip)]
+    pub digest: Option<Digest>,
+}
+
+impl Exchange {
+    /// Whether a PUBLISH with the packet id of this exchange is a retransmission. A client that has lost its state uses the packet id
+    /// for another message. DUP does not tell the two apart: many libraries never set it.
+    pub(super) fn is_repeated_by(&self, message: &Message) -> bool {
+        self.digest.is_none_or(|digest| digest == Digest::of(&message.topic, &message.payload))
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

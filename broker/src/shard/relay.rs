@@ -9,9 +9,10 @@ use super::state_machine::{Shard, held};
 use super::steps::Rest;
 use super::stored::Stored;
 use super::streams::Expected;
+use crate::cluster_version::ClusterVersion;
 use crate::identity::{ClientId, NodeIncarnation, ShardId};
 use crate::limits;
-use crate::message::{EncodedMessage, Message};
+use crate::message::{Digest, EncodedMessage, Message};
 
 /// A copy of so many bytes counts for one in [`limits::APPLY_WORK_MAX`].
 const COPIED_BYTES_PER_WORK: usize = 1024;
@@ -33,6 +34,9 @@ impl Shard {
     ) -> Option<Outcome> {
         let PublishOnce { client_id, epoch, packet_id, message, fanout } = publish;
         let Some(session) = held(&mut self.sessions, &client_id, epoch) else { return Some(Outcome::Stale) };
+        if session.durable.exchanges.get(&packet_id).is_some_and(|exchange| !exchange.is_repeated_by(&message)) {
+            abandon(&session.durable.exchanges.remove(&packet_id), effects);
+        }
         if let Some(exchange) = session.durable.exchanges.get_mut(&packet_id) {
             // The client has sent it again, and the shard has the message already ([MQTT-4.3.3-10]).
             let Some(pending) = &mut exchange.pending else { return Some(Outcome::Stored(1)) };
@@ -48,12 +52,13 @@ impl Shard {
         }
         let number = self.traffic.next_exchange();
         let behalf = OnBehalfOf::Exchange { client_id: client_id.clone(), packet_id, number };
+        let digest = (self.version >= ClusterVersion::V3).then(|| Digest::of(&message.topic, &message.payload));
         let sent = self.fanout(message, fanout, &behalf, effects);
         let pending = Pending { requester, outstanding: sent.outstanding, stored: sent.stored, refused: None };
         let settled = (pending.outstanding == 0).then(|| pending.outcome());
         if let Some(session) = self.sessions.get_mut(&client_id) {
             let pending = settled.is_none().then_some(pending);
-            session.durable.exchanges.insert(packet_id, Exchange { number, pending });
+            session.durable.exchanges.insert(packet_id, Exchange { number, pending, digest });
         }
         settled
     }
@@ -132,8 +137,7 @@ impl Shard {
 
     /// Handles the same command again from the same node.
     pub(super) fn once_again(&self, requester: Requester, publish: &PublishOnce) -> Option<Outcome> {
-        let session = self.sessions.get(&publish.client_id);
-        match session.and_then(|session| session.durable.exchanges.get(&publish.packet_id)) {
+        match self.exchange_of(publish) {
             Some(Exchange { pending: Some(pending), .. }) if pending.requester == requester => None,
             Some(Exchange { pending: None, .. }) => Some(Outcome::Stored(1)),
             // Either a newer command waits for the answer, or this one was refused so long ago that the refusal is
@@ -141,6 +145,12 @@ impl Shard {
             Some(_) => Some(Outcome::Stale),
             None => Some(Outcome::Refused(Refusal::Quota)),
         }
+    }
+
+    /// The open exchange that has the message of a PUBLISH.
+    fn exchange_of(&self, publish: &PublishOnce) -> Option<&Exchange> {
+        let exchange = self.sessions.get(&publish.client_id)?.durable.exchanges.get(&publish.packet_id);
+        exchange.filter(|exchange| exchange.is_repeated_by(&publish.message))
     }
 
     /// Handles a PUBREL.
@@ -256,6 +266,11 @@ impl Shard {
     pub fn exchange(&self, client_id: &ClientId, packet_id: u16) -> Option<bool> {
         let exchange = self.sessions.get(client_id)?.durable.exchanges.get(&packet_id)?;
         Some(exchange.pending.is_none())
+    }
+
+    /// The same for the message of a PUBLISH; `None` also if its packet id stands for another message.
+    pub fn has_message(&self, publish: &PublishOnce) -> Option<bool> {
+        self.exchange_of(publish).map(|exchange| exchange.pending.is_none())
     }
 
     /// All destinations whose outbox is not empty.

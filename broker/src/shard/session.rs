@@ -239,6 +239,11 @@ impl Session {
         matches!((&self.owner, &open.owner), (Some(owner), Some(asks)) if owner != asks)
     }
 
+    /// The owner, while no connection holds the session.
+    pub(super) fn absent_owner(&self) -> Option<&Owner> {
+        self.owner.as_ref().filter(|_| self.holder.is_none())
+    }
+
     /// What the session counts for, with its topic filters.
     pub(super) fn amount(&self) -> Amount {
         session_amount(&self.client_id, self.durable.filters_bytes)

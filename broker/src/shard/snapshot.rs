@@ -12,6 +12,7 @@ use super::command::{Destination, Effect, Entry, Holder, Owner, Will};
 use super::evictions::Evictions;
 use super::exchanges::{Exchange, OnBehalfOf, Outbox, OutboxEntry, Outboxes, Source};
 use super::leases::{LeaseRecord, MessageLeases};
+use super::policy_record::{self, PolicyRecord};
 use super::publisher_epochs::PublisherEpochs;
 use super::queue::{Queue, Queued};
 use super::queue_policy::{ClassNumber, QueuePolicy};
@@ -25,16 +26,22 @@ use super::stored::{Stored, StoredRecord};
 use super::streams::{Stream, Streams};
 use super::subscriptions::SESSION_WORK;
 use super::wills::{Wills, WillsDraft};
+use crate::cluster_version::ClusterVersion;
 use crate::encoding::{Chunks, MapChunks};
 use crate::faults::{self, Bug};
 use crate::identity::ClientId;
 use crate::limits;
-use crate::message::{Message, QoS, SubscriptionOptions};
+use crate::message::{Digest, Message, QoS, SubscriptionOptions};
 use crate::replication::{Image, StateMachine};
 use crate::spill_buffer::{BlobIndex, SpillBuffer};
 
-/// The first byte of a snapshot. A broker that does not know the version stops the replica and logs it.
-const VERSION: u8 = 6;
+/// The first byte of a snapshot. A broker that does not know it stops the replica and logs it. Format 1 has used 4 to 7.
+const fn format(version: ClusterVersion) -> u8 {
+    match version {
+        ClusterVersion::V2 => 6,
+        ClusterVersion::V3 => 8,
+    }
+}
 
 /// Sessions, queued messages and retained messages that are written before other tasks run.
 const STEP_WORK_MAX: usize = limits::APPLY_WORK_MAX / 2;
@@ -47,6 +54,7 @@ struct State {
     now_ms: u64,
     streams: Streams,
     epochs: u64,
+    #[serde(with = "policy_record")]
     queue_policy: QueuePolicy,
     next_relief_ms: u64,
     next_sweep_ms: Option<u64>,
@@ -67,6 +75,9 @@ struct State {
     publisher_epochs: Vec<(ClientId, u64)>,
     leases: Vec<LeaseRecord>,
 }
+
+/// The digests of the open QoS 2 exchanges, by client id and packet id. They follow [`State`] from version 3 on.
+type Digests = Vec<(ClientId, u16, Digest)>;
 
 #[derive(Serialize, Deserialize)]
 struct SessionRecord {
@@ -132,7 +143,7 @@ struct QueuedRecord {
 impl Shard {
     /// The snapshot, in the order of [`State`].
     fn written(&self, draft: Draft) -> Image {
-        let Draft { sessions, mut messages, retained_messages, retained, wills, unassigned, .. } = draft;
+        let Draft { sessions, mut messages, retained_messages, retained, wills, unassigned, digests, .. } = draft;
         let mut leaving = |leaving: &OutboxEntry| LeavingRecord::of(messages.place(&leaving.message), &leaving.behalf);
         let outboxes = self.traffic.outboxes.iter();
         let outboxes: Vec<(Destination, u64, Vec<LeavingRecord>)> = outboxes
@@ -140,7 +151,13 @@ impl Shard {
             .collect();
         let leases = self.leases.records(|message| messages.place(message));
         let mut head = Chunks::default();
-        head.push(&(VERSION, self.now_ms, &self.streams, self.epochs, &self.queue_policy));
+        head.push(&(
+            format(self.version),
+            self.now_ms,
+            &self.streams,
+            self.epochs,
+            PolicyRecord::from(&self.queue_policy),
+        ));
         head.push(&(self.next_relief_ms, self.next_sweep_ms, self.session_shares.memory_is_scarce));
         head.push(&self.dropped_queue_full);
         self.wills.finish(wills, &mut head);
@@ -152,6 +169,9 @@ impl Shard {
         head.extend(retained_messages);
         self.unassigned.finish(unassigned, &mut head);
         head.push(&(self.publisher_epochs.all(), leases));
+        if self.version >= ClusterVersion::V3 {
+            head.push(&digests);
+        }
         Image { head: head.finish(), kept: messages.places.all }
     }
 
@@ -159,6 +179,8 @@ impl Shard {
     fn write_session(&self, client_id: ClientId, draft: &mut Draft) -> usize {
         let Some(session) = self.sessions.get(&client_id) else { return 0 };
         let items = session.durable.queue.items().len();
+        let digest = |(packet_id, exchange): (&u16, &Exchange)| Some((client_id.clone(), *packet_id, exchange.digest?));
+        draft.digests.extend(session.durable.exchanges.iter().filter_map(digest));
         draft.queue = (items > 0).then_some((client_id, 0));
         SESSION_WORK + session.durable.subscriptions.len() + draft.sessions.push(&(record(session), items)) / WORK_BYTES
     }
@@ -261,15 +283,19 @@ impl StateMachine for Shard {
     fn restore(&mut self, bytes: &Bytes) -> io::Result<()> {
         let invalid = |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("shard snapshot: {why}"));
         let unreadable = |error: postcard::Error| invalid(error.to_string());
-        let rest = match bytes.split_first() {
-            Some((&VERSION, rest)) => rest,
-            Some((version, _)) => return Err(invalid(format!("version {version} is not known"))),
-            None => return Err(invalid("it is empty".into())),
-        };
+        let (first, rest) = bytes.split_first().ok_or_else(|| invalid("it is empty".into()))?;
+        let version = ClusterVersion::ALL.into_iter().find(|version| format(*version) == *first);
+        let version =
+            version.ok_or_else(|| invalid(format!("version {first} is not known; run the release that wrote it")))?;
         let (state, rest) = postcard::take_from_bytes::<State>(rest).map_err(unreadable)?;
+        let (digests, rest) = match version >= ClusterVersion::V3 {
+            true => postcard::take_from_bytes::<Digests>(rest).map_err(unreadable)?,
+            false => (Digests::new(), rest),
+        };
         let messages = stored(&self.spill_buffer, &state.messages, bytes.slice_ref(rest))
             .ok_or_else(|| invalid("it is longer or shorter than it says".into()))?;
         let mut shard = Shard::on(self.spill_buffer.clone());
+        shard.version = version;
         shard.now_ms = state.now_ms;
         if !faults::has(Bug::ForgetStreamsInSnapshots) {
             shard.streams = state.streams;
@@ -290,6 +316,11 @@ impl StateMachine for Shard {
                 session(record, queue, &messages).ok_or_else(|| invalid("a message is missing".into()))?;
             session.classify(&shard.queue_policy);
             shard.sessions.insert(session);
+        }
+        for (client_id, packet_id, digest) in digests {
+            let exchange =
+                shard.sessions.get_mut(&client_id).and_then(|session| session.durable.exchanges.get_mut(&packet_id));
+            exchange.ok_or_else(|| invalid("an exchange is missing".into()))?.digest = Some(digest);
         }
         let missing = || invalid("a message is missing".into());
         shard.leases = MessageLeases::restored(state.leases, &messages).ok_or_else(missing)?;
@@ -318,6 +349,7 @@ pub struct Draft {
     /// The session that was written last, and the index of the next item of its queue.
     queue: Option<(ClientId, usize)>,
     sessions: Chunks,
+    digests: Digests,
     messages: Messages,
     wills: WillsDraft,
     unassigned: MapChunks<u64>,
@@ -334,6 +366,7 @@ impl Default for Draft {
             client_ids: BTreeSet::new(),
             queue: None,
             sessions: Chunks::default(),
+            digests: Digests::new(),
             messages: Messages::default(),
             wills: WillsDraft::default(),
             unassigned: MapChunks::default(),

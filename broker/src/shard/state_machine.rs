@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::cluster_version::ClusterVersion;
 use crate::faults::{self, Bug};
 use crate::identity::{ClientId, Incarnation, NodeIncarnation};
 use crate::limits;
@@ -39,6 +40,8 @@ const NEVER: u32 = u32::MAX;
 /// The state of one shard.
 #[derive(Default)]
 pub struct Shard {
+    /// Selects the rules, and the format of snapshots.
+    pub(super) version: ClusterVersion,
     /// The shard's clock, which never goes back.
     pub(super) now_ms: u64,
     pub(super) streams: Streams,
@@ -329,11 +332,19 @@ impl Shard {
                 self.begin_anew(recoveries);
                 Outcome::Done
             }
+            Command::SetVersion(version) => {
+                self.version = self.version.max(version);
+                Outcome::Done
+            }
             Command::EndLoans { done, returned } => {
                 self.end_loans(origin, &done, &returned, effects);
                 Outcome::Done
             }
             Command::DeleteSession { client_id } => self.delete_session(&client_id, effects),
+            Command::DeleteSessionOf { client_id, owner } => match self.sessions.get(&client_id) {
+                Some(session) if session.absent_owner() == Some(&owner) => self.delete_session(&client_id, effects),
+                _ => Outcome::NotFound,
+            },
             Command::Redistribute(moves) => self.redistribute(moves, effects),
             Command::Relayed(relayed) => {
                 for relayed in relayed {
@@ -367,7 +378,7 @@ impl Shard {
                     }
                     opened(session)
                 }
-                Some(session) if session.is_denied_to(open) => Outcome::Refused(Refusal::NotOwner),
+                Some(session) if session.is_denied_to(open) => self.denial(session),
                 _ => Outcome::Stale,
             },
             Command::Subscribe { client_id, epoch, subscriptions } => {
@@ -414,8 +425,10 @@ impl Shard {
         let has_expired = self.sessions.get(&client_id).is_some_and(|session| session.has_expired(self.now_ms));
         // Check the owner before anything changes: another user must not end the connection or clean the session
         // either.
-        if !has_expired && self.sessions.get(&client_id).is_some_and(|session| session.is_denied_to(&open)) {
-            return Some(Outcome::Refused(Refusal::NotOwner));
+        if let Some(session) =
+            self.sessions.get(&client_id).filter(|session| !has_expired && session.is_denied_to(&open))
+        {
+            return Some(self.denial(session));
         }
         let most = self.queue_policy.per_shard.sessions();
         let full = match self.sessions.get(&client_id) {
@@ -469,6 +482,14 @@ impl Shard {
             return None;
         }
         Some(self.begun(&client_id, effects))
+    }
+
+    /// The answer to a CONNECT for the session of another user. Only the client's node can tell whether that user still exists.
+    fn denial(&self, session: &Session) -> Outcome {
+        match session.absent_owner() {
+            Some(owner) if self.version >= ClusterVersion::V3 => Outcome::OwnedBy(owner.clone()),
+            _ => Outcome::Refused(Refusal::NotOwner),
+        }
     }
 
     /// Reports that a connection now holds a client id, and lets the queued messages be sent.
@@ -759,6 +780,11 @@ impl Shard {
         .into_iter()
         .flatten()
         .min()
+    }
+
+    /// The cluster version by whose rules the shard applies entries.
+    pub fn version(&self) -> ClusterVersion {
+        self.version
     }
 
     /// Whether the shard was told that memory is scarce.

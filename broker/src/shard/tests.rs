@@ -10,6 +10,7 @@ mod retained;
 mod session_shares;
 mod shares;
 mod steps;
+mod versions;
 mod wills;
 
 use std::collections::BTreeSet;

@@ -10,7 +10,7 @@ use super::wheel::ConnectionKey;
 use crate::cluster_messages::{Recipients, Targets, ToCluster};
 use crate::connection::Pauses;
 use crate::limits::SESSION_SPAN_MAX;
-use crate::message::{Message, QoS};
+use crate::message::{Digest, Message, QoS};
 use crate::protocol::{Acknowledgement, Packet, Properties, ReasonCode, ReasonString};
 use crate::session::{ExchangeStatus, Storing};
 use crate::shard::Outcome;
@@ -23,6 +23,10 @@ impl Core {
             ExchangeStatus::New | ExchangeStatus::Storing => {}
             ExchangeStatus::Received => {
                 self.send(slot, Packet::PubRec(acknowledgement(packet_id, ReasonCode::SUCCESS)))
+            }
+            ExchangeStatus::Conflicting => {
+                let words = "a PUBLISH with the packet id of another message that waits for its PUBREC";
+                self.break_off(slot, ReasonCode::PROTOCOL_ERROR.with_reason(words));
             }
             ExchangeStatus::Releasing => {
                 let words = "a PUBLISH with the packet id of an exchange that PUBREL is ending";
@@ -49,7 +53,7 @@ impl Core {
         let Some(session) = self.connections.get(key).and_then(|connection| connection.session()) else {
             return;
         };
-        session.extras.exchanges.begin(packet_id);
+        session.extras.exchanges.begin(packet_id, Digest::of(&message.topic, &message.payload));
         let placeholder = Placeholder::of(&message, &targets, &recipients);
         let awaited = 1 + u16::from(placeholder.is_some());
         let token = session.receipts.push_pending(packet_id, QoS::ExactlyOnce, awaited, read_us);

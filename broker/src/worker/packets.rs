@@ -19,7 +19,7 @@ use crate::connection::{Content, Pauses, Piece, State};
 use crate::faults::{self, Bug};
 use crate::limits::{MEMORY_LARGE_BYTES, SESSION_EXCHANGES_MAX, SHARED_PAYLOAD_BYTES_MIN};
 use crate::memory::Pressure;
-use crate::message::QoS;
+use crate::message::{Digest, QoS};
 use crate::protocol::{
     Acknowledgement, Disconnect, Explained, Packet, PacketType, Properties, PropertyId, ProtocolError, Publish,
     ReasonCode, ReasonString, Version, encode_explained,
@@ -150,9 +150,9 @@ impl Core {
             }
             publish.topic = &aliased;
         }
-        // A repeated packet is not a second message, whatever else it contains.
+        // A repeated packet is not a second message, whatever its flags and properties are.
         if publish.qos == QoS::ExactlyOnce {
-            match session.extras.exchanges.find(publish.packet_id) {
+            match session.extras.exchanges.find(publish.packet_id, || Digest::of(publish.topic, publish.payload)) {
                 ExchangeStatus::New => {}
                 begun => return self.repeated(slot, publish.packet_id, begun),
             }
@@ -246,7 +246,7 @@ impl Core {
             && let State::Open(session) = &mut connection.state
         {
             if publish.qos == QoS::ExactlyOnce {
-                session.extras.exchanges.begin(publish.packet_id);
+                session.extras.exchanges.begin(publish.packet_id, Digest::of(publish.topic, publish.payload));
             }
             let awaited = fanout_result.awaited + u16::from(fanout_result.beyond.is_some());
             if awaited > 0 {
@@ -333,7 +333,7 @@ impl Core {
         self.connections.turn.ask();
         if let Some(session) = self.connections.get(key).and_then(|connection| connection.session()) {
             if publish.qos == QoS::ExactlyOnce {
-                session.extras.exchanges.begin(publish.packet_id);
+                session.extras.exchanges.begin(publish.packet_id, Digest::of(publish.topic, publish.payload));
             }
             session.receipts.push_complete(publish.packet_id, publish.qos, reason.0, read_us);
         }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::client::Client;
 use crate::scene::Scene;
 use crate::wire::*;
 
@@ -137,6 +138,36 @@ fn what_a_client_refused_is_not_sent_again() {
         client = again;
         assert!(present);
         client.nothing();
+    }
+}
+
+/// A device that restarts, or a new client object of a library, numbers its packets from 1 again.
+#[test]
+fn another_message_of_qos_2_with_an_open_packet_id_is_delivered() {
+    for scene in Scene::both() {
+        let topic = scene.name("a");
+        let mut subscriber = scene.client("sub");
+        assert_eq!(subscriber.subscribe(&topic, 2), 2);
+        let mut send = |publisher: &mut Client, first: u8, payload: &str, is_new: bool| {
+            publisher.send(&publish(scene.version, first, &topic, 1, &[], payload));
+            assert_eq!(publisher.answered(PUBREC, 1), 0);
+            if is_new {
+                subscriber.gets(payload);
+            }
+            subscriber.nothing();
+        };
+        // Over several connections, with and without DUP.
+        for (first, payload, is_new) in [(0x34, "x", true), (0x34, "y", true), (0x34, "y", false), (0x3c, "z", true)] {
+            send(&mut scene.open(&scene.kept("pub")).0, first, payload, is_new);
+        }
+        for connect in [scene.clean("clean"), scene.kept("kept")] {
+            let (mut publisher, _) = scene.open(&connect);
+            for (payload, is_new) in [("x", true), ("y", true), ("y", false)] {
+                send(&mut publisher, 0x34, payload, is_new);
+            }
+            publisher.send(&answer(PUBREL, 1));
+            assert_eq!(publisher.answered(PUBCOMP, 1), 0);
+        }
     }
 }
 

@@ -218,6 +218,44 @@ fn a_session_belongs_to_its_user() {
 }
 
 /// With the password from [`crate::passwords`].
+/// A fleet goes from one shared user, or from none, to a user for each device.
+#[test]
+fn the_client_ids_of_a_removed_user_become_free_without_their_sessions() {
+    let folder = tempfile::tempdir().unwrap();
+    crate::quick_passwords(folder.path(), 2);
+    let more = "data_dir: FOLDER/data\nauth: { password_file: FOLDER/users }";
+    let (broker, address) = start_in(folder, more);
+    let (removed, new) = ("device-1", "device-0");
+    let devices = [(V3, "a", true), (V3, "b", false), (V5, "c", true), (V5, "d", false)];
+    let attempt = |address, (version, client_id, clean)| {
+        let mut client = Client::dial(address, version);
+        client.send(&as_user(Connect { clean, ..Connect::kept(version, client_id) }, new).bytes());
+        client
+    };
+    let anonymous = (V5, "anonymous", false);
+    let owners = devices.map(|(version, client_id, _)| as_user(Connect::kept(version, client_id), removed));
+    for connect in owners.iter().chain([&Connect::kept(V5, anonymous.1)]) {
+        let mut client = connected(address, connect);
+        assert_eq!(client.subscribe("secret", 1), 1);
+        client.disconnect();
+    }
+    connected(address, &Connect::clean(V5, "publisher")).publishes(2, "secret", &[], "1234");
+    attempt(address, devices[0]).refused(0x87, 5);
+
+    crate::quick_passwords(&broker.path(""), 1);
+    assert!(broker.ask("POST /api/v1/reload").contains(" 200 "));
+    let begins_empty = |mut client: Client| {
+        assert!(!client.accepted(), "the session of another user is never continued");
+        client.nothing();
+    };
+    devices.into_iter().for_each(|device| begins_empty(attempt(address, device)));
+
+    attempt(address, anonymous).refused(0x87, 5);
+    let closed = free_address();
+    let _broker = Broker::start(broker.kill(), &format!("listeners: [{{ url: \"mqtt://{closed}\" }}]\n{more}"));
+    begins_empty(attempt(closed, anonymous));
+}
+
 pub(crate) fn as_user(connect: Connect, user: &str) -> Connect {
     Connect { user: Some(user.into()), password: Some(b"right".to_vec()), ..connect }
 }

@@ -201,7 +201,9 @@ async function measure() {
   document.getElementById("health").dataset.state = state;
   const now = document.getElementById("health-words");
   if (now.textContent !== words) now.textContent = words;
-  document.getElementById("source").textContent = `mqtt-broker ${cluster.version}, cluster ${cluster.cluster_id}`;
+  const pending = cluster.cluster_version < cluster.cluster_version_max ? " (upgrade not finalised)" : "";
+  document.getElementById("source").textContent =
+    `mqtt-broker ${cluster.version}, cluster ${cluster.cluster_id}, cluster version ${cluster.cluster_version}${pending}`;
   return { cluster, nodes, sum };
 }
 

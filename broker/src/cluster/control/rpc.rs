@@ -9,9 +9,10 @@ use crate::cluster::control::recovery::Survivor;
 use crate::cluster::control::state::{ControlAnswer, Joiner};
 use crate::cluster::control::status::{Overview, Report};
 use crate::cluster::control::time::ClusterTime;
+use crate::cluster_version::ClusterVersion;
 use crate::identity::{GroupId, NodeId, NodeIncarnation};
 use crate::replication::{Position, Removal};
-use crate::shard::QueuePolicy;
+use crate::shard::{QueuePolicy, policy_record};
 
 /// What a node has of a group that could be gone on from.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +40,7 @@ pub(crate) enum ControlRequest {
         leaving: bool,
     },
     /// Set the limits of the session queues.
-    SetQueues(QueuePolicy),
+    SetQueues(#[serde(with = "policy_record")] QueuePolicy),
     /// Set the number of replicas of each shard; `None` for automatic.
     SetFactor(Option<u8>),
     /// Members are gone for good: the cluster goes on without them.
@@ -93,6 +94,13 @@ pub(crate) enum ControlRequest {
         group: GroupId,
         /// The position of the configuration.
         configuration: Position,
+    },
+    /// Raise the cluster version. Sent only once every member is known to support it, and so to know this request.
+    SetVersion {
+        /// The new version.
+        version: ClusterVersion,
+        /// The version of the control state whose members were checked.
+        checked: u64,
     },
 }
 

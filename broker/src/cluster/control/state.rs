@@ -8,8 +8,9 @@ use std::collections::{BTreeMap, VecDeque};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::control::recovery::{Recovery, Survivor};
+use crate::cluster_version::ClusterVersion;
 use crate::identity::{Incarnation, NodeId, NodeIncarnation, ShardId};
-use crate::shard::QueuePolicy;
+use crate::shard::{QueuePolicy, policy_record};
 
 mod machine;
 
@@ -35,6 +36,7 @@ pub struct Control {
     /// The configured replication factor; `None`: automatic.
     pub factor: Option<u8>,
     /// Limits of the queues of persistent sessions, and what happens at the limit.
+    #[serde(with = "policy_record")]
     pub queues: QueuePolicy,
     /// Incremented by every change.
     pub version: u64,
@@ -51,6 +53,9 @@ pub struct Control {
     pub wall_offset_ms: i64,
     /// The times that a person had the cluster go on without members, the latest last.
     pub recoveries: Vec<Recovery>,
+    /// The formats and rules that the cluster uses. A snapshot has it in its header.
+    #[serde(skip)]
+    pub cluster_version: ClusterVersion,
 }
 
 /// A member of the cluster.
@@ -137,6 +142,7 @@ pub enum ControlCommand {
         /// The configured replication factor.
         factor: Option<u8>,
         /// Limits of the session queues.
+        #[serde(with = "policy_record")]
         queues: QueuePolicy,
         /// The founder.
         founder: Joiner,
@@ -166,7 +172,7 @@ pub enum ControlCommand {
     /// The configured replication factor.
     SetFactor(Option<u8>),
     /// Set the limits of the session queues, and what happens at the limit.
-    SetQueues(QueuePolicy),
+    SetQueues(#[serde(with = "policy_record")] QueuePolicy),
     /// Set how far the wall clocks of most members are ahead of the cluster's time, in milliseconds.
     SetWallOffset(i64),
     /// Members are gone for good, and a person has decided to go on without them.
@@ -184,6 +190,13 @@ pub enum ControlCommand {
         number: u32,
         /// The replicas.
         survivors: Vec<Survivor>,
+    },
+    /// Raise the cluster version, if the members are still those that were found to support it.
+    SetVersion {
+        /// The new version.
+        version: ClusterVersion,
+        /// [`Control::version`] whose members were checked.
+        checked: u64,
     },
 }
 
@@ -260,6 +273,7 @@ impl Control {
             }
             ControlCommand::Recover { number, at_ms, given_up } => self.recover(*number, *at_ms, given_up),
             ControlCommand::GoOnFrom { number, survivors } => self.go_on_from(*number, survivors),
+            ControlCommand::SetVersion { version, checked } => self.set_cluster_version(*version, *checked),
         };
         match changed {
             Ok(changed) => {
@@ -420,6 +434,17 @@ impl Control {
             self.placement[usize::from(shard.0)].clone_from(voters);
         }
         Ok(!shards.is_empty())
+    }
+
+    fn set_cluster_version(&mut self, version: ClusterVersion, checked: u64) -> Result<bool, ControlAnswer> {
+        if version <= self.cluster_version {
+            return Ok(false);
+        }
+        if checked != self.version {
+            return Err(ControlAnswer::Outdated);
+        }
+        self.cluster_version = version;
+        Ok(true)
     }
 
     fn with(

@@ -10,6 +10,7 @@ use crate::cluster::control::recovery::Recovery;
 use crate::cluster::control::state::{Control, MemberState};
 use crate::cluster::control::survival::{Survives, Voters, survives, why_keep};
 use crate::cluster::control::time::TimeReport;
+use crate::cluster_version::ClusterVersion;
 use crate::identity::{ClientId, GroupId, NodeId, NodeIncarnation, ShardId};
 use crate::latency::Latencies;
 use crate::progress::size;
@@ -134,6 +135,8 @@ impl Overview {
 pub struct Status {
     /// Id of the cluster; 0 before the node has joined one.
     pub cluster: u64,
+    /// The cluster version.
+    pub cluster_version: ClusterVersion,
     /// This node's name.
     pub name: String,
     /// This node's volume holds nothing of any cluster.

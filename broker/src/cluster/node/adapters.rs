@@ -15,6 +15,7 @@ use crate::cluster::transport::frames::Frame;
 use crate::cluster::transport::link::Lane;
 use crate::cluster::transport::links::CallError;
 use crate::cluster_messages::ToWorker;
+use crate::cluster_version::ClusterVersion;
 use crate::identity::{ClientId, GroupId, Incarnation, NodeId, NodeIncarnation, ShardId};
 use crate::message::Message;
 use crate::replication::{Transport, TransportError, Urgency};
@@ -91,6 +92,14 @@ impl Directory for ClusterNode {
 
     fn queues(&self) -> Option<QueuePolicy> {
         self.with_current_control(|control| control.queues.clone())
+    }
+
+    fn cluster_version(&self) -> ClusterVersion {
+        ClusterNode::cluster_version(self)
+    }
+
+    fn is_removed_user(&self, user: Option<&str>) -> bool {
+        (self.config.is_removed_user)(user)
     }
 
     fn is_memory_scarce(&self) -> bool {

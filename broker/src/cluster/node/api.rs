@@ -20,6 +20,7 @@ use crate::cluster::shards::ShardHost;
 use crate::cluster::transport::net::Net;
 use crate::cluster::transport::tasks::Tasks;
 use crate::cluster_messages::{ToCluster, ToWorker};
+use crate::cluster_version::ClusterVersion;
 use crate::identity::NodeIncarnation;
 use crate::message::{Message, MessageFields};
 use crate::replication::{LocalFuture, Settings};
@@ -61,10 +62,14 @@ pub struct ClusterConfig {
     pub outlived: Box<dyn Fn(u64)>,
     /// Whether so much of this process's memory is in use that users must leave some to others.
     pub is_memory_scarce: Box<dyn Fn() -> bool>,
+    /// Whether it is certain that no client can log in as this user any more; `None` stands for anonymous clients.
+    pub is_removed_user: IsRemovedUser,
     /// For how long publishers wait for a subscriber that takes nothing: `limits.stall_ms`, which may be reloaded.
     pub congestion: Box<dyn Fn() -> Duration>,
     /// For how long the calling thread has run or waited for a processor, if that is known.
     pub runnable_time: Box<dyn Fn() -> Option<Duration>>,
+    /// The cluster version, if this node founds the cluster.
+    pub initial_version: ClusterVersion,
     /// Number of shards, if this node founds the cluster.
     pub shards: u16,
     /// Replication factor, if this node founds the cluster; `None` for automatic.
@@ -82,6 +87,9 @@ pub struct ClusterConfig {
     /// Seed of all random choices.
     pub seed: u64,
 }
+
+/// See [`ClusterConfig::is_removed_user`].
+pub type IsRemovedUser = Box<dyn Fn(Option<&str>) -> bool>;
 
 /// How to take over from a member that is gone.
 pub struct TakeOver {
@@ -156,6 +164,8 @@ pub enum ClusterRequest {
         /// Receives the result once the control group has agreed; the replicas follow later.
         answer: oneshot::Sender<Result<(), FactorError>>,
     },
+    /// Raises the cluster version to the newest of this release; receives that version.
+    Finalize(oneshot::Sender<Result<ClusterVersion, FinalizeError>>),
     /// What would be lost if the cluster went on without the members that can't be reached.
     PlanRecovery(oneshot::Sender<RecoveryPlan>),
     /// The cluster shall go on without members that are gone for good.
@@ -284,6 +294,31 @@ pub enum FactorError {
         /// Members that are active and not leaving.
         members: usize,
     },
+    /// The leader of the control group cannot be reached.
+    #[error("the control group has no leader that can be reached now; try again")]
+    Unavailable,
+}
+
+/// Why the cluster version cannot be raised.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum FinalizeError {
+    /// A member runs an older release.
+    #[error("{name} runs a release without cluster version {version}; upgrade it first")]
+    Older {
+        /// Name of the member.
+        name: String,
+        /// The version that it lacks.
+        version: ClusterVersion,
+    },
+    /// It is unknown which release a member runs.
+    #[error("{name} cannot be reached, so its release is unknown; start it, or have it leave the cluster")]
+    Unreachable {
+        /// Name of the member.
+        name: String,
+    },
+    /// The members have changed since they were checked.
+    #[error("the members of the cluster have just changed; try again")]
+    Outdated,
     /// The leader of the control group cannot be reached.
     #[error("the control group has no leader that can be reached now; try again")]
     Unavailable,
@@ -457,6 +492,7 @@ impl ClusterNode {
                 let _ = answer.send(self.set_factor(factor).await);
             }
             // The requester may have gone.
+            ClusterRequest::Finalize(answer) => drop(answer.send(self.finalize().await)),
             ClusterRequest::PlanRecovery(answer) => drop(answer.send(self.recovery_plan().await)),
             ClusterRequest::Recover { given_up, answer } => drop(answer.send(self.recover(given_up).await)),
             ClusterRequest::BeginAnew(answer) => drop(answer.send(self.begin_anew())),

@@ -55,6 +55,7 @@ impl ClusterNode {
             ControlRequest::SetQueues(queues) => ControlCommand::SetQueues(queues),
             ControlRequest::Leave { name, leaving } => ControlCommand::Leave { name, leaving },
             ControlRequest::SetFactor(factor) => ControlCommand::SetFactor(factor),
+            ControlRequest::SetVersion { version, checked } => ControlCommand::SetVersion { version, checked },
         };
         if let Err(leader) = self.led_control() {
             return ControlResponse::NotLeader(leader);
@@ -338,6 +339,7 @@ impl ClusterNode {
             // The volume names the cluster before the control group is loaded.
             status.cluster = self.own_cluster().unwrap_or(0);
         }
+        status.cluster_version = self.cluster_version();
         status.name.clone_from(&self.config.name);
         status.empty = !self.has_belonged();
         status.left = self.left.get();

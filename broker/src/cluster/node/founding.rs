@@ -12,6 +12,7 @@ use crate::cluster::control::state::{ControlAnswer, ControlCommand};
 use crate::cluster::node::ClusterNode;
 use crate::cluster::node::api::{BootstrapError, Founding};
 use crate::cluster::node::identity::Identity;
+use crate::cluster_version::ClusterVersion;
 use crate::faults::{self, Bug};
 use crate::identity::NodeId;
 
@@ -130,6 +131,12 @@ impl ClusterNode {
         let mut leadership = control.leadership();
         let led = leadership.wait_for(|leadership| leadership.ready);
         tokio::time::timeout(Duration::from_secs(5), led).await??;
+        // Before the foundation: no node can have joined.
+        let (version, checked) = (self.config.initial_version, control.with(|control| control.version));
+        if version > ClusterVersion::OLDEST {
+            let answer = self.propose(ControlCommand::SetVersion { version, checked }).await;
+            anyhow::ensure!(matches!(answer, Some(ControlAnswer::Done(_))), "the control group answered {answer:?}");
+        }
         let command = ControlCommand::Found {
             cluster,
             shards: self.config.shards,

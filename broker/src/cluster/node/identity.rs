@@ -15,6 +15,7 @@ use crate::cluster::control::state::{RUN_BITS, process};
 use crate::cluster::control::status::Overview;
 use crate::cluster::node::ClusterNode;
 use crate::cluster::transport::frames::{Frame, Peer};
+use crate::cluster_version::ClusterVersion;
 use crate::faults::{self, Bug};
 use crate::identity::{GroupId, Incarnation, NodeId};
 use crate::replication::{self, Position};
@@ -22,9 +23,6 @@ use crate::storage::GroupLog;
 
 /// Number of earlier processes that a volume remembers.
 const PROCESSES_MAX: usize = 64;
-
-/// The first byte of the record.
-const FORMAT: u8 = 2;
 
 /// A node that has served for so long on an older copy of its volume has messages of its own to lose: it goes on, and keeps those out
 /// that know what the copy has lost.
@@ -36,6 +34,9 @@ const PROMISES_PACE: Duration = Duration::from_secs(3);
 /// The record on the volume.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Identity {
+    /// The cluster version. Its number is the first byte of the record, so an older release refuses to start.
+    #[serde(skip)]
+    pub cluster_version: ClusterVersion,
     /// Id of the cluster, not 0.
     pub cluster: u64,
     /// This node was about to found the cluster: no other node can have joined it yet.
@@ -73,14 +74,19 @@ pub(super) struct KnownMember {
 impl Identity {
     pub(super) fn decode(bytes: &[u8]) -> io::Result<Identity> {
         let invalid = |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("identity record: {why}"));
-        match bytes.split_first() {
-            Some((&FORMAT, rest)) => postcard::from_bytes(rest).map_err(|error| invalid(error.to_string())),
-            first => Err(invalid(format!("format {:?} is unknown to this version", first.map(|(format, _)| format)))),
-        }
+        let (number, rest) = bytes.split_first().ok_or_else(|| invalid("it is empty".into()))?;
+        let cluster_version = ClusterVersion::from_number(*number).ok_or_else(|| {
+            let (oldest, newest) = (ClusterVersion::OLDEST, ClusterVersion::NEWEST);
+            invalid(format!(
+                "the data has cluster version {number}, and this release supports {oldest} to {newest}; run the release that wrote it"
+            ))
+        })?;
+        let identity = postcard::from_bytes(rest).map_err(|error| invalid(error.to_string()))?;
+        Ok(Identity { cluster_version, ..identity })
     }
 
     pub(super) fn encode(&self) -> io::Result<Bytes> {
-        postcard::to_extend(self, vec![FORMAT]).map(Bytes::from).map_err(io::Error::other)
+        postcard::to_extend(self, vec![self.cluster_version.number()]).map(Bytes::from).map_err(io::Error::other)
     }
 
     /// The names of the members that were last known.
@@ -109,6 +115,7 @@ impl ClusterNode {
         let promised = identity.iter().flat_map(|identity| &identity.promised);
         *self.promised.borrow_mut() = promised.map(|(node, group, last)| ((*node, *group), last.index)).collect();
         *self.identity.borrow_mut() = identity;
+        self.follow_cluster_version();
         if let Some(reason) = older {
             self.condemn_all(reason);
         }
@@ -147,6 +154,7 @@ impl ClusterNode {
         let given_up = self.gave_up.borrow().iter().copied().collect();
         let given_up_in = self.given_up_in.get();
         let identity = Identity {
+            cluster_version: self.cluster_version(),
             cluster,
             founding,
             members,

@@ -328,6 +328,8 @@ impl ClusterNode {
             };
             tracing::info!(serving, "{words}");
             self.to_all_workers(|| ToWorker::Serving(serving));
+            // Before the status is published: a client that connects once the node is ready must not be refused.
+            self.flush_to_workers();
             if let Some(shards) = self.shards().filter(|_| !serving) {
                 shards.withdraw_opens();
             }
@@ -430,6 +432,7 @@ impl ClusterNode {
         if let Some(replica) = &*self.control.borrow() {
             replica.with(|control| self.view.borrow_mut().update(control));
         }
+        self.follow_cluster_version();
         let Some((reachable, addresses, ended, version)) = self.with_control(|control| {
             // This replica may learn late that an incarnation has ended whose successor has already announced its
             // routes.

@@ -34,7 +34,7 @@ impl ShardHost {
                 }
             }
             ReplyTo::Tick(shard) => self.time_has_passed(shard),
-            ReplyTo::Open(connection) => self.to_worker(connection, ToWorker::Opened { connection, outcome }),
+            ReplyTo::Open(connection) => self.open_answered(shard, connection, command, outcome),
             ReplyTo::Withdrawn => {
                 // The client was already refused, so the session that it opened is closed again.
                 if let (Command::Open(open), Outcome::Opened { epoch, .. }) = (command, outcome) {
@@ -70,6 +70,28 @@ impl ShardHost {
             ReplyTo::Begun(messages) => self.begun(messages, &outcome),
             ReplyTo::Deletion(key) => self.deleted(key, &outcome),
         }
+    }
+
+    /// Answers a CONNECT. If the session of a removed user holds the client id, deletes that and asks again.
+    fn open_answered(&self, shard: ShardId, connection: ConnectionId, command: Command, outcome: Outcome) {
+        let outcome = match (command, outcome) {
+            (Command::Open(open), Outcome::OwnedBy(owner)) => {
+                let user = owner.user().map(|user| &**user);
+                if self.deps.directory.is_removed_user(user) {
+                    let client_id = open.client_id.clone();
+                    tracing::info!(
+                        ?client_id,
+                        ?user,
+                        "deleting the session of a removed user: another user has its client id"
+                    );
+                    self.push(shard, Command::DeleteSessionOf { client_id, owner }, ReplyTo::Nobody);
+                    return self.push(shard, Command::Open(open), ReplyTo::Open(connection));
+                }
+                Outcome::Refused(Refusal::NotOwner)
+            }
+            (_, outcome) => outcome,
+        };
+        self.to_worker(connection, ToWorker::Opened { connection, outcome });
     }
 
     pub(super) fn not_leader(&self, shard: ShardId, said: NodeId, leader: Option<NodeId>) {
@@ -439,7 +461,7 @@ impl ShardHost {
 
 /// The fate of a QoS 2 PUBLISH, according to a state that contains everything stored.
 fn exchange_fate(state: &Shard, publish: &PublishOnce) -> CommandFate {
-    match state.exchange(&publish.client_id, publish.packet_id) {
+    match state.has_message(publish) {
         None => CommandFate::Lost(Refusal::Shortage),
         // The shard has the message and delivers it. Only a message to be retained must also be visible to the next
         // subscriber (K8).

@@ -424,6 +424,7 @@ impl ShardHost {
             totals.persistent_sessions
         };
         tracing::info!(shard = shard.0, term, sessions, "became leader of the shard");
+        self.propose_version(shard);
         self.deps.announcer.lead(shard, term);
         self.announce_filters(shard, term);
         self.take_up(shard, term, None);

@@ -17,6 +17,7 @@ use crate::cluster::control::replica::Replica;
 use crate::cluster::control::status::Overflows;
 use crate::cluster::transport::tasks::Tasks;
 use crate::cluster_messages::{ToCluster, ToWorker};
+use crate::cluster_version::ClusterVersion;
 use crate::identity::{ClientId, Incarnation, NodeId, NodeIncarnation, ShardId};
 use crate::latency::Latencies;
 use crate::message::Message;
@@ -62,6 +63,12 @@ pub(crate) trait Directory {
 
     /// The limits of the session queues; `None` while this node may know only earlier ones.
     fn queues(&self) -> Option<QueuePolicy>;
+
+    /// The cluster version; an older one while this node has not learnt of a newer.
+    fn cluster_version(&self) -> ClusterVersion;
+
+    /// Whether it is certain that no client can log in as this user any more; `None` stands for anonymous clients.
+    fn is_removed_user(&self, user: Option<&str>) -> bool;
 
     /// Whether so much of this process's memory is in use that users must leave some to others.
     fn is_memory_scarce(&self) -> bool;
@@ -109,6 +116,9 @@ pub(crate) trait Shards {
     /// These incarnations have ended (declared unreachable, restarted, or left): leaders propose `NodeGone` for each.
     /// Called whenever there are new ones; [`Directory::ended`] has the full list.
     fn ended(&self, origins: &[NodeIncarnation]);
+
+    /// [`Directory::cluster_version`] has risen: leaders propose it to their shards.
+    fn version_raised(&self);
 
     /// This node must stop serving: refuses unanswered CONNECTs, and undoes them if they are stored later (K3).
     fn withdraw_opens(&self);

@@ -8,16 +8,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::cluster_version::ClusterVersion;
 use crate::identity::{GroupId, Incarnation, NodeId, NodeIncarnation, ShardId};
 use crate::message::Message;
 use crate::replication::Position;
 
-/// Version of this protocol. Each release speaks its own version and the one before it, so that nodes can be upgraded one
-/// after the other.
-pub const PROTOCOL: u16 = 2;
+/// The newest version of this protocol that this node speaks. It tells peers which cluster versions the node supports.
+pub const PROTOCOL: u16 = ClusterVersion::NEWEST.link_protocol();
 
-/// The oldest version that this node speaks. Version 1 had other Raft calls, and was in no release.
-pub const PROTOCOL_MIN: u16 = 2;
+/// The oldest version that this node speaks, until its cluster has a newer cluster version.
+pub const PROTOCOL_MIN: u16 = ClusterVersion::OLDEST.link_protocol();
 
 /// The first frame in both directions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

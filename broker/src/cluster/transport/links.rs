@@ -189,6 +189,19 @@ impl Links {
         }
     }
 
+    /// Has no link to peers that speak only protocols before this one from now on. False if that was so already.
+    pub fn require_protocol(&self, protocol: u16) -> bool {
+        let protocol_min = &mut self.inner.mine.borrow_mut().protocol_min;
+        if protocol <= *protocol_min {
+            return false;
+        }
+        *protocol_min = protocol;
+        for live in self.inner.live.borrow().values().filter(|live| live.peer.protocol < protocol) {
+            live.outbound.close("its release does not support the cluster version");
+        }
+        true
+    }
+
     /// The name of a peer that belongs to another cluster, and that cluster.
     pub fn foreign(&self) -> Option<(String, u64)> {
         self.inner.foreign.borrow().clone()
@@ -514,6 +527,9 @@ impl Links {
         }
         if mine.cluster != self.inner.mine.borrow().cluster && theirs.cluster.is_some() {
             return Err(LinkError::Dropped("this node has joined a cluster meanwhile"));
+        }
+        if protocol < self.inner.mine.borrow().protocol_min {
+            return Err(LinkError::Dropped("the cluster version has risen meanwhile"));
         }
         if mine.origin != self.me() {
             return Err(LinkError::Dropped("this node has started a new incarnation"));

@@ -6,8 +6,13 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::control::state::{Control, ControlAnswer, ControlCommand};
+use crate::cluster_version::ClusterVersion;
 use crate::identity::NodeIncarnation;
 use crate::replication::{Image, StateMachine};
+
+/// From cluster version 3 on, a snapshot begins with these bytes and the number of the version. One of version 2 has no header: it
+/// begins with the cluster's id, and no number is encoded as these bytes.
+const SNAPSHOT_MAGIC: [u8; 10] = [0xff; 10];
 
 /// A command in the log, marked by its proposer so that the proposer can find the answer.
 #[derive(Debug, Serialize, Deserialize)]
@@ -45,14 +50,26 @@ impl StateMachine for Control {
     }
 
     fn snapshot(&self) -> Image {
+        let header = match self.cluster_version {
+            ClusterVersion::V2 => Vec::new(),
+            version => [&SNAPSHOT_MAGIC[..], &[version.number()]].concat(),
+        };
         // The state consists of maps of known length and plain values, which postcard can always encode.
-        postcard::to_stdvec(self).unwrap_or_default().into()
+        postcard::to_extend(self, header).unwrap_or_default().into()
     }
 
     fn restore(&mut self, bytes: &Bytes) -> io::Result<()> {
-        *self = postcard::from_bytes(bytes).map_err(|error| {
-            io::Error::new(io::ErrorKind::InvalidData, format!("control snapshot cannot be read: {error}"))
-        })?;
+        let invalid =
+            |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("control snapshot cannot be read: {why}"));
+        let (cluster_version, rest) = match bytes.strip_prefix(&SNAPSHOT_MAGIC) {
+            Some([number, rest @ ..]) => {
+                let newer = || invalid(format!("it has cluster version {number}; run the release that wrote it"));
+                (ClusterVersion::from_number(*number).ok_or_else(newer)?, rest)
+            }
+            _ => (ClusterVersion::V2, &bytes[..]),
+        };
+        let state = postcard::from_bytes(rest).map_err(|error| invalid(error.to_string()))?;
+        *self = Control { cluster_version, ..state };
         Ok(())
     }
 }

@@ -133,3 +133,29 @@ fn ended_runs_are_bounded() {
     }
     assert_eq!(control.ended.len(), ENDED_RUNS_MAX);
 }
+
+#[test]
+fn the_cluster_version_rises_only_for_the_members_that_were_checked() {
+    let mut control = founded();
+    let raise = |checked| ControlCommand::SetVersion { version: ClusterVersion::V3, checked };
+    control.apply(&ControlCommand::Join(joiner(2, 1, "b")));
+    assert_eq!((control.apply(&raise(1)), control.cluster_version), (ControlAnswer::Outdated, ClusterVersion::V2));
+    assert_eq!((control.apply(&raise(2)), control.cluster_version), (ControlAnswer::Done(3), ClusterVersion::V3));
+    control.apply(&ControlCommand::SetVersion { version: ClusterVersion::V2, checked: 3 });
+    assert_eq!(control.cluster_version, ClusterVersion::V3);
+}
+
+#[test]
+fn a_snapshot_names_its_cluster_version_so_that_no_older_release_misreads_it() {
+    use crate::replication::StateMachine as _;
+    for cluster_version in ClusterVersion::ALL {
+        let control = Control { cluster_version, ..founded() };
+        let (bytes, mut restored) = (control.snapshot().to_bytes(), Control::default());
+        restored.restore(&bytes).unwrap();
+        assert_eq!(restored, control);
+        assert_eq!(postcard::from_bytes::<Control>(&bytes).is_ok(), cluster_version == ClusterVersion::V2);
+    }
+    let newer = [&[0xff; 10][..], &[200]].concat();
+    let error = Control::default().restore(&newer.into()).unwrap_err();
+    assert!(error.to_string().contains("cluster version 200"), "{error}");
+}

@@ -21,6 +21,7 @@ use crate::cluster::transport::tasks::Tasks;
 use crate::cluster_messages::{
     Fallback, LeaseEnd, Recipient, RouteOwner, SelectionRequest, Targets, ToCluster, ToWorker,
 };
+use crate::cluster_version::ClusterVersion;
 use crate::identity::{ConnectionId, GroupId, Incarnation, NodeId, NodeIncarnation, ShardId};
 use crate::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use crate::replication::{Settings, Transport, TransportError, Urgency, seed};
@@ -585,6 +586,14 @@ impl Mesh for Wire {
 impl Directory for Wire {
     fn runnable_time(&self) -> Option<Duration> {
         None
+    }
+
+    fn cluster_version(&self) -> ClusterVersion {
+        ClusterVersion::OLDEST
+    }
+
+    fn is_removed_user(&self, _user: Option<&str>) -> bool {
+        false
     }
 
     fn is_memory_scarce(&self) -> bool {
