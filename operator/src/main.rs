@@ -67,7 +67,7 @@ struct Arguments {
     metrics_from: Vec<String>,
 
     /// The operator's own namespace, where its Lease is.
-    #[arg(long, env = "POD_NAMESPACE")]
+    #[arg(long, alias = "lease-namespace", env = "POD_NAMESPACE")]
     namespace: Option<String>,
 
     /// Name of the Lease by which one of several operators leads. Operators for different namespaces need different ones.
