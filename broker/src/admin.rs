@@ -77,6 +77,8 @@ pub(crate) struct AdminState {
     pub tokens: Arc<AdminTokens>,
     /// `/metrics` needs no token.
     pub open_metrics: bool,
+    /// `/api` needs no token, from any address and by any host name.
+    pub allow_anonymous: bool,
     /// Access to the task that reloads settings.
     pub reload: mpsc::Sender<ReloadRequest>,
     /// What the probe has found out.
@@ -161,6 +163,7 @@ fn router(shared: Arc<Shared>) -> Router {
         .route("/config/check", post(check_config))
         .route("/clients", get(clients::list))
         .route("/clients/{client_id}", get(clients::describe).delete(clients::disconnect))
+        .route("/clients/{client_id}/subscriptions", get(subscriptions::of_client))
         .route("/users", get(users::list))
         .route("/subscriptions", get(subscriptions::list))
         .route("/groups", get(subscriptions::groups))
@@ -240,8 +243,9 @@ async fn audit(State(shared): State<Arc<Shared>>, request: Request, next: Next) 
     response
 }
 
-/// Checks whether a request may use `/api`. Without a token file, only this machine may; with one, every request needs
-/// a token. Requests of other web pages are always refused, as are host names that could belong to another site.
+/// Checks whether a request may use `/api`. With a token file, every request needs a token. Without one, only this machine
+/// may, and not by a host name that could belong to another site, unless `admin.allow_anonymous` is set. Requests of other web
+/// pages are always refused.
 async fn authorize(State(shared): State<Arc<Shared>>, request: Request, next: Next) -> Response {
     if let Some(refusal) = refuse_page(&request) {
         return refusal;
@@ -254,12 +258,14 @@ async fn authorize(State(shared): State<Arc<Shared>>, request: Request, next: Ne
         (_, Some(token)) if bears(&request, token) => {
             refuse(StatusCode::FORBIDDEN, "this token may read and change nothing; admin.token_file has the other")
         }
+        (None, _) if shared.node.allow_anonymous => next.run(request).await,
         (None, _) if !is_local(&request) => {
-            let what = "there is no admin.token_file, so /api answers to this machine alone; give one";
+            let what = "there is no admin.token_file, so /api answers to this machine alone; give one, or set admin.allow_anonymous";
             refuse(StatusCode::FORBIDDEN, what)
         }
         (None, _) if !names_this_machine(&request) => {
-            let what = "without a token, ask by an address or a plain name of this machine: another name may be somebody else's";
+            let what = "without a token, ask by an address or a plain name of this machine: another name may be somebody else's; \
+                        or set admin.token_file or admin.allow_anonymous";
             refuse(StatusCode::FORBIDDEN, what)
         }
         (None, _) => next.run(request).await,
@@ -288,12 +294,13 @@ async fn authorize_metrics(State(shared): State<Arc<Shared>>, request: Request, 
 /// Serves the console only where its requests can succeed.
 async fn authorize_console(State(shared): State<Arc<Shared>>, request: Request, next: Next) -> Response {
     let tokens = &shared.node.tokens;
-    if is_local(&request) || tokens.write.load().is_some() || tokens.read.load().is_some() {
+    let has_token = tokens.write.load().is_some() || tokens.read.load().is_some();
+    if is_local(&request) || has_token || shared.node.allow_anonymous {
         return next.run(request).await;
     }
     refuse(
         StatusCode::FORBIDDEN,
-        "there is no admin.token_file, so the console answers to this machine alone; give one",
+        "there is no admin.token_file, so the console answers to this machine alone; give one, or set admin.allow_anonymous",
     )
 }
 

@@ -56,6 +56,8 @@ pub struct Policy {
     pub client_id: ClientIdRule,
     /// Client ids, topics and properties may have control characters.
     pub allow_control_characters: bool,
+    /// Retained messages and wills are delivered without a new check of their publisher's rights.
+    pub allow_revoked_publishers: bool,
 }
 
 /// Which client ids a user may have, and with them the sessions.
@@ -126,7 +128,13 @@ impl Policy {
                 && !is_reserved(topic)
                 && !self.acl.as_ref().is_some_and(|acl| acl.denies(author, topic))
         };
-        self.may_publish(author, topic) || by_token()
+        self.allow_revoked_publishers || self.may_publish(author, topic) || by_token()
+    }
+
+    /// Whether a will may be published: its author must also still be a user.
+    pub(crate) fn may_publish_will(&self, author: &Principal, client_id: &str, topic: &str) -> bool {
+        let client = Client { user: author.user.as_deref(), client_id, granted: None };
+        (self.allow_revoked_publishers || self.knows(author)) && self.may_keep(client, topic)
     }
 
     /// Whether clients can prove who they are with a user name and a password.

@@ -92,6 +92,9 @@ pub struct Run {
     /// Address of the HTTP server for health, metrics and the admin API
     #[arg(long, value_name = "HOST:PORT", env = "MQTT_BROKER_ADMIN")]
     pub admin: Option<String>,
+    /// Serve the admin API without a token to every machine [default: only to this one]
+    #[arg(long, env = "MQTT_BROKER_ADMIN_ALLOW_ANONYMOUS")]
+    pub admin_allow_anonymous: bool,
     /// Number of worker threads [default: one per core]
     #[arg(long, value_name = "N", env = "MQTT_BROKER_WORKERS")]
     pub workers: Option<u16>,

@@ -12,6 +12,7 @@ mod login;
 mod place;
 mod storage;
 mod telemetry;
+mod warnings;
 
 use std::path::{Path, PathBuf};
 
@@ -24,7 +25,7 @@ pub use storage::StorageSize;
 use crate::auth::{AclMode, ClientIdRule, IssuerSettings, LoginServerSettings};
 use crate::cli::Run;
 use crate::cluster_version::ClusterVersion;
-use crate::limits::{self, ClientLimits};
+use crate::limits::{self, ANY_PEER_NAME, ClientLimits};
 use crate::log_format::LogFormat;
 use crate::shard::QueuePolicy;
 use crate::shared_subscription::Strategy;
@@ -95,6 +96,8 @@ pub struct Config {
     pub sys_client_events: bool,
     /// Client ids, topics and properties may have control characters.
     pub allow_control_characters: bool,
+    /// Retained messages and wills are delivered without a new check of their publisher's rights.
+    pub allow_revoked_publishers: bool,
     /// How often the probe goes through all shards, in seconds; `None`: never.
     pub probe_interval_seconds: Option<u64>,
     /// Where spans are sent; `None`: there are none.
@@ -115,6 +118,8 @@ pub struct Config {
     pub take_over_after_seconds: u16,
     /// Limits of clients.
     pub limits: ClientLimits,
+    /// `limits.packet_bytes_max` as written, if it had to be lowered.
+    pub excessive_packet_bytes_max: Option<u64>,
     /// How to choose a member of a shared subscription.
     pub shared_subscriptions: Strategy,
 }
@@ -132,6 +137,8 @@ pub struct Admin {
     pub read_token_file: Option<PathBuf>,
     /// `/metrics` needs no token.
     pub open_metrics: bool,
+    /// `/api` needs no token, from any address and by any host name.
+    pub allow_anonymous: bool,
 }
 
 /// The connections between this node and the others.
@@ -155,7 +162,8 @@ pub struct Peers {
     pub cert_file: PathBuf,
     /// Private key of this node (PEM).
     pub key_file: PathBuf,
-    /// A peer's certificate must be valid for one of these names, in which `%n` stands for the name of its node.
+    /// A peer's certificate must be valid for one of these names, in which `%n` stands for the name of its node. `*` accepts
+    /// every certificate.
     pub names: Vec<String>,
 }
 
@@ -163,6 +171,11 @@ impl Peers {
     /// The host of [`Peers::advertise`].
     pub(crate) fn advertised_host(&self) -> String {
         host(&self.advertise)
+    }
+
+    /// Whether every certificate of the authority is accepted, whatever its names.
+    pub(crate) fn accepts_any_name(&self) -> bool {
+        self.names.iter().any(|name| name == ANY_PEER_NAME)
     }
 
     /// Whether [`Peers::names`] are the hosts of the listed peers, as they are by default.
@@ -181,33 +194,7 @@ impl Peers {
     }
 }
 
-impl Admin {
-    fn warning(&self) -> Option<String> {
-        (self.token_file.is_none() && !self.listen.ip().is_loopback()).then(|| {
-            format!(
-                "admin.listen: {}: there is no admin.token_file, so /api answers to this machine alone; others get /healthz, \
-                 /readyz{}",
-                self.listen,
-                if self.open_metrics { " and /metrics" } else { "" }
-            )
-        })
-    }
-}
-
 impl Config {
-    /// Warnings about settings that are valid but may surprise.
-    pub fn warnings(&self) -> Vec<String> {
-        let unlisted =
-            self.listeners.iter().filter(|listen| listen.proxy_protocol && listen.proxy_protocol_from.is_none());
-        let unlisted = unlisted.map(|listen| {
-            format!(
-                "listener {}: there is no proxy_protocol_from, so the addresses in PROXY headers are ignored; list the load balancers there",
-                listen.url
-            )
-        });
-        self.admin.iter().filter_map(Admin::warning).chain(unlisted).collect()
-    }
-
     /// Loads the configuration from the command line, the environment (both in `run`) and the file.
     ///
     /// # Errors
@@ -235,6 +222,7 @@ impl Config {
     fn new(file: file::File, run: &Run) -> Result<Config, ConfigError> {
         let node = file.node.unwrap_or_default();
         let replication = file.replication.unwrap_or_default();
+        let limits = file.limits.unwrap_or_default();
         let auth = file.auth.unwrap_or_default();
         let password_file = run.password_file.clone().or(auth.password_file);
         let jwt = login::issuers(auth.jwt.unwrap_or_default())?;
@@ -267,13 +255,14 @@ impl Config {
             )?,
             sys_client_events: file.sys_client_events.unwrap_or(false),
             allow_control_characters: file.allow_control_characters.unwrap_or(false),
+            allow_revoked_publishers: file.allow_revoked_publishers.unwrap_or(false),
             probe_interval_seconds: interval(
                 "probe_interval_seconds",
                 file.probe_interval_seconds,
                 PROBE_INTERVAL_SECONDS_DEFAULT,
             )?,
             telemetry: telemetry::spans(file.telemetry.unwrap_or_default())?,
-            admin: admin(run.admin.as_deref(), file.admin)?,
+            admin: admin(run, file.admin)?,
             replication_factor: match replication.factor {
                 None => None,
                 Some(factor @ (1 | 3 | 5)) => Some(factor as u8),
@@ -295,7 +284,8 @@ impl Config {
                 None => TAKE_OVER_AFTER_SECONDS_DEFAULT,
                 Some(seconds) => within("replication.take_over_after_seconds", seconds, REPAIR_AFTER_SECONDS_MAX)?,
             },
-            limits: file.limits.unwrap_or_default().resolve()?,
+            excessive_packet_bytes_max: limits.excessive_packet_bytes_max(),
+            limits: limits.resolve()?,
             shared_subscriptions: strategy(file.shared_subscriptions.and_then(|shared| shared.strategy))?,
         })
     }
@@ -420,13 +410,23 @@ fn listeners(run: &Run, file: Option<Vec<file::Listener>>, users: bool) -> Resul
     }
 }
 
-fn admin(flag: Option<&str>, file: Option<file::Admin>) -> Result<Option<Admin>, ConfigError> {
+fn admin(run: &Run, file: Option<file::Admin>) -> Result<Option<Admin>, ConfigError> {
+    let flag = run.admin.as_deref();
     let key = if flag.is_some() { "--admin" } else { "admin.listen" };
     let Some(listen) = flag.or(file.as_ref().map(|file| file.listen.as_str())) else { return Ok(None) };
     let listen = listen::socket_address(key, listen)?;
     let probe_listen = file.as_ref().and_then(|file| file.probe_listen.as_deref());
+    let allow_anonymous =
+        run.admin_allow_anonymous || file.as_ref().is_some_and(|file| file.allow_anonymous == Some(true));
+    if allow_anonymous && file.as_ref().is_some_and(|file| file.token_file.is_some() || file.read_token_file.is_some())
+    {
+        let key = if run.admin_allow_anonymous { "--admin-allow-anonymous" } else { "admin.allow_anonymous" };
+        let remedy = "it contradicts admin.token_file and admin.read_token_file; remove it, or them";
+        return Err(ConfigError::value(key, true, remedy));
+    }
     Ok(Some(Admin {
         listen,
+        allow_anonymous,
         probe_listen: probe_listen.map(|text| listen::socket_address("admin.probe_listen", text)).transpose()?,
         open_metrics: file.as_ref().and_then(|file| file.open_metrics).unwrap_or(true),
         read_token_file: file.as_ref().and_then(|file| file.read_token_file.clone()),
@@ -447,7 +447,7 @@ fn peers(flag: Option<String>, node_name: &str, file: file::Cluster) -> Result<P
         names if names.is_empty() => names_of(&file.peers),
         names => names,
     };
-    for name in &names {
+    for name in names.iter().filter(|name| *name != ANY_PEER_NAME) {
         if ServerName::try_from(name.replace("%n", "node").as_str()).is_err() {
             let remedy = "write a DNS name or an IP address, with %n for the name of the node";
             return Err(ConfigError::value("cluster.tls.names", format!("{name:?}"), remedy));

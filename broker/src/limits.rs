@@ -581,6 +581,8 @@ pub const PEER_HANDSHAKES_PER_SECOND_MAX: u32 = 100;
 pub const PEER_HANDSHAKES_READY_MAX: usize = 16;
 /// Milliseconds that a connection between nodes and its TLS handshake may take.
 pub const PEER_HANDSHAKE_MS: u64 = 3_000;
+/// The entry of `cluster.tls.names` that puts no limit on the names in a peer's certificate.
+pub(crate) const ANY_PEER_NAME: &str = "*";
 /// Log lines about clients, for each kind of event: so many at once …
 pub const CLIENT_LINES_BURST: u32 = 100;
 /// … and then one in this time. The next line has the number of those that were left out.

@@ -184,6 +184,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let (admin, tokens) = admin.map_or_else(Default::default, |(bound, tokens)| (Some(bound), tokens));
     let tokens = Arc::new(tokens);
     let open_metrics = config.admin.as_ref().is_some_and(|admin| admin.open_metrics);
+    let allow_anonymous = config.admin.as_ref().is_some_and(|admin| admin.allow_anonymous);
     let (reload, requests) = mpsc::channel(1);
     let engine = config.storage.engine();
     let probe_interval = config.probe_interval_seconds.map(Duration::from_secs);
@@ -212,6 +213,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         listener_states,
         tokens,
         open_metrics,
+        allow_anonymous,
         reload: reload.clone(),
         limits: Box::new(move || auth.limits()),
     };
@@ -350,6 +352,7 @@ fn policy(config: &Config) -> Result<Policy> {
         strategy: config.shared_subscriptions,
         client_id: config.client_id.clone(),
         allow_control_characters: config.allow_control_characters,
+        allow_revoked_publishers: config.allow_revoked_publishers,
     })
 }
 

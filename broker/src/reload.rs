@@ -171,7 +171,13 @@ impl Reloader {
     pub fn reload(&mut self) -> Report {
         let mut report = self.report();
         match Config::load(&self.run) {
-            Ok(config) => self.take_config(config, &mut report),
+            Ok(config) => {
+                let known = self.config.warnings();
+                self.take_config(config, &mut report);
+                for warning in self.config.warnings().iter().filter(|warning| !known.contains(warning)) {
+                    tracing::warn!("{warning}");
+                }
+            }
             Err(error) => report.failed.push(error.to_string()),
         }
         for (listen, listener_state) in self.config.listeners.iter().zip(&self.listener_states) {
@@ -182,8 +188,15 @@ impl Reloader {
         }
         let (limits, strategy) = (self.config.limits.clone(), self.config.shared_subscriptions);
         let client_id = self.config.client_id.clone();
-        let allow_control_characters = self.config.allow_control_characters;
-        let mut policy = Policy { limits, strategy, client_id, allow_control_characters, ..Policy::default() };
+        let Config { allow_control_characters, allow_revoked_publishers, .. } = self.config;
+        let mut policy = Policy {
+            limits,
+            strategy,
+            client_id,
+            allow_control_characters,
+            allow_revoked_publishers,
+            ..Policy::default()
+        };
         let before = self.policy.borrow().clone();
         if let Some(path) = &self.config.password_file {
             let read = read_passwords(path).and_then(|new| match &before.passwords {
@@ -193,7 +206,8 @@ impl Reloader {
                         path.display()
                     )
                 }
-                _ => Ok(new),
+                Some(old) => new.check_complete(old).map(|()| new).with_context(|| path.display().to_string()),
+                None => Ok(new),
             });
             policy.passwords = read.as_ref().ok().cloned().or(before.passwords.clone());
             report.note("auth.password_file".to_owned(), read);
@@ -270,6 +284,7 @@ impl Reloader {
             probe_interval_seconds,
             sys_client_events,
             allow_control_characters,
+            allow_revoked_publishers,
             telemetry,
             admin,
             cluster,
@@ -280,6 +295,7 @@ impl Reloader {
             repair_after_seconds,
             take_over_after_seconds,
             limits,
+            excessive_packet_bytes_max,
             shared_subscriptions,
         } = new;
         let mut changed = |key: &str, is_same: bool| {
@@ -308,7 +324,7 @@ impl Reloader {
         let fixed_of_admin = |admin: &Option<Admin>| {
             admin.as_ref().map(|admin| {
                 let tokens = (admin.token_file.is_some(), admin.read_token_file.is_some());
-                (admin.listen, admin.probe_listen, admin.open_metrics, tokens)
+                (admin.listen, admin.probe_listen, admin.open_metrics, admin.allow_anonymous, tokens)
             })
         };
         let same_admin = fixed_of_admin(&admin) == fixed_of_admin(&old.admin);
@@ -347,6 +363,11 @@ impl Reloader {
         if limits != old.limits {
             old.limits = limits;
             report.reloaded.push("limits".to_owned());
+        }
+        old.excessive_packet_bytes_max = excessive_packet_bytes_max;
+        if allow_revoked_publishers != old.allow_revoked_publishers {
+            old.allow_revoked_publishers = allow_revoked_publishers;
+            report.reloaded.push("allow_revoked_publishers".to_owned());
         }
         if allow_control_characters != old.allow_control_characters {
             old.allow_control_characters = allow_control_characters;

@@ -10,7 +10,7 @@ use axum::response::{IntoResponse as _, Response};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::members::{Gathered, List, Question, gather, text};
+use super::members::{Gathered, List, Question, Scope, gather, gather_within, text};
 use super::refusals::NEWEST_FIRST;
 use super::{Shared, refuse};
 use crate::limits::ADMIN_PAGE_MAX;
@@ -44,17 +44,35 @@ pub(super) fn size(limit: Option<usize>) -> Option<usize> {
     Some(limit.unwrap_or(ADMIN_PAGE_MAX)).filter(|limit| (1..=ADMIN_PAGE_MAX).contains(limit))
 }
 
-type ClientId = Result<Path<String>, PathRejection>;
+pub(super) type ClientId = Result<Path<String>, PathRejection>;
+
+/// The query `?scope=node` or `?scope=cluster`.
+#[derive(Deserialize)]
+pub(super) struct Scoped {
+    #[serde(default)]
+    pub scope: Scope,
+}
+
+pub(super) type ScopeQuery = Result<Query<Scoped>, QueryRejection>;
+
+pub(super) fn unknown_scope() -> Response {
+    refuse(StatusCode::BAD_REQUEST, "write ?scope=node for this node's clients, or ?scope=cluster for all")
+}
 
 pub(super) const BY_CLIENT: List = List::by(|item| text(item, "client_id"));
 
-pub(super) async fn list(State(shared): State<Arc<Shared>>, page: Result<Query<Page>, QueryRejection>) -> Response {
+pub(super) async fn list(
+    State(shared): State<Arc<Shared>>,
+    scope: ScopeQuery,
+    page: Result<Query<Page>, QueryRejection>,
+) -> Response {
+    let Ok(Query(Scoped { scope })) = scope else { return unknown_scope() };
     let (Page { after, search, .. }, limit) = match Page::bounded(page) {
         Ok(bounded) => bounded,
         Err(refusal) => return refusal,
     };
     let wanted = ClientsWanted { after, search, client_id: None, limit };
-    match gather(&shared, Question::Clients(wanted), limit, BY_CLIENT).await {
+    match gather_within(scope, &shared, Question::Clients(wanted), limit, BY_CLIENT).await {
         Ok(clients) => clients.respond("clients"),
         Err(refusal) => refusal,
     }
@@ -91,9 +109,10 @@ pub(super) async fn describe(State(shared): State<Arc<Shared>>, client_id: Clien
 /// Refusals of one client, each at another address.
 const REFUSALS_SHOWN: usize = 20;
 
-pub(super) async fn disconnect(State(shared): State<Arc<Shared>>, client_id: ClientId) -> Response {
+pub(super) async fn disconnect(State(shared): State<Arc<Shared>>, client_id: ClientId, scope: ScopeQuery) -> Response {
     let Ok(Path(client_id)) = client_id else { return not_utf8() };
-    match gather(&shared, Question::Disconnect(client_id), 1, BY_CLIENT).await {
+    let Ok(Query(Scoped { scope })) = scope else { return unknown_scope() };
+    match gather_within(scope, &shared, Question::Disconnect(client_id), 1, BY_CLIENT).await {
         Ok(Gathered { items, .. }) if !items.is_empty() => StatusCode::NO_CONTENT.into_response(),
         Ok(Gathered { missing, .. }) if !missing.is_empty() => {
             let what = format!(
@@ -102,9 +121,19 @@ pub(super) async fn disconnect(State(shared): State<Arc<Shared>>, client_id: Cli
             );
             refuse(StatusCode::SERVICE_UNAVAILABLE, &what)
         }
-        Ok(_) => refuse(StatusCode::NOT_FOUND, "no such client is connected; GET /api/v1/clients lists them"),
+        Ok(_) => not_connected(scope, &[]),
         Err(refusal) => refusal,
     }
+}
+
+/// The answer about a client that none of the nodes of `scope` has, as far as they are not `missing`.
+pub(super) fn not_connected(scope: Scope, missing: &[String]) -> Response {
+    let place = match (scope, missing) {
+        (Scope::Node, _) => " to this node".to_owned(),
+        (Scope::Cluster, []) => String::new(),
+        (Scope::Cluster, _) => format!(", unless to {}, which did not answer", missing.join(", ")),
+    };
+    refuse(StatusCode::NOT_FOUND, &format!("no such client is connected{place}; GET /api/v1/clients lists them"))
 }
 
 pub(super) fn not_utf8() -> Response {

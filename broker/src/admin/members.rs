@@ -112,6 +112,16 @@ pub(super) fn text(item: &Value, key: &str) -> String {
     item[key].as_str().unwrap_or_default().to_owned()
 }
 
+/// The nodes that a request is about.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Scope {
+    #[default]
+    Cluster,
+    /// Only the node that is asked.
+    Node,
+}
+
 /// Asks all nodes; gives the first `limit` items.
 pub(super) async fn gather(
     shared: &Arc<Shared>,
@@ -119,8 +129,20 @@ pub(super) async fn gather(
     limit: usize,
     list: List,
 ) -> Result<Gathered, Response> {
+    gather_within(Scope::Cluster, shared, question, limit, list).await
+}
+
+/// Like [`gather`], for the nodes of `scope`.
+pub(super) async fn gather_within(
+    scope: Scope,
+    shared: &Arc<Shared>,
+    question: Question,
+    limit: usize,
+    list: List,
+) -> Result<Gathered, Response> {
     let encoded = serde_json::to_vec(&question).unwrap_or_default();
-    let (own, others) = tokio::join!(answer(shared, question), ask_others(shared, encoded));
+    let others = async { if scope == Scope::Cluster { ask_others(shared, encoded).await } else { Vec::new() } };
+    let (own, others) = tokio::join!(answer(shared, question), others);
     let own_name = shared.node.cluster.status.borrow().name.clone();
     let (mut parts, mut missing) = (vec![(own_name, own?)], Vec::new());
     for (name, part) in others {

@@ -123,9 +123,10 @@ paths:
       responses: { '204': { description: it would do }, default: { $ref: '#/components/responses/Error' } }
   /clients:
     get:
-      summary: the connected clients, or those whose client id or user contains a text, or that come from an address
+      summary: the connected clients, or those whose client id or user contains a text, or that come from an address; with `scope=node`, only those of this node
       parameters:
         - { name: search, in: query, schema: { type: string } }
+        - { $ref: '#/components/parameters/Scope' }
         - { $ref: '#/components/parameters/After' }
         - { $ref: '#/components/parameters/Limit' }
       responses:
@@ -153,7 +154,18 @@ paths:
         default: { $ref: '#/components/responses/Error' }
     delete:
       summary: disconnects a client (0x98); its session continues
+      parameters: [{ $ref: '#/components/parameters/Scope' }]
       responses: { '204': { description: it is disconnected }, default: { $ref: '#/components/responses/Error' } }
+  /clients/{client_id}/subscriptions:
+    parameters: [{ name: client_id, in: path, required: true, schema: { type: string } }]
+    get:
+      summary: all subscriptions of a connected client, without pages; 404 if it is not connected
+      parameters: [{ $ref: '#/components/parameters/Scope' }]
+      responses:
+        '200':
+          description: its subscriptions
+          content: { application/json: { schema: { type: object, properties: { subscriptions: { type: array, items: { type: object, properties: { filter: { type: string }, qos: { type: integer } } } } } } } }
+        default: { $ref: '#/components/responses/Error' }
   /users:
     get:
       summary: the users with connections, and how many `connections` each has to all nodes together; anonymous clients are not counted
@@ -262,6 +274,7 @@ components:
     token: { type: http, scheme: bearer, description: The token of `admin.token_file`; that of `admin.read_token_file` reads only. }
   parameters:
     After: { name: after, in: query, description: The `next` of the page before., schema: { type: string } }
+    Scope: { name: scope, in: query, description: 'With `node`, only the clients of this node count.', schema: { enum: [cluster, node], default: cluster } }
     Limit: { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 1000 } }
   responses:
     Error:

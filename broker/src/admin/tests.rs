@@ -228,6 +228,7 @@ fn state(cluster: ClusterHandle, workers: Vec<WorkerHandle>, token: Option<&str>
         listener_states: vec![ListenerState::plain(true)],
         tokens,
         open_metrics: true,
+        allow_anonymous: false,
         reload,
         probe: Arc::default(),
         limits: Box::new(ClientLimits::default),
@@ -885,6 +886,33 @@ async fn silent_connections_keep_nobody_waiting_and_are_let_go() {
         // Closed or reset: either is correct.
         let _ = tokio::time::timeout(Duration::from_secs(5), stream.read_to_end(&mut rest)).await.unwrap();
         assert!(rest.is_empty());
+    }
+}
+
+#[tokio::test]
+async fn the_subscriptions_of_a_connected_client_are_as_the_document_says() {
+    let (code, body) = ask(start(named(), None).await, "GET /api/v1/clients/client-0/subscriptions", "").await;
+    assert_eq!((code, body.as_str()), (200, r#"{"subscriptions":[{"filter":"a/#","qos":1}]}"#));
+}
+
+#[tokio::test]
+async fn another_machine_needs_no_token_only_if_anonymous_requests_are_allowed() {
+    use hyper::service::Service as _;
+
+    for (allow_anonymous, status) in [(false, StatusCode::FORBIDDEN), (true, StatusCode::OK)] {
+        let (_channels, cluster) = api::channels();
+        let pulse = Pulse::new(cluster.heartbeat.clone());
+        let node = AdminState { allow_anonymous, ..state(cluster, Vec::new(), None) };
+        let shared = Arc::new(Shared { node, pulse, denied: Mutex::default() });
+        let service = hyper_util::service::TowerToHyperService::new(router(shared));
+        for path in ["/api/v1/limits", "/"] {
+            let from = RequestAddress(Ipv4Addr::new(192, 0, 2, 1).into());
+            let request = Request::get(path).extension(from).body(axum::body::Body::empty()).unwrap();
+            let response = service.call(request).await.unwrap();
+            assert_eq!(response.status(), status, "{path}");
+            let body = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap();
+            assert!(allow_anonymous || String::from_utf8_lossy(&body).contains("admin.allow_anonymous"), "{body:?}");
+        }
     }
 }
 

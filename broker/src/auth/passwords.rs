@@ -20,7 +20,7 @@ use super::tokens::Issuer;
 const SALT_BYTES: usize = 16;
 /// The PHC string format allows no shorter hash.
 const ARGON2_HASH_BYTES_MIN: usize = 10;
-/// A shorter argon2id hash at the end of a file without a final line break was truncated.
+/// A shorter argon2id hash at the end of a file without a final line break may have been truncated.
 const CUT_BYTES: usize = 32;
 /// A hash with the parameters of [`hash_password`] that belongs to no known password.
 const DECOY: &str = "$argon2id$v=19$m=19456,t=2,p=1$bm9zdWNodXNlcm5vc3U$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
@@ -50,6 +50,8 @@ pub struct Passwords {
     /// Imitates the SCRAM exchanges of unknown users.
     scram_decoys: ScramDecoys,
     warnings: Vec<Warning>,
+    /// Number and user of the last line, if it may have been truncated.
+    doubtful_end: Option<(usize, Box<str>)>,
 }
 
 #[derive(Debug, Default)]
@@ -136,6 +138,7 @@ impl Passwords {
             decoys: Vec::new(),
             scram_decoys: ScramDecoys::default(),
             warnings: Vec::new(),
+            doubtful_end: None,
         };
         for (line, entry) in entries(text) {
             let refuse = |what| PasswordError { line, what };
@@ -160,11 +163,13 @@ impl Passwords {
         }
         // A truncated hash may look like a valid shorter one.
         if !text.ends_with(['\n', '\r'])
-            && let Some((_, proof)) = lines(text).last().and_then(split_entry)
+            && let Some((user, proof)) = lines(text).last().and_then(split_entry)
             && Argon2Hash::parse(proof).is_some_and(|parsed| parsed.hash.len() < CUT_BYTES)
         {
-            let what = "the last line does not end, and its hash is short: it looks half written";
-            return Err(PasswordError { line: lines(text).count(), what });
+            let line = lines(text).count();
+            let what = "the last line does not end, and its hash is short; if the file is complete, add a line break";
+            passwords.warnings.push(Warning { line, what: what.to_owned() });
+            passwords.doubtful_end = Some((line, user.into()));
         }
         for proofs in passwords.users.values_mut() {
             if let (None, Some(scram)) = (&proofs.password, &proofs.scram) {
@@ -181,6 +186,25 @@ impl Passwords {
             passwords.scram_decoys = ScramDecoys::like(first);
         }
         Ok(passwords)
+    }
+
+    /// Checks that this file, which is to replace `previous`, was not read while it was being written.
+    ///
+    /// # Errors
+    /// If it ends, without a line break, in a short hash of a user who had a longer one.
+    pub(crate) fn check_complete(&self, previous: &Passwords) -> Result<(), PasswordError> {
+        match &self.doubtful_end {
+            Some((line, user)) if self.argon2_bytes_of(user) < previous.argon2_bytes_of(user) => {
+                let what = "the last line does not end, and its hash is shorter than before: it looks half written";
+                Err(PasswordError { line: *line, what })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn argon2_bytes_of(&self, user: &str) -> Option<usize> {
+        let Verifier::Argon2(phc) = &**self.password_of(user)? else { return None };
+        Argon2Hash::parse(phc).map(|parsed| parsed.hash.len())
     }
 
     /// Lines of the file that probably do not do what their author expects.
@@ -413,12 +437,13 @@ mod tests {
     }
 
     #[test]
-    fn a_hash_that_was_cut_is_refused() {
+    fn a_hash_that_was_cut_does_not_replace_the_whole_one() {
         let lines = hash_password("ann", b"secret", false).unwrap();
         let whole = lines.trim_end();
-        assert!(Passwords::parse(whole).is_ok(), "an end without a line break is no fault");
+        let previous = Passwords::parse(whole).expect("an end without a line break is no fault");
         for cut in 1..whole.len() - "ann:".len() {
-            assert!(Passwords::parse(&whole[..whole.len() - cut]).is_err(), "{cut} characters are missing");
+            let read = Passwords::parse(&whole[..whole.len() - cut]).and_then(|new| new.check_complete(&previous));
+            assert!(read.is_err(), "{cut} characters are missing");
         }
     }
 

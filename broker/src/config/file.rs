@@ -11,7 +11,7 @@ use serde::Deserialize;
 
 use super::error::ConfigError;
 use crate::auth::AclMode;
-use crate::limits::ClientLimits;
+use crate::limits::{ClientLimits, LARGEST_PACKET_BYTES};
 use crate::log_format::LogFormat;
 use crate::shard::{Overflow, QueueClass, ShardLimits};
 
@@ -56,6 +56,10 @@ pub struct File {
     /// Default: `false`.
     /// Reload: yes.
     pub allow_control_characters: Option<bool>,
+    /// Deliver retained messages and wills even if their publisher has been removed or has lost the right to publish to their topic.
+    /// Default: `false`.
+    /// Reload: yes.
+    pub allow_revoked_publishers: Option<bool>,
     /// How often this node publishes a message through every shard, and looks whether the one before is still there. It counts in
     /// `mqtt_broker_probe_seconds` and `mqtt_broker_probe_lost_total`. 0 turns the probe off.
     /// Default: `60`.
@@ -72,7 +76,7 @@ pub struct File {
     /// Queues of persistent sessions, of the cluster that this node bootstraps. `PUT /api/v1/queues` of the admin API changes them
     /// later.
     pub queues: Option<Queues>,
-    /// Limits of each client and connection.
+    /// Limits of each client and connection. A `packet_bytes_max` above its range, up to 268435455, is lowered with a warning.
     pub limits: Option<Limits>,
     /// Shared subscriptions (`$share/NAME/FILTER`).
     pub shared_subscriptions: Option<SharedSubscriptions>,
@@ -140,7 +144,7 @@ pub struct Listener {
     /// Default: `false`.
     pub proxy_protocol: Option<bool>,
     /// Load balancers whose PROXY protocol headers are believed: addresses, or networks such as `10.0.0.0/8`. A client with
-    /// another address keeps it, whatever its header says.
+    /// another address keeps it, whatever its header says. `::/0` includes all addresses, also those of IPv4.
     /// Default: none, with a warning at the start.
     pub proxy_protocol_from: Option<Vec<String>>,
     /// Origins (`https://HOST[:PORT]`) whose web pages may connect to `ws` and `wss`. A client that sends no origin is not a browser
@@ -384,6 +388,9 @@ pub struct Admin {
     /// Whether `/metrics` answers without a token.
     /// Default: `true`.
     pub open_metrics: Option<bool>,
+    /// Serve `/api` and the console without a token to every machine, under any host name. Excludes the token files.
+    /// Default: `false`.
+    pub allow_anonymous: Option<bool>,
 }
 
 /// The section `queues`.
@@ -451,7 +458,7 @@ pub struct PeerTls {
     /// Default: required.
     pub key_file: PathBuf,
     /// DNS names or IP addresses. The certificate of another node must be valid for one of them; `%n` stands for the name of that
-    /// node.
+    /// node. `"*"` accepts every certificate of the authority.
     /// Default: `%n.HOST` for a peer `dns://HOST:PORT` and `HOST` for a peer `HOST:PORT`; `%n` without peers.
     #[serde(default)]
     pub names: Vec<String>,
@@ -519,9 +526,20 @@ macro_rules! limits {
     };
 }
 
+/// The largest Remaining Length of MQTT, which users write to mean "no limit".
+const MQTT_PACKET_BYTES_MAX: u64 = 268_435_455;
+
 impl Limits {
+    /// `packet_bytes_max`, if MQTT allows it but the broker cannot replicate such packets.
+    pub(super) fn excessive_packet_bytes_max(&self) -> Option<u64> {
+        self.packet_bytes_max.filter(|bytes| (LARGEST_PACKET_BYTES as u64 + 1..=MQTT_PACKET_BYTES_MAX).contains(bytes))
+    }
+
     /// The limits that are set, and the defaults of the others. Some defaults follow another limit if that is set.
     pub(super) fn resolve(mut self) -> Result<ClientLimits, ConfigError> {
+        if self.excessive_packet_bytes_max().is_some() {
+            self.packet_bytes_max = Some(LARGEST_PACKET_BYTES as u64);
+        }
         self.stall_ms = self.stall_ms.or(self.congestion_ms);
         self.persistent_topic_aliases_max = self.persistent_topic_aliases_max.or(self.topic_aliases_max);
         self.over(ClientLimits::default())

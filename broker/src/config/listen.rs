@@ -1,6 +1,6 @@
 //! The addresses on which the broker listens.
 
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs as _};
 use std::path::PathBuf;
 
 use super::error::ConfigError;
@@ -317,6 +317,11 @@ impl Network {
     fn of(bits: u128, length: u32) -> Network {
         let mask = u128::MAX.checked_shl(128 - length).unwrap_or(0);
         Network { bits: bits & mask, length }
+    }
+
+    /// Whether the range has all addresses of IPv4, or all of both families.
+    pub(super) fn is_unrestricted(&self) -> bool {
+        self.length <= 128 - 32 && self.contains(Ipv4Addr::UNSPECIFIED.into())
     }
 
     /// Whether the range contains an address.

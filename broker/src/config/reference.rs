@@ -163,6 +163,8 @@ fn every_range_is_the_parsers() {
         for within in [min, max] {
             load(&file_with(&key.path, Some(&within.to_string()))).unwrap();
         }
+        // Up to this value, a larger one is lowered.
+        let max = if key.path == "limits.packet_bytes_max" { 268_435_455 } else { max };
         for outside in [min.checked_sub(1), max.checked_add(1)].into_iter().flatten() {
             let refused = load(&file_with(&key.path, Some(&outside.to_string())));
             let error = refused.expect_err(&format!("{}: {outside} is outside of its range", key.path));

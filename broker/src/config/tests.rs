@@ -240,10 +240,10 @@ fn every_limit_can_be_set_and_each_default_is_allowed() {
     );
     assert_eq!(load(&text).unwrap().limits, ClientLimits::default());
     assert_eq!(load("limits: {linger_ms: 123}").unwrap().limits.linger_ms, 123);
-    for packet in ["packet_bytes_max", "connect_bytes_max"] {
+    for (packet, accepted) in [("packet_bytes_max", 268_435_455), ("connect_bytes_max", LARGEST_PACKET_BYTES)] {
         // What is larger could not be carried.
         load(&format!("limits: {{{packet}: {LARGEST_PACKET_BYTES}}}")).unwrap();
-        refused(&format!("limits: {{{packet}: {}}}", LARGEST_PACKET_BYTES + 1), &["choose from 128 to 16777216"]);
+        refused(&format!("limits: {{{packet}: {}}}", accepted + 1), &["choose from 128 to 16777216"]);
     }
 }
 

@@ -1,16 +1,19 @@
 //! The steps between accept and the first byte of MQTT: PROXY header, TLS, WebSocket upgrade.
 
 use std::io;
+use std::net::IpAddr;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
-use tokio::time::timeout_at;
+use tokio::time::{Instant, timeout_at};
 use tokio_rustls::{LazyConfigAcceptor, StartHandshake, rustls::server::Acceptor};
 
 use super::turns::TurnTaking;
 use super::{PendingConnection, proxy, tls, upgrade};
 use crate::limits::TLS_HELLO_BYTES_MAX;
+use crate::log_rate::LogRate;
 use crate::transport::{Stream, WebSocket};
 
 /// Why a connection ended before MQTT started.
@@ -65,9 +68,13 @@ impl PendingConnection {
         let listener_state = &self.origin.listener_state;
         if listener_state.proxy_protocol
             && let Some(source) = proxy::read(&mut socket).await?
-            && listener_state.believes(self.origin.peer.map(|peer| peer.ip()))
         {
-            self.origin.peer = Some(source.into());
+            let sender = self.origin.peer.map(|peer| peer.ip());
+            if listener_state.believes(sender) {
+                self.origin.peer = Some(source.into());
+            } else {
+                log_ignored_header(&listener_state.url, sender);
+            }
         }
         let mut stream = Stream::Tcp(socket);
         if listener_state.tls.is_some()
@@ -86,6 +93,20 @@ impl PendingConnection {
         }
         self.stream = stream;
         Ok(self)
+    }
+}
+
+fn log_ignored_header(listener: &str, sender: Option<IpAddr>) {
+    // An unlisted load balancer causes this with every connection.
+    static RATE: Mutex<LogRate> = Mutex::new(LogRate::new(3, Duration::from_secs(60)));
+    let admitted = RATE.lock().unwrap_or_else(PoisonError::into_inner).admit(Instant::now());
+    if let Some(left_out) = admitted {
+        tracing::warn!(
+            listener,
+            sender = sender.map(tracing::field::display),
+            left_out,
+            "ignored the address in a PROXY header; if the sender is a load balancer, add it to proxy_protocol_from"
+        );
     }
 }
 

@@ -17,9 +17,10 @@ pub fn check_peer_certificate(config: &Config) -> Result<Option<String>> {
     let (file, node, host) = (peers.cert_file.display(), &config.node_name, peers.advertised_host());
     let mut faults = certificate.faults(&peers.ca_file, UnixTime::now())?;
     let accepted = peers.accepted_names(node);
-    if !accepted.iter().any(|name| certificate.is_valid_for(name)) {
+    if !peers.accepts_any_name() && !accepted.iter().any(|name| certificate.is_valid_for(name)) {
         faults.push(format!(
-            "it has {}, but peers demand {} of the node {node} at {host}: add that name, or set cluster.tls.names on all nodes",
+            "it has {}, but peers demand {} of the node {node} at {host}: add that name, or set cluster.tls.names on all nodes \
+             (\"*\" accepts any name)",
             certificate.names(),
             accepted.join(" or ")
         ));
@@ -80,6 +81,7 @@ mod tests {
             ("peers: ['127.0.0.3:1'], tls: {", &["127.0.0.2"], "accepted", ""),
             (by_name, &["a"], "accepted", ""),
             ("tls: {names: [shared],", &["shared"], "accepted", ""),
+            ("tls: {names: ['*'],", &[], "accepted", ""),
             (of_operator, &["a.mqtt-peers.ns.svc.cluster.local"], "accepted", ""),
             (of_operator, &["127.0.0.2"], "error", "demand a.mqtt-peers.ns.svc.cluster.local of"),
             (HOSTS, &["a"], "error", "DNS:a, but peers demand 127.0.0.2 or 127.0.0.3"),

@@ -494,12 +494,14 @@ impl Core {
             let client = connection.client(&session.params.client_id);
             // The node that publishes the will may not have loaded the new rules yet.
             let may_publish_will = will_topic.is_none_or(|topic| policy.may_publish(client, &topic));
-            if gone {
-                closed.push((slot as u32, LOST_USER, Ending::WithoutWill));
-            } else if denied {
-                let ending = if may_publish_will { Ending::WithWill } else { Ending::WithoutWill };
-                closed.push((slot as u32, LOST_SUBSCRIPTION, ending));
-            }
+            let (words, ending) = match (gone, denied) {
+                (false, false) => continue,
+                (true, _) if policy.allow_revoked_publishers => (LOST_USER, Ending::WithWill),
+                (true, _) => (LOST_USER_AND_WILL, Ending::WithoutWill),
+                _ if may_publish_will || policy.allow_revoked_publishers => (LOST_SUBSCRIPTION, Ending::WithWill),
+                _ => (LOST_SUBSCRIPTION_AND_WILL, Ending::WithoutWill),
+            };
+            closed.push((slot as u32, words, ending));
         }
         for (slot, words, ending) in closed {
             let why = ReasonCode::NOT_AUTHORIZED.with_reason(words);
@@ -549,5 +551,8 @@ enum Proven {
 const TOKEN_LOOK_MS: u64 = 60_000;
 pub(super) const LOST_USER: &str = "the user is not known any more";
 const LOST_SUBSCRIPTION: &str = "the client may not have one of its subscriptions any more";
+const LOST_USER_AND_WILL: &str =
+    "the user is not known any more; a will is withheld unless allow_revoked_publishers is set";
+const LOST_SUBSCRIPTION_AND_WILL: &str = "the client may not have one of its subscriptions any more; its will is withheld unless allow_revoked_publishers is set";
 const OTHER_USER: &str = "a client cannot change its user name when it authenticates again";
 const NOT_OF_THE_EXCHANGE: &str = "AUTH that does not belong to the current exchange";

@@ -292,9 +292,11 @@ impl Core {
     /// Finds the receivers of a message that the broker itself publishes, such as a will.
     fn originate(&mut self, token: u64, message: Message, author: &Principal) {
         let now_ms = self.now_ms();
-        let client = Client { user: author.user.as_deref(), client_id: &message.publisher, granted: None };
-        let permitted = self.policy.knows(author) && self.policy.may_keep(client, &message.topic);
-        self.connections.counters.dropped_not_authorized += u64::from(!permitted);
+        let permitted = self.policy.may_publish_will(author, &message.publisher, &message.topic);
+        if !permitted {
+            self.connections.counters.dropped_not_authorized += 1;
+            self.log_withheld("will", author.user.as_deref(), &message);
+        }
         let permitted = permitted && self.sendable(message.clone()).is_some();
         let mut resolved = Some(Default::default());
         if let Some(source) = Outgoing::of(&message, now_ms) {

@@ -170,7 +170,9 @@ impl Core {
                     self.refuse(slot, opening.version, (&*opening).into(), why, opening.packet_bytes_max);
                 }
                 Outcome::Refused(Refusal::NotOwner) => {
-                    let why = ReasonCode::NOT_AUTHORIZED.with_reason("the client id has a session of another user");
+                    let words =
+                        "the client id has a session of another user; choose another id, or set auth.client_id: any";
+                    let why = ReasonCode::NOT_AUTHORIZED.with_reason(words);
                     self.connections.counters.refused_client_id += 1;
                     self.refuse(slot, opening.version, (&*opening).into(), why, opening.packet_bytes_max);
                 }

@@ -9,6 +9,7 @@ use crate::client_log::{ClientEvent, Happened};
 use crate::connection::{Connection, Proof, State};
 use crate::limits::CLIENT_DENIED_INTERVAL_MS;
 use crate::listener::ListenerState;
+use crate::message::Message;
 use crate::protocol::{Connect, Explained, Packet, ReasonCode, Version, decode};
 use crate::session::{Opening, Session, request};
 use crate::transport::ClientAddress;
@@ -68,6 +69,25 @@ impl Core {
         let State::Open(session) = &connection.state else { return };
         let who = Who::from(&**session);
         self.client_log.record(&event(connection, happened, who, why.reason, format_args!("{why}"), topic));
+    }
+
+    /// Logs that a stored message of some `kind` is not delivered because its publisher has lost the right to its topic.
+    #[cold]
+    pub(super) fn log_withheld(&self, kind: &str, user: Option<&str>, message: &Message) {
+        self.client_log.record(&ClientEvent {
+            happened: Happened::PublishDenied,
+            client_id: &message.publisher,
+            user: user.unwrap_or_default(),
+            address: None,
+            listener: "",
+            version: None,
+            reason: ReasonCode::NOT_AUTHORIZED,
+            why: format_args!(
+                "its {kind} is withheld because it may no longer publish to the topic; restore that right, or set \
+                 allow_revoked_publishers"
+            ),
+            topic: &message.topic,
+        });
     }
 
     /// Logs the end of a session's connection.

@@ -113,8 +113,11 @@ impl Core {
             self.connections.get(key).is_some_and(|connection| matches!(connection.state, State::Connecting));
         let why = match error.reason {
             ReasonCode::PACKET_TOO_LARGE if connecting => {
-                let words = "CONNECT has more than {} bytes, limits.connect_bytes_max here";
-                let most = self.connections.limits.connect_bytes_max.min(self.connections.limits.packet_bytes_max);
+                let limits = &self.connections.limits;
+                let (words, most) = match limits.connect_bytes_max <= limits.packet_bytes_max {
+                    true => ("CONNECT has more than {} bytes, limits.connect_bytes_max here", limits.connect_bytes_max),
+                    false => ("CONNECT has more than {} bytes, limits.packet_bytes_max here", limits.packet_bytes_max),
+                };
                 error.reason.with_reason(ReasonString::with(words, most))
             }
             ReasonCode::PACKET_TOO_LARGE => {

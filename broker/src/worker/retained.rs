@@ -122,13 +122,14 @@ impl Core {
             return;
         };
         let persistent = session.params.persistent;
-        let mut queued = Vec::new();
+        let (mut queued, mut withheld) = (Vec::new(), None);
         for message in messages {
             if retained_reads.is_superseded(&message.topic) {
                 continue;
             }
             if !is_permitted(&self.policy, &message) {
                 self.connections.counters.dropped_not_authorized += 1;
+                withheld = Some(message);
                 continue;
             }
             // Here already, so that it takes no room in a queue.
@@ -148,6 +149,10 @@ impl Core {
                 );
                 self.deliver_retained(slot, message, &reading.options);
             }
+        }
+        // One for each page: every new subscription finds them all again.
+        if let Some(message) = withheld {
+            self.log_withheld("retained message", message.author.as_deref(), &message);
         }
         // The shard tracks the position for a persistent session, and must learn that it has ended.
         let storing = persistent && reading.options.qos > QoS::AtMostOnce;

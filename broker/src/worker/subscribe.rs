@@ -374,9 +374,8 @@ impl Core {
                 true if kept_for_others > 0 && !many => {
                     "the node has as many bytes of filters as limits.memory_bytes allows"
                 }
-                true => {
-                    "the session has as many subscriptions, or bytes of filters, as it may (limits.subscriptions_max)"
-                }
+                true if many => "the session has as many subscriptions as it may (limits.subscriptions_max)",
+                true => "the session has as many bytes of filters as it may (limits.subscription_bytes_max)",
                 false => "too many of its subscriptions match the same messages (limits.overlapping_max)",
             };
             self.log_denied(key, Happened::LimitReached, ReasonCode::QUOTA_EXCEEDED.with_reason(words), filter);

@@ -454,7 +454,7 @@ impl Links {
                     name = theirs.name,
                     address = theirs.address,
                     left_out,
-                    "refused a peer: its certificate is not valid for {names}; give it one that is, or change cluster.tls.names"
+                    "refused a peer: its certificate is not valid for {names}; give it one that is, or change cluster.tls.names (\"*\" accepts any name)"
                 );
             }
             return Err(LinkError::Dropped("its certificate is not valid for its name"));

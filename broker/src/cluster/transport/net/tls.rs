@@ -26,6 +26,7 @@ use tokio_rustls::TlsStream;
 use self::handshakes::{Handshakes, Incoming};
 use self::socket::Socket;
 use crate::cluster::transport::net::{Accept, BoxStream, Listener, Net, Stream};
+use crate::limits::ANY_PEER_NAME;
 use crate::pem;
 use crate::replication::LocalFuture;
 
@@ -237,6 +238,9 @@ impl Stream for TlsPeer {
 fn prove(certificate: Option<&ParsedCertificate<'_>>, names: &[String], node: &str) -> Result<(), String> {
     let names: Vec<String> = names.iter().map(|name| name.replace("%n", node)).collect();
     let is_for = |name: &String| {
+        if name == ANY_PEER_NAME {
+            return true;
+        }
         let name = ServerName::try_from(name.as_str());
         name.is_ok_and(|name| certificate.is_some_and(|certificate| verify_server_name(certificate, &name).is_ok()))
     };

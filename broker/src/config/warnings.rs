@@ -1,0 +1,104 @@
+//! Warnings about settings that are valid, but lower the protection of the broker or may surprise.
+
+use super::{Admin, Config, Listen, Network, Peers};
+use crate::auth::ClientIdRule;
+use crate::limits::{ClientLimits, LARGEST_PACKET_BYTES};
+
+impl Config {
+    /// Warnings about settings that are valid but may surprise.
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings: Vec<String> = self.admin.iter().filter_map(of_admin).collect();
+        warnings.extend(self.listeners.iter().filter_map(of_listener));
+        warnings.extend(self.cluster.iter().filter_map(of_peers));
+        warnings.extend(of_raised_limits(&self.limits));
+        if let Some(requested) = self.excessive_packet_bytes_max {
+            warnings.push(format!(
+                "limits.packet_bytes_max: {requested}: lowered to {LARGEST_PACKET_BYTES}, the largest packet that the broker can \
+                 replicate; larger packets are refused (0x95)"
+            ));
+        }
+        let has_users = self.password_file.is_some() || !self.jwt.is_empty() || self.login_server.is_some();
+        if self.client_id == ClientIdRule::Any && (has_users || self.listeners.iter().any(Listen::has_certified_users))
+        {
+            warnings.push(
+                "auth.client_id: any: every user can take over the session of another user, with its queued messages; choose user"
+                    .to_owned(),
+            );
+        }
+        if self.allow_revoked_publishers {
+            warnings.push(
+                "allow_revoked_publishers: true: retained messages and wills are delivered even after their publisher has lost the \
+                 right to publish them"
+                    .to_owned(),
+            );
+        }
+        warnings
+    }
+}
+
+fn of_admin(admin: &Admin) -> Option<String> {
+    let listen = admin.listen;
+    if admin.allow_anonymous {
+        return Some(format!(
+            "admin.allow_anonymous: true: whoever reaches {listen} can read retained messages, delete sessions and remove nodes; \
+             set admin.token_file instead"
+        ));
+    }
+    (admin.token_file.is_none() && !listen.ip().is_loopback()).then(|| {
+        format!(
+            "admin.listen: {listen}: there is no admin.token_file, so /api answers to this machine alone (unless \
+             admin.allow_anonymous is set); others get /healthz, /readyz{}",
+            if admin.open_metrics { " and /metrics" } else { "" }
+        )
+    })
+}
+
+fn of_listener(listen: &Listen) -> Option<String> {
+    let warning = match &listen.proxy_protocol_from {
+        None if listen.proxy_protocol => {
+            "there is no proxy_protocol_from, so the addresses in PROXY headers are ignored; list the load balancers there"
+        }
+        Some(networks) if networks.iter().any(Network::is_unrestricted) => {
+            "proxy_protocol_from includes all addresses, so a client that reaches this port directly can forge its address; list \
+             only the load balancers"
+        }
+        _ => return None,
+    };
+    Some(format!("listener {}: {warning}", listen.url))
+}
+
+fn of_peers(peers: &Peers) -> Option<String> {
+    peers.accepts_any_name().then(|| {
+        "cluster.tls.names: \"*\": every certificate of cluster.tls.ca_file can join the cluster as any node; list the names of \
+         the nodes instead"
+            .to_owned()
+    })
+}
+
+/// Limits whose defaults keep one client from slowing down the others.
+fn of_raised_limits(limits: &ClientLimits) -> impl Iterator<Item = String> {
+    let default = ClientLimits::default();
+    let protective = [
+        (
+            "connect_bytes_max",
+            limits.connect_bytes_max as usize,
+            default.connect_bytes_max as usize,
+            "clients can occupy more memory before they are authenticated",
+        ),
+        (
+            "overlapping_max",
+            limits.overlapping_max,
+            default.overlapping_max,
+            "one client can have each message copied so many times",
+        ),
+        (
+            "subscription_bytes_max",
+            limits.subscription_bytes_max,
+            default.subscription_bytes_max,
+            "one client can occupy more memory on every node",
+        ),
+    ];
+    let raised = protective.into_iter().filter(|(_, value, default, _)| value > default);
+    raised
+        .map(|(key, value, default, risk)| format!("limits.{key}: {value}: above the default of {default}, so {risk}"))
+}
