@@ -50,6 +50,15 @@ impl Broker {
         broker
     }
 
+    /// The same with further arguments.
+    pub fn start_with(folder: tempfile::TempDir, config: &str, arguments: &[&str]) -> Broker {
+        let mut command = Command::new(program());
+        command.args(arguments);
+        let broker = Broker::spawn_by(command, folder, config);
+        broker.until("it is ready", || broker.ask("GET /readyz").contains(" 200 "));
+        broker
+    }
+
     /// The same with a hard limit of file descriptors, and a lower soft one that the broker has to raise.
     pub fn start_limited(folder: tempfile::TempDir, config: &str, descriptors: u32) -> Broker {
         let mut command = Command::new("prlimit");
