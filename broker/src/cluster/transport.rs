@@ -3,6 +3,7 @@
 //! Deliberately absent: what a frame's content means.
 
 pub mod frames;
+mod incompatible;
 pub mod link;
 pub mod links;
 pub mod net;

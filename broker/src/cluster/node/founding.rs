@@ -43,6 +43,10 @@ impl ClusterNode {
             }
             self.claim.set(Claim::None);
         }
+        // Such a peer may have the data of a cluster.
+        if let Some(sentence) = self.links.incompatible() {
+            return FoundingStep::Wait(sentence);
+        }
         let right = match &self.config.founding {
             _ if self.bootstrap_permitted.get() || self.begins_anew.get() => FoundingRight::Granted,
             Founding::Never => FoundingRight::None,

@@ -244,6 +244,9 @@ impl ClusterNode {
                  not used any more; save a copy if you need it, then empty its data directory, and it joins as a new node"
             );
         }
+        if let Some(sentence) = self.links.incompatible() {
+            return sentence;
+        }
         if let Some(name) = self.links.twin() {
             return format!("another process ({name}) runs with the identity of this node: end one of them");
         }

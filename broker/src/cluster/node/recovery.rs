@@ -401,6 +401,9 @@ impl ClusterNode {
                     .into(),
             );
         }
+        if let Some(sentence) = self.links.incompatible() {
+            return Err(sentence);
+        }
         if let Some(cluster) = self.links.heard_of() {
             return Err(format!("a peer belongs to cluster {cluster:016x}, which this node joins by itself"));
         }

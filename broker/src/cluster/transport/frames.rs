@@ -48,6 +48,25 @@ impl Hello {
     }
 }
 
+/// The hello of release 73a1992. It has other fields than [`Hello`], and no other release has its protocol number.
+#[derive(Debug, Deserialize)]
+pub(super) struct FirstHello {
+    protocol: u16,
+    _cluster: Option<u64>,
+    _origin: NodeIncarnation,
+    pub name: String,
+    pub address: String,
+}
+
+impl FirstHello {
+    const PROTOCOL: u16 = 4;
+
+    /// `None` for the hello of any other release.
+    pub(super) fn decode(bytes: &[u8]) -> Option<FirstHello> {
+        postcard::from_bytes(bytes).ok().filter(|hello: &FirstHello| hello.protocol == Self::PROTOCOL)
+    }
+}
+
 /// Any frame after the hello.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Frame {

@@ -18,7 +18,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::cluster::transport::frames::{Frame, Hello};
+use crate::cluster::transport::frames::{FirstHello, Frame, Hello};
 use crate::cluster::transport::net::BoxStream;
 use crate::limits::{FRAME_BYTES_MAX, LINK_QUEUE_BYTES_MAX, LINK_WINDOW_BYTES};
 
@@ -85,6 +85,14 @@ pub enum LinkError {
     /// A frame is larger than [`FRAME_BYTES_MAX`].
     #[error("a frame has {0} bytes; the limit is {FRAME_BYTES_MAX}")]
     TooLarge(usize),
+    /// The peer runs a release that shares no protocol with any later one.
+    #[error("it runs release 73a1992")]
+    FirstRelease {
+        /// The name of the peer.
+        name: String,
+        /// Its address.
+        address: String,
+    },
     /// This end closed it.
     #[error("{0}")]
     Dropped(&'static str),
@@ -340,6 +348,9 @@ pub async fn greet(stream: &mut BoxStream, mine: &Hello) -> Result<Hello, LinkEr
         }
         let mut body = vec![0; length];
         stream.read_exact(&mut body).await?;
+        if let Some(FirstHello { name, address, .. }) = FirstHello::decode(&body) {
+            return Err(LinkError::FirstRelease { name, address });
+        }
         Ok(postcard::from_bytes(&body)?)
     };
     timeout(Duration::from_millis(HELLO_MS), exchange).await.unwrap_or(Err(LinkError::Silent))

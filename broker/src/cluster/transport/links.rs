@@ -16,6 +16,7 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::cluster::transport::frames::{Frame, Hello, Peer};
+use crate::cluster::transport::incompatible::IncompatiblePeers;
 use crate::cluster::transport::link::{self, Lane, LinkError, LinkUser, Outbound};
 use crate::cluster::transport::net::{BoxStream, Net};
 use crate::cluster::transport::tasks::Tasks;
@@ -87,6 +88,7 @@ struct Inner {
     refused: Cell<u64>,
     /// Limits the lines about peers whose certificate is for another name.
     unproven: RefCell<LogRate>,
+    incompatible: RefCell<IncompatiblePeers>,
     turn: Notify,
     serial: Cell<u64>,
     /// A cluster that a peer belongs to.
@@ -140,6 +142,7 @@ impl Links {
                 twin: RefCell::default(),
                 refused: Cell::new(0),
                 unproven: RefCell::default(),
+                incompatible: RefCell::default(),
                 turn: Notify::new(),
                 serial: Cell::new(0),
                 heard_of: Cell::new(None),
@@ -210,6 +213,11 @@ impl Links {
     /// The name of another process that runs with this node's identity, if one has connected.
     pub fn twin(&self) -> Option<String> {
         self.inner.twin.borrow().clone()
+    }
+
+    /// A sentence about a peer that has no protocol in common with this node, if one was heard lately.
+    pub fn incompatible(&self) -> Option<String> {
+        self.inner.incompatible.borrow().describe()
     }
 
     /// Closes the link to a node.
@@ -405,7 +413,9 @@ impl Links {
         if let Some(known) = self.inner.addresses.borrow_mut().get_mut(address) {
             known.node = Some(theirs.origin.node);
             known.answered = true;
-            known.failures = 0;
+            if mine.agreed_protocol(&theirs).is_some() {
+                known.failures = 0;
+            }
         }
         self.admit(stream, mine, theirs).await
     }
@@ -447,7 +457,13 @@ impl Links {
     /// Exchanges hellos. The peer must have proven the name that it gives.
     async fn greet(&self, stream: &mut BoxStream) -> Result<(Hello, Hello), LinkError> {
         let mine = self.inner.mine.borrow().clone();
-        let theirs = link::greet(stream, &mine).await?;
+        let theirs = link::greet(stream, &mine).await.inspect_err(|error| {
+            if let LinkError::FirstRelease { name, address } = error {
+                let reason = "it runs release 73a1992, which forms no cluster with later ones; run 73a1992 on this node too, or take the \
+                              two out of each other's cluster.peers";
+                self.inner.incompatible.borrow_mut().note(name, address, reason);
+            }
+        })?;
         if let Err(names) = stream.prove(&theirs.name) {
             if let Some(left_out) = self.inner.unproven.borrow_mut().admit(Instant::now()) {
                 tracing::warn!(
@@ -480,17 +496,14 @@ impl Links {
             return Err(LinkError::Dropped("the peer is this node itself"));
         }
         let Some(protocol) = mine.agreed_protocol(&theirs) else {
-            let (name, version) = (&theirs.name, &theirs.version);
-            tracing::warn!(
-                "no link to {name} (version {version}): it speaks link protocols {} to {}, this node {} to {}; upgrade the older \
-                 of the two",
-                theirs.protocol_min,
-                theirs.protocol,
-                mine.protocol_min,
-                mine.protocol
+            let reason = format!(
+                "it speaks link protocols {} to {} (version {}), and this node {} to {}; upgrade the older of the two",
+                theirs.protocol_min, theirs.protocol, theirs.version, mine.protocol_min, mine.protocol
             );
+            self.inner.incompatible.borrow_mut().note(&theirs.name, &theirs.address, &reason);
             return Err(LinkError::Dropped("it speaks no protocol that this node speaks"));
         };
+        self.inner.incompatible.borrow_mut().forget(&theirs.name);
         if let (Some(ours), Some(other)) = (mine.cluster, theirs.cluster)
             && ours != other
         {
