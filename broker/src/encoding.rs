@@ -148,6 +148,16 @@ pub(crate) fn pieces<T: Serialize>(items: Vec<T>, bytes_max: usize) -> Vec<Vec<T
     pieces
 }
 
+/// Checks the golden bytes of a format that is `T` in postcard.
+#[cfg(test)]
+pub(crate) fn check_golden_bytes<T: Serialize + serde::de::DeserializeOwned + std::fmt::Debug>(format: &str) {
+    mqtt_test_support::golden::check(
+        format,
+        |value: &T| encoded(value).to_vec(),
+        |bytes| Ok(postcard::from_bytes(bytes)?),
+    );
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

@@ -274,7 +274,14 @@ async fn open_store(config: &Config) -> Result<Store> {
             "no data directory: all state is in memory and is lost when this process stops; set --data-dir or --storage-url to keep it"
         );
     }
-    Ok(Store::open(&config.storage, &config.node_name, NodeId(rand::random::<u64>() | 1)).await?)
+    let fresh = NodeId(rand::random::<u64>() | 1);
+    Ok(Store::open_checked(&config.storage, &config.node_name, fresh, check_formats).await?)
+}
+
+/// Fails if another release has stored something that this one does not read.
+fn check_formats(sample: &storage::Sample) -> std::io::Result<()> {
+    sample.identity.iter().try_for_each(|record| crate::cluster::node::check_identity(record))?;
+    sample.records.iter().try_for_each(|record| crate::replication::check_format(record))
 }
 
 /// The node's id and its new incarnation.
@@ -467,6 +474,7 @@ fn take_over(config: &Config) -> TakeOver {
         Box::pin(async move {
             let gone = NodeIncarnation { incarnation: Incarnation(process(last.incarnation)), ..last };
             let store = Store::open_in_place_of(&place, &name, gone).await?;
+            store.check(check_formats).await?;
             open_log(&store, kept_bytes_max, &|_| ()).await.map_err(|error| std::io::Error::other(format!("{error:#}")))
         })
     };

@@ -21,6 +21,7 @@ mod state_machine;
 mod status;
 mod survivor;
 mod tombstone;
+mod wire;
 
 #[cfg(test)]
 mod openraft_suite;
@@ -41,3 +42,4 @@ pub use state_machine::{EffectSink, Position, StateMachine};
 pub use status::{Leadership, ReplicationStatus};
 pub use survivor::{foresee, go_on_alone, last_position};
 pub use tombstone::{Removal, erase, void_up_to, was_erased};
+pub use wire::check_format;

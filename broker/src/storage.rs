@@ -18,6 +18,7 @@ pub mod snapshot;
 
 mod account;
 mod budget;
+mod format;
 mod identity_record;
 mod index;
 mod node_identity;
@@ -39,6 +40,8 @@ pub use budget::{Budget, Demand, Fill};
 pub use disk::database::postgres::PostgresPlace;
 pub use disk::database::redis::RedisPlace;
 pub use disk::{Crash, Disk, Faults, FileDisk, MemoryDisk, SimulatedDisk, Space};
+pub use format::Sample;
+pub(crate) use format::newer_format;
 pub use log::{Damage, ExclusiveGroup, GroupLog, Health, Limits, Log, Options, Recovered, Torn, Usage};
 pub use place::{Place, Store};
 pub use size_limit::SizeLimit;

@@ -32,6 +32,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 
 use self::founding::Claim;
 use self::identity::Identity;
+pub(crate) use self::identity::check_identity;
 use self::rebuild::Damaged;
 use crate::clock::Clock;
 use crate::cluster::control::replica::Replica;

@@ -27,6 +27,7 @@ use crate::storage::{Disk, Faults, Health, Log, MemoryDisk, Options, SimulatedDi
 
 mod carriage;
 mod full_disk;
+mod golden;
 mod membership;
 mod rebuilding;
 mod recovering;

@@ -12,11 +12,12 @@ use openraft::raft::{TransferLeaderRequest, VoteRequest};
 use tokio::time::Instant;
 
 use super::network::{Answer, Request};
-use super::raft::{Vote, decode, encode};
+use super::raft::Vote;
 use super::replica::Replica;
 use super::runtime::between;
 use super::state_machine::StateMachine;
 use super::status::{ReplicationStatus, leads_alone};
+use super::wire::{decode, encode};
 use crate::identity::NodeId;
 use crate::replication::Urgency;
 

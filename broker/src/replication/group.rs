@@ -17,13 +17,14 @@ use tokio::time::Instant;
 use super::compaction::{Compaction, Footprint, StateSize};
 use super::log::term_of;
 use super::network::{Answer, Request, SNAPSHOT_BYTES_MAX, Transport};
-use super::raft::{Command, Snapshot, SnapshotMeta, decode, encode};
+use super::raft::{Command, Snapshot, SnapshotMeta};
 use super::replica::{Parts, Replica, Running};
 use super::settings::Settings;
 use super::snapshot::{Data, Snapshots};
 use super::state_machine::{EffectSink, Position, StateMachine};
 use super::status::{Leadership, ReplicationStatus};
 use super::tombstone::{Removal, was_erased};
+use super::wire::{decode, encode};
 use crate::identity::{GroupId, NodeId};
 use crate::storage::{GroupLog, Reservation, SnapshotWriter};
 

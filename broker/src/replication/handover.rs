@@ -12,10 +12,11 @@ use openraft::EntryPayload;
 use serde::{Deserialize, Serialize};
 
 use super::log::{PURGED, VOTE};
-use super::raft::{Entry, SnapshotMeta, decode, encode};
+use super::raft::{Entry, SnapshotMeta};
 use super::state_machine::Position;
 use super::survivor::{READ_BYTES_MAX, RECOVERY, append, be_sole_voter, last_position};
 use super::tombstone::{Removal, TOMBSTONE, Tombstone, bury, erase};
+use super::wire::{decode, encode};
 use crate::identity::{NodeId, NodeIncarnation};
 use crate::storage::GroupLog;
 

@@ -14,8 +14,9 @@ use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use tokio::sync::oneshot;
 
-use super::raft::{Entry, LogId, Types, Vote, decode, encode};
+use super::raft::{Entry, LogId, Types, Vote};
 use super::tombstone::Tombstone;
+use super::wire::{decode, encode};
 use crate::faults::{self, Bug};
 use crate::storage::GroupLog;
 

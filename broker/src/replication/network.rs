@@ -17,12 +17,11 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
-use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
-use super::raft::{LogId, Snapshot, SnapshotMeta, Types, Vote, decode, encode};
+use super::raft::{LogId, Snapshot, SnapshotMeta, Types, Vote};
 use super::snapshot::Data;
-use crate::encoding::encoded_bytes;
+use super::wire::{decode, encode, entries_bytes};
 use crate::identity::{GroupId, NodeId};
 use crate::storage::GroupLog;
 
@@ -90,9 +89,7 @@ pub trait Transport {
     fn log_went_back(&self, member: NodeId, group: GroupId, index: u64);
 }
 
-/// A request between members of a group. New variants go to the end.
-#[derive(Serialize, Deserialize)]
-#[serde(bound = "")]
+/// A request between members of a group.
 pub(super) enum Request {
     Append(AppendEntriesRequest<Types>),
     Vote(VoteRequest<Types>),
@@ -102,8 +99,6 @@ pub(super) enum Request {
 }
 
 /// The answer to a [`Request`].
-#[derive(Serialize, Deserialize)]
-#[serde(bound = "")]
 pub(super) enum Answer {
     Append(AppendEntriesResponse<Types>),
     Vote(VoteResponse<Types>),
@@ -211,7 +206,7 @@ impl PeerClient {
         let Network { group, transport, .. } = &self.network;
         let missed = rpc.entries.last().is_some_and(|last| Some(last.log_id) < rpc.leader_commit);
         if missed && group.shard().is_some() {
-            transport.pace(self.to, *group, encoded_bytes(&rpc.entries)).await;
+            transport.pace(self.to, *group, entries_bytes(&rpc.entries)).await;
         }
         rpc
     }
@@ -230,7 +225,7 @@ impl PeerClient {
     ) -> impl Future<Output = Result<Answer, RPCError<Types>>> + use<> {
         let appends = matches!(request, Request::Append(rpc) if !rpc.entries.is_empty() || self.appending.get() > 0);
         let urgency = match request {
-            Request::Append(rpc) if appends => self.urgency_of_entries(encoded_bytes(&rpc.entries)),
+            Request::Append(rpc) if appends => self.urgency_of_entries(entries_bytes(&rpc.entries)),
             Request::Append(_) | Request::Vote(_) | Request::PreVote(_) | Request::TransferLeader(_) => {
                 Urgency::Heartbeat
             }

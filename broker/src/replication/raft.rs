@@ -1,13 +1,11 @@
 //! The types with which `openraft` is configured.
 
 use std::fmt;
-use std::io;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::runtime::SeededRuntime;
-use crate::encoding::encoded;
 
 /// An entry of a state machine, opaque to Raft.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,22 +35,3 @@ pub(super) type Vote = openraft::type_config::alias::VoteOf<Types>;
 pub(super) type Membership = openraft::type_config::alias::StoredMembershipOf<Types>;
 pub(super) type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<Types>;
 pub(super) type Snapshot = openraft::type_config::alias::SnapshotOf<Types, super::snapshot::Data>;
-
-/// The first byte of everything that this module writes to a log or sends to a node.
-const FORMAT: u8 = 2;
-
-/// Encodes for the log and for other nodes.
-pub(super) fn encode<T: Serialize>(value: &T) -> Bytes {
-    // Many of these stay in memory, so the buffer has exactly their size.
-    encoded(&(FORMAT, value))
-}
-
-/// Decodes what [`encode`] has encoded. An error names `what`.
-pub(super) fn decode<'a, T: Deserialize<'a>>(what: impl fmt::Display, bytes: &'a [u8]) -> io::Result<T> {
-    let invalid = |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("{what}: {why}"));
-    match bytes.split_first() {
-        Some((&FORMAT, rest)) => postcard::from_bytes(rest).map_err(|error| invalid(error.to_string())),
-        Some((format, _)) => Err(invalid(format!("format {format} is unknown to this version"))),
-        None => Err(invalid("there is nothing".to_string())),
-    }
-}

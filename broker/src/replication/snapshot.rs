@@ -11,7 +11,8 @@ use std::rc::Rc;
 use bytes::Bytes;
 use tokio::sync::Mutex;
 
-use super::raft::{SnapshotMeta, decode, encode};
+use super::raft::SnapshotMeta;
+use super::wire::{decode, encode};
 use crate::identity::GroupId;
 use crate::spill_buffer::Blob;
 use crate::storage::{GroupLog, Reservation, SnapshotWriter, StoredSnapshot};

@@ -14,9 +14,10 @@ use tokio::sync::oneshot;
 
 use super::handover::{keep_copy, marked_copy};
 use super::log::{VOTE, purged};
-use super::raft::{Entry, LogId, SnapshotMeta, Vote, decode, encode};
+use super::raft::{Entry, LogId, SnapshotMeta, Vote};
 use super::state_machine::{Position, StateMachine, position};
 use super::tombstone::Tombstone;
+use super::wire::{decode, encode};
 use crate::identity::NodeId;
 use crate::storage::GroupLog;
 

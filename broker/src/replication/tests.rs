@@ -550,8 +550,8 @@ fn an_empty_replica_votes_for_nobody() {
         let last = super::raft::LogId::new_term_index(9, 7);
         let vote = openraft::raft::VoteRequest::<super::raft::Types>::new(super::raft::Vote::new(9, 1), Some(last));
         for request in [super::network::Request::PreVote(vote.clone()), super::network::Request::Vote(vote)] {
-            let answer = empty.receive(super::raft::encode(&request)).await;
-            let answer: super::network::Answer = super::raft::decode("answer", &answer).unwrap();
+            let answer = empty.receive(super::wire::encode(&request)).await;
+            let answer: super::network::Answer = super::wire::decode("answer", &answer).unwrap();
             assert!(matches!(answer, super::network::Answer::Failed(_)));
         }
         first.add_learner(NodeId(2)).await.unwrap();

@@ -13,8 +13,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::log::VOTE;
-use super::raft::{LogId, Vote, decode, encode};
+use super::raft::{LogId, Vote};
 use super::state_machine::Position;
+use super::wire::{decode, encode};
 use crate::identity::NodeId;
 use crate::storage::GroupLog;
 
@@ -33,7 +34,7 @@ pub struct Removal {
 }
 
 /// The record of an erased replica.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Tombstone {
     /// The position of the configuration that removed the replica.
     pub removed_at: Position,

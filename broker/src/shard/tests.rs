@@ -1,6 +1,7 @@
 //! Tests of the shard's rules, and random histories: all replicas stay equal, and a snapshot is equivalent to the log.
 
 mod exactly_once;
+mod golden;
 mod inspection;
 mod leases;
 mod model;

@@ -9,8 +9,11 @@ use std::rc::Rc;
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 
 use super::disk::{Disk, Durability, FileName, read_file};
+use super::format::newer_format;
 
 const MAGIC: &[u8; 8] = b"mqttid\x01\n";
+/// The place of the format in [`MAGIC`].
+const FORMAT_AT: usize = 6;
 const HEADER_BYTES: usize = MAGIC.len() + 8 + 4;
 /// A record holds a cluster's id and at most a few dozen members.
 const RECORD_BYTES_MAX: u64 = 64 << 10;
@@ -48,15 +51,30 @@ async fn read_copy(disk: &Rc<dyn Disk>, file: FileName, length: u64) -> io::Resu
     if length > RECORD_BYTES_MAX {
         return Err(damaged("is too large"));
     }
-    let bytes = read_file(disk, file, length).await?;
-    let Some((mut header, payload)) = bytes.split_at_checked(HEADER_BYTES) else { return Err(damaged("is cut short")) };
+    parse(&read_file(disk, file, length).await?).map_err(damaged)
+}
+
+/// Fails if all copies have the same newer format. No checksum covers the format, so one copy that differs is damaged.
+pub(super) fn check_format(copies: &[Bytes]) -> io::Result<()> {
+    let format = |copy: &Bytes| copy.strip_prefix(&MAGIC[..FORMAT_AT])?.first().copied();
+    match copies.first().and_then(format) {
+        Some(found) if found > MAGIC[FORMAT_AT] && copies.iter().all(|copy| format(copy) == Some(found)) => {
+            Err(newer_format("the file identity", found.into(), MAGIC[FORMAT_AT].into()))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The node that has written a copy and the record, or what is wrong with the copy.
+pub(super) fn parse(bytes: &Bytes) -> Result<(u64, Bytes), &'static str> {
+    let (mut header, payload) = bytes.split_at_checked(HEADER_BYTES).ok_or("is cut short")?;
     if !header.starts_with(MAGIC) {
-        return Err(damaged("is damaged"));
+        return Err("is damaged");
     }
     header.advance(MAGIC.len());
     let (owner, checksum) = (header.get_u64_le(), header.get_u32_le());
     if checksum != checksum_of(owner, payload) {
-        return Err(damaged("is damaged"));
+        return Err("is damaged");
     }
     Ok((owner, bytes.slice(HEADER_BYTES..)))
 }

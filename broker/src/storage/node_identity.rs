@@ -2,16 +2,22 @@
 //!
 //! Used at start-up, before any runtime runs. If neither can be read, the node does not start: with a new id, it would have
 //! forgotten its votes.
+//!
+//! The file is one line: the id, the number of starts, and a CRC-32C of the words before it. From the second format on, the line
+//! begins with `format` and its number, and ends with the same checksum.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 
 use super::disk::create_private_directory;
+use super::format::newer_format;
 use crate::identity::{Incarnation, NodeId, NodeIncarnation};
 
 const FILES: [&str; 2] = ["node", "node-copy"];
 const NEW_FILE: &str = "node.new";
+/// The format of these files, and of the directory as a whole.
+const FORMAT: u64 = 1;
 
 /// Counts one more start of the node with this data directory. A new directory gets the id `fresh`. Durable when this
 /// returns.
@@ -25,6 +31,11 @@ pub(super) fn register_start(directory: &Path, fresh: NodeId) -> io::Result<Node
     Ok(origin)
 }
 
+/// The id of the node with this data directory, if a file tells it. Writes nothing.
+pub(super) fn node(directory: &Path) -> Option<NodeId> {
+    FILES.iter().find_map(|file| Some(read(&directory.join(file)).ok()??.node))
+}
+
 /// What a file says; `None` if there is none.
 fn read(path: &Path) -> io::Result<Option<NodeIncarnation>> {
     let text = match fs::read(path) {
@@ -32,7 +43,11 @@ fn read(path: &Path) -> io::Result<Option<NodeIncarnation>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(error),
     };
-    let origin = str::from_utf8(&text).ok().and_then(parse).ok_or_else(|| {
+    let line = str::from_utf8(&text).ok().and_then(verified);
+    if let Some(found) = line.and_then(format_of).filter(|found| *found > FORMAT) {
+        return Err(newer_format("the file node", found, FORMAT));
+    }
+    let origin = line.and_then(parse).ok_or_else(|| {
         let message =
             format!("{} is damaged: restore it, or empty the directory to join as a new node", path.display());
         io::Error::new(io::ErrorKind::InvalidData, message)
@@ -44,6 +59,7 @@ fn read(path: &Path) -> io::Result<Option<NodeIncarnation>> {
 fn latest([one, other]: [io::Result<Option<NodeIncarnation>>; 2]) -> io::Result<Option<NodeIncarnation>> {
     match (one, other) {
         (Ok(one), Ok(other)) => Ok(one.max(other)),
+        (Err(newer), _) | (_, Err(newer)) if newer.kind() == io::ErrorKind::Unsupported => Err(newer),
         (Ok(Some(sound)), Err(damage)) | (Err(damage), Ok(Some(sound))) => {
             tracing::warn!("{damage}; its copy is sound, and is written over it");
             Ok(Some(sound))
@@ -81,17 +97,27 @@ pub(super) fn raise_start(directory: &Path, node: NodeId, start: u64) -> io::Res
 }
 
 fn print(origin: NodeIncarnation) -> String {
-    let line = format!("{} {}", origin.node, origin.incarnation.0);
+    with_checksum(&format!("{} {}", origin.node, origin.incarnation.0))
+}
+
+fn with_checksum(line: &str) -> String {
     format!("{line} {:08x}\n", crc32c::crc32c(line.as_bytes()))
 }
 
-fn parse(text: &str) -> Option<NodeIncarnation> {
-    let mut words = text.trim_end().split(' ');
-    let node = NodeId(u64::from_str_radix(words.next()?, 16).ok()?);
-    let incarnation = Incarnation(words.next()?.parse().ok()?);
-    let origin = NodeIncarnation { node, incarnation };
-    // This compares the checksum and everything else.
-    (print(origin) == text).then_some(origin)
+/// The line without its checksum, if that is right.
+fn verified(text: &str) -> Option<&str> {
+    let (line, _) = text.rsplit_once(' ')?;
+    (with_checksum(line) == text).then_some(line)
+}
+
+fn format_of(line: &str) -> Option<u64> {
+    line.strip_prefix("format ")?.split(' ').next()?.parse().ok()
+}
+
+fn parse(line: &str) -> Option<NodeIncarnation> {
+    let (node, starts) = line.split_once(' ')?;
+    let node = NodeId(u64::from_str_radix(node, 16).ok()?);
+    Some(NodeIncarnation { node, incarnation: Incarnation(starts.parse().ok()?) })
 }
 
 #[cfg(test)]

@@ -1,13 +1,14 @@
 //! The place where a node stores its state: what the configuration names, and what the process that uses it has of it.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use super::disk::database::postgres::PostgresPlace;
 use super::disk::database::redis::RedisPlace;
 use super::disk::database::{Claimant, Database};
 use super::disk::{Disk, FileDisk, MemoryDisk};
+use super::format::{self, Sample};
 use super::log::Limits;
 use super::node_identity;
 use crate::identity::{Incarnation, NodeId, NodeIncarnation};
@@ -67,15 +68,39 @@ impl Store {
             Place::Memory => (Engine::Memory, NodeIncarnation { node: fresh, incarnation: Incarnation(1) }),
             Place::Directory(path) => {
                 let origin = node_identity::register_start(path, fresh);
-                let named = |error: io::Error| {
-                    io::Error::new(error.kind(), format!("data directory {}: {error}", path.display()))
-                };
-                (Engine::Directory(path.clone()), origin.map_err(named)?)
+                (Engine::Directory(path.clone()), origin.map_err(|error| about_directory(path, &error))?)
             }
             Place::Postgres(place) => in_database(place.open(node, Claimant::Itself(fresh)).await)?,
             Place::Redis(place) => in_database(place.open(node, Claimant::Itself(fresh)).await)?,
         };
         Ok(Store { origin, engine })
+    }
+
+    /// The same if this release reads the stored data: its files, and their content according to `check`. Otherwise a directory stays
+    /// as it is, and so do the files in a database.
+    pub async fn open_checked(
+        place: &Place,
+        node: &str,
+        fresh: NodeId,
+        check: impl Fn(&Sample) -> io::Result<()>,
+    ) -> io::Result<Store> {
+        if let Place::Directory(path) = place
+            && let Some(known) = node_identity::node(path)
+        {
+            let sample = format::sample_directory(path, known.0).await;
+            sample.and_then(|sample| check(&sample)).map_err(|error| about_directory(path, &error))?;
+        }
+        let store = Store::open(place, node, fresh).await?;
+        if place.is_shared() {
+            store.check(check).await?;
+        }
+        Ok(store)
+    }
+
+    /// Checks the files of a database as [`Store::open_checked`] does.
+    pub async fn check(&self, check: impl Fn(&Sample) -> io::Result<()>) -> io::Result<()> {
+        let sample = format::sample_disk(&self.disk()?, self.origin.node.0).await;
+        sample.and_then(|sample| check(&sample)).map_err(|error| about_database(&error))
     }
 
     /// The state of another node, called `node`, whose last process made the start `gone` and is given up: from now on that process
@@ -121,7 +146,15 @@ impl Store {
     }
 }
 
+fn about_directory(path: &Path, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("data directory {}: {error}", path.display()))
+}
+
+fn about_database(error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("storage.url: {error}"))
+}
+
 fn in_database(opened: io::Result<(Database, NodeIncarnation)>) -> io::Result<(Engine, NodeIncarnation)> {
-    let (database, origin) = opened.map_err(|error| io::Error::new(error.kind(), format!("storage.url: {error}")))?;
+    let (database, origin) = opened.map_err(|error| about_database(&error))?;
     Ok((Engine::Database(database), origin))
 }

@@ -27,14 +27,18 @@
 //!
 //! The table lets a segment stand for all older ones: once no entry in those is needed, they are deleted.
 
+use std::io;
+
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
+use super::format::newer_format;
 use super::index::Group;
 use crate::identity::{GroupId, stable_hash};
 
 /// Bytes of a record before its payload.
 pub(super) const RECORD_HEADER_BYTES: usize = 36;
 const SEGMENT_HEADER_BYTES: usize = 36;
+/// Its last byte is the format. Every format keeps the first 36 bytes of the header, so that it is not taken for damage.
 const MAGIC: &[u8; 8] = b"MQTTLOG1";
 
 /// The effect of a record on its group.
@@ -170,6 +174,18 @@ impl ChecksumSeed {
     fn segment_checksum(self, header: &[u8]) -> u32 {
         let checksum = crc32c::crc32c_append(self.seed, &header[..32]);
         crc32c::crc32c_append(checksum, &header[SEGMENT_HEADER_BYTES..])
+    }
+
+    /// Fails if `bytes` begin with a sound header of a newer format.
+    pub(super) fn check_format(self, bytes: &[u8]) -> io::Result<()> {
+        let Some(fixed) = bytes.get(..SEGMENT_HEADER_BYTES) else { return Ok(()) };
+        let mut numbers = &fixed[28..];
+        let (length, checksum) = (SEGMENT_HEADER_BYTES + numbers.get_u32_le() as usize, numbers.get_u32_le());
+        let is_sound = || bytes.get(..length).is_some_and(|whole| checksum == self.segment_checksum(whole));
+        if fixed[..7] == MAGIC[..7] && fixed[7] > MAGIC[7] && is_sound() {
+            return Err(newer_format("a log segment", (fixed[7] - b'0').into(), (MAGIC[7] - b'0').into()));
+        }
+        Ok(())
     }
 
     /// The header of the segment `number` and its length in bytes.

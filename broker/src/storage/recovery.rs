@@ -224,6 +224,24 @@ impl Replay {
     }
 }
 
+/// The values in the header of a segment, and its entries and values up to the first record that is damaged or incomplete.
+pub(super) fn first_records(seed: ChecksumSeed, number: u64, bytes: &Bytes) -> Vec<Bytes> {
+    let Ok((header, mut offset)) = seed.decode_segment(bytes, number) else { return Vec::new() };
+    let values = header.groups.into_iter().flat_map(|(_, group)| group.values);
+    let mut records: Vec<Bytes> = values.map(|(_, value)| value).collect();
+    while let Some(rest) = bytes.get(offset as usize..)
+        && let Some(header) = seed.decode(rest, number, offset)
+        && let Some(payload) = payload(rest, &header)
+    {
+        if matches!(header.kind, Kind::Entry | Kind::Value) {
+            records.push(bytes.slice_ref(payload));
+        }
+        offset += RECORD_HEADER_BYTES as u32 + header.length;
+    }
+    records.retain(|record| !record.is_empty());
+    records
+}
+
 fn payload<'a>(record: &'a [u8], header: &Header) -> Option<&'a [u8]> {
     let payload = record.get(RECORD_HEADER_BYTES..)?.get(..header.length as usize)?;
     (crc32c::crc32c(payload) == header.payload_checksum || faults::has(Bug::IgnoreChecksums)).then_some(payload)

@@ -71,6 +71,11 @@ pub(super) struct KnownMember {
     pub process: u64,
 }
 
+/// Fails if this release does not read the record.
+pub(crate) fn check_identity(record: &[u8]) -> io::Result<()> {
+    Identity::decode(record).map(drop)
+}
+
 impl Identity {
     pub(super) fn decode(bytes: &[u8]) -> io::Result<Identity> {
         let invalid = |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("identity record: {why}"));
@@ -428,3 +433,6 @@ impl ClusterNode {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

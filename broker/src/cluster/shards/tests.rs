@@ -2,6 +2,7 @@
 //! thread on paused time.
 
 mod carried;
+mod golden;
 mod world;
 
 use std::cell::Cell;

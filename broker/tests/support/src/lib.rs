@@ -3,6 +3,7 @@
 //! - Against a broker process: [`broker`], [`client`] (sends any bytes, also invalid ones), [`mosquitto`], [`authority`],
 //!   [`token`]; a [`cluster`] of them.
 //! - The [`ledger`] of what clients did and saw, against processes and in the simulation.
+//! - The [`golden`] bytes of stored and sent formats.
 //! - [`seeds`] of simulations, [`changes`] of subscriptions, and the [`rules`] of the resource with their examples.
 
 #![allow(missing_docs, reason = "only tests use it, and most names say enough")]
@@ -15,6 +16,7 @@ pub mod broker;
 pub mod changes;
 pub mod client;
 pub mod cluster;
+pub mod golden;
 pub mod ledger;
 pub mod mosquitto;
 pub mod rules;

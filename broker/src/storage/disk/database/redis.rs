@@ -21,6 +21,10 @@ use super::{
 };
 use crate::identity::{Incarnation, NodeId, NodeIncarnation};
 use crate::limits;
+use crate::storage::newer_format;
+
+/// The format of a node's keys. The field `format` of its hash has it from the second on.
+const FORMAT: u64 = 1;
 
 /// To free a full server, writes may exceed `maxmemory` by one part in so many,
 const RESERVE_PARTS: u64 = 8;
@@ -242,6 +246,10 @@ impl Server for Redis {
         let mut connection = self.connection().await?;
         self.check_promises(&mut connection).await?;
         let node = self.keys.node();
+        let format: Option<u64> = cmd("HGET").arg(&node).arg("format").query_async(&mut connection).await?;
+        if let Some(found) = format.filter(|found| *found > FORMAT) {
+            return Err(Failure::Refused(newer_format(&format!("the key {node}"), found, FORMAT).to_string()));
+        }
         let known = cmd("HMGET").arg(&node).arg(&["process", "id", "starts"]).query_async(&mut connection).await?;
         let (before, id, starts): (Option<String>, Option<u64>, Option<u64>) = known;
         let fresh = match claimant {
