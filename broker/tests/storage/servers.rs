@@ -227,7 +227,7 @@ impl Redis {
     }
 
     /// What it answers to a command.
-    fn ask(&self, command: &str) -> Option<String> {
+    pub(crate) fn ask(&self, command: &str) -> Option<String> {
         let mut stream = TcpStream::connect(self.address).ok()?;
         stream.write_all(format!("{command}\r\n").as_bytes()).ok()?;
         let mut answer = String::new();

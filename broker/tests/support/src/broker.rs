@@ -2,8 +2,8 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
@@ -70,7 +70,12 @@ impl Broker {
 
     /// Starts a broker without waiting.
     pub fn spawn(folder: tempfile::TempDir, config: &str) -> Broker {
-        Broker::spawn_by(Command::new(program()), folder, config)
+        Broker::spawn_program(&program(), folder, config)
+    }
+
+    /// The same with another program, such as that of a release.
+    pub fn spawn_program(program: &Path, folder: tempfile::TempDir, config: &str) -> Broker {
+        Broker::spawn_by(Command::new(program), folder, config)
     }
 
     fn spawn_by(mut command: Command, folder: tempfile::TempDir, config: &str) -> Broker {
@@ -119,6 +124,24 @@ impl Broker {
         self.process.kill().unwrap();
         self.process.wait().unwrap();
         std::mem::replace(&mut self.folder, tempfile::tempdir().unwrap())
+    }
+
+    /// Stops it (SIGTERM), and [waits](Broker::wait).
+    pub fn terminate(self) -> (ExitStatus, tempfile::TempDir) {
+        assert!(Command::new("kill").args(["-TERM", &self.process.id().to_string()]).status().unwrap().success());
+        self.wait()
+    }
+
+    /// Waits until it has ended, and returns its status and its folder.
+    pub fn wait(mut self) -> (ExitStatus, tempfile::TempDir) {
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            if let Some(status) = self.process.try_wait().unwrap() {
+                return (status, std::mem::replace(&mut self.folder, tempfile::tempdir().unwrap()));
+            }
+            assert!(Instant::now() < deadline, "it has not ended within {PATIENCE:?}");
+            std::thread::sleep(Duration::from_millis(20));
+        }
     }
 
     pub fn hang_up(&self) {

@@ -1,0 +1,65 @@
+//! The programs of releases, built from this repository's history, and the data directories that they have left in `data`.
+
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use tempfile::TempDir;
+
+use crate::nodes::{Alone, FILES};
+use crate::state;
+
+/// The release from which this build is upgraded.
+pub(crate) const PREVIOUS: &str = "507781e";
+/// The release whose data and peers this build only recognises.
+pub(crate) const FIRST: &str = "73a1992";
+
+/// The broker of a release; `None`, with a notice, if this checkout has no history.
+pub(crate) fn broker(release: &str) -> Option<PathBuf> {
+    const NO_HISTORY: i32 = 3;
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../e2e/releases/build");
+    let built = Command::new(script).args([release, "mqtt-broker"]).stderr(Stdio::inherit()).output().unwrap();
+    if built.status.code() == Some(NO_HISTORY) {
+        // Not by `eprintln`, whose output is hidden when a test passes.
+        let test = std::thread::current().name().unwrap_or_default().to_owned();
+        let notice = format!("SKIPPED: {test}, because release {release} cannot be built here\n");
+        std::io::stderr().write_all(notice.as_bytes()).unwrap();
+        return None;
+    }
+    assert!(built.status.success(), "e2e/releases/build {release} mqtt-broker: {}", built.status);
+    Some(String::from_utf8(built.stdout).unwrap().trim_end().into())
+}
+
+/// The file with this ending that is kept of a release.
+pub(crate) fn kept(release: &str, ending: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/upgrades/data/{release}.{ending}"))
+}
+
+/// A folder with the data directory of a release in it, as `data`.
+pub(crate) fn unpack(release: &str) -> TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    tar(&["--extract", "--no-same-owner"], release, folder.path());
+    folder
+}
+
+fn tar(arguments: &[&str], release: &str, folder: &Path) {
+    let mut tar = Command::new("tar");
+    tar.args(arguments)
+        .args(["--gzip", "--file"])
+        .arg(kept(release, "tar.gz"))
+        .arg("--directory")
+        .arg(folder)
+        .arg("data");
+    assert!(tar.status().unwrap().success(), "{tar:?}");
+}
+
+#[test]
+#[ignore = "adds the data directory of the release in UPDATE_RELEASE"]
+fn record_a_data_directory() {
+    let release = std::env::var("UPDATE_RELEASE").expect("the commit of a release in UPDATE_RELEASE");
+    assert!(!kept(&release, "tar.gz").exists(), "the data of a release is recorded once");
+    let alone = Alone::new(FILES);
+    let broker = alone.start(&broker(&release).unwrap(), tempfile::tempdir().unwrap());
+    state::store(&broker, alone.address);
+    tar(&["--create", "--owner=0", "--group=0", "--numeric-owner"], &release, broker.kill().path());
+}

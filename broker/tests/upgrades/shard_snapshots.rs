@@ -1,0 +1,115 @@
+//! The golden bytes of a shard's snapshots, and of the rules that lead to them, for each cluster version.
+
+use std::sync::Arc;
+
+use mqtt_broker::cluster_version::ClusterVersion;
+use mqtt_broker::identity::{ConnectionId, Incarnation, NodeId, NodeIncarnation, Principal, ShardId};
+use mqtt_broker::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
+use mqtt_broker::replication::StateMachine as _;
+use mqtt_broker::shard::*;
+use mqtt_test_support::golden;
+
+const NODE_A: NodeIncarnation = NodeIncarnation { node: NodeId(1), incarnation: Incarnation(2) };
+const NODE_B: NodeIncarnation = NodeIncarnation { node: NodeId(3), incarnation: Incarnation(4) };
+const GROUP: &str = "$share/g/t";
+
+#[test]
+fn golden_bytes_of_shard_snapshots() {
+    for version in ClusterVersion::ALL {
+        let mut shard = Shard::default();
+        if version > ClusterVersion::OLDEST {
+            apply(&mut shard, NODE_A, Command::SetVersion(version));
+        }
+        fill(&mut shard);
+        let snapshot = shard.snapshot().to_bytes().to_vec();
+        let samples = vec![("Shard".to_owned(), snapshot.clone())];
+        golden::check_lines(&format!("shard-snapshot-{}", snapshot[0]), samples, |bytes| {
+            anyhow::ensure!(bytes == snapshot, "the same commands give another state");
+            let mut shard = Shard::default();
+            shard.restore(&bytes.to_vec().into())?;
+            let Totals { persistent_sessions, queued_items, retained_items, .. } = shard.totals();
+            let totals = format!("{persistent_sessions} sessions, {queued_items} queued, {retained_items} retained");
+            Ok((shard.snapshot().to_bytes().to_vec(), totals))
+        });
+    }
+}
+
+/// Leaves sessions, queues, an exchange, outboxes, a lease, a message without a member, a retained message, wills and an eviction.
+fn fill(shard: &mut Shard) {
+    let per_shard = ShardLimits {
+        sessions_max: 100,
+        sessions_bytes_max: 1 << 21,
+        retained_messages_max: 200,
+        retained_bytes_max: 1 << 22,
+        queue_bytes_max: 1 << 23,
+    };
+    let (overflow, classes) = (Overflow::DropOldest, Default::default());
+    apply(
+        shard,
+        NODE_A,
+        Command::SetQueues(QueuePolicy { overflow, messages_max: 9, bytes_max: 1 << 20, classes, per_shard }),
+    );
+    let epoch = open(shard, NODE_A, "queue", 5).unwrap();
+    let options = SubscriptionOptions { qos: QoS::ExactlyOnce, identifier: Some(6), ..Default::default() };
+    let subscriptions = ["a/#", GROUP].map(|filter| Subscription { filter: filter.into(), options }).into();
+    apply(shard, NODE_A, Command::Subscribe { client_id: "queue".into(), epoch, subscriptions });
+    apply(shard, NODE_B, Command::Publish(message("a/1", "received").into()));
+    apply(shard, NODE_A, Command::Acknowledge { client_id: "queue".into(), epoch, acks: vec![Ack::Received(1)] });
+    apply(shard, NODE_B, Command::Relay { from: ShardId(3), number: 1, message: message("a/2", "relayed") });
+    apply(shard, NODE_B, Command::Retain { message: message("r", "retained"), publisher_epoch: 7 });
+    let destinations = vec![Destination::Shard(ShardId(4)), Destination::Node(NODE_B)];
+    let fanout = Fanout { here: false, destinations, recipients: Vec::new() };
+    let once = PublishOnce { client_id: "queue".into(), epoch, packet_id: 9, message: message("b", "once"), fanout };
+    apply(shard, NODE_A, Command::PublishOnce(once));
+    let leased = message("t", "leased").with_recipient(member('e', "ephemeral"));
+    apply(shard, NODE_A, Command::LeaseOut { message: leased, to: NODE_B, fallback: member('c', "queue") });
+    apply(shard, NODE_B, Command::Publish(message("t", "stray").with_recipient(member('c', "gone")).into()));
+    for (client_id, delay_seconds) in [("delayed", 30), ("due", 0)] {
+        let (epoch, cause) = (open(shard, NODE_A, client_id, delay_seconds).unwrap(), CloseCause::WithWill);
+        let close = Close { client_id: client_id.into(), epoch, cause, session_expiry_seconds: None, sent_to: 0 };
+        apply(shard, NODE_A, Command::Close(close));
+    }
+    open(shard, NODE_A, "evicted", 8);
+    open(shard, NODE_B, "evicted", 9);
+}
+
+fn apply(shard: &mut Shard, origin: NodeIncarnation, command: Command) -> Vec<Effect> {
+    let Expected::Next(seq) = shard.expected(origin) else { panic!("{origin:?} has ended") };
+    let mut effects = Vec::new();
+    shard.apply_entry(Entry { now_ms: 1_000, commands: vec![Numbered { origin, seq, command }] }, &mut effects);
+    effects
+}
+
+/// Connects with a will; the epoch, unless another connection has to close first.
+fn open(shard: &mut Shard, origin: NodeIncarnation, client_id: &str, delay_seconds: u32) -> Option<u64> {
+    let author = Principal { user: Some("ann".into()), certified: true };
+    let open = Open {
+        client_id: client_id.into(),
+        connection: ConnectionId { worker: 1, slot: delay_seconds, generation: 3 },
+        clean_start: false,
+        session_expiry_seconds: 60,
+        receive_maximum: 10,
+        owner: Some(Owner::of(author.user.as_ref())),
+        will: Some(Box::new(Will {
+            message: message("will", "gone"),
+            delay_seconds,
+            expiry_seconds: Some(70),
+            author,
+        })),
+        user: None,
+    };
+    apply(shard, origin, Command::Open(open)).into_iter().find_map(|effect| match effect {
+        Effect::Reply { outcome: Outcome::Opened { epoch, .. }, .. } => Some(epoch),
+        _ => None,
+    })
+}
+
+fn message(topic: &str, payload: &'static str) -> Message {
+    let (topic, payload, publisher) = (topic.into(), payload.into(), "publisher".into());
+    Message::new(MessageFields { topic, payload, qos: QoS::ExactlyOnce, publisher, ..Default::default() })
+}
+
+/// The name of a member of the shared subscription, with the letter of its kind.
+fn member(kind: char, client_id: &str) -> Arc<str> {
+    format!("{GROUP}\0{kind}{client_id}").into()
+}
