@@ -57,9 +57,9 @@ spec:
             - name: MQTT_OPERATOR_BROKER_IMAGE
               value: {{ include "mqtt-operator.brokerImage" . | quote }}
             - name: MQTT_OPERATOR_UNRESTRICTED_POD_TEMPLATE
-              value: {{ .Values.unrestrictedPodTemplate | quote }}
+              value: {{ .Values.unrestrictedPodTemplate | default false | quote }}
             - name: MQTT_OPERATOR_SERVE_OWN_NAMESPACE
-              value: {{ .Values.serveOwnNamespace | quote }}
+              value: {{ .Values.serveOwnNamespace | default false | quote }}
             - name: MQTT_OPERATOR_ALLOWED_IMAGES
               value: {{ join "," .Values.allowedImages | quote }}
             - name: MQTT_OPERATOR_METRICS_FROM
