@@ -45,6 +45,10 @@ spec:
     - jsonPath: .status.version
       name: Version
       type: string
+    - description: the version of the formats in use; it rises when an upgrade is finalized
+      jsonPath: .status.clusterVersion
+      name: Cluster-Version
+      type: integer
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -359,7 +363,8 @@ spec:
               config:
                 description: |-
                   Settings of the broker's configuration file that have no field here, with the names that they have there, such as
-                  `sys_interval_seconds`. Its sections with fields here are refused.
+                  `sys_interval_seconds`. Its sections with fields here are refused, except `log` and `shared_subscriptions`, where the
+                  fields take precedence.
                 properties:
                   admin:
                     type: object
@@ -380,9 +385,6 @@ spec:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                     type: array
-                  log:
-                    type: object
-                    x-kubernetes-preserve-unknown-fields: true
                   node:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
@@ -392,17 +394,14 @@ spec:
                   replication:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
-                  shared_subscriptions:
-                    type: object
-                    x-kubernetes-preserve-unknown-fields: true
                   storage:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
                 x-kubernetes-validations:
-                - message: 'config can''t set node, data_dir, storage, listeners, auth, admin, cluster, replication, limits, queues, log, shared_subscriptions: the operator does, use the fields of spec'
-                  rule: '!has(self.node) && !has(self.data_dir) && !has(self.storage) && !has(self.listeners) && !has(self.auth) && !has(self.admin) && !has(self.cluster) && !has(self.replication) && !has(self.limits) && !has(self.queues) && !has(self.log) && !has(self.shared_subscriptions)'
+                - message: 'config can''t set node, data_dir, storage, listeners, auth, admin, cluster, replication, limits, queues: the operator does, use the fields of spec'
+                  rule: '!has(self.node) && !has(self.data_dir) && !has(self.storage) && !has(self.listeners) && !has(self.auth) && !has(self.admin) && !has(self.cluster) && !has(self.replication) && !has(self.limits) && !has(self.queues)'
               image:
                 description: |-
                   Container image of the brokers. Defaults to the operator's own broker image; upgrading the operator does not
@@ -431,6 +430,10 @@ spec:
                     minimum: 1.0
                     nullable: true
                     type: integer
+                  awaited_max:
+                    description: 'Deprecated: use `awaitedMax`.'
+                    format: int64
+                    type: integer
                   congestionMs:
                     description: |-
                       Time that QoS 0 publishers wait for a slow receiver before messages for it are dropped. If a receiver takes nothing for so
@@ -439,6 +442,10 @@ spec:
                     maximum: 600000.0
                     minimum: 1.0
                     nullable: true
+                    type: integer
+                  congestion_ms:
+                    description: 'Deprecated: use `congestionMs`.'
+                    format: int64
                     type: integer
                   connectBytesMax:
                     description: |-
@@ -458,12 +465,20 @@ spec:
                     minimum: 100.0
                     nullable: true
                     type: integer
+                  connect_ms:
+                    description: 'Deprecated: use `connectMs`.'
+                    format: int64
+                    type: integer
                   connectionsMax:
                     description: Connections of one worker. Further ones are closed at once. Defaults to 500000.
                     format: int64
                     maximum: 10000000.0
                     minimum: 1.0
                     nullable: true
+                    type: integer
+                  connections_max:
+                    description: 'Deprecated: use `connectionsMax`.'
+                    format: int64
                     type: integer
                   inFlightMax:
                     description: |-
@@ -474,6 +489,10 @@ spec:
                     minimum: 1.0
                     nullable: true
                     type: integer
+                  in_flight_max:
+                    description: 'Deprecated: use `inFlightMax`.'
+                    format: int64
+                    type: integer
                   keepAliveSecondsMax:
                     description: |-
                       Longest keep-alive. A 5.0 client that asks for more, or for none, is told this as Server Keep Alive. 0 means no limit.
@@ -483,12 +502,20 @@ spec:
                     minimum: 0.0
                     nullable: true
                     type: integer
+                  keep_alive_seconds_max:
+                    description: 'Deprecated: use `keepAliveSecondsMax`.'
+                    format: int64
+                    type: integer
                   lingerMs:
                     description: Time that a client has to take the last packet and close the connection. Defaults to 2000.
                     format: int64
                     maximum: 600000.0
                     minimum: 100.0
                     nullable: true
+                    type: integer
+                  linger_ms:
+                    description: 'Deprecated: use `lingerMs`.'
+                    format: int64
                     type: integer
                   memoryBytes:
                     description: |-
@@ -509,6 +536,10 @@ spec:
                     minimum: 1024.0
                     nullable: true
                     type: integer
+                  output_bytes_max:
+                    description: 'Deprecated: use `outputBytesMax`.'
+                    format: int64
+                    type: integer
                   overlappingMax:
                     description: |-
                       Subscriptions of one session that could match the same message. Filters do not count together if they have their wildcards at
@@ -528,12 +559,20 @@ spec:
                     minimum: 128.0
                     nullable: true
                     type: integer
+                  packet_bytes_max:
+                    description: 'Deprecated: use `packetBytesMax`.'
+                    format: int64
+                    type: integer
                   peerBatchesMax:
                     description: Batches of messages on their way from one worker to another. At the limit, publishers wait. Defaults to 64.
                     format: int64
                     maximum: 65536.0
                     minimum: 1.0
                     nullable: true
+                    type: integer
+                  peer_batches_max:
+                    description: 'Deprecated: use `peerBatchesMax`.'
+                    format: int64
                     type: integer
                   persistentTopicAliasesMax:
                     description: |-
@@ -554,6 +593,10 @@ spec:
                     maximum: 65535.0
                     minimum: 1.0
                     nullable: true
+                    type: integer
+                  receive_maximum:
+                    description: 'Deprecated: use `receiveMaximum`.'
+                    format: int64
                     type: integer
                   stallMs:
                     description: |-
@@ -579,6 +622,10 @@ spec:
                     minimum: 1.0
                     nullable: true
                     type: integer
+                  subscriptions_max:
+                    description: 'Deprecated: use `subscriptionsMax`.'
+                    format: int64
+                    type: integer
                   topicAliasesMax:
                     description: |-
                       Topic aliases of one connection in each direction. A 5.0 client is told this as Topic Alias Maximum; a higher alias ends the
@@ -587,6 +634,10 @@ spec:
                     maximum: 65535.0
                     minimum: 0.0
                     nullable: true
+                    type: integer
+                  topic_aliases_max:
+                    description: 'Deprecated: use `topicAliasesMax`.'
+                    format: int64
                     type: integer
                   waitingBytesMax:
                     description: Size of those messages together. Defaults to 1048576.
@@ -606,12 +657,22 @@ spec:
                     minimum: 1.0
                     nullable: true
                     type: integer
+                  waiting_bytes_max:
+                    description: 'Deprecated: use `waitingBytesMax`.'
+                    format: int64
+                    type: integer
+                  waiting_items_max:
+                    description: 'Deprecated: use `waitingItemsMax`.'
+                    format: int64
+                    type: integer
                 type: object
               listeners:
                 default:
                 - name: mqtt
                   type: mqtt
-                description: Where clients connect. Defaults to one listener called `mqtt`, of type `mqtt` at port 1883.
+                description: |-
+                  Where clients connect. Defaults to one listener called `mqtt`, of type `mqtt` at port 1883. An object with the keys `mqtt`,
+                  `mqtts`, `ws`, `wss` and `service` is accepted instead of the list, but deprecated.
                 items:
                   description: An address at which clients connect.
                   properties:
@@ -654,9 +715,6 @@ spec:
                       maxLength: 15
                       minLength: 1
                       type: string
-                      x-kubernetes-validations:
-                      - message: 'listeners: a name must begin with a letter and hold only a-z, 0-9 and single ''-'', as names of ports do'
-                        rule: self.matches('^[a-z]([a-z0-9]|-[a-z0-9])*$')
                     nodePort:
                       description: Port of every node, for a Service of type NodePort or LoadBalancer. Defaults to one that Kubernetes chooses.
                       format: int32
@@ -782,11 +840,6 @@ spec:
                           - LoadBalancer
                           type: string
                       type: object
-                      x-kubernetes-validations:
-                      - message: 'service.externalTrafficPolicy needs service.type NodePort or LoadBalancer: set it, or remove the policy'
-                        rule: self.type != 'ClusterIP' || !has(self.externalTrafficPolicy)
-                      - message: 'service.loadBalancerClass and service.loadBalancerSourceRanges need service.type LoadBalancer: set it, or remove them'
-                        rule: self.type == 'LoadBalancer' || !(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges))
                     tls:
                       description: Certificates. Required for `mqtts` and `wss`.
                       nullable: true
@@ -887,11 +940,6 @@ spec:
                       required:
                       - secretName
                       type: object
-                      x-kubernetes-validations:
-                      - message: 'listeners: tls.clientCertificates and tls.userFrom need tls.clientCA, the authority of the clients'' certificates'
-                        rule: has(self.clientCA) || !(has(self.clientCertificates) || has(self.userFrom))
-                      - message: 'listeners: tls.dnsNames are for the certificate that tls.issuerRef makes: set issuerRef, or remove them'
-                        rule: has(self.issuerRef) || !has(self.dnsNames)
                     type:
                       description: |-
                         Protocol: `mqtt` over TCP, `mqtts` over TLS, `ws` over WebSocket, `wss` over WebSocket and TLS. The path of a WebSocket is
@@ -906,22 +954,9 @@ spec:
                   - name
                   - type
                   type: object
-                  x-kubernetes-validations:
-                  - message: 'listeners: those of type mqtts and wss need tls.secretName, a Secret of type kubernetes.io/tls, and others take no tls'
-                    rule: (self.type in ['mqtts', 'wss']) == has(self.tls)
-                  - message: 'listeners: only those of type ws and wss have origins, remove them'
-                    rule: '!has(self.origins) || self.type in [''ws'', ''wss'']'
-                  - message: 'listeners: the names admin, peers and probes are taken by other ports of the pods, choose another'
-                    rule: '!(self.name in [''admin'', ''peers'', ''probes''])'
                 maxItems: 16
                 minItems: 1
-                type: array
-                x-kubernetes-list-map-keys:
-                - name
-                x-kubernetes-list-type: map
-                x-kubernetes-validations:
-                - message: 'listeners: two of them have the same port of the same Service, give each a port or a service of its own'
-                  rule: 'self.all(a, has(a.service) || self.exists_one(b, !has(b.service) && (has(b.port) ? b.port : b.type == ''mqtt'' ? 1883 : b.type == ''mqtts'' ? 8883 : b.type == ''ws'' ? 8083 : 8084) == (has(a.port) ? a.port : a.type == ''mqtt'' ? 1883 : a.type == ''mqtts'' ? 8883 : a.type == ''ws'' ? 8083 : 8084)))'
+                x-kubernetes-preserve-unknown-fields: true
               log:
                 description: What the brokers log.
                 properties:
@@ -1004,9 +1039,11 @@ spec:
                     description: Create a PodDisruptionBudget. A single broker never has one.
                     type: boolean
                   maxUnavailable:
-                    description: 'The most brokers that may be evicted at once. Unset: as many as every shard can lose and keep its majority, but one at least.'
+                    description: |-
+                      The most brokers that may be evicted at once. It is never more than every shard can lose and keep its majority, but one at
+                      least; that is also the default.
                     format: int32
-                    maximum: 2.0
+                    maximum: 49.0
                     minimum: 1.0
                     nullable: true
                     type: integer
@@ -1167,9 +1204,9 @@ spec:
                 type: object
               replicas:
                 default: 3
-                description: Number of brokers. Three or more survive the loss of one; fewer keep a single copy of everything.
+                description: Number of brokers. Three or more survive the loss of one; fewer keep a single copy of everything. More than 64 count as 64.
                 format: int32
-                maximum: 64.0
+                maximum: 99.0
                 minimum: 1.0
                 type: integer
               replication:
@@ -1455,6 +1492,34 @@ spec:
                   rule: has(self.postgres) != has(self.redis)
                 - message: 'storage can''t change to another kind of database at once: remove storage, wait until the brokers have moved to volumes, then name the other one'
                   rule: has(self.postgres) == has(oldSelf.postgres)
+              tls:
+                description: 'Deprecated: the certificate of `listeners` as an object. Use `listeners[].tls`.'
+                properties:
+                  secretName:
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - secretName
+                type: object
+              upgrade:
+                description: Finalization of an upgrade of the brokers. Until then, the previous image can be set again.
+                properties:
+                  finalize:
+                    description: 'Who raises the cluster version: the operator (`Automatic`, the default), or the user with `mqtt-broker ctl finalize` (`Manual`).'
+                    enum:
+                    - Automatic
+                    - Manual
+                    nullable: true
+                    type: string
+                  settleSeconds:
+                    description: Time for which all brokers must have run the new image and been healthy before the operator finalizes. Defaults to 300.
+                    format: int64
+                    maximum: 2592000.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
+                type: object
               version:
                 description: Version of the brokers, used as the image tag if `image` has none.
                 maxLength: 128
@@ -1468,20 +1533,14 @@ spec:
             x-kubernetes-validations:
             - message: 'replication.factor is above replicas: raise replicas or lower the factor, each copy needs a broker of its own'
               rule: '!has(self.replication.factor) || self.replication.factor <= self.replicas'
-            - message: 'listeners: nodePort needs a Service of type NodePort or LoadBalancer: set service.type, or remove nodePort'
-              rule: 'self.listeners.all(one, !has(one.nodePort) || (has(one.service) ? one.service.type : self.service.type) != ''ClusterIP'')'
             - message: 'version and image both name a tag or digest: leave it out of image, or leave version out'
               rule: '!has(self.version) || !has(self.image) || !self.image.matches(''(:[^/]+|@.+)$'')'
-            - message: 'podDisruptionBudget.maxUnavailable would let a shard lose the majority of its copies: at most 1 is possible, or 2 with replication.factor 5'
-              rule: '!has(self.podDisruptionBudget.maxUnavailable) || self.podDisruptionBudget.maxUnavailable <= (has(self.replication.factor) && self.replication.factor == 5 ? 2 : 1)'
             - message: 'storage replaces the volumes: remove persistence'
               rule: '!has(self.storage) || self.persistence.size == ''1Gi'' && self.persistence.deletionPolicy == ''Retain'' && !has(self.persistence.storageClassName)'
             - message: 'storage: brokers move between volumes and a database one after the other, and copy everything from the others: set replicas and replication.factor to 3 or more first'
               rule: has(self.storage) == has(oldSelf.storage) || self.replicas >= 3 && (!has(self.replication.factor) || self.replication.factor >= 3)
             - message: 'persistence.storageClassName can''t change: volumes don''t move between classes, make a new MqttBroker to use another'
               rule: has(self.storage) || has(oldSelf.storage) || has(self.persistence.storageClassName) == has(oldSelf.persistence.storageClassName) && (!has(self.persistence.storageClassName) || self.persistence.storageClassName == oldSelf.persistence.storageClassName)
-            - message: 'fewer than three brokers keep one copy of everything instead of three, and the loss of one loses data: set replication.factor to 1 if you want that'
-              rule: oldSelf.replicas < 3 || self.replicas >= 3 || has(self.replication.factor)
           status:
             description: Observed state of the brokers.
             nullable: true
@@ -1496,6 +1555,13 @@ spec:
                 required:
                 - name
                 type: object
+              clusterVersion:
+                description: |-
+                  Version of the formats that the brokers store and send. It rises when an upgrade is finalized, and then brokers of the previous
+                  release can't run any more.
+                format: int64
+                nullable: true
+                type: integer
               conditions:
                 default: []
                 description: |-
@@ -1676,8 +1742,6 @@ spec:
           rule: size(self.metadata.name) <= 52
         - message: 'metadata.name must begin with a letter and hold only a-z, 0-9 and ''-'': Services are named after it'
           rule: self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
-        - message: 'listeners: the Service of a listener would have a name of more than 63 characters, choose a shorter name for the listener'
-          rule: self.spec.listeners.all(one, !has(one.service) || size(self.metadata.name) + size(one.name) <= 62)
         - message: 'persistence.size is below what volumes were asked to have (status.volumeSize): volumes can''t shrink'
           rule: has(self.spec.storage) || self.spec.persistence.size == oldSelf.spec.persistence.size || !has(self.status) || !has(self.status.volumeSize) || !isQuantity(self.spec.persistence.size) || !quantity(self.spec.persistence.size).isLessThan(quantity(self.status.volumeSize))
     served: true
@@ -2205,3 +2269,68 @@ spec:
             runAsNonRoot: true
             capabilities:
               drop: ["ALL"]
+---
+# Generated by the operator's tests with UPDATE_SNAPSHOTS=1; one fails when it is stale.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: mqtt-operator.listeners.mqttbroker.dev
+spec:
+  matchConditions:
+  - expression: oldObject == null || object.spec != oldObject.spec
+    name: spec-changes
+  matchConstraints:
+    resourceRules:
+    - apiGroups:
+      - mqttbroker.dev
+      apiVersions:
+      - v1alpha1
+      operations:
+      - CREATE
+      - UPDATE
+      resources:
+      - mqttbrokers
+  validations:
+  - expression: variables.isList || type(variables.listeners) == map && variables.listeners.all(key, key in ["mqtt","mqtts","ws","wss","service"])
+    message: 'listeners must be a list, such as [{name: mqtt, type: mqtt}]'
+  - expression: '!variables.isList || size(variables.listeners.map(one, one.filter(key, !(key in ["allowAnonymous","bytesPerSecond","connectionsMax","connectionsPerSecond","messagesPerSecond","name","nodePort","origins","port","proxyProtocol","service","tls","type"]))).filter(keys, size(keys) > 0)) == 0'
+    message: 'listeners: one has an unknown field, correct its name or place'
+    messageExpression: '''listeners: unknown field '' + string(variables.listeners.map(one, one.filter(key, !(key in ["allowAnonymous","bytesPerSecond","connectionsMax","connectionsPerSecond","messagesPerSecond","name","nodePort","origins","port","proxyProtocol","service","tls","type"]))).filter(keys, size(keys) > 0)[0][0]) + '', correct its name or place'''
+  - expression: '!variables.isList || variables.listeners.all(a, variables.listeners.exists_one(b, b.name == a.name))'
+    message: 'listeners: two of them have the same name, give each a name of its own'
+  - expression: '!variables.isList || [variables.listeners].all(self, self.all(a, has(a.service) || self.exists_one(b, !has(b.service) && (has(b.port) ? b.port : b.type == ''mqtt'' ? 1883 : b.type == ''mqtts'' ? 8883 : b.type == ''ws'' ? 8083 : 8084) == (has(a.port) ? a.port : a.type == ''mqtt'' ? 1883 : a.type == ''mqtts'' ? 8883 : a.type == ''ws'' ? 8083 : 8084))))'
+    message: 'listeners: two of them have the same port of the same Service, give each a port or a service of its own'
+  - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (self.type in [''mqtts'', ''wss'']) == has(self.tls)))'
+    message: 'listeners: those of type mqtts and wss need tls.secretName, a Secret of type kubernetes.io/tls, and others take no tls'
+  - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, !has(self.origins) || self.type in [''ws'', ''wss'']))'
+    message: 'listeners: only those of type ws and wss have origins, remove them'
+  - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, !(self.name in [''admin'', ''peers'', ''probes''])))'
+    message: 'listeners: the names admin, peers and probes are taken by other ports of the pods, choose another'
+  - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.name) ? [self.name] : []).all(self, self.matches(''^[a-z]([a-z0-9]|-[a-z0-9])*$''))))'
+    message: 'listeners: a name must begin with a letter and hold only a-z, 0-9 and single ''-'', as names of ports do'
+  - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.service) ? [self.service] : []).all(self, self.type != ''ClusterIP'' || !has(self.externalTrafficPolicy))))'
+    message: 'service.externalTrafficPolicy needs service.type NodePort or LoadBalancer: set it, or remove the policy'
+  - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.service) ? [self.service] : []).all(self, self.type == ''LoadBalancer'' || !(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges)))))'
+    message: 'service.loadBalancerClass and service.loadBalancerSourceRanges need service.type LoadBalancer: set it, or remove them'
+  - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.tls) ? [self.tls] : []).all(self, has(self.clientCA) || !(has(self.clientCertificates) || has(self.userFrom)))))'
+    message: 'listeners: tls.clientCertificates and tls.userFrom need tls.clientCA, the authority of the clients'' certificates'
+  - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.tls) ? [self.tls] : []).all(self, has(self.issuerRef) || !has(self.dnsNames))))'
+    message: 'listeners: tls.dnsNames are for the certificate that tls.issuerRef makes: set issuerRef, or remove them'
+  - expression: '!variables.isList || [dyn(object.spec)].all(self, self.listeners.all(one, !has(one.nodePort) || (has(one.service) ? one.service.type : self.service.type) != ''ClusterIP''))'
+    message: 'listeners: nodePort needs a Service of type NodePort or LoadBalancer: set service.type, or remove nodePort'
+  - expression: '!variables.isList || [dyn(object)].all(self, self.spec.listeners.all(one, !has(one.service) || size(self.metadata.name) + size(one.name) <= 62))'
+    message: 'listeners: the Service of a listener would have a name of more than 63 characters, choose a shorter name for the listener'
+  variables:
+  - expression: dyn(object.spec).listeners
+    name: listeners
+  - expression: type(variables.listeners) == list
+    name: isList
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: mqtt-operator.listeners.mqttbroker.dev
+spec:
+  policyName: mqtt-operator.listeners.mqttbroker.dev
+  validationActions:
+  - Deny

@@ -1,3 +1,5 @@
+# `helm upgrade --reuse-values` leaves out values that the installed release did not have: templates must work without a new one.
+
 # Image of the operator. No public registry holds it: build it from Dockerfile.operator and push it. A digest takes precedence
 # over the tag.
 image:
@@ -33,7 +35,7 @@ unrestrictedPodTemplate: false
 allowedImages: []
 
 # Namespaces whose pods may read the brokers' metrics, such as that of Prometheus. The brokers' NetworkPolicies let nobody else but
-# the operator reach the admin port.
+# the operator reach the admin port. "*" lets in every pod.
 metricsFrom: []
 
 # DNS domain of the Kubernetes cluster.

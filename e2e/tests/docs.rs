@@ -275,7 +275,10 @@ fn rows(schema: &Value, above: &str, out: &mut String) {
             // This field exists only so that a rule can refuse it.
             continue;
         }
-        let list = field["type"] == "array";
+        if field["description"].as_str().is_some_and(|words| words.starts_with("Deprecated:")) {
+            continue;
+        }
+        let list = field["items"].is_object();
         let path = format!("{above}{name}{}", if list { "[]" } else { "" });
         let words = field["description"].as_str().unwrap_or_default();
         let words = words.split_whitespace().collect::<Vec<_>>().join(" ").replace('|', "\\|");
@@ -303,7 +306,7 @@ fn rows(schema: &Value, above: &str, out: &mut String) {
             Value::Null | Value::Object(_) => String::new(),
             default => format!("`{default}`").replace('"', ""),
         };
-        let kind = field["type"].as_str().unwrap_or("integer or string");
+        let kind = if list { "array" } else { field["type"].as_str().unwrap_or("integer or string") };
         out.push_str(&format!("| `{path}` | {kind} | {words} | {default} | {} |\n", bounds.join("; ")));
         rows(if list { &field["items"] } else { field }, &format!("{path}."), out);
     }
@@ -353,6 +356,14 @@ fn reference(plural: &str, words: &str) -> String {
         if !rules.is_empty() {
             page.push_str(&format!("\n## Rules of {title}\n\n{rules}"));
         }
+    }
+    if plural == "mqttbrokers" {
+        let text = fs::read_to_string(root().join("crds/listener-policy.yaml")).unwrap();
+        let policy: Value = serde_yaml::from_str(text.split_once("---\n").unwrap().0).unwrap();
+        let rules = policy["spec"]["validations"].as_array().unwrap().iter();
+        let rules: BTreeSet<String> = rules.map(|rule| format!("- {}.\n", rule["message"].as_str().unwrap())).collect();
+        page.push_str("\n## Rules of `listeners`\n\nThey are in the admission policy `crds/listener-policy.yaml`.\n\n");
+        page.extend(rules);
     }
     page
 }

@@ -6,6 +6,8 @@
 mod access;
 mod availability;
 mod behaviour;
+mod definitions;
+pub(crate) mod deprecated;
 mod issuer;
 mod listeners;
 mod login;
@@ -13,11 +15,13 @@ mod monitoring;
 mod secret_key;
 mod status;
 mod storage;
+mod upgrade;
 mod user;
 
 pub use access::{AclMode, AclsSecret, Auth, PasswordsSecret, ServiceAccounts};
 pub use availability::DisruptionBudget;
 pub use behaviour::{Limits, Log, LogFormat, Overflow, QueueClass, Queues, ShardLimits, SharedSubscriptions, Strategy};
+pub use definitions::{crds, listener_policy};
 pub use issuer::IssuerRef;
 pub use listeners::{
     ClientCa, ClientCertificates, ClientService, ExternalTrafficPolicy, IpFamily, IpFamilyPolicy, LISTENER_NAME_MAX,
@@ -29,6 +33,7 @@ pub use monitoring::Monitoring;
 pub use secret_key::{CA_KEY, JWKS_KEY, SecretKey, TOKEN_KEY};
 pub use status::{Binding, ListenerStatus, MqttBrokerStatus, StoreStatus, condition};
 pub use storage::{Database, DeletionPolicy, Persistence, Storage, URL_KEY};
+pub use upgrade::{Finalize, Upgrade};
 pub use user::{
     Access, BrokerRef, ClientCertificate, MqttUser, MqttUserSpec, MqttUserStatus, PasswordSecret, Permission,
     ServiceAccountRef, UserLimits,
@@ -44,8 +49,11 @@ use serde_json::json;
 /// Longest name of a resource: the StatefulSet's revision label adds eleven characters and is limited to 63.
 pub const NAME_LENGTH_MAX: usize = 52;
 
-/// The most replicas a resource may ask for: a cluster of brokers has so many members.
+/// The most brokers of a resource: a cluster has so many members.
 pub const REPLICAS_MAX: i32 = 64;
+
+/// The most replicas that a resource may ask for, although it gets no more than [`REPLICAS_MAX`].
+pub const REPLICAS_ACCEPTED_MAX: i32 = 99;
 
 /// While this annotation is `"true"`, the operator changes nothing except the status.
 pub const PAUSED_ANNOTATION: &str = "mqttbroker.dev/paused";
@@ -88,6 +96,12 @@ pub const BEGIN_ANEW_ANNOTATION: &str = "mqttbroker.dev/begin-anew";
     ),
     printcolumn(name = "Connections", type_ = "integer", json_path = ".status.connections"),
     printcolumn(name = "Version", type_ = "string", json_path = ".status.version"),
+    printcolumn(
+        name = "Cluster-Version",
+        type_ = "integer",
+        description = "the version of the formats in use; it rises when an upgrade is finalized",
+        json_path = ".status.clusterVersion"
+    ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     printcolumn(
         name = "Available",
@@ -117,22 +131,18 @@ pub const BEGIN_ANEW_ANNOTATION: &str = "mqttbroker.dev/begin-anew";
         .message("listeners: nodePort needs a Service of type NodePort or LoadBalancer: set service.type, or remove nodePort"),
     validation = Rule::new("!has(self.version) || !has(self.image) || !self.image.matches('(:[^/]+|@.+)$')")
         .message("version and image both name a tag or digest: leave it out of image, or leave version out"),
-    validation = Rule::new("!has(self.podDisruptionBudget.maxUnavailable) || self.podDisruptionBudget.maxUnavailable <= (has(self.replication.factor) && self.replication.factor == 5 ? 2 : 1)")
-        .message("podDisruptionBudget.maxUnavailable would let a shard lose the majority of its copies: at most 1 is possible, or 2 with replication.factor 5"),
     validation = Rule::new("!has(self.storage) || self.persistence.size == '1Gi' && self.persistence.deletionPolicy == 'Retain' && !has(self.persistence.storageClassName)")
         .message("storage replaces the volumes: remove persistence"),
     validation = Rule::new("has(self.storage) == has(oldSelf.storage) || self.replicas >= 3 && (!has(self.replication.factor) || self.replication.factor >= 3)")
         .message("storage: brokers move between volumes and a database one after the other, and copy everything from the others: set replicas and replication.factor to 3 or more first"),
     validation = Rule::new("has(self.storage) || has(oldSelf.storage) || has(self.persistence.storageClassName) == has(oldSelf.persistence.storageClassName) && (!has(self.persistence.storageClassName) || self.persistence.storageClassName == oldSelf.persistence.storageClassName)")
-        .message("persistence.storageClassName can't change: volumes don't move between classes, make a new MqttBroker to use another"),
-    validation = Rule::new("oldSelf.replicas < 3 || self.replicas >= 3 || has(self.replication.factor)")
-        .message("fewer than three brokers keep one copy of everything instead of three, and the loss of one loses data: set replication.factor to 1 if you want that")
+        .message("persistence.storageClassName can't change: volumes don't move between classes, make a new MqttBroker to use another")
 )]
 #[serde(rename_all = "camelCase")]
 pub struct MqttBrokerSpec {
-    /// Number of brokers. Three or more survive the loss of one; fewer keep a single copy of everything.
+    /// Number of brokers. Three or more survive the loss of one; fewer keep a single copy of everything. More than 64 count as 64.
     #[serde(default = "default_replicas")]
-    #[schemars(range(min = 1, max = 64))]
+    #[schemars(range(min = 1, max = 99))]
     pub replicas: i32,
 
     /// Container image of the brokers. Defaults to the operator's own broker image; upgrading the operator does not
@@ -154,7 +164,12 @@ pub struct MqttBrokerSpec {
     #[serde(default)]
     pub image_pull_policy: ImagePullPolicy,
 
-    /// Where clients connect. Defaults to one listener called `mqtt`, of type `mqtt` at port 1883.
+    /// Finalization of an upgrade of the brokers. Until then, the previous image can be set again.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub upgrade: Upgrade,
+
+    /// Where clients connect. Defaults to one listener called `mqtt`, of type `mqtt` at port 1883. An object with the keys `mqtt`,
+    /// `mqtts`, `ws`, `wss` and `service` is accepted instead of the list, but deprecated.
     #[serde(default = "listeners::default_listeners")]
     #[schemars(length(min = 1, max = 16))]
     #[x_kube(
@@ -206,7 +221,8 @@ pub struct MqttBrokerSpec {
     pub log: Log,
 
     /// Settings of the broker's configuration file that have no field here, with the names that they have there, such as
-    /// `sys_interval_seconds`. Its sections with fields here are refused.
+    /// `sys_interval_seconds`. Its sections with fields here are refused, except `log` and `shared_subscriptions`, where the
+    /// fields take precedence.
     #[serde(default, skip_serializing_if = "serde_json::Map::is_empty")]
     #[schemars(schema_with = "further_config")]
     pub config: serde_json::Map<String, serde_json::Value>,
@@ -227,20 +243,8 @@ pub struct MqttBrokerSpec {
 }
 
 /// Sections of the broker's configuration file that only the operator sets.
-pub const RESERVED_CONFIG_KEYS: [&str; 12] = [
-    "node",
-    "data_dir",
-    "storage",
-    "listeners",
-    "auth",
-    "admin",
-    "cluster",
-    "replication",
-    "limits",
-    "queues",
-    "log",
-    "shared_subscriptions",
-];
+pub const RESERVED_CONFIG_KEYS: [&str; 10] =
+    ["node", "data_dir", "storage", "listeners", "auth", "admin", "cluster", "replication", "limits", "queues"];
 
 impl MqttBrokerSpec {
     /// The database that keeps the state, and what it is called; none where each broker has a volume.
@@ -395,36 +399,11 @@ fn amounts(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "type": "object", "additionalProperties": { "x-kubernetes-int-or-string": true } })
 }
 
-/// The CustomResourceDefinitions as YAML, each as in `crds/`, with its plural name.
-pub fn crds() -> Result<Vec<(String, String)>, serde_yaml::Error> {
-    let crds = [<MqttBroker as kube::CustomResourceExt>::crd(), <MqttUser as kube::CustomResourceExt>::crd()];
-    let written = crds.iter().map(|crd| {
-        let yaml = serde_yaml::to_string(crd)?;
-        let text = format!("# Generated by `mqtt-operator crd`; a test fails when it is stale.\n{yaml}");
-        Ok((crd.spec.names.plural.clone(), text))
-    });
-    written.collect()
-}
-
 #[cfg(test)]
 mod tests {
     use std::path::Path;
 
     use super::*;
-
-    #[test]
-    fn the_definitions_in_the_tree_are_generated_from_this_file() {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-        for (plural, text) in crds().unwrap() {
-            for path in [format!("crds/{plural}.yaml"), format!("charts/mqtt-operator/crds/{plural}.yaml")] {
-                if std::env::var_os("UPDATE_SNAPSHOTS").is_some() {
-                    std::fs::write(root.join(&path), &text).unwrap();
-                }
-                let stored = std::fs::read_to_string(root.join(&path)).unwrap_or_default();
-                assert!(stored == text, "{path} is stale: run `cargo run -p mqtt-operator -- crd {plural} > {path}`");
-            }
-        }
-    }
 
     #[test]
     fn the_example_of_the_chart_is_a_resource() {

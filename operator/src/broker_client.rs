@@ -54,6 +54,12 @@ pub struct Cluster {
     /// Version of the broker that answered.
     #[serde(default)]
     pub version: String,
+    /// Version of the formats in use.
+    #[serde(default = "first_cluster_version")]
+    pub cluster_version: u32,
+    /// The newest cluster version that the broker that answered supports.
+    #[serde(default = "first_cluster_version")]
+    pub cluster_version_max: u32,
     /// Every shard has all its replicas in sync, and more than one.
     pub failover_ready: bool,
     /// Why `failover_ready` is false.
@@ -81,6 +87,11 @@ pub struct Cluster {
     /// Number of persistent sessions.
     #[serde(default)]
     pub sessions: i64,
+}
+
+/// That of release 507781e, whose brokers report none.
+fn first_cluster_version() -> u32 {
+    2
 }
 
 fn yes() -> bool {
@@ -386,6 +397,21 @@ impl BrokerClient {
         }
     }
 
+    /// Raises the cluster version to the newest that all members support, and returns it. Can be repeated.
+    pub async fn finalize(&self, brokers: &[IpAddr], token: &str) -> Result<u32, BrokerError> {
+        let mut failure = BrokerError::NobodyToAsk;
+        for broker in brokers {
+            match self.request(*broker, token, Method::POST, "/api/v1/cluster/finalize", Bytes::new()).await {
+                Ok(body) => {
+                    let answer = serde_json::from_slice::<Finalized>(&body).map(|answer| answer.cluster_version);
+                    return answer.map_err(|error| BrokerError::Unreadable(SocketAddr::new(*broker, self.port), error));
+                }
+                Err(error) => failure = error,
+            }
+        }
+        Err(failure)
+    }
+
     /// Has the brokers keep so many copies of each shard.
     pub async fn set_factor(&self, brokers: &[IpAddr], token: &str, factor: Option<i32>) -> Result<(), BrokerError> {
         let body = Bytes::from(serde_json::json!({ "factor": factor }).to_string());
@@ -508,6 +534,11 @@ impl BrokerClient {
         };
         tokio::time::timeout(REQUEST_TIMEOUT, exchange).await.map_err(|_| BrokerError::Timeout(address))?
     }
+}
+
+#[derive(Deserialize)]
+struct Finalized {
+    cluster_version: u32,
 }
 
 /// The body of an error response.

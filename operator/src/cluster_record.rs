@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 use serde_json::json;
 
-use crate::api::Storage;
+use crate::{api::Storage, legacy::LegacyPods};
 
 /// The record.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -27,6 +27,10 @@ pub(crate) struct ClusterRecord {
     pub database: Option<Storage>,
     /// Its brokers get default CPU and memory. A cluster from before there were defaults may need more, and must not get a limit.
     pub default_resources: bool,
+    /// It admits anonymous clients although its resource does not ask for that; see `legacy::stays_open`.
+    pub stays_open: bool,
+    /// Its pods of release 73a1992, for as long as its volumes may have data of that release.
+    pub legacy_pods: Option<LegacyPods>,
 }
 
 const TOKEN: &str = "token";
@@ -36,6 +40,8 @@ const CLUSTER_ID: &str = "cluster-id";
 const IN_DATABASE: &str = "in-database";
 const DATABASE: &str = "database";
 const DEFAULT_RESOURCES: &str = "default-resources";
+const STAYS_OPEN: &str = "stays-open";
+const LEGACY_PODS: &str = "legacy-pods";
 
 impl ClusterRecord {
     /// Reads a Secret; one without a token is no record.
@@ -56,13 +62,25 @@ impl ClusterRecord {
                 .collect(),
             database: text(DATABASE).and_then(|database| serde_json::from_str(&database).ok()),
             default_resources: text(DEFAULT_RESOURCES).is_some(),
+            stays_open: text(STAYS_OPEN).is_some(),
+            legacy_pods: text(LEGACY_PODS).and_then(|pods| serde_json::from_str(&pods).ok()),
         })
     }
 
     /// The content of the Secret.
     pub(crate) fn data(&self) -> BTreeMap<String, ByteString> {
         // No `..`: a field that is not stored does not compile.
-        let Self { token, resource, founder, cluster_id, in_database, database, default_resources } = self;
+        let Self {
+            token,
+            resource,
+            founder,
+            cluster_id,
+            in_database,
+            database,
+            default_resources,
+            stays_open,
+            legacy_pods,
+        } = self;
         let ordinals: Vec<String> = in_database.iter().map(i32::to_string).collect();
         [
             (TOKEN, Some(token.clone())),
@@ -72,6 +90,8 @@ impl ClusterRecord {
             (IN_DATABASE, Some(ordinals.join(",")).filter(|ordinals| !ordinals.is_empty())),
             (DATABASE, database.as_ref().map(|database| json!(database).to_string())),
             (DEFAULT_RESOURCES, default_resources.then(|| "true".to_owned())),
+            (STAYS_OPEN, stays_open.then(|| "true".to_owned())),
+            (LEGACY_PODS, legacy_pods.as_ref().map(|pods| json!(pods).to_string())),
         ]
         .into_iter()
         .filter_map(|(key, value)| Some((key.to_owned(), ByteString(value?.into_bytes()))))
@@ -90,7 +110,7 @@ mod tests {
             ClusterRecord { founder: Some("c".to_owned()), cluster_id: Some("0a".to_owned()), ..told.clone() };
         let database = serde_yaml::from_str("{postgres: {urlSecret: {name: db}}}").unwrap();
         let in_database = ClusterRecord { in_database: [0, 2].into(), database: Some(database), ..founded.clone() };
-        let with_defaults = ClusterRecord { default_resources: true, ..told.clone() };
+        let with_defaults = ClusterRecord { default_resources: true, stays_open: true, ..told.clone() };
         for record in [told, founded, in_database, with_defaults] {
             let secret = Secret { data: Some(record.data()), ..Secret::default() };
             assert_eq!(ClusterRecord::read(&secret), Some(record));

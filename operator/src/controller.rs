@@ -34,7 +34,7 @@ use crate::{
     certificate::Certificate,
     event::Recorder,
     kind::{self, Kind},
-    names::{BROKER_LABEL, Names, WATCH_SELECTOR},
+    names::{Names, WATCH_SELECTOR, broker_of},
     observe::{Caches, Memory},
     pod_monitor::PodMonitor,
     reconcile::{Context, Error, reconcile, tell_unreadable},
@@ -403,7 +403,7 @@ pub(crate) fn changes_in_cache<K: Child>(
 }
 
 fn of_instance(object: impl Resource) -> Option<ObjectRef<Stored>> {
-    let instance = object.labels().get(BROKER_LABEL)?.clone();
+    let instance = broker_of(object.labels())?.clone();
     let namespace = object.namespace()?;
     Some(ObjectRef::new(&instance).within(&namespace))
 }

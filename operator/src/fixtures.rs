@@ -198,6 +198,8 @@ pub(crate) fn healthy_cluster(members: i32) -> Cluster {
         initialised: true,
         by_majority: true,
         version: "0.1.0".to_owned(),
+        cluster_version: 3,
+        cluster_version_max: 3,
         failover_ready: members > 2,
         failover_reason: if members > 2 { String::new() } else { "there are fewer than three members".to_owned() },
         survives: Some(Survives { nodes: u32::from(members > 2), zones: None }),

@@ -2,7 +2,7 @@
 //!
 //! A reconcile has five steps, and the modules are in that order. `validate`, `plan` and `build` are pure. Requests to
 //! the API server and the brokers happen in `observe`, `apply` and `status`, and in `reconcile` with its helpers `users`,
-//! `mounted` and `rival`.
+//! `mounted`, `legacy` and `rival`.
 //!
 //! Deliberately absent: the broker crate. The operator uses only the brokers' admin API, so that both can be upgraded
 //! independently.
@@ -33,6 +33,7 @@ pub mod broker_client;
 pub mod controller;
 mod event;
 pub mod lease;
+mod legacy;
 mod mounted;
 mod reconcile;
 mod rival;

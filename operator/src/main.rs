@@ -62,7 +62,7 @@ struct Arguments {
     #[arg(long, env = "MQTT_OPERATOR_SERVE_OWN_NAMESPACE")]
     serve_own_namespace: bool,
 
-    /// Namespaces whose pods may read the brokers' metrics, separated by commas.
+    /// Namespaces whose pods may read the brokers' metrics, separated by commas; * means all.
     #[arg(long, env = "MQTT_OPERATOR_METRICS_FROM", value_delimiter = ',')]
     metrics_from: Vec<String>,
 
@@ -128,6 +128,9 @@ async fn main() -> anyhow::Result<()> {
         metrics_from: names(arguments.metrics_from),
         listen_on,
     };
+    for warning in settings.warnings() {
+        tracing::warn!("{warning}");
+    }
     let scope = if namespaces.is_empty() { Scope::All } else { Scope::Namespaces(namespaces) };
 
     let work = async {

@@ -32,7 +32,7 @@ use crate::{
     broker_client::{BrokerClient, BrokerError, Cluster, Node, Reload},
     certificate::Certificate,
     kind::Kind,
-    names::{BROKER_LABEL, Names, USER_FILES_MAX},
+    names::{BROKER_LABEL, Names, USER_FILES_MAX, broker_of},
     peer_pki::{Kept, admin_token, not_after},
     pod_monitor::PodMonitor,
     users::{TokenIssuer, WatchedUsers},
@@ -489,7 +489,7 @@ where
         .state()
         .into_iter()
         .filter(|object| object.namespace().as_deref() == Some(names.namespace.as_str()))
-        .filter(|object| object.labels().get(BROKER_LABEL) == Some(&names.broker))
+        .filter(|object| broker_of(object.labels()) == Some(&names.broker))
         .filter_map(|object| Some((ordinal(&object.name_any())?, object)))
         .collect();
     found.sort_by_key(|(ordinal, _)| *ordinal);

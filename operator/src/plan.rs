@@ -4,6 +4,7 @@
 //! the same plan. Deliberately absent: the objects (`build`).
 
 pub(crate) mod claims;
+pub(crate) mod finalization;
 pub(crate) mod founding;
 pub(crate) mod places;
 pub(crate) mod replication;
@@ -33,6 +34,7 @@ use crate::{
     broker_client::{Cluster, StorageState},
     cluster_record::ClusterRecord,
     content_hash,
+    legacy::LegacyPods,
     names::{CLUSTER_ID_ANNOTATION, RESTART_HASH_ANNOTATION},
     observe::{Observed, is_ready},
     settings::Settings,
@@ -62,6 +64,13 @@ pub(crate) struct Plan {
     pub step: Step,
     /// What the reconcile waits for; `None` at rest.
     pub waiting: Option<Waiting>,
+}
+
+impl Plan {
+    /// The pods of release 73a1992, if the brokers are to have their image.
+    pub(crate) fn legacy_pods(&self) -> Option<&LegacyPods> {
+        self.record.legacy_pods.as_ref().filter(|pods| pods.have_image(&self.image))
+    }
 }
 
 /// A step besides applying the objects.
@@ -190,6 +199,11 @@ pub(crate) fn plan(
     let missing = observed.missing_secrets.first().map(String::as_str);
     let rollout = rollout::decide(&RolloutView { pods: &pods, replicas, template_seen, missing, cluster });
 
+    if rollout == RolloutStep::Settled && replicas > 0 {
+        // Newer brokers that are ready have no data of that release.
+        record.legacy_pods.take_if(|pods| !pods.have_image(&image));
+    }
+
     let (mut step, waiting) = combine(broker, observed, scale, rollout, &pods, &claims);
     if step == Step::None && waiting.is_some() {
         step = grow_full(broker, observed);
@@ -256,6 +270,10 @@ fn restart_hash(
     peer_keys: &str,
     moving: bool,
 ) -> String {
+    let legacy_pods = record.legacy_pods.as_ref().filter(|pods| pods.have_image(image));
+    if let Some(hash) = legacy_pods.and_then(LegacyPods::restart_hash) {
+        return hash.clone();
+    }
     let stateful_set = observed.stateful_set.as_deref();
     let asked_at = stateful_set.and_then(asked_to_restart);
     let hash = |database: Option<String>| restart::hash(&broker.spec, image, peer_keys, asked_at, database.as_deref());
@@ -315,6 +333,8 @@ fn found(founding: FoundingStep, step: Step, waiting: Option<Waiting>) -> (Step,
 
 fn claim_patches(broker: &ValidBroker, observed: &Observed, record: &ClusterRecord) -> Vec<ClaimPatch> {
     let cluster = observed.cluster.as_ref().ok().filter(|cluster| cluster.initialised && cluster.by_majority);
+    // A claim without the id of the cluster is never deleted.
+    let cluster = cluster.filter(|_| record.legacy_pods.is_none());
     let cluster_of = |ordinal: i32| {
         let pod = broker.names.pod(ordinal);
         let is_member = cluster?.members.iter().any(|member| member.name == pod);

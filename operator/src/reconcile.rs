@@ -29,16 +29,18 @@ use crate::{
     },
     cluster_record::ClusterRecord,
     event::{Event, Recorder},
+    legacy::{self, LegacyPods},
     mounted::{self, Files},
     names::Names,
     observe::{
-        Caches, Memory, Observed, Since, is_ready, look_for_ending_pods, look_for_named_secrets, look_for_secrets,
+        Caches, Memory, Observed, is_ready, look_for_ending_pods, look_for_named_secrets, look_for_secrets,
         look_for_warnings, observe, present_claims, present_pods,
     },
     peer_pki::{Credentials, new_token},
     plan::{
         Plan, Step,
         claims::ClaimPatch,
+        finalization,
         founding::{self, ClaimId, FoundingStep, FoundingView, Home},
         places::{self, Places},
         plan,
@@ -153,7 +155,7 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
     let (outcome, failure) = match valid {
         Err(invalid) => (Outcome::Invalid(invalid), None),
         Ok(valid) if valid.paused => (Outcome::Paused, None),
-        Ok(valid) => match carry_out(&valid, &broker, &mut observed, &context).await {
+        Ok(valid) => match carry_out(valid, &broker, &mut observed, &context).await {
             Ok(outcome) => (outcome, None),
             // Someone else has changed an object: not worth an Event, only another reconcile.
             Err(error) if error.is_conflict() => return Err(error),
@@ -161,6 +163,10 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
         },
     };
 
+    let mut broker = broker;
+    if legacy::stays_open(&broker.spec, &broker.uid().unwrap_or_default(), &observed) {
+        Arc::make_mut(&mut broker).spec.auth.allow_anonymous = Some(true);
+    }
     let now = (context.now)();
     let status = status::status_of(&broker, &observed, &outcome, &context.settings, now);
     publish(&broker, &status, status::course(&broker, &observed, now), &context).await?;
@@ -170,9 +176,7 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
     match failure {
         Some(error) => Err(error),
         None if observed.users_wait && !status.is_true(condition::DEGRADED) => Ok(Action::requeue(WAITING_INTERVAL)),
-        None if observed.since != Since::default() => {
-            Ok(Action::requeue(interval(&outcome, &status).min(RECOVERING_INTERVAL)))
-        }
+        None if observed.since.has_fault() => Ok(Action::requeue(interval(&outcome, &status).min(RECOVERING_INTERVAL))),
         None => Ok(Action::requeue(interval(&outcome, &status))),
     }
 }
@@ -204,12 +208,18 @@ pub(crate) async fn tell_unreadable(unreadable: &Unreadable, context: &Context) 
 
 /// Builds and applies the objects of a valid resource, and takes the step of the plan.
 async fn carry_out(
-    valid: &ValidBroker,
+    mut valid: ValidBroker,
     broker: &MqttBroker,
     observed: &mut Observed,
     context: &Context,
 ) -> Result<Outcome, Error> {
-    look_for_secrets(observed, valid, &context.client).await.map_err(|error| Error::Observe(Box::new(error)))?;
+    legacy::label(observed, &valid.names, context).await?;
+    look_for_secrets(observed, &valid, &context.client).await.map_err(|error| Error::Observe(Box::new(error)))?;
+    let stays_open = legacy::stays_open(&valid.spec, &valid.uid, observed);
+    if stays_open {
+        valid.spec.auth.allow_anonymous = Some(true);
+    }
+    let valid = &valid;
     look_for_ending_pods(observed, &valid.names, &context.client, (context.now)())
         .await
         .map_err(|error| Error::Observe(Box::new(error)))?;
@@ -228,11 +238,16 @@ async fn carry_out(
     let kept = observed.credentials(&valid.names);
     let known = kept.peers.clone().filter(|_| kept.peer_keys.is_some());
     let credentials = Credentials::complete(kept, &valid.names, &context.settings.cluster_domain, (context.now)())?;
-    let foundation = foundation(valid, observed, context).await?;
+    let (record, founding) = foundation(valid, observed, context).await?;
+    let legacy_pods = record.legacy_pods.or_else(|| LegacyPods::find(valid, observed));
+    let foundation = (ClusterRecord { stays_open, legacy_pods, ..record }, founding);
     let users = users::look_after(valid, observed, context).await?;
     let accounts: Vec<Account> = users.iter().filter_map(|(_, verdict)| verdict.clone().ok()).collect();
     let plan =
         plan(valid, observed, broker.status.as_ref(), foundation, &credentials.peer_keys_hash(), &context.settings);
+    if let Some(Err(invalid)) = plan.legacy_pods().map(|pods| pods.check(&valid.spec)) {
+        return Ok(Outcome::Invalid(invalid));
+    }
     let prepared = build(&BuildInput {
         broker: valid,
         plan: &plan,
@@ -266,12 +281,18 @@ async fn carry_out(
         context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
     }
     tell_of_replicas(broker, observed, &plan, context).await;
+    for event in status::warnings(broker, observed, &plan, &context.settings) {
+        context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
+    }
 
     let step_failure = take_step(&plan, valid, broker, observed, &credentials, context).await.err();
     let queues_failure = keep_queues(valid, broker, observed, &credentials, context).await.err();
     let step_failure = step_failure.or(queues_failure);
     if let Some(failure) = &step_failure {
         tracing::warn!(name = valid.names.broker, namespace = valid.names.namespace, failure, "a step failed");
+    }
+    if finalization::is_due(&valid.spec.upgrade, &plan, observed, (context.now)()) {
+        finalize(broker, observed, &credentials, context).await;
     }
     let plan = Box::new(plan);
     Ok(Outcome::Applied { plan, resources: Box::new(resources), config_sha256, failures, step_failure })
@@ -471,6 +492,18 @@ async fn keep_queues(
         context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
     }
     Ok(())
+}
+
+/// Raises the cluster version. A refusal leaves a healthy cluster at its version, and the next reconcile asks again.
+async fn finalize(broker: &MqttBroker, observed: &Observed, credentials: &Credentials, context: &Context) {
+    let event = match context.brokers.finalize(&observed.brokers(), &credentials.admin_token).await {
+        Ok(version) => Event::normal(
+            "Finalized",
+            format!("the cluster version is {version}: brokers that support only older ones can't run any more"),
+        ),
+        Err(error) => Event::warning("FinalizeFailed", format!("the cluster version can't be raised: {error}")),
+    };
+    context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
 }
 
 /// Looks past the caches, which may lag: the broker of the claim that the record names, and no other, founds the cluster.

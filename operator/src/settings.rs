@@ -2,6 +2,9 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+/// Stands for every namespace in [`Settings::metrics_from`].
+pub const ALL_NAMESPACES: &str = "*";
+
 /// Settings of the operator that apply to all brokers.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -23,6 +26,27 @@ pub struct Settings {
     pub metrics_from: Vec<String>,
     /// On which addresses brokers listen.
     pub listen_on: ListenOn,
+}
+
+impl Settings {
+    /// A warning for each setting that lifts a protection.
+    pub fn warnings(&self) -> Vec<&'static str> {
+        let warnings = [
+            (
+                self.unrestricted_pod_template,
+                "--unrestricted-pod-template is set: whoever may write an MqttBroker can run privileged pods with any ServiceAccount",
+            ),
+            (
+                self.serve_own_namespace,
+                "--serve-own-namespace is in effect: whoever may write an MqttBroker there runs pods beside the operator",
+            ),
+            (
+                self.metrics_from.iter().any(|name| name == ALL_NAMESPACES),
+                "--metrics-from has *: every pod can reach the brokers' admin port and read their metrics",
+            ),
+        ];
+        warnings.into_iter().filter_map(|(is_set, warning)| is_set.then_some(warning)).collect()
+    }
 }
 
 /// All addresses of a pod.

@@ -8,6 +8,7 @@ mod diagnosis;
 mod refusal;
 mod space;
 pub(crate) mod unreadable;
+mod warnings;
 
 use jiff::Timestamp;
 use k8s_openapi::{api::core::v1::Service, apimachinery::pkg::apis::meta::v1::Time};
@@ -32,6 +33,7 @@ use crate::{
 pub(crate) use self::{
     conditions::{Course, whole_seconds},
     space::overflow,
+    warnings::warnings,
 };
 
 /// The result of a reconcile.
@@ -106,6 +108,7 @@ pub(crate) fn status_of(
         connections: cluster.map(|cluster| cluster.connections),
         sessions: cluster.map(|cluster| cluster.sessions),
         version: versions(observed).or_else(|| before.and_then(|status| status.version.clone())),
+        cluster_version: cluster_version(observed, outcome).or_else(|| before?.cluster_version),
         volume_size: storage::largest(observed.claims.iter().map(|(_, claim)| claim.as_ref())),
         storage: storage_words(broker, observed),
         stores: space::stores(broker, observed, &names),
@@ -126,8 +129,19 @@ pub(crate) async fn publish(
         return Ok(false);
     }
     let api: Api<Stored> = Api::namespaced(client.clone(), &broker.namespace().unwrap_or_default());
-    let patch = json!({ "apiVersion": "mqttbroker.dev/v1alpha1", "kind": "MqttBroker", "status": status });
-    api.patch_status(&broker.name_any(), &PatchParams::apply(OPERATOR).force(), &Patch::Apply(&patch)).await?;
+    let (name, parameters) = (broker.name_any(), PatchParams::apply(OPERATOR).force());
+    let patch = |status: &MqttBrokerStatus| {
+        Patch::Apply(json!({ "apiVersion": "mqttbroker.dev/v1alpha1", "kind": "MqttBroker", "status": status }))
+    };
+    match api.patch_status(&name, &parameters, &patch(status)).await {
+        // `helm upgrade` leaves the definition of the previous release, and scaling in depends on the status.
+        Err(kube::Error::Api(refusal)) if refusal.message.contains("field not declared in schema") => {
+            tracing::warn!(name, "the CustomResourceDefinition is outdated, so the status is incomplete: apply crds/");
+            let known = MqttBrokerStatus { cluster_version: None, stores: Vec::new(), ..status.clone() };
+            api.patch_status(&name, &parameters, &patch(&known)).await?
+        }
+        written => written?,
+    };
     Ok(true)
 }
 
@@ -139,6 +153,15 @@ pub(crate) fn news(before: Option<&MqttBrokerStatus>, after: &MqttBrokerStatus, 
 /// What a change of the status is part of.
 pub(crate) fn course(broker: &MqttBroker, observed: &Observed, now: Timestamp) -> Course {
     conditions::course(broker, observed, now)
+}
+
+/// Brokers of release 73a1992 have none.
+fn cluster_version(observed: &Observed, outcome: &Outcome) -> Option<i64> {
+    let is_legacy = match outcome {
+        Outcome::Applied { plan, .. } => plan.record.legacy_pods.is_some(),
+        _ => observed.cluster_record.as_deref().and_then(ClusterRecord::read)?.legacy_pods.is_some(),
+    };
+    observed.known_cluster().ok().filter(|_| !is_legacy).map(|cluster| cluster.cluster_version.into())
 }
 
 /// The versions of the members that answer; a single one unless an update is in progress.

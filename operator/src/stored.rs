@@ -14,7 +14,7 @@ use kube::Resource;
 use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json, value::RawValue};
 
-use crate::api::{MqttBroker, MqttBrokerSpec};
+use crate::api::{MqttBroker, MqttBrokerSpec, deprecated};
 
 /// A resource that was read, or why it can't be.
 #[derive(Clone, Debug)]
@@ -46,11 +46,17 @@ impl<'de> Deserialize<'de> for Stored {
 
 impl Stored {
     fn read(text: &str) -> Self {
-        match serde_json::from_str::<MqttBroker>(text) {
+        match serde_json::from_str(text).and_then(translated) {
             Ok(broker) => Self::Readable(Arc::new(broker)),
             Err(error) => Self::Unreadable(Arc::new(Unreadable::read(text, &error))),
         }
     }
+}
+
+/// The resource, with its deprecated fields in their current form.
+fn translated(mut resource: Value) -> Result<MqttBroker, serde_json::Error> {
+    resource.get_mut("spec").map_or(Ok(()), deprecated::translate)?;
+    serde_json::from_value(resource)
 }
 
 impl Unreadable {
@@ -115,9 +121,9 @@ fn fault(spec: &str) -> Option<String> {
             Ok(value) => value,
             Err(error) => return Some(in_words(&field, &error)),
         };
-        serde_json::from_value::<MqttBrokerSpec>(json!({ name.as_ref(): value }))
-            .err()
-            .map(|error| in_words(&field, &error))
+        let mut spec = json!({ name.as_ref(): value });
+        let read = deprecated::translate(&mut spec).and_then(|()| serde_json::from_value::<MqttBrokerSpec>(spec));
+        read.err().map(|error| in_words(&field, &error))
     })
 }
 

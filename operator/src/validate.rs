@@ -18,8 +18,8 @@ use kube::ResourceExt;
 
 use crate::{
     api::{
-        BEGIN_ANEW_ANNOTATION, MqttBroker, MqttBrokerSpec, NAME_LENGTH_MAX, PAUSED_ANNOTATION, REPLICAS_MAX,
-        RESERVED_CONFIG_KEYS, URL_KEY,
+        BEGIN_ANEW_ANNOTATION, MqttBroker, MqttBrokerSpec, NAME_LENGTH_MAX, PAUSED_ANNOTATION, REPLICAS_ACCEPTED_MAX,
+        REPLICAS_MAX, RESERVED_CONFIG_KEYS, URL_KEY,
     },
     names::Names,
     quantity,
@@ -99,8 +99,8 @@ pub fn validate(broker: &Arc<MqttBroker>) -> Result<ValidBroker, Invalid> {
     if !name.starts_with(|first: char| first.is_ascii_lowercase()) || name.contains('.') {
         report("metadata.name", "must begin with a letter and hold no dot: Services are named after it".to_owned());
     }
-    if !(1..=REPLICAS_MAX).contains(&spec.replicas) {
-        report("spec.replicas", format!("is {}, must be from 1 to {REPLICAS_MAX}", spec.replicas));
+    if !(1..=REPLICAS_ACCEPTED_MAX).contains(&spec.replicas) {
+        report("spec.replicas", format!("is {}, must be from 1 to {REPLICAS_ACCEPTED_MAX}", spec.replicas));
     }
     match spec.replication.factor {
         Some(factor) if ![1, 3, 5].contains(&factor) => {
@@ -131,7 +131,7 @@ pub fn validate(broker: &Arc<MqttBroker>) -> Result<ValidBroker, Invalid> {
         let message = "needs MqttUsers: remove auth.passwords, auth.acls and auth.allowAnonymous";
         report("spec.auth.serviceAccounts", message.to_owned());
     }
-    check_availability_and_monitoring(spec, &mut report);
+    check_monitoring(spec, &mut report);
     for key in RESERVED_CONFIG_KEYS {
         if spec.config.contains_key(key) {
             report(
@@ -155,7 +155,7 @@ pub fn validate(broker: &Arc<MqttBroker>) -> Result<ValidBroker, Invalid> {
     Ok(ValidBroker {
         names: Names { broker: name, namespace },
         uid,
-        spec: spec.clone(),
+        spec: MqttBrokerSpec { replicas: spec.replicas.min(REPLICAS_MAX), ..spec.clone() },
         leaves_database: false,
         paused: broker.annotations().get(PAUSED_ANNOTATION).is_some_and(|value| value == "true"),
         begin_anew: broker.annotations().get(BEGIN_ANEW_ANNOTATION).cloned(),
@@ -170,8 +170,8 @@ pub fn permit(broker: &ValidBroker, settings: &Settings) -> Result<(), Invalid> 
     if settings.namespace.as_ref() == Some(&broker.names.namespace) && !settings.serve_own_namespace {
         refuse(
             "metadata.namespace",
-            "is the operator's own, where a pod could come near its rights: make the resource in another namespace, or start \
-             the operator with --serve-own-namespace"
+            "is the operator's own, where a pod could come near its rights: make the resource in another namespace, or set \
+             the chart's serveOwnNamespace (--serve-own-namespace)"
                 .to_owned(),
         );
     }
@@ -234,17 +234,7 @@ fn names_tag_or_digest(image: &str) -> bool {
     image.contains('@') || image.rsplit('/').next().is_some_and(|last| last.contains(':'))
 }
 
-fn check_availability_and_monitoring(spec: &MqttBrokerSpec, report: &mut impl FnMut(&str, String)) {
-    if let Some(evictable) = spec.pod_disruption_budget.max_unavailable
-        && !(1..=if spec.replication.factor == Some(5) { 2 } else { 1 }).contains(&evictable)
-    {
-        report(
-            "spec.podDisruptionBudget.maxUnavailable",
-            format!(
-                "is {evictable}, must be 1, or at most 2 with replication.factor 5: shards need a majority of their copies"
-            ),
-        );
-    }
+fn check_monitoring(spec: &MqttBrokerSpec, report: &mut impl FnMut(&str, String)) {
     if let Some(interval) = &spec.monitoring.interval
         && !is_duration(interval)
     {

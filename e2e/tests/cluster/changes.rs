@@ -97,7 +97,7 @@ pub(crate) async fn one_becomes_five_and_one_again(cluster: &Cluster) -> Result<
     side::delete(cluster).await
 }
 
-/// From three copies to one and back while the brokers run, and no way to one copy without a word.
+/// From three copies to one and back while the brokers run.
 async fn the_brokers_keep_so_many_copies(broker: &Resource<'_>) -> Result<()> {
     let before = broker.pod_identities().await?;
     for (factor, failover) in [(Some(1), "False"), (None, "True")] {
@@ -107,9 +107,6 @@ async fn the_brokers_keep_so_many_copies(broker: &Resource<'_>) -> Result<()> {
         broker.says("Progressing", "False", "Settled", TRAFFIC_DEADLINE).await?;
     }
     ensure!(broker.pod_identities().await? == before, "pods were replaced for a number that brokers are told");
-    let refused = broker.patch(&json!({ "replicas": 2 })).await;
-    let words = refused.err().map(|error| format!("{error:#}")).context("three copies became one without a word")?;
-    ensure!(words.contains("set replication.factor to 1"), "{words}");
     Ok(())
 }
 

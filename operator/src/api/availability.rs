@@ -11,9 +11,10 @@ pub struct DisruptionBudget {
     #[serde(default = "yes")]
     pub enabled: bool,
 
-    /// The most brokers that may be evicted at once. Unset: as many as every shard can lose and keep its majority, but one at least.
+    /// The most brokers that may be evicted at once. It is never more than every shard can lose and keep its majority, but one at
+    /// least; that is also the default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 2))]
+    #[schemars(range(min = 1, max = 49))]
     pub max_unavailable: Option<i32>,
 }
 

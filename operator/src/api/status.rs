@@ -85,6 +85,11 @@ pub struct MqttBrokerStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
 
+    /// Version of the formats that the brokers store and send. It rises when an upgrade is finalized, and then brokers of the previous
+    /// release can't run any more.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster_version: Option<i64>,
+
     /// The most that a volume claim asks for. `persistence.size` can't be lowered below it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]

@@ -1,5 +1,8 @@
 //! The configuration file of the brokers. It is the same for all; settings that differ between pods are in environment
 //! variables.
+//!
+//! Brokers of the previous release read it during a roll and after a rollback, and refuse keys that they do not know. So a new key is
+//! written only if the resource asks for it.
 
 use std::collections::BTreeMap;
 
@@ -55,7 +58,10 @@ const QUEUES_SHARE_OF_MEMORY: i128 = 4;
 const QUEUE_MEMORY_BYTES_MAX: i128 = 1 << 40;
 
 pub(super) fn build(input: &BuildInput<'_>) -> ConfigMap {
-    let file = serde_yaml::to_string(&content(input)).expect("JSON can always be written as YAML");
+    let file = match input.plan.legacy_pods().and_then(|pods| pods.config.clone()) {
+        Some(file) => file,
+        None => serde_yaml::to_string(&content(input)).expect("JSON can always be written as YAML"),
+    };
     let record = &input.plan.record;
     let nodes = record.database.as_ref().map(|_| names_in_database(record, &input.broker.names));
     let nodes = nodes.map(|names| (NODES_FILE.to_owned(), names));
@@ -131,7 +137,9 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
     content.insert("replication".to_owned(), replication);
     for (section, settings) in behaviour(spec) {
         if !settings.is_empty() {
-            content.insert(section.to_owned(), Value::Object(settings));
+            let mut merged = content.get(section).and_then(Value::as_object).cloned().unwrap_or_default();
+            merged.extend(settings);
+            content.insert(section.to_owned(), Value::Object(merged));
         }
     }
     content

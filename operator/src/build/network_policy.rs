@@ -13,7 +13,7 @@ use k8s_openapi::{
 use super::{BuildInput, metadata};
 use crate::{
     names::{ADMIN_PORT, OPERATOR, PEER_PORT},
-    settings::Settings,
+    settings::{ALL_NAMESPACES, Settings},
 };
 
 pub(super) fn build(input: &BuildInput<'_>) -> NetworkPolicy {
@@ -50,7 +50,10 @@ fn administrators(settings: &Settings) -> Option<Vec<NetworkPolicyPeer>> {
         ..LabelSelector::default()
     };
     let namespace = |name: &str| NetworkPolicyPeer {
-        namespace_selector: Some(labelled("kubernetes.io/metadata.name", name)),
+        namespace_selector: Some(match name {
+            ALL_NAMESPACES => LabelSelector::default(),
+            name => labelled("kubernetes.io/metadata.name", name),
+        }),
         ..NetworkPolicyPeer::default()
     };
     let operator = NetworkPolicyPeer {

@@ -10,6 +10,8 @@ use crate::{
     peer_pki::{ByPod, CERTIFICATE_SUFFIX, KEY_SUFFIX},
 };
 
+const TLS_TYPE: &str = "kubernetes.io/tls";
+
 pub(super) fn peer_ca(input: &BuildInput<'_>) -> Secret {
     let ca = &input.credentials.ca;
     let files = [("ca.crt".to_owned(), ca.certificate.clone()), ("ca.key".to_owned(), ca.key.clone())];
@@ -27,7 +29,22 @@ pub(super) fn peer_tls(input: &BuildInput<'_>) -> Secret {
     let files = files(&peers.by_pod, CERTIFICATE_SUFFIX).chain([("ca.crt".to_owned(), trusted)]);
     let mut secret = secret(input, input.broker.names.peer_tls_secret(), files);
     secret.metadata.annotations = annotation(NOT_AFTER_ANNOTATION, peers.not_after.to_string());
+    if let Some(present) =
+        input.observed.peer_tls.as_deref().filter(|present| present.type_.as_deref() == Some(TLS_TYPE))
+    {
+        keep_tls_type(&mut secret, present, input.plan.record.legacy_pods.is_some());
+    }
     secret
+}
+
+/// Release 73a1992 made the Secret with this type, which can't be changed and requires two keys. They hold the certificate that its
+/// brokers share, and are emptied when those are gone.
+fn keep_tls_type(secret: &mut Secret, present: &Secret, is_used: bool) {
+    secret.type_ = Some(TLS_TYPE.to_owned());
+    for key in ["tls.crt", "tls.key"] {
+        let value = present.data.as_ref().and_then(|data| data.get(key)).filter(|_| is_used);
+        secret.data.get_or_insert_default().insert(key.to_owned(), value.cloned().unwrap_or_default());
+    }
 }
 
 pub(super) fn admin_token(input: &BuildInput<'_>) -> Secret {

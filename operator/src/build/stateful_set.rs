@@ -37,6 +37,8 @@ pub(super) fn build(input: &BuildInput<'_>) -> StatefulSet {
     let broker = input.broker;
     let names = &broker.names;
     let release = input.observed.other_release.as_ref().unwrap_or(&input.settings.release);
+    // A selector can't be changed. That of release 73a1992 has other labels, which pods still get.
+    let selector = input.observed.stateful_set.as_ref().and_then(|set| Some(set.spec.as_ref()?.selector.clone()));
     StatefulSet {
         metadata: ObjectMeta {
             annotations: annotation(OPERATOR_ANNOTATION, release.clone()),
@@ -45,7 +47,10 @@ pub(super) fn build(input: &BuildInput<'_>) -> StatefulSet {
         spec: Some(StatefulSetSpec {
             replicas: Some(input.plan.replicas),
             service_name: Some(names.peers_service()),
-            selector: LabelSelector { match_labels: Some(names.selector_labels()), ..LabelSelector::default() },
+            selector: selector.unwrap_or_else(|| LabelSelector {
+                match_labels: Some(names.selector_labels()),
+                ..LabelSelector::default()
+            }),
             // The brokers need a majority to become ready, so they must start at the same time.
             pod_management_policy: Some("Parallel".to_owned()),
             update_strategy: Some(StatefulSetUpdateStrategy {
@@ -76,8 +81,13 @@ pub(super) fn pod_address(input: &BuildInput<'_>, pod: &str) -> String {
 
 /// The pod template with the resource's patch. The labels by which the operator finds the pods cannot be changed.
 fn template(input: &BuildInput<'_>) -> PodTemplateSpec {
-    let template = PodTemplateSpec { metadata: None, spec: Some(pod(input)) };
-    let mut template = pod_patch::patched(template, &input.broker.spec.pod_template);
+    let mut template = match input.plan.legacy_pods() {
+        Some(pods) => pods.template.clone(),
+        None => {
+            let template = PodTemplateSpec { metadata: None, spec: Some(pod(input)) };
+            pod_patch::patched(template, &input.broker.spec.pod_template)
+        }
+    };
     let metadata = template.metadata.get_or_insert_default();
     metadata.labels.get_or_insert_default().extend(input.broker.names.labels());
     let restart_hash = annotation(RESTART_HASH_ANNOTATION, input.plan.restart_hash.clone());

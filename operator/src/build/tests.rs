@@ -175,6 +175,24 @@ fn where_pods_have_addresses_of_ipv6_brokers_listen_there() {
 }
 
 #[test]
+fn metrics_are_open_to_all_namespaces_only_on_request_and_with_a_warning() {
+    for (namespace, is_open) in [("monitoring", false), ("*", true)] {
+        let mut draft = Draft::of("{}");
+        draft.settings.metrics_from = vec![namespace.to_owned()];
+        let policy = serde_yaml::to_string(&draft.build().network_policy).unwrap();
+        assert_eq!(policy.contains("namespaceSelector: {}"), is_open, "{policy}");
+        assert_eq!(draft.settings.warnings().len(), usize::from(is_open));
+    }
+}
+
+#[test]
+fn a_field_takes_precedence_over_its_key_in_config() {
+    let built = Draft::of("{config: {log: {filter: debug, format: json}}, log: {filter: warn}}").build();
+    let config: serde_json::Value = serde_yaml::from_str(config_text(&built.config_map).unwrap()).unwrap();
+    assert_eq!(config["log"], serde_json::json!({"filter": "warn", "format": "json"}));
+}
+
+#[test]
 fn a_single_broker_has_no_budget() {
     assert!(!yaml("{image: i, replicas: 1}", |_| {}).contains("PodDisruptionBudget"));
 }

@@ -187,7 +187,7 @@ pub(super) fn claim(input: &BuildInput<'_>) -> PersistentVolumeClaim {
     PersistentVolumeClaim {
         metadata: ObjectMeta {
             name: Some(DATA_VOLUME.to_owned()),
-            labels: Some(input.broker.names.selector_labels()),
+            labels: Some(present.map_or_else(|| input.broker.names.selector_labels(), |claim| claim.labels().clone())),
             annotations: lineage.and_then(|token| annotation(LINEAGE_ANNOTATION, token.clone())),
             ..ObjectMeta::default()
         },

@@ -1,11 +1,12 @@
-//! Since when something has been so that usually passes by itself within seconds. Kubernetes stamps what it says of pods, but nobody
-//! stamps what the brokers say, or that they say nothing.
+//! Since when the cluster has been in a state. Kubernetes stamps what it says of pods, but nobody stamps what the brokers say, or that
+//! they say nothing.
 
 use std::{collections::BTreeMap, sync::Mutex};
 
 use jiff::Timestamp;
 
 use super::Observed;
+use crate::broker_client::{MemberState, StorageState};
 
 /// Since when each of these has been so without interruption; none when it isn't.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -16,6 +17,15 @@ pub(crate) struct Since {
     pub silent: Option<Timestamp>,
     /// Pods are missing that the StatefulSet is to have.
     pub missing: Option<Timestamp>,
+    /// The cluster is healthy, and supports a newer cluster version than it has.
+    pub finalizable: Option<Timestamp>,
+}
+
+impl Since {
+    /// Whether something is wrong that usually passes by itself within seconds.
+    pub(crate) fn has_fault(&self) -> bool {
+        self.leaderless.or(self.silent).or(self.missing).is_some()
+    }
 }
 
 /// What the looks before have seen, by the uid of the resource.
@@ -35,10 +45,25 @@ impl Memory {
             leaderless: since(leaderless, before.leaderless),
             silent: since(any_ready && cluster.is_err(), before.silent),
             missing: since(!observed.missing_pods().is_empty(), before.missing),
+            finalizable: since(is_finalizable(observed), before.finalizable),
         };
         if since != Since::default() {
             looks.insert(uid.to_owned(), since);
         }
         since
     }
+}
+
+fn is_finalizable(observed: &Observed) -> bool {
+    let Ok(cluster) = observed.known_cluster() else { return false };
+    let ready = observed.ready_brokers();
+    let stores =
+        |name: &String| observed.nodes.get(name).is_some_and(|node| node.storage.state == StorageState::Healthy);
+    let mut members = cluster.members.iter();
+    cluster.cluster_version < cluster.cluster_version_max
+        && cluster.shards.under_replicated == 0
+        && cluster.shards.without_leader == 0
+        && members.all(|member| {
+            member.state == MemberState::Active && ready.contains_key(&member.name) && stores(&member.name)
+        })
 }

@@ -2,6 +2,7 @@
 
 mod database;
 mod many_users;
+mod upgrade;
 
 use std::sync::Mutex;
 
@@ -144,7 +145,15 @@ fn admin_api(
             async { StatusCode::NO_CONTENT }
         }
     };
+    let finalize = {
+        let cluster = cluster.clone();
+        move || {
+            cluster.lock().unwrap()["cluster_version"] = json!(3);
+            async { Json(json!({"cluster_version": 3})) }
+        }
+    };
     Router::new()
+        .route("/api/v1/cluster/finalize", post(finalize))
         .route("/api/v1/queues", get(told(queues)).put(set))
         .route("/api/v1/cluster", get(told(cluster)))
         .route("/api/v1/node", get(told(node)))

@@ -12,7 +12,7 @@ use super::{
     refusal, space,
 };
 use crate::{
-    api::{Listener, MqttBroker, MqttBrokerStatus, PAUSED_ANNOTATION, ServiceType, condition},
+    api::{Listener, MqttBroker, MqttBrokerStatus, PAUSED_ANNOTATION, REPLICAS_MAX, ServiceType, condition},
     broker_client::{Cluster, Engine, MemberState, Node, Reload},
     event::Event,
     names::{Names, RESTART_HASH_ANNOTATION},
@@ -355,7 +355,7 @@ fn config_applied(broker: &MqttBroker, observed: &Observed, outcome: &Outcome) -
         .filter(|(_, pod)| pod.annotations().get(RESTART_HASH_ANNOTATION) == Some(&plan.restart_hash))
         .filter(|(_, pod)| is_ready(pod))
         .count();
-    let wanted = usize::try_from(broker.spec.replicas).unwrap_or(0);
+    let wanted = usize::try_from(broker.spec.replicas.min(REPLICAS_MAX)).unwrap_or(0);
     // Brokers that cannot report their configuration are not waited for.
     let behind = |reload: &&Reload| reload.config_sha256.as_ref().is_some_and(|read| read != config_sha256);
     let behind = observed.reloads.values().filter(behind).count();

@@ -206,9 +206,9 @@ fn compare(written: &Value, read: &Value, path: &str, errors: &mut Vec<Validatio
 fn judge(value: &Value, rule: &Rule, path: &str, errors: &mut Vec<ValidationError>) {
     let refuse = |path: String| ValidationError {
         field: path,
-        message:
-            "may not be changed so by a resource: leave it out, or start the operator with --unrestricted-pod-template"
-                .to_owned(),
+        message: "may not be changed so by a resource: leave it out, or set the chart's unrestrictedPodTemplate \
+             (--unrestricted-pod-template)"
+            .to_owned(),
     };
     match (rule, value) {
         (Any, _) => {}

@@ -38,14 +38,6 @@
     status: { volumeSize: 1Gi }
     spec: { image: i, replicas: 3, persistence: { size: 1023Mi, deletionPolicy: Retain } }
   says: persistence.size is below what volumes were asked to have
-- rule: three copies don't become one by scaling alone
-  accepts:
-    before: { image: i, replicas: 3 }
-    spec: { image: i, replicas: 2, replication: { factor: 1 } }
-  rejects:
-    before: { image: i, replicas: 3 }
-    spec: { image: i, replicas: 2 }
-  says: set replication.factor to 1 if you want that
 - rule: persistence.storageClassName is fixed
   accepts:
     before: { image: i, replicas: 3, persistence: { size: 1Gi, deletionPolicy: Retain, storageClassName: a } }
@@ -129,10 +121,6 @@
   accepts: { spec: { replicas: 3, version: v0.1.0-rc.1 } }
   rejects: { spec: { replicas: 3, version: "a b" } }
   says: version must be the tag of an image
-- rule: evictions leave a majority of the copies
-  accepts: { spec: { replicas: 5, replication: { factor: 5 }, podDisruptionBudget: { maxUnavailable: 2 } } }
-  rejects: { spec: { replicas: 7, podDisruptionBudget: { maxUnavailable: 2 } } }
-  says: podDisruptionBudget.maxUnavailable would let a shard lose
 - rule: monitoring.interval is a duration
   accepts: { spec: { replicas: 3, monitoring: { interval: 1m30s } } }
   rejects: { spec: { replicas: 3, monitoring: { interval: "often" } } }
