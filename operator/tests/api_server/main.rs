@@ -1,0 +1,285 @@
+//! Upgrades from each release on a real API server: the commands of the manual, the resources that the release has stored, and the
+//! objects that its operator has left. Chart, resource and objects come from the repository's history.
+//!
+//! Deliberately absent: nodes. The roll of running brokers is among the tests on the cluster.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod server;
+
+use std::{fs, path::Path};
+
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use self::server::{Server, root};
+
+#[test]
+#[ignore = "needs e2e/kube/build and the repository's history; e2e/test runs it"]
+fn release_507781e_is_upgraded_and_its_brokers_can_read_the_configuration() {
+    let mut server = Server::start("507781e");
+    let release = install(&server, "507781e");
+    let manifest = resource("ns", &full_spec(&release));
+    server.apply("--server-side", &manifest).unwrap();
+    server.start_operator();
+    has_status(&server, "ns");
+
+    upgrade_as_the_manual_says(&server);
+    still_applies_and_scales(&server, &manifest);
+    let map = objects(&release, "full.yaml").into_iter().find(|object| object["kind"] == "ConfigMap").unwrap();
+    assert_eq!(config(&server, "ns"), map["data"]["config.yaml"]);
+    a_list_of_listeners_is_explained_and_checked(&server);
+}
+
+#[test]
+#[ignore = "needs e2e/kube/build and the repository's history; e2e/test runs it"]
+fn release_73a1992_is_upgraded_and_its_cluster_keeps_running() {
+    let mut server = Server::start("73a1992");
+    let release = install(&server, "73a1992");
+    let mut spec = full_spec(&release);
+    spec["config"] = json!({"log": {"filter": "debug"}, "shared_subscriptions": {"strategy": "sticky"}});
+    spec["podDisruptionBudget"] = json!({"maxUnavailable": 2});
+    spec["replication"]["factor"] = json!(3);
+    let manifest = resource("full", &spec);
+    server.apply("--server-side", &manifest).unwrap();
+    let before = leave_cluster(&server, &release);
+
+    server.run("helm upgrade mqtt-operator charts/mqtt-operator --namespace mqtt-operator --reuse-values");
+    let operator = server.get("deployment/mqtt-operator -n mqtt-operator");
+    let variables = operator["spec"]["template"]["spec"]["containers"][0]["env"].as_array().unwrap();
+    for name in ["MQTT_OPERATOR_UNRESTRICTED_POD_TEMPLATE", "MQTT_OPERATOR_SERVE_OWN_NAMESPACE"] {
+        assert!(variables.contains(&json!({"name": name, "value": "false"})), "{name}: {variables:?}");
+    }
+    upgrade_as_the_manual_says(&server);
+    server.start_operator();
+
+    still_applies_and_scales(&server, &manifest);
+    deprecated_fields_take_effect(&server);
+    the_cluster_is_kept(&server, &before);
+    a_roll_can_be_taken_back(&server, &before);
+    a_new_resource_is_closed_and_takes_the_former_numbers(&server);
+}
+
+/// Installs the chart of a release, and returns the release's folder.
+fn install(server: &Server, release: &str) -> std::path::PathBuf {
+    let folder = server.unpack(release);
+    server.run(&format!(
+        "helm install mqtt-operator '{}/charts/mqtt-operator' --namespace mqtt-operator --create-namespace \
+           --set image.repository=registry.example/mqtt-operator --set image.tag=previous
+         kubectl wait --for=condition=Established crd --all
+         for namespace in ns full new; do kubectl create namespace $namespace; done",
+        folder.display()
+    ));
+    folder
+}
+
+fn upgrade_as_the_manual_says(server: &Server) {
+    let page = fs::read_to_string(root().join("docs/src/install.md")).unwrap();
+    let section = page.split_once("## Upgrade the operator").unwrap().1;
+    let commands = section.split_once("```sh,cluster\n").unwrap().1.split_once("```").unwrap().0;
+    server.run(&format!("TAG=next\n{commands}"));
+    let operator = server.get("deployment/mqtt-operator -n mqtt-operator");
+    assert_eq!(operator["spec"]["template"]["spec"]["containers"][0]["image"], "registry.example/mqtt-operator:next");
+    let both_forms = resource("new", &json!({"listeners": {"ws": {}}, "upgrade": {"finalize": "Manual"}}));
+    server.until("the new definition is served", || server.apply("--dry-run=server", &both_forms).map(drop));
+}
+
+fn still_applies_and_scales(server: &Server, manifest: &Value) {
+    let namespace = manifest["metadata"]["namespace"].as_str().unwrap();
+    for flags in ["--server-side", ""] {
+        server.apply(flags, manifest).unwrap();
+    }
+    let listeners = server.get(&format!("mqb/mqtt -n {namespace}"))["spec"]["listeners"].clone();
+    server.run(&format!(
+        "kubectl label mqb/mqtt -n {namespace} team=a; kubectl scale mqb/mqtt -n {namespace} --replicas=7"
+    ));
+    has_status(server, namespace);
+    assert_eq!(server.get(&format!("statefulset/mqtt -n {namespace}"))["spec"]["replicas"], 7);
+    assert_eq!(server.get(&format!("mqb/mqtt -n {namespace}"))["spec"]["listeners"], listeners);
+}
+
+fn a_list_of_listeners_is_explained_and_checked(server: &Server) {
+    let explained = server.run("kubectl explain mqb.spec.listeners.tls.secretName");
+    assert!(explained.contains("kubernetes.io/tls"), "{explained}");
+    for (listeners, refusal) in [
+        ("[{name: a, type: mqtts}]", "those of type mqtts and wss need tls.secretName"),
+        ("[{name: a, type: mqtt, prot: 1}]", "unknown field prot"),
+        ("[{name: a, type: mqtt}, {name: a, type: ws}]", "two of them have the same name"),
+        ("[{name: a, type: mqtt}, {name: b, type: mqtt}]", "two of them have the same port"),
+        ("[{name: a, type: amqp}]", "Unsupported value"),
+        ("[{name: a, type: mqtt, port: 70000}]", "less than or equal to 65535"),
+        ("[{type: mqtt}]", "name: Required value"),
+        ("{name: a, type: mqtt}", "listeners must be a list"),
+        ("1883", "listeners must be a list"),
+    ] {
+        let wrong = resource("new", &json!({"listeners": serde_yaml::from_str::<Value>(listeners).unwrap()}));
+        server.until(listeners, || match server.apply("--dry-run=server", &wrong) {
+            Err(said) if said.contains(refusal) => Ok(()),
+            other => Err(format!("{other:?}")),
+        });
+    }
+}
+
+fn deprecated_fields_take_effect(server: &Server) {
+    let service = server.get("service/mqtt -n full");
+    let ports: Vec<&Value> = service["spec"]["ports"].as_array().unwrap().iter().map(|port| &port["port"]).collect();
+    assert_eq!(ports, [11883, 8883, 80, 443]);
+    assert_eq!(service["spec"]["type"], "LoadBalancer");
+    assert_eq!(service["metadata"]["annotations"]["example.com/pool"], "a");
+    assert_eq!(server.get("poddisruptionbudget/mqtt -n full")["spec"]["maxUnavailable"], 1);
+
+    server.run(r#"kubectl patch mqb/mqtt -n full --type=merge -p '{"spec":{"listeners":{"ws":null},"log":{"format":"Json"}}}'"#);
+    has_status(server, "full");
+    let config: Value = serde_yaml::from_str(&config(server, "full")).unwrap();
+    assert_eq!(config["listeners"].as_array().unwrap().len(), 3);
+    assert_eq!(
+        config["listeners"][1]["tls"]["certificates"][0]["key_file"],
+        "/etc/mqtt-broker/tls/certificate/tls.key"
+    );
+    assert_eq!(config["limits"], json!({"connections_max": 1000}));
+    assert_eq!(config["log"], json!({"filter": "debug", "format": "json"}));
+    assert_eq!(config["shared_subscriptions"], json!({"strategy": "sticky"}));
+}
+
+/// What the pods of a cluster start from.
+#[derive(Debug, PartialEq)]
+struct Pods {
+    set_uid: Value,
+    spec: Value,
+    annotations: Value,
+    config: String,
+    key: Value,
+}
+
+fn pods(server: &Server) -> Pods {
+    let set = server.get("statefulset/mqtt -n ns");
+    let template = &set["spec"]["template"];
+    Pods {
+        set_uid: set["metadata"]["uid"].clone(),
+        spec: template["spec"].clone(),
+        annotations: template["metadata"]["annotations"].clone(),
+        config: config(server, "ns"),
+        key: server.get("secret/mqtt-peer-tls -n ns")["data"]["tls.key"].clone(),
+    }
+}
+
+/// Makes a resource without `auth`, the objects that the release's operator built for it, a pod and its claim.
+fn leave_cluster(server: &Server, release: &Path) -> Pods {
+    server.apply("", &resource("ns", &json!({}))).unwrap();
+    let uid = server.get("mqb/mqtt -n ns")["metadata"]["uid"].clone();
+    let mut items = objects(release, "least.yaml");
+    items.retain(|object| object["kind"] != "PodMonitor");
+    items.iter_mut().for_each(|object| object["metadata"]["ownerReferences"][0]["uid"] = uid.clone());
+    let set = items.iter().find(|object| object["kind"] == "StatefulSet").unwrap()["spec"].clone();
+    let (mut pod, mut claim) = (set["template"].clone(), set["volumeClaimTemplates"][0].clone());
+    (pod["apiVersion"], pod["kind"], pod["metadata"]["name"]) = (json!("v1"), json!("Pod"), json!("mqtt-0"));
+    let volume = json!({"name": "data", "persistentVolumeClaim": {"claimName": "data-mqtt-0"}});
+    pod["spec"]["volumes"].as_array_mut().unwrap().push(volume);
+    claim["metadata"]["name"] = json!("data-mqtt-0");
+    items.extend([pod, claim]);
+    let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
+    server.apply("--server-side --field-manager=mqtt-operator -n ns", &list).unwrap();
+    pods(server)
+}
+
+fn the_cluster_is_kept(server: &Server, before: &Pods) {
+    server.run("kubectl scale mqb/mqtt -n ns --replicas=5");
+    let status = has_status(server, "ns");
+    assert_eq!((&status["replicas"], &status["binding"]), (&json!(1), &Value::Null));
+    assert_eq!(server.get("statefulset/mqtt -n ns")["spec"]["replicas"], 5);
+    assert_eq!(pods(server), *before);
+    let selector = server.get("service/mqtt -n ns")["spec"]["selector"].clone();
+    let selector =
+        selector.as_object().unwrap().iter().map(|(key, value)| format!("{key}={}", value.as_str().unwrap()));
+    let selected =
+        server.run(&format!("kubectl get pod,pvc -n ns -o name -l {}", selector.collect::<Vec<_>>().join(",")));
+    assert_eq!(selected, "pod/mqtt-0\npersistentvolumeclaim/data-mqtt-0\n");
+    has_events(server, "ns", &["StaysOpen", "LegacyBrokers", "MetricsBlocked"]);
+
+    server.run(r#"kubectl patch mqb/mqtt -n ns --type=merge -p '{"spec":{"limits":{"linger_ms":100}}}'"#);
+    let status = current_status(server, "ns").to_string();
+    assert!(status.contains("which this operator only scales"), "{status}");
+    server.run(r#"kubectl patch mqb/mqtt -n ns --type=merge -p '{"spec":{"limits":null}}'"#);
+}
+
+fn a_roll_can_be_taken_back(server: &Server, before: &Pods) {
+    let roll_to = |image: &Value| {
+        server.run(&format!("kubectl patch mqb/mqtt -n ns --type=merge -p '{}'", json!({"spec": {"image": image}})));
+        has_status(server, "ns");
+        pods(server)
+    };
+    let rolled = roll_to(&json!("newer"));
+    assert_eq!((&rolled.spec["containers"][0]["image"], &rolled.key), (&json!("newer"), &before.key));
+    assert!(
+        rolled.config.contains("probe_listen") && rolled.config.contains("allow_anonymous: true"),
+        "{}",
+        rolled.config
+    );
+    assert_eq!(roll_to(&before.spec["containers"][0]["image"]), *before);
+    assert!(server.get("pvc/data-mqtt-0 -n ns")["metadata"]["deletionTimestamp"].is_null());
+
+    roll_to(&json!("newer"));
+    for auth in [r#"{"allowAnonymous":true}"#, "null"] {
+        server.run(&format!(r#"kubectl patch mqb/mqtt -n ns --type=merge -p '{{"spec":{{"auth":{auth}}}}}'"#));
+        has_status(server, "ns");
+    }
+    assert!(config(server, "ns").contains("allow_anonymous: false"), "the user has removed allowAnonymous");
+}
+
+fn a_new_resource_is_closed_and_takes_the_former_numbers(server: &Server) {
+    server.apply("", &resource("new", &json!({"replicas": 99, "listeners": {"mqtt": {"port": 1}}}))).unwrap();
+    has_status(server, "new");
+    assert!(config(server, "new").contains("allow_anonymous: false"));
+    assert_eq!(server.get("statefulset/mqtt -n new")["spec"]["replicas"], 64);
+    server.run("kubectl scale mqb/mqtt -n new --replicas=1");
+    has_events(server, "new", &["ReplicasLimited", "SingleCopy"]);
+}
+
+/// Waits for the status of the resource's current generation.
+fn current_status(server: &Server, namespace: &str) -> Value {
+    let get = || server.get(&format!("mqb/mqtt -n {namespace}"));
+    server.until("the status is current", || {
+        let resource = get();
+        let is_current = resource["status"]["observedGeneration"] == resource["metadata"]["generation"];
+        if is_current { Ok(()) } else { Err(resource["status"].to_string()) }
+    });
+    get()["status"].take()
+}
+
+/// The same, and the operator must have applied the resource: it waits for pods, which no node runs.
+#[track_caller]
+fn has_status(server: &Server, namespace: &str) -> Value {
+    let status = current_status(server, namespace);
+    let applied =
+        status["conditions"].as_array().unwrap().iter().find(|condition| condition["type"] == "ConfigApplied");
+    assert_eq!(applied.unwrap()["reason"], "Outstanding", "{status}");
+    status
+}
+
+fn has_events(server: &Server, namespace: &str, reasons: &[&str]) {
+    server.until(&format!("the Events {reasons:?}"), || {
+        let written = server.run(&format!("kubectl get events -n {namespace} -o jsonpath='{{.items[*].reason}}'"));
+        if reasons.iter().all(|reason| written.contains(reason)) { Ok(()) } else { Err(written) }
+    });
+}
+
+fn config(server: &Server, namespace: &str) -> String {
+    server.get(&format!("configmap/mqtt-config -n {namespace}"))["data"]["config.yaml"].as_str().unwrap().to_owned()
+}
+
+fn resource(namespace: &str, spec: &Value) -> Value {
+    let metadata = json!({"name": "mqtt", "namespace": namespace});
+    json!({"apiVersion": "mqttbroker.dev/v1alpha1", "kind": "MqttBroker", "metadata": metadata, "spec": spec})
+}
+
+/// The `spec` with every field of a release, from which its tests built `full.yaml`.
+fn full_spec(release: &Path) -> Value {
+    let tests = fs::read_to_string(release.join("operator/src/build/tests.rs")).unwrap();
+    serde_yaml::from_str(tests.split_once("let spec = \"\n").unwrap().1.split_once("\";").unwrap().0).unwrap()
+}
+
+/// The objects in a snapshot of a release's tests.
+fn objects(release: &Path, snapshot: &str) -> Vec<Value> {
+    let text = fs::read_to_string(release.join("operator/src/build/snapshots").join(snapshot)).unwrap();
+    serde_yaml::Deserializer::from_str(&text).map(|object| Value::deserialize(object).unwrap()).collect()
+}
