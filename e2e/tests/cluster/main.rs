@@ -23,6 +23,7 @@ mod rules;
 mod scope;
 mod side;
 mod story;
+mod upgrade;
 mod users;
 mod volume;
 
@@ -176,6 +177,11 @@ const TESTS: [Test; 40] = [
     }),
 ];
 
+/// Tests of `e2e/soak`, which run only if `MQTT_E2E_ONLY` has their whole name.
+const SOAKS: [Test; 1] = [Test("the_previous_release_is_upgraded", 1800, Local, |cluster| {
+    Box::pin(upgrade::the_previous_release_is_upgraded(cluster))
+})];
+
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     println!("\nrunning {} tests on a cluster", TESTS.len());
@@ -240,7 +246,8 @@ struct Suite<'a> {
 impl Suite<'_> {
     async fn run(&mut self) -> Result<()> {
         let only = std::env::var("MQTT_E2E_ONLY").unwrap_or_default();
-        for (index, Test(name, deadline, on, body)) in TESTS.into_iter().enumerate() {
+        let soaks = SOAKS.into_iter().filter(|Test(name, ..)| only.split(',').any(|word| word == *name));
+        for (index, Test(name, deadline, on, body)) in TESTS.into_iter().chain(soaks).enumerate() {
             let asked_for = index == 0 || only.split(',').any(|word| name.contains(word));
             let why_not = match on {
                 _ if !asked_for => Some("was not asked for"),

@@ -1,0 +1,122 @@
+//! The upgrade from the previous release under load: operator and brokers forward, both back, forward again, and finalized.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use mqtt_e2e::cluster::Cluster;
+use mqtt_e2e::command::Program;
+use mqtt_e2e::demo;
+use mqtt_e2e::documents::blocks;
+use mqtt_e2e::installation::{Installation, NAMESPACE, OPERATOR_NAMESPACE, root};
+use mqtt_e2e::ledger::Ledger;
+use mqtt_e2e::resource::Resource;
+use mqtt_e2e::wait::{self, seen};
+use serde_json::{Value, json};
+
+use super::TRAFFIC_DEADLINE;
+
+/// The previous release, which is also the tag of its images.
+const PREVIOUS: &str = "507781e";
+/// Its cluster version, and that of this build.
+const CLUSTER_VERSIONS: [i64; 2] = [2, 3];
+/// Its programs are debug builds.
+const ROLL_DEADLINE: Duration = Duration::from_secs(300);
+
+pub(crate) async fn the_previous_release_is_upgraded(cluster: &Cluster) -> Result<()> {
+    let [previous_version, version] = CLUSTER_VERSIONS.map(Value::from);
+    let (repository, tag) = cluster.image("mqtt-broker");
+    let (previous_image, image) = (format!("{repository}:{PREVIOUS}"), format!("{repository}:{tag}"));
+    let installation = Installation::on(cluster);
+    let broker = installation.resource();
+    install_previous(cluster, &previous_image).await?;
+    let ledger = Ledger::start(installation.endpoint().await?, demo::light_load("upgrade"), TRAFFIC_DEADLINE).await?;
+    let roll_to = async |image: &str| {
+        println!("rolling to {image}: {}", ledger.balance());
+        broker.patch(&json!({ "image": image })).await?;
+        broker.available(3, ROLL_DEADLINE).await?;
+        let pods = broker.owned("pod").await?;
+        let images: Vec<&Value> = pods.iter().map(|pod| &pod["spec"]["containers"][0]["image"]).collect();
+        ensure!(images == [image; 3], "the pods run {images:?}");
+        ledger.more(200, TRAFFIC_DEADLINE).await.with_context(|| format!("after the roll to {image}"))
+    };
+    ledger.more(200, TRAFFIC_DEADLINE).await?;
+
+    let before = broker.pod_identities().await?;
+    upgrade_operator(cluster, tag).await?;
+    has_cluster_version(&broker, &previous_version).await?;
+    broker.available(3, TRAFFIC_DEADLINE).await?;
+    ensure!(broker.pod_identities().await? == before, "the operator's upgrade has restarted a broker");
+
+    broker.patch(&json!({ "upgrade": { "finalize": "Manual", "settleSeconds": 5 } })).await?;
+    roll_to(&image).await?;
+    has_cluster_version(&broker, &previous_version).await?;
+    roll_to(&previous_image).await?;
+    let rollback = ["rollback", "mqtt-operator", "1", "--namespace", OPERATOR_NAMESPACE, "--wait"];
+    cluster.helm(rollback).deadline(ROLL_DEADLINE).output().await?;
+    // The previous operator reports none.
+    has_cluster_version(&broker, &Value::Null).await?;
+    broker.available(3, TRAFFIC_DEADLINE).await?;
+
+    upgrade_operator(cluster, tag).await?;
+    has_cluster_version(&broker, &previous_version).await?;
+    broker.patch(&json!({ "upgrade": { "finalize": "Automatic" } })).await?;
+    roll_to(&image).await?;
+    has_cluster_version(&broker, &version).await?;
+    let events = ["get", "events", "-n", NAMESPACE, "--field-selector=reason=Finalized", "-o", "name"];
+    ensure!(!cluster.kubectl(events).output().await?.is_empty(), "no Event says that the upgrade is finalized");
+
+    ledger.more(200, TRAFFIC_DEADLINE).await.context("after the finalization")?;
+    let balance = ledger.settle(TRAFFIC_DEADLINE).await?;
+    println!("{balance}");
+    ensure!(balance.kept(), "the ledger does not balance: {balance}");
+    ensure!(balance.received.iter().all(|received| *received == balance.acknowledged), "{balance}");
+    Ok(())
+}
+
+/// Replaces what the demo has installed with the previous release's definitions, operator and three brokers.
+async fn install_previous(cluster: &Cluster, image: &str) -> Result<()> {
+    let installation = Installation::on(cluster);
+    installation.delete().await?;
+    let uninstall = ["uninstall", "mqtt-operator", "--namespace", OPERATOR_NAMESPACE, "--wait"];
+    cluster.helm(uninstall).deadline(ROLL_DEADLINE).output().await?;
+    let definitions = ["delete", "crd", "mqttbrokers.mqttbroker.dev", "mqttusers.mqttbroker.dev"];
+    cluster.kubectl(definitions).deadline(TRAFFIC_DEADLINE).output().await?;
+
+    let archives = cluster.state().await?.with_file_name("images").join(PREVIOUS);
+    for archive in ["mqtt-broker.tar", "mqtt-operator.tar"].map(|name| archives.join(name).display().to_string()) {
+        for node in ["node1", "node2", "node3"] {
+            cluster.node("import", &[node, &archive]).await.context("`e2e/soak upgrade` builds these images")?;
+        }
+    }
+    let folder = tempfile::tempdir()?;
+    let unpack = r#"git -C "${MQTT_HISTORY:-$1}" archive "$2" charts | tar -x -C "$3""#;
+    let unpack = Program::new("bash").args(["-o", "pipefail", "-c", unpack, "bash"]);
+    unpack.args([root()]).args([PREVIOUS]).args([folder.path()]).output().await?;
+    let install = cluster.helm(["install", "mqtt-operator"]).args([folder.path().join("charts/mqtt-operator")]);
+    let install =
+        install.args(["--namespace", OPERATOR_NAMESPACE, "--wait", "--set-string", &format!("image.tag={PREVIOUS}")]);
+    install.deadline(ROLL_DEADLINE).output().await?;
+
+    cluster.kubectl(["create", "namespace", NAMESPACE]).output().await?;
+    let resources = json!({ "requests": { "cpu": "50m", "memory": "64Mi" } });
+    let broker = installation.resource();
+    broker.apply(&json!({ "image": image, "persistence": { "size": "256Mi" }, "resources": resources })).await?;
+    broker.available(3, ROLL_DEADLINE).await
+}
+
+/// Runs the commands of the manual.
+async fn upgrade_operator(cluster: &Cluster, tag: &str) -> Result<()> {
+    let page = std::fs::read_to_string(root().join("docs/src/install.md"))?;
+    let block = blocks(&page).into_iter().find(|block| block.text.contains("helm upgrade"));
+    let script = format!("cd \"$1\"\n{}", block.context("install.md does not upgrade the operator")?.text);
+    let shell = cluster.program("bash").args(["-euc", &script, "bash"]).args([root()]).env("TAG", tag);
+    shell.deadline(ROLL_DEADLINE).output().await.map(drop)
+}
+
+async fn has_cluster_version(broker: &Resource<'_>, wanted: &Value) -> Result<()> {
+    wait::until(&format!("status.clusterVersion is {wanted}"), ROLL_DEADLINE, async || {
+        let version = broker.get().await?["status"]["clusterVersion"].take();
+        Ok(seen(version == *wanted, || version.to_string()))
+    })
+    .await
+}
