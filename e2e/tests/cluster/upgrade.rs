@@ -85,7 +85,7 @@ async fn install_previous(cluster: &Cluster, image: &str) -> Result<()> {
     let archives = cluster.state().await?.with_file_name("images").join(PREVIOUS);
     for archive in ["mqtt-broker.tar", "mqtt-operator.tar"].map(|name| archives.join(name).display().to_string()) {
         for node in ["node1", "node2", "node3"] {
-            cluster.node("import", &[node, &archive]).await.context("`e2e/soak upgrade` builds these images")?;
+            cluster.node("import", &[node, &archive]).await.context("`e2e/soak roll` builds these images")?;
         }
     }
     let folder = tempfile::tempdir()?;

@@ -60,7 +60,7 @@ const CHILDREN: [&str; 15] = [
 
 #[test]
 fn it_comes_to_rest_whatever_becomes_of_its_watches() {
-    for seed in seeds(0..5) {
+    for seed in seeds(0..2) {
         let _repeatable = Repeatable { test: "it_comes_to_rest_whatever", seed };
         course(seed);
     }

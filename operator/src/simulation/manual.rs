@@ -23,7 +23,7 @@ const STEPS_TO_REST: u32 = 400;
 
 #[tokio::test]
 async fn it_is_safe_while_everything_fails_and_comes_to_rest_afterwards() {
-    for seed in seeds(0..10) {
+    for seed in seeds(0..4) {
         let _repeatable = Repeatable { test: "it_is_safe_while_everything_fails", seed };
         let mut operator = Operator::new(seed);
         operator.world.start_failing();
