@@ -1,6 +1,6 @@
 //! The cluster version: which formats the nodes of a cluster write, and by which rules its state machines apply entries.
 //!
-//! It belongs to the cluster, not to the program. A newer release behaves as the older one until an administrator finalises the
+//! It belongs to the cluster, not to the program. A newer release behaves as the older one until an administrator finalizes the
 //! upgrade, so the two can run side by side, and going back works. `CONTRIBUTING.md` says how to add a version.
 
 use std::fmt;

@@ -556,7 +556,7 @@ async fn the_cluster_is_described_as_the_operator_reads_it() {
 }
 
 #[tokio::test]
-async fn an_upgrade_that_cannot_be_finalised_names_the_member() {
+async fn an_upgrade_that_cannot_be_finalized_names_the_member() {
     let (code, body) = ask(start(healthy(), None).await, "POST /api/v1/cluster/finalize", "").await;
     assert!(code == 409 && body.contains("mqtt-2 cannot be reached"), "{code} {body}");
 }

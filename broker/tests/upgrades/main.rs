@@ -1,11 +1,11 @@
 //! This build beside the programs and the data of releases.
 //!
-//! - [`rolling`]: a cluster of the previous release is upgraded, rolled back and finalised, and snapshots travel between the two.
+//! - [`rolling`]: a cluster of the previous release is upgraded, rolled back and finalized, and snapshots travel between the two.
 //! - [`reopening`]: what a release has stored opens, and its log gives the recorded state.
 //! - [`shard_snapshots`]: the same commands give the same bytes.
 //! - [`refusals`]: data and peers that this build cannot read.
 //!
-//! `UPGRADE_ROLLBACKS` is how often the cluster goes back before it is finalised (1), and `UPGRADE_MESSAGES` how many messages are
+//! `UPGRADE_ROLLBACKS` is how often the cluster goes back before it is finalized (1), and `UPGRADE_MESSAGES` how many messages are
 //! acknowledged between two restarts (30). With `UPGRADE_SNAPSHOT=1`, the previous release also makes a snapshot of its own.
 //! The other files in `golden` are checked by unit tests.
 

@@ -37,7 +37,7 @@ fn the_previous_release_is_killed_and_its_redis_opens() {
     is_killed_and_reopened(&format!("storage: {{ url: \"{}\" }}", Redis::url(server.address())));
 }
 
-/// Nothing is finalised, so the data also goes back once.
+/// Nothing is finalized, so the data also goes back once.
 fn is_killed_and_reopened(place: &str) {
     let Some(previous) = releases::broker(PREVIOUS) else { return };
     let alone = Alone::new(place);

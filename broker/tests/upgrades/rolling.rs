@@ -28,7 +28,7 @@ fn number(variable: &str, default: usize) -> usize {
 }
 
 #[test]
-fn a_cluster_is_upgraded_rolled_back_and_finalised_under_load_and_loses_nothing() {
+fn a_cluster_is_upgraded_rolled_back_and_finalized_under_load_and_loses_nothing() {
     let Some(previous) = releases::broker(PREVIOUS) else { return };
     let (report, acknowledged) = watch::channel(0);
     let mut cluster = Cluster { nodes: Nodes::new(NODES), brokers: Vec::new(), acknowledged, restarts: 0 };
@@ -76,7 +76,7 @@ impl Cluster {
         self.restart(0, &program());
         self.until_version(VERSIONS[0]);
         let broker = &self.brokers[1];
-        broker.until("it is finalised", || {
+        broker.until("it is finalized", || {
             json(broker, "POST /api/v1/cluster/finalize")["cluster_version"] == VERSIONS[1]
         });
         self.until_version(VERSIONS[1]);
@@ -85,7 +85,7 @@ impl Cluster {
         self
     }
 
-    /// The previous release does not start on the data of a finalised cluster, and the node comes back with this build.
+    /// The previous release does not start on the data of a finalized cluster, and the node comes back with this build.
     fn refuses(&mut self, number: usize, previous: &Path) {
         let broker = self.brokers.remove(number);
         let recorded =

@@ -201,7 +201,7 @@ async function measure() {
   document.getElementById("health").dataset.state = state;
   const now = document.getElementById("health-words");
   if (now.textContent !== words) now.textContent = words;
-  const pending = cluster.cluster_version < cluster.cluster_version_max ? " (upgrade not finalised)" : "";
+  const pending = cluster.cluster_version < cluster.cluster_version_max ? " (upgrade not finalized)" : "";
   document.getElementById("source").textContent =
     `mqtt-broker ${cluster.version}, cluster ${cluster.cluster_id}, cluster version ${cluster.cluster_version}${pending}`;
   return { cluster, nodes, sum };

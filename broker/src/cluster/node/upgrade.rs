@@ -1,4 +1,4 @@
-//! The cluster version as this node knows it, and how an upgrade is finalised.
+//! The cluster version as this node knows it, and how an upgrade is finalized.
 //!
 //! A member's link protocol tells which cluster versions it supports. Once the version has risen, no node has a link to an older
 //! release, which therefore neither joins nor gets an entry that it cannot read.
@@ -23,7 +23,7 @@ impl ClusterNode {
     pub(super) fn follow_cluster_version(&self) {
         let version = self.cluster_version();
         if self.links.require_protocol(version.link_protocol()) {
-            tracing::info!(cluster_version = version.number(), "older releases cannot be members of this cluster");
+            tracing::info!(cluster_version = version.number(), "using this cluster version");
             if let Some(shards) = self.shards() {
                 shards.version_raised();
             }
