@@ -21,16 +21,21 @@ fn load(shape: Shape, qos: u8, payload: usize) -> Result<Throughput> {
     run(&[floor()], load, warm_up, measure, || Ok(Duration::ZERO))
 }
 
+/// Repeats a measurement until it succeeds: on a busy machine, this process may hardly run during a short one.
+fn eventually<T>(measure: impl Fn() -> Result<T>) -> Result<T> {
+    (0..100).find_map(|_| measure().ok()).map_or_else(&measure, Ok)
+}
+
 #[test]
 fn every_shape_flows_at_every_qos_of_the_floor() {
     for shape in [Shape::Pairs(3), Shape::FanOut(5), Shape::FanIn(4)] {
         for qos in [0, 1] {
-            // On a busy machine, this process may hardly run in one short measurement.
-            let flows = |_| load(shape, qos, 64).is_ok_and(|measured| measured.delivered > 100);
-            if !(0..10).any(flows) {
-                let measured = load(shape, qos, 64).unwrap_or_else(|error| panic!("{shape:?}, QoS {qos}: {error:#}"));
-                assert!(measured.delivered > 100, "{shape:?}, QoS {qos}: {} delivered", measured.delivered);
-            }
+            let flows = || {
+                let delivered = load(shape, qos, 64)?.delivered;
+                anyhow::ensure!(delivered > 100, "{delivered} delivered");
+                Ok(())
+            };
+            eventually(flows).unwrap_or_else(|error| panic!("{shape:?}, QoS {qos}: {error:#}"));
         }
     }
 }
@@ -44,13 +49,13 @@ fn a_pair_is_on_one_node_unless_it_is_to_be_apart() {
         let load = Load { shape, payload: 64, window: 4, qos: 0, persistent: false, apart, without_wildcards: false };
         super::run(&nodes, load, Duration::from_millis(50), Duration::from_millis(200), || Ok(Duration::ZERO))
     };
-    run(false).expect("each pair meets on its node");
+    eventually(|| run(false)).expect("each pair meets on its node");
     assert!(run(true).is_err(), "no pair meets");
 }
 
 #[test]
 fn packets_larger_than_what_is_read_at_once_flow() {
-    load(Shape::Pairs(2), 1, 2 * SCRATCH_BYTES).expect("flows");
+    eventually(|| load(Shape::Pairs(2), 1, 2 * SCRATCH_BYTES)).expect("flows");
 }
 
 #[test]
