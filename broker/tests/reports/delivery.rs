@@ -335,7 +335,12 @@ fn offline_never_follows_online(brokers: &Brokers, takeovers: usize) {
         .collect();
     for number in 0..takeovers {
         let (device, topic) = (format!("device {number}"), format!("d/{number}"));
-        let connect = || Connect::clean(V5, &device).will(&topic, "offline");
+        let will_qos = (number / 6 % 2) as u8;
+        let connect = || {
+            let mut connect = Connect::clean(V5, &device).will(&topic, "offline");
+            connect.will.as_mut().unwrap().qos = will_qos;
+            connect
+        };
         let _half_open = connected(brokers.address(number), &connect());
         let mut again = Client::dial(brokers.address(number / 2 + 1), V5);
         let mut bytes = connect().bytes();
@@ -344,15 +349,19 @@ fn offline_never_follows_online(brokers: &Brokers, takeovers: usize) {
         again.accepted();
         assert!(again.answered(PUBACK, 1) < 0x80);
         for (at, host) in hosts.iter_mut().enumerate() {
-            for payload in ["offline", "online"] {
+            let mut got = [(); 2].map(|()| {
                 let message = host.message();
-                let id = message.id;
-                let got = (message.topic, String::from_utf8(message.payload).unwrap());
-                assert_eq!(got, (topic.clone(), payload.to_owned()), "takeover {number}, host {at}");
-                if id > 0 {
-                    host.send(&answer(PUBACK, id));
+                if message.id > 0 {
+                    host.send(&answer(PUBACK, message.id));
                 }
+                (message.topic, String::from_utf8(message.payload).unwrap())
+            });
+            // A persistent session is promised no order between QoS 0 and its queue.
+            if at % 2 == 0 && will_qos == 0 {
+                got.sort();
             }
+            let expected = ["offline", "online"].map(|payload| (topic.clone(), payload.to_owned()));
+            assert_eq!(got, expected, "takeover {number}, host {at}");
         }
         again.disconnect();
     }
