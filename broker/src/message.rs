@@ -35,19 +35,6 @@ impl QoS {
     }
 }
 
-/// A checksum of a message's topic and payload. It tells a retransmission from another message with the same packet id.
-///
-/// Shards store it, so it is computed in this way for good.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Digest(u32);
-
-impl Digest {
-    pub(crate) fn of(topic: &str, payload: &[u8]) -> Digest {
-        // No topic has a null character.
-        Digest([topic.as_bytes(), &[0], payload].into_iter().fold(0, crc32c::crc32c_append))
-    }
-}
-
 /// An application message: one pointer to shared [`MessageFields`], since it is moved and cloned many times on its way through
 /// threads, queues and commands.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]

@@ -31,7 +31,7 @@ use crate::sparse::{EmptyValue, Sparse};
 pub(crate) use aliases::{Aliases, TopicAlias};
 pub(crate) use backlog::{Backlog, BacklogBounds, Held, Identifiers, TakenList, Waiting};
 pub(crate) use crossing::Crossing;
-pub(crate) use exchanges::{ExchangeStatus, Exchanges};
+pub(crate) use exchanges::{Digest, ExchangeStatus, Exchanges};
 use leased::Leased;
 use overlaps::Overlaps;
 pub(crate) use postponed::Postponed;

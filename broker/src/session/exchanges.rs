@@ -5,8 +5,8 @@
 //! [`Exchanges::begin`] limits their number.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, Hasher as _};
 
-use crate::message::Digest;
 use crate::sparse::EmptyValue;
 
 /// The exchanges, by packet id.
@@ -27,6 +27,22 @@ enum Phase {
     Received(Digest),
     /// PUBREL has arrived and is being stored by the shard. `counted`: the exchange started on this connection.
     Releasing { counted: bool },
+}
+
+/// A hash of a message's topic and payload, which tells a retransmission from another message with the same packet id. It never
+/// leaves the process, so it can be much cheaper than the checksum that a shard stores.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Digest(u32);
+
+impl Digest {
+    #[inline]
+    pub(crate) fn of(topic: &str, payload: &[u8]) -> Digest {
+        let mut hasher = foldhash::fast::FixedState::default().build_hasher();
+        hasher.write(topic.as_bytes());
+        hasher.write(payload);
+        let hash = hasher.finish();
+        Digest((hash ^ (hash >> 32)) as u32)
+    }
 }
 
 /// How to treat a PUBLISH of QoS 2.

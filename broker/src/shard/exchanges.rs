@@ -14,7 +14,7 @@ use super::recovery::before_first;
 use super::stored::Stored;
 use super::streams::Stream;
 use crate::identity::{ClientId, NodeIncarnation, ShardId};
-use crate::message::{Digest, Message};
+use crate::message::Message;
 use crate::sparse::EmptyValue;
 
 /// The source of messages for this shard: a shard, and whether the outbox holds messages to be retained.
@@ -46,11 +46,22 @@ pub(super) struct Exchange {
     pub digest: Option<Digest>,
 }
 
+/// A checksum of a message's topic and payload. Shards store it, so it is computed in this way for good.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Digest(u32);
+
+impl Digest {
+    pub(super) fn of(message: &Message) -> Digest {
+        // No topic has a null character.
+        Digest([message.topic.as_bytes(), &[0], &message.payload[..]].into_iter().fold(0, crc32c::crc32c_append))
+    }
+}
+
 impl Exchange {
     /// Whether a PUBLISH with the packet id of this exchange is a retransmission. A client that has lost its state uses the packet id
     /// for another message. DUP does not tell the two apart: many libraries never set it.
     pub(super) fn is_repeated_by(&self, message: &Message) -> bool {
-        self.digest.is_none_or(|digest| digest == Digest::of(&message.topic, &message.payload))
+        self.digest.is_none_or(|digest| digest == Digest::of(message))
     }
 }
 

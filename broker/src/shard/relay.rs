@@ -2,7 +2,7 @@
 //! once.
 
 use super::command::*;
-use super::exchanges::{Exchange, OnBehalfOf, OutboxEntry, Pending, Requester, Source};
+use super::exchanges::{Digest, Exchange, OnBehalfOf, OutboxEntry, Pending, Requester, Source};
 use super::publish::Publisher;
 use super::recovery::begins_anew;
 use super::state_machine::{Shard, held};
@@ -12,7 +12,7 @@ use super::streams::Expected;
 use crate::cluster_version::ClusterVersion;
 use crate::identity::{ClientId, NodeIncarnation, ShardId};
 use crate::limits;
-use crate::message::{Digest, EncodedMessage, Message};
+use crate::message::{EncodedMessage, Message};
 
 /// A copy of so many bytes counts for one in [`limits::APPLY_WORK_MAX`].
 const COPIED_BYTES_PER_WORK: usize = 1024;
@@ -52,7 +52,7 @@ impl Shard {
         }
         let number = self.traffic.next_exchange();
         let behalf = OnBehalfOf::Exchange { client_id: client_id.clone(), packet_id, number };
-        let digest = (self.version >= ClusterVersion::V3).then(|| Digest::of(&message.topic, &message.payload));
+        let digest = (self.version >= ClusterVersion::V3).then(|| Digest::of(&message));
         let sent = self.fanout(message, fanout, &behalf, effects);
         let pending = Pending { requester, outstanding: sent.outstanding, stored: sent.stored, refused: None };
         let settled = (pending.outstanding == 0).then(|| pending.outcome());

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::command::{Destination, Effect, Entry, Holder, Owner, Will};
 use super::evictions::Evictions;
-use super::exchanges::{Exchange, OnBehalfOf, Outbox, OutboxEntry, Outboxes, Source};
+use super::exchanges::{Digest, Exchange, OnBehalfOf, Outbox, OutboxEntry, Outboxes, Source};
 use super::leases::{LeaseRecord, MessageLeases};
 use super::policy_record::{self, PolicyRecord};
 use super::publisher_epochs::PublisherEpochs;
@@ -31,7 +31,7 @@ use crate::encoding::{Chunks, MapChunks};
 use crate::faults::{self, Bug};
 use crate::identity::ClientId;
 use crate::limits;
-use crate::message::{Digest, Message, QoS, SubscriptionOptions};
+use crate::message::{Message, QoS, SubscriptionOptions};
 use crate::replication::{Image, StateMachine};
 use crate::spill_buffer::{BlobIndex, SpillBuffer};
 

@@ -10,9 +10,9 @@ use super::wheel::ConnectionKey;
 use crate::cluster_messages::{Recipients, Targets, ToCluster};
 use crate::connection::Pauses;
 use crate::limits::SESSION_SPAN_MAX;
-use crate::message::{Digest, Message, QoS};
+use crate::message::{Message, QoS};
 use crate::protocol::{Acknowledgement, Packet, Properties, ReasonCode, ReasonString};
-use crate::session::{ExchangeStatus, Storing};
+use crate::session::{Digest, ExchangeStatus, Storing};
 use crate::shard::Outcome;
 
 /// Messages from the client: PUBLISH and PUBREL.

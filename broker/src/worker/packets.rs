@@ -19,13 +19,13 @@ use crate::connection::{Content, Pauses, Piece, State};
 use crate::faults::{self, Bug};
 use crate::limits::{MEMORY_LARGE_BYTES, SESSION_EXCHANGES_MAX, SHARED_PAYLOAD_BYTES_MIN};
 use crate::memory::Pressure;
-use crate::message::{Digest, QoS};
+use crate::message::QoS;
 use crate::protocol::{
     Acknowledgement, Disconnect, Explained, Packet, PacketType, Properties, PropertyId, ProtocolError, Publish,
     ReasonCode, ReasonString, Version, encode_explained,
 };
 use crate::router::Router;
-use crate::session::{ExchangeStatus, Session, Settled, Storing};
+use crate::session::{Digest, ExchangeStatus, Session, Settled, Storing};
 
 impl Core {
     /// Processes one packet. If the packet has its own buffer, `whole` owns it.
