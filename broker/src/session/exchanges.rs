@@ -5,6 +5,7 @@
 //! [`Exchanges::begin`] limits their number.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::hash::{BuildHasher as _, Hasher as _};
 
 use crate::sparse::EmptyValue;
@@ -123,12 +124,14 @@ impl Exchanges {
 
     /// Handles PUBREL in an ephemeral session: false if the packet id is unknown.
     pub(crate) fn release(&mut self, packet_id: u16) -> bool {
-        let known = matches!(self.open.get(&packet_id), Some(Phase::Received(_)));
-        if known {
-            self.open.remove(&packet_id);
-            self.received -= 1;
+        match self.open.entry(packet_id) {
+            Entry::Occupied(open) if matches!(open.get(), Phase::Received(_)) => {
+                open.remove();
+                self.received -= 1;
+                true
+            }
+            _ => false,
         }
-        known
     }
 
     /// Handles PUBREL in a persistent session: false if the shard need not be asked, because it was already, or because
