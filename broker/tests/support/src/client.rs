@@ -146,9 +146,9 @@ impl Client {
         got.body[0] == 1
     }
 
-    /// A packet id that this client has not used.
+    /// The next packet id; after 65,535 it is 1 again.
     pub fn fresh(&mut self) -> u16 {
-        self.id += 1;
+        self.id = self.id % u16::MAX + 1;
         self.id
     }
 
