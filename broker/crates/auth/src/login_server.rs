@@ -79,11 +79,29 @@ struct Shared {
     client: ArcSwap<HttpClient>,
     key: hmac::Key,
     known: Mutex<Known>,
-    /// The requests in flight, by the address of their client.
-    requests: Mutex<FairShare<Option<IpAddr>>>,
+    requests: Mutex<Requests>,
     /// The last request has met an outage.
     is_failing: AtomicBool,
     log_rate: Mutex<LogRate>,
+}
+
+/// The requests in flight, by the address of their client.
+#[derive(Default)]
+struct Requests(FairShare<Option<IpAddr>>);
+
+impl Requests {
+    /// Counts a request; false if its address has its share.
+    fn begin(&mut self, address: Option<IpAddr>) -> bool {
+        let has_room = self.0.has_room(&address, Amount::item(0), Amount { items: LOGIN_QUESTIONS_MAX, bytes: 0 });
+        if has_room {
+            self.0.add(address, Amount::item(0));
+        }
+        has_room
+    }
+
+    fn end(&mut self, address: Option<IpAddr>) {
+        self.0.subtract(&address, Amount::item(0));
+    }
 }
 
 impl Shared {
@@ -93,9 +111,9 @@ impl Shared {
             return Verdict::Login(Box::new(login));
         }
         let network = question.address.map(client_network);
-        let reply = if self.admit(network) {
+        let reply = if lock(&self.requests).begin(network) {
             let reply = self.ask(question).await;
-            lock(&self.requests).subtract(&network, Amount::item(0));
+            lock(&self.requests).end(network);
             self.is_failing.store(matches!(reply, Reply::Outage(_)), Ordering::Relaxed);
             reply
         } else {
@@ -124,13 +142,6 @@ impl Shared {
                 known.map_or(Verdict::Unavailable, |login| Verdict::Login(Box::new(login)))
             }
         }
-    }
-
-    /// Counts a request, unless its address has its share.
-    fn admit(&self, address: Option<IpAddr>) -> bool {
-        let mut requests = lock(&self.requests);
-        let has_room = requests.has_room(&address, Amount::item(0), Amount { items: LOGIN_QUESTIONS_MAX, bytes: 0 });
-        has_room.then(|| requests.add(address, Amount::item(0))).is_some()
     }
 
     fn warn(&self, error: &anyhow::Error) {
@@ -280,5 +291,14 @@ mod tests {
         assert!(known.get(&[0; 32], Duration::MAX).is_none());
         (0..=255).for_each(|number| known.forget(&[number; 32]));
         assert_eq!(known.bytes, 0);
+    }
+
+    #[test]
+    fn k13_an_address_leaves_requests_to_others() {
+        let (mut requests, address) = (Requests::default(), |last: u8| Some(IpAddr::from([192, 0, 2, last])));
+        let begun = [1, 2, 3].map(|last| (0..).take_while(|_| requests.begin(address(last))).count());
+        assert_eq!(begun, [2, 4, 8].map(|part| LOGIN_QUESTIONS_MAX / part));
+        requests.end(address(3));
+        assert!(requests.begin(address(3)));
     }
 }

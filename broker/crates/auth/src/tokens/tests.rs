@@ -195,6 +195,9 @@ fn logins_wait_for_a_request_that_began_after_them_and_leave_room_for_other_addr
     wait_with(overtaken, "overtaken", 1, 0);
     assert_eq!(results.try_recv(), Ok(("overtaken", true)));
 
+    wait("gives its share back", 1, TOKEN_WAITING_BYTES_MAX / 2);
+    issuers[0].begin_fetch();
+    assert_eq!(end_fetch(Some(&new)), [("gives its share back", true)]);
     wait("half", 1, TOKEN_WAITING_BYTES_MAX / 2);
     wait("more", 1, 0);
     wait("other", 2, 0);
