@@ -8,8 +8,7 @@ use mqtt_model::shared_subscription::Member;
 use mqtt_shard::bus::{Flow, ToWorker};
 use tokio::sync::mpsc;
 
-use crate::limits::WORKER_SEARCH_STEPS_MAX;
-use crate::routing::interested_workers::WorkerRoutes;
+use crate::routing::interested_workers::{SearchBudget, WorkerRoutes};
 
 #[derive(Default)]
 pub(super) struct LocalWorkers {
@@ -17,8 +16,7 @@ pub(super) struct LocalWorkers {
     batches: Vec<Vec<ToWorker>>,
     /// The filters of each worker, for messages from other nodes. Empty if there is only one worker.
     interest: WorkerRoutes,
-    /// The cost of searching these in this turn.
-    search_steps: usize,
+    search_budget: SearchBudget,
     /// Members of shared subscriptions, and the worker each is connected to.
     members: BTreeMap<Arc<str>, u16>,
     connections: BTreeMap<u16, u32>,
@@ -73,9 +71,9 @@ impl LocalWorkers {
                 part.push((place, message));
             } else {
                 // Heartbeats wait during a search. Workers search anyway, and do it in time slices.
-                let wanting = match self.search_steps < WORKER_SEARCH_STEPS_MAX {
-                    true => self.interest.wanting(&message, &mut self.search_steps),
-                    false => (0..self.count()).collect(),
+                let wanting = match self.search_budget.is_exhausted() {
+                    false => self.interest.wanting(&message, &mut self.search_budget),
+                    true => (0..self.count()).collect(),
                 };
                 let copies = std::iter::repeat_n(message, wanting.len());
                 for (worker, message) in wanting.into_iter().zip(copies) {
@@ -89,7 +87,7 @@ impl LocalWorkers {
     }
 
     pub(super) fn renew_search_budget(&mut self) {
-        self.search_steps = 0;
+        self.search_budget.renew();
     }
 
     pub(super) fn request_credit(&mut self, worker: u16, flow: Flow, bytes: usize) {

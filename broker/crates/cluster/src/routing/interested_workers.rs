@@ -2,10 +2,16 @@
 
 use std::slice;
 
+use mqtt_model::flow::Budget;
 use mqtt_model::message::{Message, QoS};
 use mqtt_model::trie::Trie;
 use mqtt_shard::bus::Interest;
 use smallvec::SmallVec;
+
+use crate::limits::WORKER_SEARCH_STEPS_MAX;
+
+/// The steps of all searches in one turn.
+pub(crate) type SearchBudget = Budget<WORKER_SEARCH_STEPS_MAX>;
 
 /// The routes of this node's workers, for messages from other nodes.
 #[derive(Default)]
@@ -31,13 +37,14 @@ impl WorkerRoutes {
         }
     }
 
-    /// The workers that want a message, each once. Adds the cost of the search to `steps`.
-    pub(crate) fn wanting(&self, message: &Message, steps: &mut usize) -> SmallVec<[u16; 8]> {
+    /// The workers that want a message, each once. The search is charged to `budget`.
+    pub(crate) fn wanting(&self, message: &Message, budget: &mut SearchBudget) -> SmallVec<[u16; 8]> {
         let mut wanting = SmallVec::<[u16; 8]>::new();
         let qos0_only = (message.qos == QoS::AtMostOnce).then_some(&self.qos0_only);
         for filters in [&self.all].into_iter().chain(qos0_only) {
-            *steps +=
+            let steps =
                 filters.for_each_match(&message.topic, |_, workers| wanting.extend_from_slice(workers.as_slice()));
+            budget.spend(steps);
         }
         wanting.sort_unstable();
         wanting.dedup();
@@ -111,7 +118,7 @@ mod tests {
         let wanting = |routes: &WorkerRoutes| {
             let at = |qos| {
                 let message = Message::new(MessageFields { topic: "a/b".into(), qos, ..Default::default() });
-                routes.wanting(&message, &mut 0).to_vec()
+                routes.wanting(&message, &mut SearchBudget::default()).to_vec()
             };
             [QoS::AtMostOnce, QoS::AtLeastOnce].map(at)
         };
