@@ -4,7 +4,7 @@ use std::fmt;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
 /// The address of a client, in 18 bytes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub struct ClientAddress {
     /// The IP address; IPv4 is stored as a mapped IPv6 address (RFC 4291, section 2.5.5.2).
     ip: Ipv6Addr,
@@ -32,5 +32,11 @@ impl From<SocketAddr> for ClientAddress {
 impl fmt::Display for ClientAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         SocketAddr::new(self.ip(), u16::from_ne_bytes(self.port)).fmt(f)
+    }
+}
+
+impl fmt::Debug for ClientAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClientAddress").field("ip", &self.ip).field("port", &u16::from_ne_bytes(self.port)).finish()
     }
 }

@@ -1,6 +1,6 @@
 //! The parts of a worker, and its tick.
 //!
-//! Each part owns its state and does no I/O. The methods of [`Core`], which stand in the files of the steps that they perform, carry
+//! Each part owns its state. The methods of [`Core`], which stand in the files of the steps that they perform, carry
 //! events to the parts and carry out what these return.
 
 use std::collections::BTreeMap;
