@@ -264,6 +264,7 @@ impl Shards for ShardHost {
             ToCluster::ReadRetained { connection, token, filter, place } => {
                 self.receiver().read_retained(Reader::Subscriber { connection, token }, filter, place);
             }
+            ToCluster::GroupMember { .. } => {}
             ToCluster::Route { .. }
             | ToCluster::Settle { .. }
             | ToCluster::RoutesApplied { .. }

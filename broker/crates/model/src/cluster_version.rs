@@ -16,11 +16,13 @@ pub enum ClusterVersion {
     V2,
     /// A QoS 2 exchange has a digest of its message, and the session of a removed user gives way to another user.
     V3,
+    /// Long queues lie in sealed segments and are limited by the disk; message queues can be declared.
+    V4,
 }
 
 impl ClusterVersion {
     /// All versions, the oldest first.
-    pub const ALL: [ClusterVersion; 2] = [ClusterVersion::V2, ClusterVersion::V3];
+    pub const ALL: [ClusterVersion; 3] = [ClusterVersion::V2, ClusterVersion::V3, ClusterVersion::V4];
     /// The oldest version that this release supports.
     pub const OLDEST: ClusterVersion = Self::ALL[0];
     /// The newest version that this release supports.
@@ -31,6 +33,7 @@ impl ClusterVersion {
         match self {
             ClusterVersion::V2 => 2,
             ClusterVersion::V3 => 3,
+            ClusterVersion::V4 => 4,
         }
     }
 
@@ -44,6 +47,7 @@ impl ClusterVersion {
         match self {
             ClusterVersion::V2 => 2,
             ClusterVersion::V3 => 5,
+            ClusterVersion::V4 => 6,
         }
     }
 }

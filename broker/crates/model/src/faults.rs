@@ -80,6 +80,14 @@ bugs! {
     TrustOlderCopy = "trust-older-copy",
     /// Sessions expire by the wall clock of one node.
     TrustWallClock = "trust-wall-clock",
+    /// A queue forgets the messages that it has sealed in a segment (K14).
+    LoseSegment = "lose-segment",
+    /// A queue reads the messages of a segment twice (K14).
+    RepeatSegment = "repeat-segment",
+    /// A queue segment counts as stored although it was not synced (K14).
+    SkipSegmentSync = "skip-segment-sync",
+    /// A group of a message queue forgets the messages that were in flight to a member that has gone (K15).
+    ForgetGroupLeases = "forget-group-leases",
 }
 
 thread_local! {

@@ -10,6 +10,7 @@ pub mod identity;
 pub mod limits;
 pub mod message;
 pub mod protocol;
+pub mod queue_segment;
 pub mod shared_subscription;
 pub mod sparse;
 pub mod spill_buffer;

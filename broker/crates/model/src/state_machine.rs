@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 
+use crate::queue_segment::{Segment, SegmentRead};
 use crate::spill_buffer::Blob;
 
 /// The replicated state of a group. Implementations are pure: the same entries in the same order give the same state
@@ -41,6 +42,35 @@ pub trait StateMachine: 'static {
     /// from the last snapshot.
     fn payload_bytes(&self) -> u64 {
         0
+    }
+
+    /// The queue segments that the state refers to. A snapshot of it is whole only with these.
+    fn segments(&self) -> Vec<Rc<Segment>> {
+        Vec::new()
+    }
+
+    /// Their size together.
+    fn segment_bytes(&self) -> u64 {
+        0
+    }
+
+    /// The segments that were sealed since the last call, for the replica to store.
+    fn take_sealed(&mut self) -> Vec<Rc<Segment>> {
+        Vec::new()
+    }
+
+    /// The parts of a stored segment that [`StateMachine::go_on`] needs: it makes no progress until they are
+    /// [supplied](StateMachine::supply).
+    fn awaited_read(&self) -> Option<SegmentRead> {
+        None
+    }
+
+    /// Takes the bytes of each range of [`StateMachine::awaited_read`].
+    ///
+    /// # Errors
+    /// If they are not what was sealed; the replica stops and reports the error.
+    fn supply(&mut self, _parts: Vec<Bytes>) -> io::Result<()> {
+        Ok(())
     }
 
     /// The whole state. Pieces in the spill buffer are not copied. Every replica must return the same bytes.

@@ -10,6 +10,7 @@ use mqtt_model::message::{Message, QoS, Subscription};
 use mqtt_model::shared_subscription::MessageLease;
 use smallvec::SmallVec;
 
+use crate::message_queue::{MemberCommand, Membership};
 use crate::{Ack, Close, Delivery, Evicted, Open, Outcome, RetainedPosition};
 
 /// The receivers of a message besides the publisher's own worker.
@@ -272,6 +273,9 @@ pub enum ToCluster {
     },
     /// The results of message leases from [`ToWorker::LeaseOut`], each reported once.
     MessageLeases(Vec<(MessageLease, LeaseEnd)>),
+    /// A report about a member of a declared group, for a shard with a partition of its queue. Not answered; the shard applies the
+    /// reports of a worker in order.
+    GroupMember { shard: ShardId, membership: Membership, command: MemberCommand },
     /// Reads the retained messages that match a subscriber's filter. Answered by [`ToWorker::Retained`], a few messages
     /// at a time.
     ReadRetained {

@@ -9,6 +9,7 @@ pub mod bus;
 mod command;
 mod inspection;
 pub mod limits;
+pub mod message_queue;
 mod outbox;
 pub mod policy_record;
 mod publish;

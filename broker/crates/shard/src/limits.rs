@@ -23,12 +23,12 @@ pub const UNFINISHED_PAGE_ITEMS: usize = 256;
 /// Default of `queues.messages_max`: messages in the queue of one persistent session. At the limit, `queues.overflow`
 /// decides.
 pub const SESSION_QUEUE_ITEMS_MAX: usize = 100_000;
-/// Greatest value of `queues.messages_max`.
+/// Greatest value of `queues.messages_max` before cluster version 4.
 pub const QUEUES_MESSAGES_MAX: u64 = 10_000_000;
 /// Bytes of topics, properties and payloads in the queue of one persistent session, if the cluster was told nothing else
 /// (`queues.bytes_max`), and [`QUEUE_ENTRY_BYTES`] for each message; policy as above.
 pub const SESSION_QUEUE_BYTES_MAX: usize = 64 << 20;
-/// Greatest value of `queues.bytes_max`.
+/// Greatest value of `queues.bytes_max` before cluster version 4.
 pub const QUEUES_BYTES_MAX: u64 = 128 << 20;
 /// Entries of `queues.classes`.
 pub const QUEUE_CLASSES_MAX: usize = 32;
@@ -151,6 +151,43 @@ pub const RETAINED_PAGE_STEPS_MAX: usize = 1024;
 /// Topics whose retained message has changed while a session was receiving the previous ones. At the limit one is
 /// forgotten, and its older message may follow the newer one.
 pub const RETAINED_SEEN_MAX: usize = 10_000;
+
+/// The value of `messages_max`, `bytes_max` and `queue_bytes_max` that stands for no limit but the disk. It is their default and their
+/// greatest value from cluster version 4 on.
+pub const UNLIMITED: u64 = 1_000_000_000_000_000;
+
+/// Message queues of a cluster. Further declarations are refused.
+pub const MESSAGE_QUEUES_MAX: usize = 128;
+
+/// Partitions of a message queue.
+pub const QUEUE_PARTITIONS_MAX: u16 = 16;
+
+/// Groups of a message queue.
+pub const QUEUE_GROUPS_MAX: usize = 16;
+
+/// Topic filters of a message queue.
+pub const QUEUE_FILTERS_MAX: usize = 16;
+
+/// Bytes of each of them.
+pub const QUEUE_FILTER_BYTES_MAX: usize = 512;
+
+/// Bytes of the name of a message queue: enough for a Kubernetes namespace and a name.
+pub const QUEUE_NAME_BYTES_MAX: usize = 320;
+
+/// Bytes of its owner.
+pub const QUEUE_OWNER_BYTES_MAX: u64 = 400;
+
+/// Bytes of the name of a group.
+pub const GROUP_NAME_BYTES_MAX: usize = 64;
+
+/// Greatest acknowledgement timeout of a group.
+pub const ACK_TIMEOUT_SECONDS_MAX: u64 = 86_400;
+
+/// Greatest prefetch of a group.
+pub const GROUP_PREFETCH_MAX: u64 = 1024;
+
+/// Greatest number of deliveries before a message becomes a dead letter.
+pub const GROUP_DELIVERIES_MAX: u64 = 1000;
 
 // Limits that depend on each other.
 const _: () = {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::flow::Amount;
 
 use crate::limits;
@@ -29,7 +30,7 @@ pub enum Overflow {
 
 /// The limits of queues and shards in the whole cluster. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
+#[serde(deny_unknown_fields, default = "QueuePolicy::unlimited")]
 pub struct QueuePolicy {
     /// What happens to a message for a full queue.
     pub overflow: Overflow,
@@ -61,17 +62,17 @@ pub struct QueueClass {
     pub overflow: Option<Overflow>,
     /// Messages in one queue.
     /// Default: as `queues.messages_max`.
-    /// Range: 1 to 10000000.
+    /// Range: 1 to 1000000000000000.
     pub messages_max: Option<u64>,
     /// Size of those messages together.
     /// Default: as `queues.bytes_max`.
-    /// Range: 1 to 134217728.
+    /// Range: 1 to 1000000000000000.
     pub bytes_max: Option<u64>,
 }
 
 /// The limits of each shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
+#[serde(deny_unknown_fields, default = "ShardLimits::unlimited")]
 pub struct ShardLimits {
     /// Client ids in one shard: persistent sessions and connected clients. Further ones are refused (0x97).
     /// Default: `2000000`.
@@ -89,9 +90,9 @@ pub struct ShardLimits {
     /// Default: `134217728`.
     /// Range: 1048576 to 1073741824.
     pub retained_bytes_max: u64,
-    /// Size of all queues of one shard; a message in several queues counts once.
-    /// Default: `268435456`.
-    /// Range: 16777216 to 2147483648.
+    /// Size of all queues of one shard; a message in several queues counts once. The default stands for what the disks have room for.
+    /// Default: `1000000000000000`.
+    /// Range: 16777216 to 1000000000000000.
     pub queue_bytes_max: u64,
 }
 
@@ -147,6 +148,52 @@ impl Default for QueuePolicy {
 }
 
 impl QueuePolicy {
+    /// The policy for keys that nobody has set: only the disk limits a queue. [`QueuePolicy::default`] is the policy of a log that has
+    /// set none, and that of clusters before version 4.
+    pub fn unlimited() -> QueuePolicy {
+        let (messages_max, bytes_max, per_shard) = (limits::UNLIMITED, limits::UNLIMITED, ShardLimits::unlimited());
+        QueuePolicy { messages_max, bytes_max, per_shard, ..QueuePolicy::default() }
+    }
+
+    /// The policy as a cluster of this version can have it. Before version 4, whole queues are in snapshots, so [`limits::UNLIMITED`]
+    /// stands for the default of those versions.
+    ///
+    /// # Errors
+    /// The first value that needs a later version.
+    pub fn for_version(mut self, version: ClusterVersion) -> Result<QueuePolicy, PolicyError> {
+        if version >= ClusterVersion::V4 {
+            return Ok(self);
+        }
+        let limit = |path: &str, key: &str, value: &mut u64, default: u64, most: u64| match *value {
+            limits::UNLIMITED => {
+                *value = default;
+                Ok(())
+            }
+            value if value > most => {
+                let remedy = format!(
+                    "cluster version {version} allows {most}; finish the upgrade with `mqtt-broker ctl finalize`"
+                );
+                wrong(path, key, value, &remedy)
+            }
+            _ => Ok(()),
+        };
+        let (default, messages, bytes) =
+            (QueuePolicy::default(), limits::QUEUES_MESSAGES_MAX, limits::QUEUES_BYTES_MAX);
+        limit("queues", "messages_max", &mut self.messages_max, default.messages_max, messages)?;
+        limit("queues", "bytes_max", &mut self.bytes_max, default.bytes_max, bytes)?;
+        let (value, most) = (&mut self.per_shard.queue_bytes_max, *limits::SHARD_QUEUE_BYTES_RANGE.end());
+        limit("queues.per_shard", "queue_bytes_max", value, default.per_shard.queue_bytes_max, most)?;
+        for (index, class) in Arc::make_mut(&mut self.classes).iter_mut().enumerate() {
+            let path = format!("queues.classes[{index}]");
+            class
+                .messages_max
+                .iter_mut()
+                .try_for_each(|value| limit(&path, "messages_max", value, messages, messages))?;
+            class.bytes_max.iter_mut().try_for_each(|value| limit(&path, "bytes_max", value, bytes, bytes))?;
+        }
+        Ok(self)
+    }
+
     /// Checks all values.
     ///
     /// # Errors
@@ -236,6 +283,11 @@ impl Default for ShardLimits {
 }
 
 impl ShardLimits {
+    /// The limits for keys that nobody has set, as in [`QueuePolicy::unlimited`].
+    pub fn unlimited() -> ShardLimits {
+        ShardLimits { queue_bytes_max: limits::UNLIMITED, ..ShardLimits::default() }
+    }
+
     pub(crate) fn sessions(&self) -> Amount {
         Amount { items: self.sessions_max as usize, bytes: self.sessions_bytes_max as usize }
     }
@@ -254,7 +306,7 @@ impl ShardLimits {
             ("sessions_bytes_max", self.sessions_bytes_max, limits::SHARD_SESSIONS_BYTES_RANGE),
             ("retained_messages_max", self.retained_messages_max, limits::SHARD_RETAINED_ITEMS_RANGE),
             ("retained_bytes_max", self.retained_bytes_max, limits::SHARD_RETAINED_BYTES_RANGE),
-            ("queue_bytes_max", self.queue_bytes_max, limits::SHARD_QUEUE_BYTES_RANGE),
+            ("queue_bytes_max", self.queue_bytes_max, *limits::SHARD_QUEUE_BYTES_RANGE.start()..=limits::UNLIMITED),
         ];
         ranges.into_iter().try_for_each(|(key, value, range)| within("queues.per_shard", key, Some(value), range))
     }
@@ -270,8 +322,8 @@ fn pattern_matches(pattern: &str, text: &str) -> bool {
 }
 
 fn check_queue(path: &str, messages_max: Option<u64>, bytes_max: Option<u64>) -> Result<(), PolicyError> {
-    within(path, "messages_max", messages_max, 1..=limits::QUEUES_MESSAGES_MAX)?;
-    within(path, "bytes_max", bytes_max, 1..=limits::QUEUES_BYTES_MAX)
+    within(path, "messages_max", messages_max, 1..=limits::UNLIMITED)?;
+    within(path, "bytes_max", bytes_max, 1..=limits::UNLIMITED)
 }
 
 fn within(path: &str, key: &str, value: Option<u64>, range: RangeInclusive<u64>) -> Result<(), PolicyError> {

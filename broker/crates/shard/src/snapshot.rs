@@ -40,6 +40,7 @@ const fn format(version: ClusterVersion) -> u8 {
     match version {
         ClusterVersion::V2 => 6,
         ClusterVersion::V3 => 8,
+        ClusterVersion::V4 => 9,
     }
 }
 

@@ -56,6 +56,7 @@ impl ClusterNode {
         match request {
             ClusterRequest::Leave { name, leaving, answer } => send(answer, self.set_leaving(name, leaving).await),
             ClusterRequest::Queues { set, answer } => send(answer, self.queue_policy(set).await),
+            ClusterRequest::MessageQueues(_) => {}
             ClusterRequest::Bootstrap { answer } => send(answer, self.permit_bootstrap()),
             ClusterRequest::SetFactor { factor, answer } => send(answer, self.set_factor(factor).await),
             ClusterRequest::Finalize(answer) => send(answer, self.finalize().await),

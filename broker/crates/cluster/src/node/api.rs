@@ -14,7 +14,11 @@ use mqtt_replication::{LocalFuture, Settings};
 use mqtt_runtime::clock::Clock;
 use mqtt_runtime::spans::Spans;
 use mqtt_shard::bus::{ToCluster, ToWorker};
-use mqtt_shard::{Page, QueuePolicy, SessionList, SharedGroups, StoredSession, Subscribed, Subscriptions};
+use mqtt_shard::message_queue::{
+    Catalog, CatalogError, Change, Declaration, DeclaredQueue, PartitionId, PartitionStatus, Query, QueryAnswer,
+    QueueId,
+};
+use mqtt_shard::{Outcome, Page, QueuePolicy, SessionList, SharedGroups, StoredSession, Subscribed, Subscriptions};
 use mqtt_storage::Log;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{MissedTickBehavior, interval};
@@ -142,6 +146,8 @@ pub enum ClusterRequest {
         /// Receives the result.
         answer: oneshot::Sender<Result<(), LeaveError>>,
     },
+    /// A request about message queues.
+    MessageQueues(QueueRequest),
     /// Reads or changes the limits of the session queues.
     Queues {
         /// The new limits; `None` only reads them.
@@ -425,4 +431,37 @@ fn work(message: &ToCluster) -> usize {
         }
         _ => REQUEST_WORK,
     }
+}
+
+/// An administrator's request about message queues. One for a partition is not answered if its shard has no leader for two seconds.
+#[derive(Debug)]
+pub enum QueueRequest {
+    /// Reads the declarations, as this node knows them.
+    Catalog(oneshot::Sender<Result<Catalog, QueueError>>),
+    /// Adds or changes a queue. Answered when this node's catalog has it; its shards follow.
+    Declare(Box<Declaration>, oneshot::Sender<Result<std::sync::Arc<DeclaredQueue>, QueueError>>),
+    /// Deletes a queue with its messages.
+    Delete(QueueId, oneshot::Sender<Result<(), QueueError>>),
+    /// Asks the leader of a partition.
+    Query(PartitionId, Query, oneshot::Sender<QueryAnswer>),
+    /// Changes a partition.
+    Change(PartitionId, Change, oneshot::Sender<Outcome>),
+    /// The partitions in the shards that this node leads, without a confirmation of its leadership.
+    Led(oneshot::Sender<Vec<PartitionStatus>>),
+}
+
+/// Why the catalog of message queues was not read or changed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum QueueError {
+    /// The catalog refuses the change.
+    #[error(transparent)]
+    Refused(#[from] CatalogError),
+    /// The cluster has a version before 4.
+    #[error(
+        "message queues need cluster version 4, and this cluster has {0}; finish the upgrade with `mqtt-broker ctl finalize`"
+    )]
+    Version(ClusterVersion),
+    /// No majority has answered, or another change came in between.
+    #[error("no majority of the cluster has answered; try again")]
+    Unavailable,
 }

@@ -1,0 +1,151 @@
+//! The names of partitions, members and messages, and their texts in routes and in the recipient of a message.
+//!
+//! Each of these texts begins with a null character, which no topic filter has ([MQTT-4.7.3-2]), and a letter for its kind.
+
+use std::fmt;
+use std::str::FromStr;
+use std::sync::Arc;
+
+use mqtt_model::identity::stable_hash;
+use serde::{Deserialize, Serialize};
+
+use super::command::Membership;
+
+/// The id of a queue: the revision of the catalog that added it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct QueueId(pub u64);
+
+/// A partition of a queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct PartitionId {
+    /// The queue.
+    pub queue: QueueId,
+    /// From 0.
+    pub index: u16,
+}
+
+/// The id of a message in a queue. No other message ever gets it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageId {
+    /// Differs between queues, and changes whenever offsets may have gone back.
+    pub history: u64,
+    /// Index of the partition.
+    pub partition: u16,
+    /// Position in the partition: from 0, without gaps.
+    pub offset: u64,
+}
+
+/// The route of a partition for one filter of its queue. The partition's shard announces it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct QueueRoute<'r> {
+    /// The partition.
+    pub partition: PartitionId,
+    /// Number of partitions of the queue.
+    pub partitions: u16,
+    /// Whether the queue stores messages of QoS 0.
+    pub store_qos0: bool,
+    /// Names of its groups.
+    pub groups: Vec<&'r str>,
+    /// The topic filter; `None` for a dead-letter queue, whose route only announces its groups.
+    pub filter: Option<&'r str>,
+}
+
+/// The recipient of a message that is to be stored in a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PartitionAddress<'a> {
+    /// The partition.
+    pub partition: PartitionId,
+    /// In a dead-letter queue: the queue and the group where the message has failed. In any other: the only group that gets it.
+    pub group: Option<(&'a str, &'a str)>,
+}
+
+/// The recipient of a message that a partition leases to a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LeaseAddress {
+    /// The member, on the node that gets the lease.
+    pub membership: Membership,
+    /// The timeout of its group.
+    pub ack_timeout_seconds: u32,
+}
+
+impl PartitionId {
+    /// The index of the partition that stores a topic, among so many.
+    pub fn index_of(topic: &str, partitions: u16) -> u16 {
+        (stable_hash(topic.as_bytes()) % u64::from(partitions.max(1))) as u16
+    }
+
+    fn parse<'t>(fields: &mut impl Iterator<Item = &'t str>) -> Option<PartitionId> {
+        Some(PartitionId { queue: QueueId(number(fields)?), index: number(fields)? })
+    }
+}
+
+impl<'r> QueueRoute<'r> {
+    /// Decodes a route; `None` if it is of another kind.
+    pub fn parse(text: &'r str) -> Option<QueueRoute<'r>> {
+        let (head, filter) = text.strip_prefix("\0r")?.split_once('\0')?;
+        let mut fields = head.split('/');
+        let (partition, partitions) = (PartitionId::parse(&mut fields)?, number(&mut fields)?);
+        let store_qos0 = fields.next()? == "1";
+        let filter = filter.strip_prefix('f');
+        Some(QueueRoute { partition, partitions, store_qos0, groups: fields.collect(), filter })
+    }
+
+    /// The text that is announced.
+    pub fn text(&self) -> Arc<str> {
+        let QueueRoute { partition: PartitionId { queue, index }, partitions, store_qos0, .. } = *self;
+        let groups: String = self.groups.iter().flat_map(|group| ["/", group]).collect();
+        let filter = self.filter.map_or("-".to_owned(), |filter| format!("f{filter}"));
+        format!("\0r{}/{index}/{partitions}/{}{groups}\0{filter}", queue.0, u8::from(store_qos0)).into()
+    }
+}
+
+impl<'a> PartitionAddress<'a> {
+    /// Decodes a recipient; `None` if it is of another kind.
+    pub fn parse(text: &'a str) -> Option<PartitionAddress<'a>> {
+        let mut fields = text.strip_prefix("\0p")?.split('/');
+        Some(PartitionAddress { partition: PartitionId::parse(&mut fields)?, group: fields.next().zip(fields.next()) })
+    }
+
+    /// The recipient.
+    pub fn text(&self) -> Arc<str> {
+        let PartitionId { queue: QueueId(id), index } = self.partition;
+        match self.group {
+            None => format!("\0p{id}/{index}").into(),
+            Some((queue, group)) => format!("\0p{id}/{index}/{queue}/{group}").into(),
+        }
+    }
+}
+
+impl LeaseAddress {
+    /// Decodes a recipient; `None` if it is of another kind.
+    pub fn parse(text: &str) -> Option<LeaseAddress> {
+        let fields = &mut text.strip_prefix("\0l")?.split('/');
+        let membership = Membership { worker: number(fields)?, number: number(fields)? };
+        Some(LeaseAddress { membership, ack_timeout_seconds: number(fields)? })
+    }
+
+    /// The recipient.
+    pub fn text(&self) -> Arc<str> {
+        format!("\0l{}/{}/{}", self.membership.worker, self.membership.number, self.ack_timeout_seconds).into()
+    }
+}
+
+impl fmt::Display for MessageId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}-{}-{}", self.history, self.partition, self.offset)
+    }
+}
+
+impl MessageId {
+    /// Reads an id as it is displayed.
+    pub fn parse(text: &str) -> Option<MessageId> {
+        let fields = &mut text.split('-');
+        let history = u64::from_str_radix(fields.next()?, 16).ok()?;
+        let id = MessageId { history, partition: number(fields)?, offset: number(fields)? };
+        fields.next().is_none().then_some(id)
+    }
+}
+
+fn number<'t, T: FromStr>(fields: &mut impl Iterator<Item = &'t str>) -> Option<T> {
+    fields.next()?.parse().ok()
+}

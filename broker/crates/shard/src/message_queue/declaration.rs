@@ -1,0 +1,200 @@
+//! The declaration of a message queue. Logs and snapshots hold these types, so they never change.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use mqtt_model::protocol::parse_filter;
+use serde::{Deserialize, Serialize};
+
+use crate::limits;
+use crate::queue_policy::{Overflow, PolicyError};
+
+/// Begins the topic under which a member gets a dead letter: `$dead/QUEUE/GROUP/TOPIC`.
+pub(super) const DEAD_LETTER_PREFIX: &str = "$dead/";
+
+/// A message queue as its author wants it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Declaration {
+    /// Unique in the cluster.
+    pub name: Arc<str>,
+    /// Who manages the queue, such as a Kubernetes resource. A declaration with another owner does not replace it.
+    pub owner: Option<Arc<str>>,
+    /// The queue stores each message that matches one of these topic filters.
+    pub filters: Vec<Arc<str>>,
+    /// It has no filters, and stores the dead letters of other queues. Cannot change.
+    pub dead_letters: bool,
+    /// Number of partitions. Cannot change.
+    pub partitions: u16,
+    /// Whether it also stores messages of QoS 0.
+    pub store_qos0: bool,
+    /// Most messages; each partition gets an equal share. `None`: the disk is the limit.
+    pub messages_max: Option<u64>,
+    /// The same in bytes.
+    pub bytes_max: Option<u64>,
+    /// What happens at a limit.
+    pub overflow: Overflow,
+    /// For how long messages stay after all groups have acknowledged them.
+    pub keep_seconds: Option<u64>,
+    /// How many bytes of such messages stay. With both, the smaller history holds; with neither, none stays.
+    pub keep_bytes: Option<u64>,
+    /// The readers. Each gets every message.
+    pub groups: Vec<GroupDeclaration>,
+}
+
+/// A group of a message queue.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupDeclaration {
+    /// Its members subscribe to `$share/NAME/FILTER`.
+    pub name: Arc<str>,
+    /// Which messages keep their order.
+    pub order: Order,
+    /// For how long a message may be the oldest that a member has not acknowledged.
+    pub ack_timeout_seconds: u32,
+    /// Most messages in flight from each partition to one member.
+    pub prefetch: u16,
+    /// After so many failed deliveries a message moves to the dead-letter queue, if there is one.
+    pub deliveries_max: u16,
+    /// Name of a queue with [`Declaration::dead_letters`].
+    pub dead_letter_queue: Option<Arc<str>>,
+}
+
+/// The order in which a group gets its messages.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Order {
+    /// The messages of a topic come in order, and are at one member at a time.
+    #[default]
+    Topic,
+    /// Any member with room gets the next message.
+    None,
+}
+
+impl Declaration {
+    /// A queue with the defaults, and without filters and groups.
+    pub fn named(name: &str) -> Declaration {
+        Declaration {
+            name: name.into(),
+            owner: None,
+            filters: Vec::new(),
+            dead_letters: false,
+            partitions: 4,
+            store_qos0: true,
+            messages_max: None,
+            bytes_max: None,
+            overflow: Overflow::Refuse,
+            keep_seconds: None,
+            keep_bytes: None,
+            groups: Vec::new(),
+        }
+    }
+
+    /// The group of this name.
+    pub fn group(&self, name: &str) -> Option<&GroupDeclaration> {
+        self.groups.iter().find(|group| *group.name == *name)
+    }
+
+    /// Checks all values that do not depend on other queues.
+    ///
+    /// # Errors
+    /// The first wrong value, by its key in the admin API.
+    pub fn check(&self) -> Result<(), PolicyError> {
+        let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
+        let starts_plainly = self.name.starts_with(|letter: char| letter.is_ascii_alphanumeric());
+        if self.name.len() > limits::QUEUE_NAME_BYTES_MAX || !starts_plainly || !self.name.chars().all(is_plain) {
+            let most = limits::QUEUE_NAME_BYTES_MAX;
+            let remedy = format!("use 1 to {most} letters, digits, '-', '_' and '.', with a letter or digit first");
+            return wrong("name", &self.name, remedy);
+        }
+        within("owner", self.owner.as_ref().map(|owner| owner.len() as u64), 1..=limits::QUEUE_OWNER_BYTES_MAX)?;
+        self.check_filters()?;
+        within("partitions", Some(self.partitions.into()), 1..=limits::QUEUE_PARTITIONS_MAX.into())?;
+        within("messages_max", self.messages_max, self.partitions.into()..=limits::UNLIMITED)?;
+        within("bytes_max", self.bytes_max, 1..=limits::UNLIMITED)?;
+        within("keep.seconds", self.keep_seconds, 0..=u32::MAX.into())?;
+        within("keep.bytes", self.keep_bytes, 0..=limits::UNLIMITED)?;
+        if self.groups.len() > limits::QUEUE_GROUPS_MAX {
+            return wrong("groups", self.groups.len(), format!("list at most {} groups", limits::QUEUE_GROUPS_MAX));
+        }
+        for (index, group) in self.groups.iter().enumerate() {
+            let key = |name: &str| format!("groups[{index}].{name}");
+            group.check(key)?;
+            if self.groups.iter().take(index).any(|earlier| earlier.name == group.name) {
+                return wrong(&key("name"), &group.name, "give each group a name of its own");
+            }
+            if let Some(name) = group.dead_letter_queue.as_ref().filter(|_| self.dead_letters) {
+                return wrong(&key("dead_letter_queue"), name, "a dead-letter queue cannot have one itself; remove it");
+            }
+        }
+        Ok(())
+    }
+
+    fn check_filters(&self) -> Result<(), PolicyError> {
+        let count = self.filters.len();
+        match (self.dead_letters, count) {
+            (true, 1..) => return wrong("filters", count, "a queue with dead_letters has no filters; remove them"),
+            (false, 0) => return wrong("filters", "none", "list a topic filter, or set dead_letters"),
+            _ if count > limits::QUEUE_FILTERS_MAX => {
+                return wrong("filters", count, format!("list at most {} filters", limits::QUEUE_FILTERS_MAX));
+            }
+            _ => {}
+        }
+        for (index, filter) in self.filters.iter().enumerate() {
+            let remedy = if filter.len() > limits::QUEUE_FILTER_BYTES_MAX {
+                format!("use at most {} bytes", limits::QUEUE_FILTER_BYTES_MAX)
+            } else if filter.starts_with("$share/") {
+                "leave out $share/GROUP/, and name the group in groups".to_owned()
+            } else if filter.starts_with(DEAD_LETTER_PREFIX) {
+                "dead letters reach a queue by a group's dead_letter_queue, not by a filter".to_owned()
+            } else if parse_filter(filter).is_none() || filter.contains(char::is_control) {
+                "use a topic filter without control characters, with + as a whole level and # as the last".to_owned()
+            } else {
+                continue;
+            };
+            return wrong(&format!("filters[{index}]"), filter, remedy);
+        }
+        Ok(())
+    }
+}
+
+impl GroupDeclaration {
+    /// A group with the defaults.
+    pub fn named(name: &str) -> GroupDeclaration {
+        GroupDeclaration {
+            name: name.into(),
+            order: Order::Topic,
+            ack_timeout_seconds: 30,
+            prefetch: 32,
+            deliveries_max: 5,
+            dead_letter_queue: None,
+        }
+    }
+
+    fn check(&self, key: impl Fn(&str) -> String) -> Result<(), PolicyError> {
+        let is_forbidden = |letter: char| "/+#".contains(letter) || letter.is_control();
+        if !(1..=limits::GROUP_NAME_BYTES_MAX).contains(&self.name.len()) || self.name.contains(is_forbidden) {
+            let remedy =
+                format!("use 1 to {} bytes without /, +, # and control characters", limits::GROUP_NAME_BYTES_MAX);
+            return wrong(&key("name"), &self.name, remedy);
+        }
+        within(
+            &key("ack_timeout_seconds"),
+            Some(self.ack_timeout_seconds.into()),
+            1..=limits::ACK_TIMEOUT_SECONDS_MAX,
+        )?;
+        within(&key("prefetch"), Some(self.prefetch.into()), 1..=limits::GROUP_PREFETCH_MAX)?;
+        within(&key("deliveries_max"), Some(self.deliveries_max.into()), 1..=limits::GROUP_DELIVERIES_MAX)
+    }
+}
+
+fn within(key: &str, value: Option<u64>, range: RangeInclusive<u64>) -> Result<(), PolicyError> {
+    match value.filter(|value| !range.contains(value)) {
+        Some(value) => wrong(key, value, format!("choose from {} to {}", range.start(), range.end())),
+        None => Ok(()),
+    }
+}
+
+/// The error for a wrong value, of which it shows the beginning, with control characters escaped.
+pub(super) fn wrong(key: &str, value: impl ToString, remedy: impl Into<String>) -> Result<(), PolicyError> {
+    let value = value.to_string().chars().take(100).flat_map(char::escape_debug).collect();
+    Err(PolicyError { key: key.to_owned(), value, remedy: remedy.into() })
+}
