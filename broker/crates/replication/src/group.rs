@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use mqtt_model::identity::{GroupId, NodeId};
+use mqtt_model::queue_segment::SegmentRead;
 use mqtt_storage::{GroupLog, Reservation, SnapshotWriter};
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::{ClientWriteError, LinearizableReadError, RaftError};
@@ -190,6 +191,17 @@ impl<S: StateMachine> Group<S> {
     /// Reads the state. `read` must not propose or wait.
     pub fn with<T>(&self, read: impl FnOnce(&S) -> T) -> T {
         read(&self.inner.replica.parts.state.borrow())
+    }
+
+    /// The bytes of each range of a queue segment of the state.
+    ///
+    /// # Errors
+    /// If the segment cannot be read, or the state has dropped it meanwhile. The replica goes on.
+    pub async fn read_segment(&self, read: &SegmentRead) -> io::Result<Vec<Bytes>> {
+        match read.in_memory() {
+            Some(parts) => Ok(parts),
+            None => self.inner.replica.parts.log.queue_segments().read(read.segment.id(), &read.ranges).await,
+        }
     }
 
     /// Whether no proposal is pending: this replica is the only voter, and its state contains everything that its log

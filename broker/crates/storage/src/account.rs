@@ -33,7 +33,9 @@ pub(super) struct Account {
     log_bytes: Cell<u64>,
     /// Bytes of the snapshots that are being written.
     reserved_bytes: Cell<u64>,
-    /// Bytes of the snapshots that were finished after the last measurement began.
+    /// Bytes of the queue segments that are being written.
+    segment_bytes: Cell<u64>,
+    /// Bytes of the snapshots and queue segments that were finished after the last measurement began.
     unmeasured_bytes: Cell<u64>,
     /// Since when the log has been too long without losing a segment.
     congested_since: Cell<Option<Instant>>,
@@ -57,6 +59,21 @@ impl Drop for Reservation {
     }
 }
 
+/// Room for a queue segment, until it is dropped.
+pub(super) struct SegmentRoom<'a> {
+    account: &'a Account,
+    bytes: u64,
+}
+
+impl Drop for SegmentRoom<'_> {
+    fn drop(&mut self) {
+        let account = self.account;
+        account.segment_bytes.set(account.segment_bytes.get() - self.bytes);
+        account.unmeasured_bytes.set(account.unmeasured_bytes.get() + self.bytes);
+        account.changed.notify_one();
+    }
+}
+
 impl Account {
     pub(super) fn limit_to(&self, size_limit: SizeLimit) {
         self.size_limit.replace(size_limit);
@@ -70,8 +87,8 @@ impl Account {
         self.is_full.get()
     }
 
-    /// Measures the store, and then makes the budget for `demand`.
-    pub(super) async fn plan(&self, disk: &dyn Disk, demand: impl FnOnce() -> Demand) -> Budget {
+    /// Measures the store, and then makes the budget for `demand`: that of the replicas, and the bytes of queue segments.
+    pub(super) async fn plan(&self, disk: &dyn Disk, demand: impl FnOnce() -> (Demand, u64)) -> Budget {
         let finished = self.unmeasured_bytes.get();
         match disk.space().await {
             Ok(space) => self.space.set(Some(space)),
@@ -79,7 +96,8 @@ impl Account {
         }
         self.unmeasured_bytes.set(self.unmeasured_bytes.get().saturating_sub(finished));
         let space = self.space.get().unwrap_or(Space::unlimited(0));
-        let budget = Budget::of(space, self.size_limit.borrow().bytes(), demand(), self.is_full());
+        let (demand, queue_bytes) = demand();
+        let budget = Budget::of(space, self.size_limit.borrow().bytes(), demand, queue_bytes, self.is_full());
         let fill = budget.fill;
         match (self.is_full.replace(fill.is_full), fill.is_full) {
             (false, true) => tracing::warn!(
@@ -124,6 +142,16 @@ impl Account {
             // After the deadline the append is tried all the same.
             let _ = timeout_at(deadline, self.relieved.notified()).await;
         }
+    }
+
+    /// Room for a queue segment, unless it would take the last bytes of the log. It does not yield to snapshots, which wait for it.
+    pub(super) fn reserve_queue_segment(&self, bytes: u64) -> Option<SegmentRoom<'_>> {
+        let needed = bytes + self.segment_bytes.get() + self.unmeasured_bytes.get() + LOG_BYTES_MIN;
+        if self.budget().is_some_and(|budget| needed > budget.writable_bytes) {
+            return None;
+        }
+        self.segment_bytes.set(self.segment_bytes.get() + bytes);
+        Some(SegmentRoom { account: self, bytes })
     }
 
     /// Room for a snapshot, if it fits. One alone may take nearly all that is left; several leave the log its room.

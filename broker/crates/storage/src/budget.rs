@@ -1,7 +1,8 @@
 //! How a node divides its store between live data, the log, and the room that compaction needs. Pure.
 //!
 //! The node's *capacity* is what its own files take and what is free. Live data may take three quarters of it, and the largest group
-//! counts twice, since its new snapshot is written before the old one is removed. The log gets half of the rest.
+//! counts twice, since its new snapshot is written before the old one is removed. Queue segments are live data that is
+//! never written again. The log gets half of the rest.
 
 use super::disk::Space;
 
@@ -21,6 +22,9 @@ const FREE_PARTS_MIN: u64 = 32;
 const FREE_BYTES_MIN: u64 = 8 << 20;
 /// A full store accepts new data again below this fill level, so that refusals do not come and go with every message.
 const RESUME_PERCENT: u64 = 95;
+
+/// What a store of unknown size counts as for queues, which need some bound.
+const UNKNOWN_SIZE_BYTES: u64 = 8 << 30;
 
 /// The space that the replicas of a node need.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -52,6 +56,23 @@ pub struct Fill {
     pub is_full: bool,
 }
 
+/// What the snapshots and the queue segments of a node may take together before its store is full.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct QueueRoom {
+    /// With the space that the node has now.
+    pub now_bytes: u64,
+    /// If nothing but the nodes that share it were on the store.
+    pub alone_bytes: u64,
+}
+
+impl QueueRoom {
+    fn of(space: Space, size_bytes: u64, capacity: u64, demand: Demand) -> QueueRoom {
+        let size_bytes = if size_bytes == Space::UNLIMITED_BYTES { UNKNOWN_SIZE_BYTES } else { size_bytes };
+        let room = |capacity: u64| live_max(capacity.min(size_bytes), size_bytes).saturating_sub(demand.largest_bytes);
+        QueueRoom { now_bytes: room(capacity), alone_bytes: room(space.size_bytes / demand.sharing_nodes.max(1)) }
+    }
+}
+
 /// The limits that follow from the size of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
@@ -67,18 +88,25 @@ pub struct Budget {
     pub(super) writable_bytes: u64,
     /// Whether there is room for a further copy of queued messages.
     pub(super) may_spill: bool,
+    pub(super) queue_room: QueueRoom,
 }
 
 impl Budget {
-    /// The budget of a node on `space`, of which it may take `size_limit`.
-    pub(super) fn of(space: Space, size_limit: Option<u64>, demand: Demand, was_full: bool) -> Budget {
+    /// The budget of a node on `space`, of which it may take `size_limit`. Its queue segments have `queue_bytes`.
+    pub(super) fn of(
+        space: Space,
+        size_limit: Option<u64>,
+        demand: Demand,
+        queue_bytes: u64,
+        was_full: bool,
+    ) -> Budget {
         let size_bytes = size_limit.map_or(space.size_bytes, |limit| limit.min(space.size_bytes));
         let share = space.free_bytes / demand.sharing_nodes.max(1);
         let capacity = space.own_bytes.saturating_add(share).min(size_bytes);
-        let free_min = (size_bytes / FREE_PARTS_MIN).min(FREE_BYTES_MIN);
-        let live_max = capacity.saturating_sub((capacity / WORKING_PARTS).max(2 * free_min));
-        let needed = demand.live_bytes + demand.largest_bytes;
-        let live_percent = percent(needed, live_max);
+        let free_min = free_min(size_bytes);
+        let live_bytes = demand.live_bytes + queue_bytes;
+        let needed = live_bytes + demand.largest_bytes;
+        let live_percent = percent(needed, live_max(capacity, size_bytes));
         let is_full = space.free_bytes <= free_min || live_percent >= if was_full { RESUME_PERCENT } else { 100 };
 
         let segment_bytes = (capacity / SEGMENT_PARTS).max(SEGMENT_BYTES_MIN);
@@ -89,11 +117,11 @@ impl Budget {
 
         let free_bytes = space.free_bytes.min(size_bytes.saturating_sub(space.own_bytes));
         let fill = if size_bytes == Space::UNLIMITED_BYTES {
-            Fill { used_bytes: space.own_bytes, live_bytes: demand.live_bytes, ..Fill::default() }
+            Fill { used_bytes: space.own_bytes, live_bytes, ..Fill::default() }
         } else {
             let used_bytes = (size_bytes - free_bytes).max(space.own_bytes);
             let percent = if is_full { 100 } else { live_percent.max(percent(used_bytes, size_bytes)) };
-            Fill { size_bytes, used_bytes, free_bytes, live_bytes: demand.live_bytes, percent, is_full }
+            Fill { size_bytes, used_bytes, free_bytes, live_bytes, percent, is_full }
         };
         Budget {
             fill,
@@ -102,6 +130,7 @@ impl Budget {
             log_bytes_max: (room / 4 * 3).saturating_sub(demand.stale_bytes).max(log_min),
             writable_bytes: share + space.reserve_bytes,
             may_spill: share.min(free_bytes) > demand.largest_bytes + room / 4,
+            queue_room: QueueRoom::of(space, size_bytes, capacity, demand),
         }
     }
 
@@ -109,6 +138,16 @@ impl Budget {
     pub(super) fn is_exceeded_by(&self, log_bytes: u64) -> bool {
         log_bytes > self.log_bytes + self.log_bytes / 4
     }
+}
+
+/// A store with no more free bytes is full.
+fn free_min(size_bytes: u64) -> u64 {
+    (size_bytes / FREE_PARTS_MIN).min(FREE_BYTES_MIN)
+}
+
+/// What live data may take of `capacity`.
+fn live_max(capacity: u64, size_bytes: u64) -> u64 {
+    capacity.saturating_sub((capacity / WORKING_PARTS).max(2 * free_min(size_bytes)))
 }
 
 fn percent(part: u64, whole: u64) -> u64 {
@@ -134,7 +173,7 @@ mod tests {
     fn live_data_the_log_and_a_new_snapshot_fit_into_every_store() {
         for size in [16, 256, 1_024, 100_000] {
             for (all, largest) in (0..size).step_by(size as usize / 16).flat_map(|all| [(all, all), (all, all / 16)]) {
-                let budget = Budget::of(space(size, all, 0), None, live(all, largest), false);
+                let budget = Budget::of(space(size, all, 0), None, live(all, largest), 0, false);
                 if !budget.fill.is_full {
                     let peak = (all + largest) * MIB + budget.log_bytes_max + budget.segment_bytes;
                     assert!(peak < size * MIB, "{all} of {size} MiB: {budget:?}");
@@ -146,7 +185,8 @@ mod tests {
 
     #[test]
     fn a_store_is_full_when_its_largest_group_could_not_be_written_again() {
-        let fill = |all, largest, was_full| Budget::of(space(1_024, all, 0), None, live(all, largest), was_full).fill;
+        let fill =
+            |all, largest, was_full| Budget::of(space(1_024, all, 0), None, live(all, largest), 0, was_full).fill;
         assert_eq!([0, 192, 384].map(|one| fill(one, one, false).percent), [0, 50, 100]);
         assert_eq!([383, 384].map(|one| fill(one, one, false).is_full), [false, true]);
         assert!(!fill(700, 44, false).is_full, "small groups need little room");
@@ -155,25 +195,49 @@ mod tests {
 
     #[test]
     fn other_files_and_other_nodes_take_from_the_capacity() {
-        let crowded = Budget::of(space(100_000, 0, 99_000), None, live(10, 1), false);
+        let crowded = Budget::of(space(100_000, 0, 99_000), None, live(10, 1), 0, false);
         assert_eq!((crowded.fill.is_full, crowded.fill.percent, crowded.log_bytes), (false, 99, 250 * MIB));
-        assert!(Budget::of(space(1_024, 300, 720), None, live(0, 0), false).fill.is_full, "until the log is shorter");
-        let shared = Budget::of(space(240, 0, 0), None, Demand { sharing_nodes: 3, ..Demand::default() }, false);
+        assert!(
+            Budget::of(space(1_024, 300, 720), None, live(0, 0), 0, false).fill.is_full,
+            "until the log is shorter"
+        );
+        let shared = Budget::of(space(240, 0, 0), None, Demand { sharing_nodes: 3, ..Demand::default() }, 0, false);
         assert_eq!(shared.log_bytes, 20 * MIB);
     }
 
     #[test]
     fn a_configured_size_counts_where_it_is_smaller() {
-        let budget = Budget::of(space(100_000, 2_400, 50_000), Some(1_024 * MIB), live(0, 0), false);
+        let budget = Budget::of(space(100_000, 2_400, 50_000), Some(1_024 * MIB), live(0, 0), 0, false);
         assert_eq!((budget.fill.size_bytes, budget.fill.free_bytes, budget.log_bytes), (1_024 * MIB, 0, 256 * MIB));
         assert!(!budget.fill.is_full && budget.writable_bytes > 1_024 * MIB, "it serves while it shortens its log");
-        assert_eq!(Budget::of(space(256, 0, 0), Some(1_024 * MIB), live(0, 0), false).fill.size_bytes, 256 * MIB);
+        assert_eq!(Budget::of(space(256, 0, 0), Some(1_024 * MIB), live(0, 0), 0, false).fill.size_bytes, 256 * MIB);
     }
 
     #[test]
     fn a_store_of_unknown_size_is_never_full_and_its_log_is_bounded() {
-        let budget = Budget::of(Space::unlimited(7), None, live(1, 1), false);
+        let budget = Budget::of(Space::unlimited(7), None, live(1, 1), 0, false);
         assert_eq!(budget.fill, Fill { used_bytes: 7, live_bytes: MIB, ..Fill::default() });
         assert_eq!(budget.log_bytes, LOG_BYTES_MAX);
+    }
+
+    #[test]
+    fn queue_segments_count_once_and_do_not_lengthen_the_log() {
+        let budget = |size, queues| Budget::of(space(size, queues, 0), None, live(8, 4), queues * MIB, false);
+        assert_eq!([755, 756].map(|queues| budget(1_024, queues).fill.is_full), [false, true]);
+        assert_eq!(budget(1_024, 756).queue_room.now_bytes, (756 + 8) * MIB);
+        let large = budget(100_000, 50_000);
+        assert_eq!((large.fill.live_bytes, large.log_bytes), (50_008 * MIB, LOG_BYTES_MAX));
+    }
+
+    #[test]
+    fn the_room_for_queues_follows_the_capacity_and_the_size() {
+        let room = |space, limit, sharing_nodes| {
+            let room = Budget::of(space, limit, Demand { sharing_nodes, ..live(10, 10) }, 0, false).queue_room;
+            [room.now_bytes / MIB, room.alone_bytes / MIB]
+        };
+        assert_eq!(room(space(1_200, 100, 800), None, 1), [290, 890]);
+        assert_eq!(room(space(1_200, 0, 600), None, 3), [140, 290]);
+        assert_eq!(room(Space::unlimited(0), None, 3), [6_134, 6_134]);
+        assert_eq!(room(Space::unlimited(0), Some(400 * MIB), 3), [290, 290]);
     }
 }

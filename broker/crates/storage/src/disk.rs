@@ -18,6 +18,7 @@ pub use file::FileDisk;
 pub(super) use file::create_private_directory;
 pub use memory::MemoryDisk;
 use mqtt_model::identity::GroupId;
+use mqtt_model::queue_segment::SegmentId;
 
 #[cfg(any(test, feature = "test-util"))]
 pub use crate::testing::disk::{Crash, Faults, SimulatedDisk};
@@ -35,7 +36,7 @@ pub enum FileName {
     Segment(u64),
     /// A finished snapshot of a group. The highest number counts.
     Snapshot(GroupId, u64),
-    /// A snapshot that is still being written. It means nothing after a restart.
+    /// A snapshot or a queue segment that is still being written. It means nothing after a restart.
     Partial(GroupId, u64),
     /// The node's identity record.
     Identity,
@@ -43,6 +44,8 @@ pub enum FileName {
     IdentityCopy,
     /// The next of these while it is being written.
     NewIdentity,
+    /// A finished queue segment of a group.
+    QueueSegment(GroupId, SegmentId),
 }
 
 /// How durable a write must be when it completes.
@@ -112,7 +115,8 @@ pub trait Disk {
         Box::pin(ready(Ok(Space::unlimited(0))))
     }
 
-    /// All files and their lengths, ordered by name. Ignores files without a [`FileName`].
+    /// All files and their lengths, ordered by name. Ignores files without a [`FileName`]. The length of a queue segment may be
+    /// taken from its name.
     fn list(&self) -> Pending<Vec<(FileName, u64)>>;
 
     /// Reads several extents.
@@ -156,7 +160,7 @@ pub trait Disk {
     /// directory has either the old or the new state.
     fn rename(&self, from: FileName, to: FileName) -> Pending<()>;
 
-    /// Removes a file and makes that durable. A missing file is no error.
+    /// Removes a file and makes that durable, unless it is a queue segment. A missing file is no error.
     fn remove(&self, file: FileName) -> Pending<()>;
 }
 
@@ -192,6 +196,17 @@ impl FileName {
             FileName::Identity => "identity".to_owned(),
             FileName::IdentityCopy => "identity-copy".to_owned(),
             FileName::NewIdentity => "identity-new".to_owned(),
+            FileName::QueueSegment(group, SegmentId { number, bytes, checksum }) => {
+                format!("queue-{:04x}-{number:016x}-{bytes:08x}-{checksum:08x}", group.0)
+            }
+        }
+    }
+
+    /// The length of the file unless it is damaged, if the name tells it.
+    pub(crate) fn length(self) -> Option<u64> {
+        match self {
+            FileName::QueueSegment(_, id) => Some(crate::queue_segment::file_bytes(id)),
+            _ => None,
         }
     }
 
@@ -205,6 +220,13 @@ impl FileName {
                 let group = GroupId(u16::from_str_radix(parts.next()?, 16).ok()?);
                 let number = u64::from_str_radix(parts.next()?, 16).ok()?;
                 if kind == "snapshot" { FileName::Snapshot(group, number) } else { FileName::Partial(group, number) }
+            }
+            "queue" => {
+                let group = GroupId(u16::from_str_radix(parts.next()?, 16).ok()?);
+                let number = u64::from_str_radix(parts.next()?, 16).ok()?;
+                let bytes = u32::from_str_radix(parts.next()?, 16).ok()?;
+                let checksum = u32::from_str_radix(parts.next()?, 16).ok()?;
+                FileName::QueueSegment(group, SegmentId { number, bytes, checksum })
             }
             "identity" if name == "identity" => FileName::Identity,
             "identity" if name == "identity-copy" => FileName::IdentityCopy,
@@ -230,6 +252,7 @@ mod tests {
             FileName::Identity,
             FileName::IdentityCopy,
             FileName::NewIdentity,
+            FileName::QueueSegment(GroupId(3), SegmentId { number: 9, bytes: u32::MAX, checksum: 1 }),
         ] {
             assert_eq!(FileName::parse(&name.to_file_name()), Some(name));
         }

@@ -1,5 +1,5 @@
-//! Everything that a node stores for its next start: one write-ahead log for all Raft groups, and one snapshot per
-//! group.
+//! Everything that a node stores for its next start: one write-ahead log for all Raft groups, and for each group one
+//! snapshot and its queue segments.
 //!
 //! All groups share one `fdatasync` (group commit): entries that arrive during a sync wait for the next one. An entry
 //! is readable as soon as it is appended, and *durable* when its callback says so. This module knows nothing about
@@ -25,6 +25,7 @@ mod index;
 mod node_identity;
 mod place;
 mod queue;
+mod queue_segment;
 mod record;
 mod recovery;
 mod segments;
@@ -39,7 +40,7 @@ mod writer;
 mod tests;
 
 pub use account::Reservation;
-pub use budget::{Budget, Demand, Fill};
+pub use budget::{Budget, Demand, Fill, QueueRoom};
 pub use disk::database::postgres::PostgresPlace;
 pub use disk::database::redis::RedisPlace;
 #[cfg(any(test, feature = "test-util"))]
@@ -48,5 +49,6 @@ pub use disk::{Disk, FileDisk, MemoryDisk, Space};
 pub use format::{Sample, newer_format};
 pub use log::{Damage, ExclusiveGroup, GroupLog, Health, Limits, Log, Options, Recovered, Torn, Usage};
 pub use place::{Place, Store};
+pub use queue_segment::SegmentFiles;
 pub use size_limit::SizeLimit;
 pub use snapshot::{SnapshotReader, SnapshotWriter, StoredSnapshot};

@@ -17,8 +17,9 @@ use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
 use super::account::Reservation;
-use super::budget::{Budget, Demand, Fill};
+use super::budget::{Budget, Demand, Fill, QueueRoom};
 use super::disk::{Disk, Durability, FileName};
+use super::queue_segment::{SegmentFiles, SegmentIndex};
 use super::record::ChecksumSeed;
 use super::recovery::{Foreign, Replay};
 use super::size_limit::SizeLimit;
@@ -201,7 +202,7 @@ impl Log {
         let identity = RefCell::new(identity_record::read(&disk, &files, options.identity).await?);
         let snapshots = Snapshots::recover(&disk, &files).await?;
         let (replay, recovered) = replay(&disk, seal, &files, tell).await?;
-        let shared = Shared::new(disk, State::new(replay, seal, limits), snapshots);
+        let shared = Shared::new(disk, State::new(replay, seal, limits), snapshots, SegmentIndex::of(&files));
         if let Err(error) = writer::write_next(&shared).await
             && matches!(shared.state.borrow().health, Health::Failed(_))
         {
@@ -299,7 +300,7 @@ impl Log {
     /// Measures the disk and renews the budget.
     pub async fn plan(&self, demand: impl FnOnce() -> Demand) -> Budget {
         let shared = &self.hold.shared;
-        let budget = shared.account.plan(&*shared.disk, demand).await;
+        let budget = shared.account.plan(&*shared.disk, || (demand(), shared.queue_segments.bytes())).await;
         shared.follow(budget);
         budget
     }
@@ -312,6 +313,12 @@ impl Log {
     /// How full the store was at the last measurement; `None` without a budget.
     pub fn fill(&self) -> Option<Fill> {
         self.hold.shared.account.budget().map(|budget| budget.fill)
+    }
+
+    /// The room for snapshots and queue segments at the last measurement; `None` without a budget, and for a store in memory.
+    pub fn queue_room(&self) -> Option<QueueRoom> {
+        let shared = &self.hold.shared;
+        shared.account.budget().filter(|_| shared.disk.keeps_segments()).map(|budget| budget.queue_room)
     }
 
     /// Whether new data must be refused, so that there stays room to deliver and delete what is stored.
@@ -519,7 +526,7 @@ impl GroupLog {
         self.shared().accept(|state| state.purge_below(self.id, index + 1), |_| {});
     }
 
-    /// Removes all entries, values and snapshots and any damage: the group starts again at index 0. The value in `keep`
+    /// Removes all entries, values, snapshots, queue segments and any damage: the group starts again at index 0. The value in `keep`
     /// replaces the others in the same step, so a crash leaves either the old data or this value. An empty value is not
     /// kept.
     ///
@@ -530,6 +537,7 @@ impl GroupLog {
         let snapshots = &self.shared().snapshots;
         // In this order, a crash in between leaves a damaged group damaged.
         snapshots.remove_all(self.id).await?;
+        self.queue_segments().erase().await?;
         self.shared().change(|state| state.erase(self.id, keep)).await?;
         snapshots.forget_damage(self.id);
         Ok(())
@@ -638,7 +646,17 @@ impl GroupLog {
         SnapshotReader::open(self.shared().snapshots.clone(), self.id).await
     }
 
-    fn shared(&self) -> &Shared {
+    /// The files of the group's queue segments.
+    pub fn queue_segments(&self) -> SegmentFiles {
+        SegmentFiles(self.clone())
+    }
+
+    /// How full the node's store was at the last measurement; `None` without a budget.
+    pub fn fill(&self) -> Option<Fill> {
+        self.shared().account.budget().map(|budget| budget.fill)
+    }
+
+    pub(super) fn shared(&self) -> &Rc<Shared> {
         &self.hold.shared
     }
 }

@@ -55,7 +55,8 @@ impl Snapshots {
                     known.last = known.last.max(*number);
                     stale.push(*file);
                 }
-                FileName::Segment(_) | FileName::Identity | FileName::IdentityCopy | FileName::NewIdentity => {}
+                FileName::Segment(_) | FileName::QueueSegment(..) => {}
+                FileName::Identity | FileName::IdentityCopy | FileName::NewIdentity => {}
             }
         }
         for file in stale {
@@ -72,7 +73,8 @@ impl Snapshots {
         Ok(())
     }
 
-    fn next_number(&self) -> u64 {
+    /// A number that no snapshot and no temporary file has.
+    pub(super) fn next_number(&self) -> u64 {
         let mut known = self.known.borrow_mut();
         known.last += 1;
         known.last

@@ -17,6 +17,7 @@ use super::disk::{Disk, Durability, FileName, Pending, WriteError};
 use super::index::Place;
 use super::log::Health;
 use super::queue::{Batch, Verdicts};
+use super::queue_segment::SegmentIndex;
 use super::record::{Kind, RECORD_HEADER_BYTES};
 use super::snapshot::Snapshots;
 use super::state::{State, damaged};
@@ -35,6 +36,7 @@ pub(super) struct Shared {
     pub disk: Rc<dyn Disk>,
     pub state: RefCell<State>,
     pub snapshots: Rc<Snapshots>,
+    pub queue_segments: SegmentIndex,
     pub account: Rc<Account>,
     /// Records were queued, or the last handle was dropped.
     work: Notify,
@@ -46,11 +48,17 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    pub(super) fn new(disk: Rc<dyn Disk>, state: State, snapshots: Rc<Snapshots>) -> Rc<Shared> {
+    pub(super) fn new(
+        disk: Rc<dyn Disk>,
+        state: State,
+        snapshots: Rc<Snapshots>,
+        queue_segments: SegmentIndex,
+    ) -> Rc<Shared> {
         Rc::new(Shared {
             disk,
             state: RefCell::new(state),
             snapshots,
+            queue_segments,
             account: Rc::default(),
             work: Notify::new(),
             progress: Notify::new(),

@@ -1,11 +1,12 @@
 //! Real files. Every blocking call runs on a separate thread, so that the runtime's thread never waits for a disk.
 //!
-//! There are four threads: one for the log, which never waits for the others, one for snapshots and removals, one for
+//! There are four threads: one for the log, which never waits for the others, one for snapshots, queue segments and removals, one for
 //! reads, and one that moves queued messages out of memory.
 //!
 //! Mapped files are read-only and were written with ordinary writes, so a full disk is an ordinary error. If the disk
 //! can no longer read a mapped page, the kernel ends the process (SIGBUS).
 
+mod inventory;
 mod space;
 
 use std::fs::{self, File, OpenOptions};
@@ -15,13 +16,15 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, Mutex, mpsc};
 use std::thread::{self, JoinHandle};
 
 use bytes::{Bytes, BytesMut};
 use memmap2::{Advice, Mmap, MmapOptions};
+use mqtt_runtime::mutex::lock;
 use tokio::sync::oneshot;
 
+use self::inventory::Inventory;
 use super::{Disk, Durability, Extent, FileName, Pending, PendingWrite, Space, WriteError};
 
 /// Locked while the directory is in use, so that two processes never write one log.
@@ -33,7 +36,7 @@ const SPILL_FILE: &str = "spill";
 const SPILL_FILE_BYTES: usize = 16 << 20;
 /// Smaller buffers are combined into one write.
 const GATHER_BYTES_MAX: usize = 16 << 10;
-/// A snapshot is synced whenever it has grown by so much. Syncs of the log would wait for one sync of all of it.
+/// A snapshot or a queue segment is synced whenever it has grown by so much. Syncs of the log would wait for one sync of all of it.
 const UNSYNCED_BYTES_MAX: u64 = 512 << 10;
 /// The kernel's unit of reading, and the alignment of a read past its cache.
 const PAGE_BYTES: usize = 4 << 10;
@@ -81,11 +84,17 @@ impl FileDisk {
         let lock = Arc::new(lock);
         // Left by a process that was killed before it could remove the name.
         let _ = fs::remove_file(path.join(SPILL_FILE));
+        let mut inventory = Inventory::default();
+        for file in names(path).map_err(|error| named(path, "cannot be read", &error))? {
+            inventory.add(file);
+        }
+        let inventory = Arc::new(Mutex::new(inventory));
+        let start = |name| Lane::start(name, path, lock.clone(), inventory.clone());
         Ok(FileDisk {
-            log: Lane::start("log", path, lock.clone())?,
-            bulk: Lane::start("log-bulk", path, lock.clone())?,
-            read: Lane::start("log-read", path, lock.clone())?,
-            spill: Lane::start("log-spill", path, lock)?,
+            log: start("log")?,
+            bulk: start("log-bulk")?,
+            read: start("log-read")?,
+            spill: start("log-spill")?,
             spilled_bytes: Arc::default(),
         })
     }
@@ -100,6 +109,14 @@ fn named(path: &Path, what: &str, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("data directory {} {what}: {error}", path.display()))
 }
 
+fn names(path: &Path) -> io::Result<Vec<FileName>> {
+    let mut names = Vec::new();
+    for entry in fs::read_dir(path)? {
+        names.extend(entry?.file_name().to_str().and_then(FileName::parse));
+    }
+    Ok(names)
+}
+
 type Job = Box<dyn FnOnce(&mut Files) + Send>;
 
 /// A thread that carries out operations in order.
@@ -109,10 +126,10 @@ struct Lane {
 }
 
 impl Lane {
-    fn start(name: &str, path: &Path, lock: Arc<File>) -> io::Result<Lane> {
+    fn start(name: &str, path: &Path, lock: Arc<File>, inventory: Arc<Mutex<Inventory>>) -> io::Result<Lane> {
         let (sender, jobs) = mpsc::channel::<Job>();
         let directory = File::open(path).map_err(|error| named(path, "cannot be read", &error))?;
-        let mut files = Files { directory, path: path.to_owned(), open: None, spilling: None, _lock: lock };
+        let mut files = Files { directory, path: path.to_owned(), open: None, spilling: None, inventory, _lock: lock };
         let thread = thread::Builder::new().name(name.to_owned()).spawn(move || {
             for job in jobs {
                 job(&mut files);
@@ -161,6 +178,7 @@ struct Files {
     /// The last file that was used.
     open: Option<(FileName, File)>,
     spilling: Option<Spilling>,
+    inventory: Arc<Mutex<Inventory>>,
     _lock: Arc<File>,
 }
 
@@ -257,22 +275,29 @@ impl Files {
     }
 
     fn open_to_write(&mut self, file: FileName) -> io::Result<&File> {
+        if self.open.as_ref().is_none_or(|(name, _)| *name != file) {
+            lock(&self.inventory).add(file);
+        }
         self.open(file, OpenOptions::new().write(true).create(true).truncate(false).mode(0o600))
+    }
+
+    /// `None` if another thread has removed or renamed the file meanwhile.
+    fn length(&self, file: FileName) -> io::Result<Option<u64>> {
+        if let Some(length) = file.length() {
+            return Ok(Some(length));
+        }
+        // A user may have moved a file of a full disk elsewhere, and left a link.
+        match fs::metadata(self.path(file)) {
+            Ok(metadata) => Ok(Some(metadata.len())),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error),
+        }
     }
 
     fn list(&self) -> io::Result<Vec<(FileName, u64)>> {
         let mut list = Vec::new();
-        for entry in fs::read_dir(&self.path)? {
-            let entry = entry?;
-            if let Some(file) = entry.file_name().to_str().and_then(FileName::parse) {
-                // A user may have moved a file of a full disk elsewhere, and left a link.
-                match fs::metadata(entry.path()) {
-                    Ok(metadata) => list.push((file, metadata.len())),
-                    // Another thread has removed or renamed it meanwhile.
-                    Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                    Err(error) => return Err(error),
-                }
-            }
+        for file in names(&self.path)? {
+            list.extend(self.length(file)?.map(|length| (file, length)));
         }
         list.sort_unstable();
         Ok(list)
@@ -317,7 +342,7 @@ impl Files {
         durability: Durability,
     ) -> Result<(), WriteError> {
         let opened = self.open_to_write(file).map_err(WriteError::Open)?;
-        let (mut rest, begin) = (buffers, offset);
+        let mut rest = buffers;
         while let Some(first) = rest.first() {
             let small = rest.iter().take_while(|buffer| buffer.len() < GATHER_BYTES_MAX).count();
             let written = if small > 1 {
@@ -328,10 +353,13 @@ impl Files {
             };
             let (count, bytes) = written.map_err(WriteError::Write)?;
             rest = &rest[count..];
+            let is_due = offset / UNSYNCED_BYTES_MAX != (offset + bytes as u64) / UNSYNCED_BYTES_MAX;
+            if is_due && matches!(file, FileName::Partial(..)) && (!rest.is_empty() || durability == Durability::None) {
+                opened.sync_data().map_err(WriteError::Sync)?;
+            }
             offset += bytes as u64;
         }
-        let is_due = matches!(file, FileName::Partial(..)) && begin / UNSYNCED_BYTES_MAX != offset / UNSYNCED_BYTES_MAX;
-        if durability != Durability::None || is_due {
+        if durability != Durability::None {
             opened.sync_data().map_err(WriteError::Sync)?;
         }
         if durability == Durability::DataAndName {
@@ -345,7 +373,10 @@ impl Files {
     }
 
     fn space(&self, spilled_bytes: u64) -> io::Result<Space> {
-        let named_bytes: u64 = self.list()?.iter().map(|(_, length)| length).sum();
+        let (mut named_bytes, files) = lock(&self.inventory).to_measure();
+        for file in files {
+            named_bytes += self.length(file)?.unwrap_or(0);
+        }
         space::measure(&self.directory, &self.path, named_bytes + spilled_bytes)
     }
 
@@ -372,16 +403,21 @@ impl Files {
     fn rename(&mut self, from: FileName, to: FileName) -> io::Result<()> {
         self.open = None;
         fs::rename(self.path(from), self.path(to))?;
+        lock(&self.inventory).remove(from);
+        lock(&self.inventory).add(to);
         self.directory.sync_all()
     }
 
     fn remove(&mut self, file: FileName) -> io::Result<()> {
         self.open = None;
-        match fs::remove_file(self.path(file)) {
-            Ok(()) => self.directory.sync_all(),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            Err(error) => Err(error),
-        }
+        let existed = match fs::remove_file(self.path(file)) {
+            Ok(()) => true,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => false,
+            Err(error) => return Err(error),
+        };
+        lock(&self.inventory).remove(file);
+        // Queue segments go by the thousand, and one that comes back is removed again.
+        if existed && !matches!(file, FileName::QueueSegment(..)) { self.directory.sync_all() } else { Ok(()) }
     }
 }
 

@@ -6,7 +6,7 @@ use mqtt_model::identity::GroupId;
 use super::{append, entries, open_with, simulate, small};
 use crate::{FileDisk, Log, Options};
 
-fn on_files<T>(test: impl Future<Output = T>) -> T {
+pub(super) fn on_files<T>(test: impl Future<Output = T>) -> T {
     // Real threads answer, and simulated time would run ahead of them.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     tokio::task::LocalSet::new().block_on(&runtime, test)
