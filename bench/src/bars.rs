@@ -62,6 +62,9 @@ impl Bar {
         let (Some(met), Some(wanted), Some(measured)) = (self.met(), self.wanted, self.measured) else {
             return "not measured".into();
         };
+        if wanted == 0.0 {
+            return if met { "met" } else { "**missed**" }.into();
+        }
         let percent = 100.0 * (measured - wanted).abs() / wanted;
         if met { format!("met, {percent:.0} % to spare") } else { format!("**missed by {percent:.0} %**") }
     }

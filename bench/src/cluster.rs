@@ -2,7 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -19,7 +19,7 @@ const PEERS: u16 = 2000;
 const PORTS: std::ops::Range<u16> = 21_000..30_000;
 /// How long a new cluster may take until it would survive the end of a node.
 pub(crate) const WHOLE_MAX: Duration = Duration::from_secs(60);
-const HTTP_MAX: Duration = Duration::from_secs(2);
+const HTTP_MAX: Duration = Duration::from_secs(10);
 
 /// What to run, and the addresses of the nodes.
 type Prepared = (Vec<Command>, Vec<SocketAddr>);
@@ -39,6 +39,11 @@ pub(crate) fn ours(program: &Path, folder: &Path, pinned: impl Fn() -> Command) 
         command
     });
     Ok((commands.collect(), addresses(port)))
+}
+
+/// The data directory of a node of [`ours`].
+pub(crate) fn data_dir(folder: &Path, node: usize) -> PathBuf {
+    folder.join(format!("data/node-{node}"))
 }
 
 /// RabbitMQ with quorum queues, and the epmd that its nodes find each other by.
@@ -83,6 +88,19 @@ pub(crate) fn wait_until_all_lead(nodes: &[SocketAddr]) -> Result<()> {
         .context("waiting for a whole cluster in which every node leads its share")
 }
 
+/// Waits until a node of ours says that it serves clients.
+pub(crate) fn wait_until_ready(node: SocketAddr, patience: Duration) -> Result<()> {
+    let deadline = Instant::now() + patience;
+    loop {
+        let said = ask(node, "GET /readyz", "");
+        if said.as_deref().is_ok_and(|said| said.starts_with("HTTP/1.1 200")) {
+            return Ok(());
+        }
+        ensure!(Instant::now() < deadline, "after {patience:?}, {node} says {said:?}");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+}
+
 /// The number of shards in the cluster of `node`.
 pub(crate) fn shards(node: SocketAddr) -> Result<u16> {
     let said = describe(node)?;
@@ -123,10 +141,16 @@ fn numbers(said: &str, field: &str) -> Vec<u16> {
 }
 
 fn describe(node: SocketAddr) -> Result<String> {
+    ask(node, "GET /api/v1/cluster", "")
+}
+
+/// The whole answer of a node's admin server to a method and a path.
+pub(crate) fn ask(node: SocketAddr, request: &str, body: &str) -> Result<String> {
     let admin = SocketAddr::new(node.ip(), node.port() + HTTP);
     let mut stream = TcpStream::connect(admin)?;
     stream.set_read_timeout(Some(HTTP_MAX))?;
-    write!(stream, "GET /api/v1/cluster HTTP/1.1\r\nHost: {admin}\r\nConnection: close\r\n\r\n")?;
+    let headers = format!("Host: {admin}\r\nConnection: close\r\nContent-Length: {}", body.len());
+    stream.write_all(format!("{request} HTTP/1.1\r\n{headers}\r\n\r\n{body}").as_bytes())?;
     let mut said = String::new();
     stream.read_to_string(&mut said)?;
     Ok(said)

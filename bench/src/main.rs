@@ -14,7 +14,7 @@ use mqtt_bench::running::Running;
 use mqtt_bench::scale::Growth;
 use mqtt_bench::scenario::{self, Kind, Scenario};
 use mqtt_bench::side_by_side::{self, LOAD_CORE, Plan};
-use mqtt_bench::{bars, failover, floor, instructions, load, plot, running, scale, trie};
+use mqtt_bench::{backlog, bars, failover, floor, instructions, load, plot, running, scale, trie};
 
 /// The allocator of the broker, since the trie is measured in this process.
 #[global_allocator]
@@ -70,6 +70,8 @@ enum What {
         #[arg(long, default_value_t = 50)]
         rounds: usize,
     },
+    /// Measure a cluster of three whose back end is away while devices go on publishing
+    Backlog(Backlog),
     /// Count the instructions that the broker executes for a message, and compare them with the record
     Instructions(Instructions),
     /// Run the minimal broker
@@ -100,6 +102,37 @@ struct Scale {
     /// Directory for the chart, scale.svg
     #[arg(long)]
     out: Option<PathBuf>,
+}
+
+#[derive(Args)]
+struct Backlog {
+    /// Path of this project's broker [default: beside this program]
+    #[arg(long)]
+    broker: Option<PathBuf>,
+    /// Devices, each with one QoS 1 message of 200 bytes a second; more than the limit of descriptors needs `ulimit -n`
+    #[arg(long, default_value_t = 10_000)]
+    devices: u32,
+    /// Messages that are queued before the cluster is measured as full
+    #[arg(long, default_value_t = 18_000_000)]
+    messages: u64,
+    /// Messages a second of all devices between the measured windows, to fill the queue sooner
+    #[arg(long)]
+    fill_rate: Option<u32>,
+    /// Read through a group of a message queue instead of the session's own queue
+    #[arg(long)]
+    queue: bool,
+    /// Prefetch of that group
+    #[arg(long, default_value_t = 256, requires = "queue")]
+    prefetch: u16,
+    /// Seconds of load before each measured window, and of rest at the end
+    #[arg(long, default_value_t = 30)]
+    warm_up: u32,
+    /// Seconds of each measured window
+    #[arg(long, default_value_t = 30)]
+    seconds: u32,
+    /// Restarts of a node after each window; the median counts
+    #[arg(long, default_value_t = 3)]
+    restarts: usize,
 }
 
 #[derive(Args)]
@@ -205,6 +238,7 @@ fn main() -> Result<()> {
             print!("{}", bars::markdown(&failover::run(&mut cluster, rounds)?));
             Ok(())
         }
+        What::Backlog(asked) => measure_backlog(asked),
         What::Instructions(asked) => count_instructions(asked),
         What::Floor { port } => {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -246,6 +280,17 @@ fn measure_growth(asked: Scale) -> Result<()> {
                 .with_context(|| format!("writing to {}", folder.display()))?;
         }
     }
+    Ok(())
+}
+
+fn measure_backlog(asked: Backlog) -> Result<()> {
+    let Backlog { broker, devices, messages, fill_rate, queue, prefetch, warm_up, seconds, restarts } = asked;
+    let [warm_up, window] = [warm_up, seconds].map(|seconds| Duration::from_secs(seconds.into()));
+    let plan =
+        backlog::Plan { devices, messages, fill_rate, prefetch: queue.then_some(prefetch), warm_up, window, restarts };
+    let outcome = backlog::run(&mut Broker::Ours(our_broker(broker)?).start_cluster()?, plan)?;
+    print!("{}", outcome.markdown());
+    ensure!(outcome.lost() == 0, "{} acknowledged messages were lost", outcome.lost());
     Ok(())
 }
 

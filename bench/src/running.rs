@@ -114,6 +114,11 @@ impl Running {
         Ok(())
     }
 
+    /// The id of the process with this number.
+    pub(crate) fn process_id(&self, number: usize) -> u32 {
+        self.processes[number].id()
+    }
+
     /// The folder that has its data.
     pub fn folder(&self) -> &Path {
         self.folder.path()
@@ -125,7 +130,7 @@ impl Running {
     }
 
     /// The last line of its log.
-    fn last_words(&self) -> String {
+    pub(crate) fn last_words(&self) -> String {
         self.log().lines().last().unwrap_or("it said nothing").to_owned()
     }
 

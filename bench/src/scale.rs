@@ -10,8 +10,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, ensure};
-use mqtt_broker::limits::SESSION_QUEUE_ITEMS_MAX;
+use anyhow::{Context as _, Result};
 
 use crate::client::{self, Client};
 use crate::figure::percentile;
@@ -56,8 +55,6 @@ pub fn sessions(cluster: &mut Running, count: usize) -> Result<Growth> {
 
 /// Queues so many messages for [`QUEUES`] persistent sessions whose clients are away.
 pub fn queued(cluster: &mut Running, count: usize) -> Result<Growth> {
-    let most = QUEUES * SESSION_QUEUE_ITEMS_MAX;
-    ensure!(count <= most, "{QUEUES} queues would drop some of {count} messages: ask for at most {most}");
     make(&cluster.nodes, 0..QUEUES, |_| QUEUED_TOPIC.into())?;
     let sizes = steps(count.div_ceil(QUEUES)).into_iter().map(|publishes| publishes * QUEUES).collect();
     fill(cluster, "queued messages", sizes, |nodes, numbers| {
