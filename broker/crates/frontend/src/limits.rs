@@ -105,6 +105,14 @@ pub const PAUSED_SHARE_BYTES_MAX: usize = 3 * RECEIPTS_BYTES_MAX;
 /// Bytes of messages of shared subscriptions that a worker keeps until one client acknowledges them. At the limit, further messages wait
 /// as if the client's Receive Maximum were reached.
 pub const LEASED_BYTES_MAX: usize = 16 << 20;
+/// Packet ids from which the messages of message queues to one client take theirs. While so many messages of any kind are in flight,
+/// further ones of message queues wait as if the client's Receive Maximum were reached.
+pub const LEASE_IDS: u64 = 32_768;
+/// Those packet ids begin so far after that of the session's next own message.
+pub const LEASE_IDS_DISTANCE: u64 = 16_384;
+/// Milliseconds for which a worker keeps a message of a message queue that its member may not read, or that is too large for it. The
+/// partition may lease it to the same member again at once.
+pub const UNSENDABLE_LEASE_MS: u64 = 1_000;
 /// Milliseconds of one tick of a worker's timer, which is the precision of keep-alive and time-outs.
 pub const TICK_MS: u64 = 100;
 /// Milliseconds that clients stay connected to a node that has lost the majority, in case it regains it (K3).
@@ -206,6 +214,7 @@ pub const RETAINED_RETRY_TICKS_MAX: u32 = 1200;
 // Limits that depend on each other.
 const _: () = {
     assert!(SMALL_PUBLISHER_BYTES < PUBLISH_WINDOW_BYTES && SMALL_PUBLISHER_BYTES < SMALL_PUBLISHERS_BYTES_MAX);
+    assert!(LEASE_IDS_DISTANCE + LEASE_IDS < u16::MAX as u64, "the ids of leases must differ from each other");
     assert!(SLOW_READER_RECEIPTS_BYTES_MAX <= RECEIPTS_BYTES_MAX);
     assert!(PAUSED_SHARE_BYTES_MAX < BACKLOG_RESERVE_BYTES, "one publisher must not use up the reserve");
     assert!(LARGE_WILL_BYTES_MIN < LARGE_WILLS_BYTES_MAX && LARGE_WILLS_BYTES_MAX < WAITING_WILLS_BYTES_MAX);

@@ -4,6 +4,7 @@
 //! Deliberately absent: sockets, clocks, async.
 
 mod cache;
+mod message_queues;
 mod routes;
 mod shared_subscriptions;
 mod subscribers;
@@ -11,9 +12,14 @@ mod subscribers;
 use std::sync::Arc;
 
 use cache::{Matches, TopicCache};
+pub use message_queues::Partition;
+use message_queues::{QueueRoutes, group_name};
+use mqtt_model::identity::ShardId;
 use mqtt_model::message::QoS;
+use mqtt_model::shared_subscription::Member;
 use mqtt_model::trie::{Trie, ValueId};
 use mqtt_shard::bus::{Interest, RouteChange, RouteOwner};
+use mqtt_shard::message_queue::QueueRoute;
 use routes::RouteTable;
 use shared_subscriptions::Shares;
 pub(crate) use shared_subscriptions::{Choice, Chosen, Group};
@@ -25,6 +31,7 @@ pub struct Router {
     subscribers: Trie<Subscribers>,
     routes: RouteTable,
     shares: Shares,
+    queues: QueueRoutes,
     cache: TopicCache,
     /// The trie's count of moved filters for which `cache` is valid.
     moves: u64,
@@ -107,6 +114,27 @@ impl Router {
         self.shares.own.iter()
     }
 
+    /// The shards in which a message queue has a group with the name of this subscription; none unless it is a shared one.
+    pub fn shards_of_group(&self, subscription: &str) -> impl Iterator<Item = ShardId> + use<'_> {
+        self.queues.shards_of(subscription)
+    }
+
+    /// The slots and the shared subscriptions of this worker for which [`Router::shards_of_group`] may have grown since the last call.
+    pub fn take_members_of_new_groups(&mut self) -> Vec<(u32, Arc<str>)> {
+        let groups = self.queues.take_new_groups();
+        if groups.is_empty() {
+            return Vec::new();
+        }
+        self.steps += self.shares.own.len() as u64;
+        let own = self.members().filter(|(text, _)| group_name(text).is_some_and(|name| groups.contains(name)));
+        let mut members: Vec<(u32, Arc<str>)> = own
+            .filter_map(|(text, subscriber)| Some((subscriber.slot, Member::parse(text)?.subscription.into())))
+            .collect();
+        // The order of a map differs between runs, and a simulation must not.
+        members.sort_unstable();
+        members
+    }
+
     /// Applies a route change of another worker, node or shard.
     pub fn apply(&mut self, change: &RouteChange) {
         if change.filter.starts_with("$share/") {
@@ -114,6 +142,14 @@ impl Router {
                 self.cache.changed(filter);
             }
             self.forget_moved();
+        } else if let (RouteOwner::Shard(shard), Some(route)) = (change.owner, QueueRoute::parse(&change.filter)) {
+            let has_changed = match change.wanted {
+                true => self.queues.add(shard, &change.filter, &route),
+                false => self.queues.remove(shard, &change.filter, &route),
+            };
+            if let (true, Some(filter)) = (has_changed, route.filter) {
+                self.cache.changed(filter);
+            }
         } else if let Some(filter) = self.routes.apply(change) {
             self.cache.changed(filter);
         }
@@ -135,12 +171,13 @@ impl Router {
 
     /// Finds the receivers of `topic`.
     pub fn find(&mut self, topic: &str) -> Found<'_> {
-        let Router { subscribers, routes, shares, cache, steps, .. } = self;
+        let Router { subscribers, routes, shares, queues, cache, steps, .. } = self;
         let matches = cache.get_or_fill(topic, |matches| {
             let own = subscribers.for_each_match(topic, |id, _| matches.local.push(id));
             let others = routes.targets(topic, &mut matches.targets);
             let shared = shares.for_each_match(topic, |id| matches.shared.push(id));
-            *steps += (own + others + shared) as u64;
+            let stored = queues.find(topic, &mut matches.partitions);
+            *steps += (own + others + shared + stored) as u64;
         });
         Found { matches, subscribers, shares }
     }
@@ -165,8 +202,19 @@ impl<'r> Found<'r> {
         self.matches.targets.at(qos)
     }
 
-    /// The matching shared subscriptions, each of which gets one copy.
+    /// The partitions that store a message published at `qos`, one of each matching message queue.
+    pub fn partitions(&self, qos: QoS) -> impl Iterator<Item = &'r Partition> + use<'r> {
+        self.matches.partitions.iter().map(|partition| &**partition).filter(move |partition| partition.stores(qos))
+    }
+
+    /// The shared subscriptions that get one copy each: those that match, except the groups of matching message queues.
     pub fn shared(&self) -> impl Iterator<Item = &'r Group> + use<'r> {
+        let partitions = &self.matches.partitions;
+        self.all_shared().filter(|group| !partitions.iter().any(|partition| partition.serves(group.subscription())))
+    }
+
+    /// All matching shared subscriptions.
+    pub fn all_shared(&self) -> impl Iterator<Item = &'r Group> + use<'r> {
         let shares = self.shares;
         self.matches.shared.iter().flat_map(|id| shares.groups(*id))
     }

@@ -8,6 +8,7 @@ mod aliases;
 mod backlog;
 mod crossing;
 mod exchanges;
+mod group_leases;
 mod leased;
 mod overlaps;
 mod postponed;
@@ -22,6 +23,8 @@ pub(crate) use aliases::{Aliases, TopicAlias};
 pub(crate) use backlog::{Backlog, BacklogBounds, Held, Identifiers, TakenList, Waiting};
 pub(crate) use crossing::{Crossing, Source};
 pub(crate) use exchanges::{Digest, ExchangeStatus, Exchanges};
+use group_leases::GroupLeases;
+pub(crate) use group_leases::{GroupLease, WaitingLease};
 use leased::Leased;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::{Message, QoS, Subscription, SubscriptionOptions};
@@ -101,6 +104,8 @@ pub(crate) struct Extras {
     leased: Option<Box<Leased>>,
     /// Leased messages that the client has acknowledged.
     returned: Vec<MessageLease>,
+    /// Of a member of a message queue's group.
+    group_leases: Option<Box<GroupLeases>>,
     aliases: Option<Box<Aliases>>,
     crossing: Option<Box<Crossing>>,
     /// Of a session with many subscriptions.
@@ -115,6 +120,7 @@ impl EmptyValue for Extras {
         acks: Vec::new(),
         leased: None,
         returned: Vec::new(),
+        group_leases: None,
         aliases: None,
         crossing: None,
         overlaps: None,
@@ -201,9 +207,10 @@ impl Session {
         }
     }
 
-    /// The highest queue number among the stored messages; 0 for none.
+    /// The highest queue number among the messages that wait for CONNACK or for leases; 0 for none.
     pub(crate) fn held_to(&self) -> u64 {
-        self.held.as_ref().and_then(|held| held.0.last()).map_or(0, |delivery| delivery.seq)
+        let held_to = self.held.as_ref().and_then(|held| held.0.last()).map_or(0, |delivery| delivery.seq);
+        held_to.max(self.extras.group_leases.as_ref().map_or(0, |leases| leases.displaced_to()))
     }
 
     /// CONNACK is sent: returns the stored messages.
@@ -239,7 +246,10 @@ impl Session {
         }
         match qos {
             QoS::AtMostOnce => Admission::Send(None),
-            _ if self.may_have_more_in_flight() => Admission::Send(Some(self.window.send(qos))),
+            _ if self.may_have_more_in_flight() => {
+                self.give_leases_turn();
+                Admission::Send(Some(self.window.send(qos)))
+            }
             _ => Admission::Wait,
         }
     }
@@ -247,6 +257,10 @@ impl Session {
     fn may_have_more_in_flight(&self) -> bool {
         self.window.has_room(self.params.receive_maximum)
             && self.extras.leased.as_ref().is_none_or(|leased| !leased.is_full())
+            && self.extras.group_leases.as_ref().is_none_or(|leases| {
+                let packet_id = Delivery::packet_id(self.window.sent_to() + 1);
+                leases.allows(packet_id, self.window.in_flight(), self.params.receive_maximum)
+            })
     }
 
     /// Stores a message until it can be sent, as [`Backlog::push`] does.
@@ -282,6 +296,7 @@ impl Session {
             }
             return None;
         };
+        self.give_leases_turn();
         let packet_id = (next.qos != QoS::AtMostOnce).then(|| self.window.send(next.qos));
         if let (Some(packet_id), true) = (packet_id, next.message.recipient.is_some()) {
             self.lease_out(packet_id, next.qos, &next.message, next.lease);
@@ -291,7 +306,7 @@ impl Session {
 
     /// Number of messages that were sent and are not acknowledged.
     pub(crate) fn in_flight(&self) -> usize {
-        self.window.in_flight() as usize
+        self.window.in_flight() as usize + self.extras.group_leases.as_ref().map_or(0, |leases| leases.in_flight())
     }
 
     /// The messages that wait, and those that are kept until the client acknowledges them.
@@ -420,6 +435,7 @@ impl Session {
     /// Whether a QoS 1 message with this packet id waits for PUBACK.
     pub(crate) fn awaits_puback(&self, packet_id: u16) -> bool {
         self.window.qos_of(packet_id) == Some(QoS::AtLeastOnce)
+            || self.extras.group_leases.as_ref().is_some_and(|leases| leases.holds(packet_id))
     }
 
     /// Whether a QoS 2 message with this packet id waits for PUBREC.

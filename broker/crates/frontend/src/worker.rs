@@ -21,6 +21,7 @@ mod flow;
 mod flush;
 mod ids;
 mod lifetime;
+mod members;
 mod observe;
 mod packets;
 mod peers;

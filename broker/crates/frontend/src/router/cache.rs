@@ -11,8 +11,8 @@ use mqtt_model::identity::keyed_hash;
 use mqtt_model::trie::levels::{literal_run, split_level};
 use smallvec::SmallVec;
 
-use super::ValueId;
 use super::routes::MatchingOwners;
+use super::{Partition, ValueId};
 use crate::limits::{TOPIC_CACHE_FILTERS_MAX, TOPIC_CACHE_TOPIC_BYTES_MAX, TOPIC_CACHE_TOPICS_MAX};
 
 /// Number of parts.
@@ -33,6 +33,8 @@ pub(super) struct Matches {
     pub(super) targets: MatchingOwners,
     /// The matching shared subscriptions.
     pub(super) shared: SmallVec<[ValueId; 2]>,
+    /// The partition of each matching message queue.
+    pub(super) partitions: Vec<Arc<Partition>>,
     /// The number of the last change for which the result was found to be valid.
     checked: u64,
     parts: [u16; PART_LEVELS + 2],
@@ -89,11 +91,12 @@ impl TopicCache {
                 local: SmallVec::new(),
                 targets: MatchingOwners::default(),
                 shared: SmallVec::new(),
+                partitions: Vec::new(),
                 checked: self.now,
                 parts: parts_of_topic(topic, hash),
             });
             fill(&mut matches);
-            let filters = matches.local.len() + matches.shared.len();
+            let filters = matches.local.len() + matches.shared.len() + matches.partitions.len();
             if topic.len() > TOPIC_CACHE_TOPIC_BYTES_MAX || filters > TOPIC_CACHE_FILTERS_MAX {
                 return self.passing.insert(matches);
             }

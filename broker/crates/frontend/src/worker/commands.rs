@@ -5,6 +5,7 @@ use mqtt_model::identity::{ClientId, ConnectionId, Principal};
 use mqtt_model::message::Message;
 use mqtt_model::protocol::ReasonCode;
 use mqtt_shard::bus::{RouteChange, RouteOwner, ToCluster, ToWorker};
+use mqtt_shard::message_queue::LeaseAddress;
 use mqtt_shard::{Evicted, Outcome};
 
 use super::publish::delivery::Outgoing;
@@ -62,7 +63,10 @@ impl Core {
             ToWorker::FromPeer { peer, messages } => return self.forward_from_peer(peer, messages, ends),
             ToWorker::Credit { flow, bytes } => self.credited(flow, bytes),
             ToWorker::PeerTook { peer, batches, taken } => self.peer_took(peer, batches, taken),
-            ToWorker::LeaseOut { lease, message } => self.lease_out(lease, message),
+            ToWorker::LeaseOut { lease, message } => match message.recipient.as_deref().and_then(LeaseAddress::parse) {
+                Some(address) => self.take_lease(address, lease, message),
+                None => self.lease_out(lease, message),
+            },
             ToWorker::Routes { number, changes } => self.apply_routes(number, &changes),
             ToWorker::Evict { connection, client_id, epoch, why } => self.evict(connection, client_id, epoch, why),
             ToWorker::Originate { token, message, author } => self.originate(token, message, &author),
@@ -70,6 +74,7 @@ impl Core {
             ToWorker::Serving(serving) => self.availability.set_serving(serving, self.now()),
             ToWorker::Fenced => {
                 if !faults::has(Bug::IgnoreEviction) {
+                    self.connections.members.forget_all();
                     self.close_sessions(Ending::Evicted);
                 }
                 self.connections.promises.fenced();
@@ -135,6 +140,7 @@ impl Core {
                 self.router.apply(change);
             }
         }
+        self.join_new_groups();
         self.tell(ToCluster::RoutesApplied { worker: self.index, number });
     }
 }

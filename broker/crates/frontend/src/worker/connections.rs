@@ -8,6 +8,7 @@ use super::flow::congestion::SlowReceivers;
 use super::flow::promises::Promises;
 use super::flow::send_buffers::SendBuffers;
 use super::flush::EndOfTurn;
+use super::members::Members;
 use super::timeouts::Wheel;
 use crate::connection::{BufferPool, Connection, ConnectionKey, Layouts, Pause};
 use crate::limits::SCRATCH_BYTES;
@@ -34,6 +35,7 @@ pub(crate) struct Connections {
     pub buffer_pool: BufferPool,
     pub send_buffers: SendBuffers,
     pub slow: SlowReceivers,
+    pub members: Members,
     /// The work for the end of this turn.
     pub turn: EndOfTurn,
     /// Deliveries so far, and matches for which there was none.
@@ -56,6 +58,7 @@ impl Connections {
             buffer_pool: BufferPool::default(),
             send_buffers: SendBuffers::default(),
             slow: SlowReceivers::new(),
+            members: Members::default(),
             turn: EndOfTurn::default(),
             work: 0,
         }

@@ -135,6 +135,7 @@ impl Core {
         self.observers.end_traces();
         self.check_spans();
         self.check_congestion();
+        self.check_leases();
         self.connections.follow_send_buffers(&self.memory);
         self.shed_connections();
         self.check_openings();

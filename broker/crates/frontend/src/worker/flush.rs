@@ -104,6 +104,7 @@ impl Core {
         self.peers.flush(self.index, &mut self.connections);
         let leaving = self.remove_some_routes();
         let admits = self.admit_large();
+        self.report_members();
         // Send the messages first, then the notifications about them.
         self.cluster.send(&mut self.connections.turn);
         // This includes the client that is resumed now: the sockets of others are polled before it gets another time slice.
@@ -112,7 +113,8 @@ impl Core {
             self.resume_scheduled(next);
         }
         self.observers.end_turn();
-        let more = leaving || admits || is_scheduling || self.connections.slow.has_taken();
+        let has_reports = self.connections.slow.has_taken() || self.connections.members.has_reports();
+        let more = leaving || admits || is_scheduling || has_reports;
         self.connections.turn.end(dirty, more, context);
         Poll::Pending
     }
@@ -145,8 +147,10 @@ impl Core {
     /// Writes the output of a connection, then messages that waited for it, and reports its acknowledgements.
     fn flush_connection(&mut self, slot: u32) {
         for _ in 0..PUMPS_PER_TURN_MAX {
-            if self.connections.session_at(slot).is_some_and(|session| !session.nothing_waits()) {
-                self.connections.send_backlog(slot, self.now_ms());
+            match self.connections.session_at(slot) {
+                Some(session) if session.has_had_leases() => self.send_with_leases(slot),
+                Some(session) if !session.nothing_waits() => self.connections.send_backlog(slot, self.now_ms()),
+                _ => {}
             }
             let Some(connection) = self.connections.slab.get_mut(slot as usize) else {
                 return;
@@ -219,17 +223,20 @@ impl Core {
                 if session.has_returned_leases() {
                     session.take_returned_leases().into_iter().for_each(|lease| turn.end_lease(lease, LeaseEnd::Done));
                 }
+                let may_send = (!is_drained && session.may_send_waiting())
+                    || (session.has_had_leases() && (session.may_send_lease() || session.may_send_displaced()));
+                let reads_retained = session.retained_reads.is_some();
+                if is_sent && may_send {
+                    // The client takes more than one turn may send: continue in the next.
+                    turn.mark(slot, connection);
+                }
                 if is_drained {
-                    let reads_retained = session.retained_reads.is_some();
                     if connection.congestion().is_some() {
                         self.connections.end_congestion(slot);
                     }
                     if reads_retained {
                         self.read_retained(id.into());
                     }
-                } else if is_sent && session.may_send_waiting() {
-                    // The client takes more than one turn may send: continue in the next.
-                    turn.mark(slot, connection);
                 }
             }
             State::Closing { shut } if is_sent && !*shut => {
@@ -246,7 +253,8 @@ impl Core {
 
 /// Whether a connection can be sent so much that others go first.
 fn has_large_output(connection: &Connection) -> bool {
-    connection.output.len() > SMALL_OUTPUT_BYTES || connection.session().is_some_and(|session| !session.nothing_waits())
+    connection.output.len() > SMALL_OUTPUT_BYTES
+        || connection.session().is_some_and(|session| !session.nothing_waits() || session.may_send_lease())
 }
 
 /// Whether the output of an open connection begins with a PUBLISH, and not with an answer that its client waits for.

@@ -151,6 +151,7 @@ impl Core {
 
     /// Ends the session of a connection whose stream has ended or failed, and removes the connection.
     pub(crate) fn lost(&mut self, slot: u32) {
+        self.fail_oldest_lease(slot);
         self.close(slot, None, Ending::WithWill);
         if !self.is_orphan(slot) {
             self.remove(slot);
@@ -233,6 +234,7 @@ impl Core {
             self.observers.user_left(user);
         }
         self.leave_routes(key.slot, &mut session);
+        self.leave_groups(key.slot, &mut session);
         for lease in session.take_returned_leases() {
             self.connections.turn.end_lease(lease, LeaseEnd::Done);
         }

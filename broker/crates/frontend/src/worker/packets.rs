@@ -52,6 +52,9 @@ impl Core {
             let words = "a session without expiry cannot be given one by DISCONNECT";
             return self.break_off(key.slot, ReasonCode::PROTOCOL_ERROR.with_reason(words));
         }
+        if disconnect.reason.is_error() {
+            self.fail_oldest_lease(key.slot);
+        }
         // [MQTT-3.1.2-10]
         let ending = match disconnect.reason {
             ReasonCode::SUCCESS => Ending::Normal(expiry),
@@ -95,6 +98,7 @@ impl Core {
     /// Closes the connection of a client that has violated the protocol.
     pub(crate) fn break_off(&mut self, slot: u32, why: Explained) {
         self.connections.counters.count_violation(why.reason);
+        self.fail_oldest_lease(slot);
         self.disconnect(slot, why);
     }
 

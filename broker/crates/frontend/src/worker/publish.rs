@@ -30,7 +30,7 @@ use super::availability::Outage;
 use crate::client_log::Happened;
 use crate::connection::{ConnectionKey, Content, Piece};
 use crate::limits::{MEMORY_LARGE_BYTES, SHARED_PAYLOAD_BYTES_MIN};
-use crate::router::Router;
+use crate::router::{Found, Router};
 use crate::session::{ConnectParams, Digest, ExchangeStatus, Session};
 
 /// The client of a PUBLISH.
@@ -204,10 +204,15 @@ fn message_bytes(publish: &Publish<'_>) -> usize {
 
 /// Whether a publish is refused while memory is scarce: one that is large, or that queues or the retained messages keep.
 fn takes_memory(pressure: Pressure, router: &mut Router, publish: &Publish<'_>) -> bool {
-    let stored = |owner: &RouteOwner| matches!(owner, RouteOwner::Shard(_));
     pressure == Pressure::Hard
         || message_bytes(publish) >= MEMORY_LARGE_BYTES
         // One without a payload frees what its topic kept.
         || (publish.retain && !publish.payload.is_empty())
-        || (publish.qos > QoS::AtMostOnce && router.find(publish.topic).targets(publish.qos).iter().any(stored))
+        || is_queued(router.find(publish.topic), publish.qos)
+}
+
+/// Whether a message queue or the queue of a persistent session stores a message published at `qos`.
+fn is_queued(found: Found<'_>, qos: QoS) -> bool {
+    let is_shard = |owner: &RouteOwner| matches!(owner, RouteOwner::Shard(_));
+    found.partitions(qos).next().is_some() || (qos > QoS::AtMostOnce && found.targets(qos).iter().any(is_shard))
 }

@@ -295,6 +295,7 @@ impl Core {
         }
         if removed.is_some() {
             self.unroute(key.slot, &client_id, filter);
+            self.leave_group(key.slot, filter);
         }
         removed
     }

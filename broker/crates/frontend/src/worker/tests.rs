@@ -6,6 +6,8 @@ mod ending;
 mod exactly_once;
 mod fixture;
 mod hostile;
+mod members;
+mod message_queues;
 mod order;
 mod outages;
 mod persistent;

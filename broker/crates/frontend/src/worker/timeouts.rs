@@ -98,6 +98,7 @@ impl Core {
                 let keep_alive_seconds = u64::from(silence_ticks_max) * TICK_MS / 1500;
                 let words = "nothing came for one and a half times the keep alive, which is {} s";
                 let words = ReasonString::with(words, keep_alive_seconds);
+                self.fail_oldest_lease(key.slot);
                 self.disconnect(key.slot, ReasonCode::KEEP_ALIVE_TIMEOUT.with_reason(words));
             }
             // The client is paused, so its silence means nothing.

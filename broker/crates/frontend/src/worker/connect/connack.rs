@@ -153,6 +153,7 @@ impl Core {
             output.extend_from_slice(connack);
         }
         self.deliver_queued(key, deliveries);
+        self.join_groups(key.slot);
         self.connections.resume(key, Pause::Opening);
         self.connections.mark_dirty(key.slot);
         self.read_retained(key);

@@ -106,7 +106,8 @@ impl Core {
         let aliased = session.aliased_topic(&publish);
         let found = self.router.find(aliased.as_deref().unwrap_or(publish.topic));
         let beyond = found.targets(publish.qos).iter().filter(|owner| !matches!(owner, RouteOwner::Worker(_)));
-        let copies = beyond.count() + found.shared().count() + usize::from(is_logged);
+        let recipients = found.shared().count() + found.partitions(publish.qos).count();
+        let copies = beyond.count() + recipients + usize::from(is_logged);
         if bytes * copies <= SMALL_PUBLISHER_BYTES {
             return false;
         }

@@ -103,7 +103,7 @@ fn held_bytes(connection: &Connection, seen: &mut Map<usize, ()>) -> usize {
         State::Opening(_) | State::Orphan(_) => return 0,
     };
     let payloads = connection.output.shared().map(|payload| (payload.as_ptr().addr(), payload.len()));
-    let messages = session.into_iter().flat_map(|session| session.held_messages());
+    let messages = session.into_iter().flat_map(|session| session.held_messages().chain(session.leased_messages()));
     let messages = messages.map(|message| (std::ptr::from_ref(&**message).addr(), message.size()));
     let unseen = payloads.chain(messages).filter(|(address, _)| seen.insert(*address, ()).is_none());
     let own =

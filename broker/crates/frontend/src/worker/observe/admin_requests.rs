@@ -212,7 +212,7 @@ impl Core {
             SubscriptionsOf::Topic(topic) => {
                 let matching = self.router.find(topic);
                 let subscribers: Vec<Subscriber> = matching.local().flatten().copied().collect();
-                let groups: Vec<Arc<str>> = matching.shared().map(|group| group.subscription().clone()).collect();
+                let groups: Vec<Arc<str>> = matching.all_shared().map(|group| group.subscription().clone()).collect();
                 subscribers.iter().for_each(|subscriber| add(self, subscriber, None));
                 if groups.is_empty() {
                     return;

@@ -75,6 +75,8 @@ counters! {
     disconnected_slow_client,
     /// Connections closed because memory was scarce and they held much of it in unfinished packets or unread messages.
     disconnected_memory,
+    /// Connections closed because a message of a message queue was not acknowledged within the timeout of its group.
+    disconnected_ack_timeout,
     /// The client accepts no packet so large (Maximum Packet Size).
     dropped_too_large,
     /// The message expired.

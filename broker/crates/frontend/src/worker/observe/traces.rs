@@ -11,11 +11,13 @@ use mqtt_model::protocol::{Packet, parse_filter};
 use mqtt_model::shared_subscription::Member;
 use mqtt_model::trie::Trie;
 use mqtt_shard::bus::{RouteOwner, ToWorker};
+use mqtt_shard::message_queue::LeaseAddress;
 
 use super::Observers;
 use crate::client_log::{Trace, Way};
 use crate::connection::ConnectionKey;
 use crate::limits::TRACE_NAMES_MAX;
+use crate::router::Partition;
 use crate::session::Session;
 use crate::worker::{Core, Counters};
 
@@ -137,10 +139,11 @@ impl Core {
             return;
         }
         let size = format!("QoS {}, {} bytes", message.qos as u8, message.payload.len());
-        if let Some(member) = message.recipient.as_deref().and_then(Member::parse) {
-            for followed in traces.iter().filter(|followed| followed.wants(member.client_id, &message.topic)) {
-                let what = format!("{whence}, as a member of {}, {size}", member.subscription);
-                followed.trace.add(member.client_id, Way::ToClient, "PUBLISH", &message.topic, what);
+        if let Some(recipient) = &message.recipient {
+            let Some((client_id, subscription)) = self.member_named(recipient) else { return };
+            for followed in traces.iter().filter(|followed| followed.wants(client_id, &message.topic)) {
+                let what = format!("{whence}, as a member of {subscription}, {size}");
+                followed.trace.add(client_id, Way::ToClient, "PUBLISH", &message.topic, what);
             }
             return;
         }
@@ -150,6 +153,15 @@ impl Core {
         }
         let what = format!("{whence}, published by {}, {size}", message.publisher);
         self.trace_deliveries(traces, &message.topic, message.qos, &what);
+    }
+
+    /// The client id and the subscription of the recipient of a message.
+    fn member_named<'a>(&'a self, recipient: &'a str) -> Option<(&'a str, &'a str)> {
+        let Some(address) = LeaseAddress::parse(recipient) else {
+            return Member::parse(recipient).map(|member| (member.client_id, member.subscription));
+        };
+        let (slot, subscription) = self.connections.members.subscription(address.membership.number)?;
+        Some((&self.connections.session_at(slot)?.params.client_id, subscription))
     }
 
     /// Tells the traces of clients that get a message from this worker.
@@ -241,6 +253,9 @@ impl Core {
                 }
                 RouteOwner::Shard(_) => {}
             }
+        }
+        for Partition { id, shard, .. } in matching.partitions(qos) {
+            places.push(format!("partition {} of a message queue in shard {}", id.index, shard.0));
         }
         places.extend(matching.shared().map(|group| format!("one of {}", group.subscription())));
         let named = slots.iter().take(TRACE_NAMES_MAX).filter_map(|slot| self.connections.session_at(*slot));

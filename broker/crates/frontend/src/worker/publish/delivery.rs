@@ -302,14 +302,14 @@ pub(super) fn topic_work(topic: &str) -> u64 {
 
 /// Replaces the topic with an alias, if the client accepts aliases.
 #[inline]
-pub(super) fn name_topic(session: &mut Session, content: &Content<'_>, form: &mut Form<'_>) {
+pub(crate) fn name_topic(session: &mut Session, content: &Content<'_>, form: &mut Form<'_>) {
     if session.params.aliases_out_max > 0 {
         form.alias = session.name_topic(content.topic, packet_bytes(content, form));
     }
 }
 
 /// The content of a stored message; `None` if it has expired ([MQTT-3.3.2-5]).
-fn content_of(message: &Message, now_ms: u64) -> Option<Content<'_>> {
+pub(crate) fn content_of(message: &Message, now_ms: u64) -> Option<Content<'_>> {
     let expiry_seconds = message.expires_at_ms.map(|at_ms| seconds_left(at_ms, now_ms));
     (expiry_seconds != Some(0)).then(|| Content {
         topic: &message.topic,

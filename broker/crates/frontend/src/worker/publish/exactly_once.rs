@@ -109,6 +109,9 @@ impl Core {
     /// PUBACK: the delivery is complete.
     pub(crate) fn puback(&mut self, key: ConnectionKey, acknowledgement: Acknowledgement<'_>) {
         let Some(session) = self.connections.session(key) else { return };
+        if let Some(lease) = session.acknowledge_lease(acknowledgement.packet_id) {
+            return self.lease_acknowledged(key.slot, lease, acknowledgement.reason);
+        }
         // [MQTT-4.3.3-3]: a message of QoS 2 is answered by PUBREC.
         if session.awaits_pubrec(acknowledgement.packet_id) {
             let words = "a PUBACK for a message of QoS 2";
@@ -118,7 +121,7 @@ impl Core {
         if session.has_missing_ack() {
             return self.disconnect_for_missing_ack(key.slot);
         }
-        let waits = !session.nothing_waits();
+        let waits = !session.nothing_waits() || session.has_had_leases();
         if known && (waits || session.params.persistent || session.has_returned_leases()) {
             self.acknowledged(key.slot);
         }

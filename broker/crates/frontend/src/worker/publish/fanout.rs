@@ -5,6 +5,7 @@ use mqtt_model::message::{Message, QoS};
 use mqtt_model::protocol::{Publish, ReasonCode};
 use mqtt_model::shared_subscription::Strategy;
 use mqtt_shard::bus::{PeerMessage, Recipients, RouteOwner, Targets, ToCluster};
+use mqtt_shard::message_queue::PartitionAddress;
 use rand::rngs::SmallRng;
 
 use super::Publisher;
@@ -18,8 +19,16 @@ pub(crate) struct Routed {
     pub message: Message,
     /// Nodes and shards.
     pub targets: Targets,
-    /// Members of shared subscriptions.
+    /// Members of shared subscriptions, and partitions of message queues.
     pub recipients: Recipients,
+}
+
+impl Routed {
+    /// Whether shards store the message, for the subscriptions of persistent sessions or in message queues.
+    pub(super) fn is_stored(&self) -> bool {
+        self.targets.iter().any(|owner| matches!(owner, RouteOwner::Shard(_)))
+            || self.recipients.iter().any(|recipient| PartitionAddress::parse(&recipient.text).is_some())
+    }
 }
 
 /// The receivers that a message has reached.
@@ -73,6 +82,10 @@ impl Core {
             }
         }
         let mut recipients = Recipients::new();
+        for partition in found.partitions(source.qos) {
+            connections.work += 1;
+            recipients.push(partition.recipient());
+        }
         for group in found.shared() {
             connections.work += group.work();
             let Some(chosen) = group.choose(&mut choice(policy.strategy, source, random)) else { continue };
@@ -139,6 +152,10 @@ impl Core {
             targets.push(RouteOwner::Node(*node));
         }
         let mut recipients = Recipients::new();
+        for partition in found.partitions(source.qos) {
+            connections.work += 1;
+            recipients.push(partition.recipient());
+        }
         for group in found.shared() {
             connections.work += group.work();
             let chosen = group.choose(&mut choice(policy.strategy, source, random));

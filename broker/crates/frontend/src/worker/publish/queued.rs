@@ -21,8 +21,8 @@ impl Core {
     pub(crate) fn deliver_queued(&mut self, key: ConnectionKey, deliveries: Vec<Delivery>) {
         let bounds = backlog_bounds(&self.connections.limits);
         let Some(session) = self.connections.session(key) else { return };
-        let Some(mut deliveries) = session.hold_back(deliveries) else { return };
-        deliveries.retain(|delivery| session.deliver(delivery).is_some());
+        let Some(deliveries) = session.hold_back(deliveries) else { return };
+        let mut deliveries = session.admit_deliveries(deliveries);
         if let Some(retained_reads) = &mut session.retained_reads {
             deliveries = retained_reads.postponed.sort(deliveries, bounds, session.params.receive_maximum);
             // Other messages may have waited for these.

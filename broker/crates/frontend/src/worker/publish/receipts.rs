@@ -3,7 +3,6 @@
 use mqtt_model::identity::ConnectionId;
 use mqtt_model::message::QoS;
 use mqtt_model::protocol::{Acknowledgement, PacketType, Properties, Publish, ReasonCode, ReasonString, Version};
-use mqtt_shard::bus::RouteOwner;
 use mqtt_shard::{Outcome, Refusal};
 
 use super::fanout::{Fanout, Routed};
@@ -34,8 +33,7 @@ impl Core {
         }
         let awaited = fanout.awaited + u16::from(fanout.beyond.is_some());
         if awaited > 0 {
-            let has_shard = |routed: &Routed| routed.targets.iter().any(|to| matches!(to, RouteOwner::Shard(_)));
-            let storing = fanout.beyond.as_ref().is_some_and(has_shard).then(|| Storing::direct(topic));
+            let storing = fanout.beyond.as_ref().is_some_and(Routed::is_stored).then(|| Storing::direct(topic));
             let (read_us, bytes) = (self.observers.turn_us(), message_bytes(publish));
             session.receipts.push_pending(packet_id, qos, awaited, read_us, bytes, storing);
         } else if session.receipts.is_empty() {
@@ -162,7 +160,7 @@ pub(crate) fn acknowledgement(packet_id: u16, reason: ReasonCode) -> Acknowledge
 /// The Reason String for a reason code in PUBACK or PUBREC.
 fn receipt_reason(reason: ReasonCode) -> ReasonString {
     let why = match reason {
-        ReasonCode::QUOTA_EXCEEDED => "a subscriber's queue or the retained messages are full",
+        ReasonCode::QUOTA_EXCEEDED => "a subscriber's queue, a message queue or the retained messages are full",
         ReasonCode::TOPIC_NAME_INVALID => IN_TOPIC,
         ReasonCode::IMPLEMENTATION_SPECIFIC_ERROR => IN_PROPERTY,
         _ => "",

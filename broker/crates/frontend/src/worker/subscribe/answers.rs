@@ -180,7 +180,7 @@ impl Core {
         let (awaited_max, subscriptions_max) =
             (self.connections.limits.awaited_max, self.connections.limits.subscriptions_max);
         let Some(session) = self.connections.session(key) else { return };
-        let Awaited { token, packet_id, kind, codes, .. } = session.awaited.remove(0);
+        let Awaited { token, packet_id, kind, codes, filters, .. } = session.awaited.remove(0);
         if session.awaited.is_empty() {
             session.awaited = Sparse::default();
         }
@@ -202,6 +202,7 @@ impl Core {
             AwaitedKind::Connack(connack) => self.send_connack(key, &connack),
             AwaitedKind::Suback => {
                 answer(self, PacketType::SubAck);
+                filters.iter().for_each(|(_, filter)| self.join_group(key.slot, filter));
                 self.repeat_report(key, token);
                 if let Some(retained_reads) = self.retained_reads(key) {
                     retained_reads.subscribed(token);

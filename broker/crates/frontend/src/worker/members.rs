@@ -1,0 +1,74 @@
+//! The members of the groups of message queues: shared subscriptions of connected clients that have the name of a declared group.
+//!
+//! This file begins and ends memberships. [`table`] has their state and the reports for shards, and [`leases`] delivers their messages.
+//! A member joins when its client gets SUBACK or CONNACK, so that no message comes before those.
+
+mod leases;
+mod table;
+
+use std::sync::Arc;
+
+pub(crate) use self::table::Members;
+use super::Core;
+use crate::session::Session;
+
+impl Core {
+    /// Registers a subscription of the client at `slot` in each shard that has its group and does not know the member yet.
+    pub(crate) fn join_group(&mut self, slot: u32, subscription: &Arc<str>) {
+        let mut shards = self.router.shards_of_group(subscription).peekable();
+        if shards.peek().is_none() {
+            return;
+        }
+        let is_subscribed = |session: &&Session| !session.is_held() && session.subscriptions.contains(subscription);
+        let Some(session) = self.connections.session_at(slot).filter(is_subscribed) else { return };
+        let receive_maximum = session.params.receive_maximum;
+        self.connections.work += self.connections.members.join(slot, subscription, receive_maximum, shards);
+        self.connections.turn.ask();
+    }
+
+    /// The same for all subscriptions of a session that was resumed.
+    pub(crate) fn join_groups(&mut self, slot: u32) {
+        let subscriptions =
+            self.connections.session_at(slot).into_iter().flat_map(|session| session.subscriptions.iter());
+        let of_groups =
+            subscriptions.filter(|subscription| self.router.shards_of_group(&subscription.filter).next().is_some());
+        let filters: Vec<_> = of_groups.map(|subscription| subscription.filter.clone()).collect();
+        for filter in &filters {
+            self.join_group(slot, filter);
+        }
+    }
+
+    /// The same for the subscriptions of all clients whose groups have appeared in a shard.
+    pub(crate) fn join_new_groups(&mut self) {
+        for (slot, subscription) in self.router.take_members_of_new_groups() {
+            self.join_group(slot, &subscription);
+        }
+    }
+
+    /// A subscription has ended. Its member gets nothing more, and leaves when it has settled what was sent.
+    pub(crate) fn leave_group(&mut self, slot: u32, subscription: &str) {
+        let Some(member) = self.connections.members.close(slot, subscription) else { return };
+        if let Some(session) = self.connections.at_mut(slot).and_then(|connection| connection.session_mut()) {
+            session.drop_waiting_leases(member);
+        }
+        // Other messages may have waited behind those.
+        self.connections.mark_dirty(slot);
+        self.connections.turn.ask();
+    }
+
+    /// The connection at `slot` has ended: its members report their verdicts and leave.
+    pub(crate) fn leave_groups(&mut self, slot: u32, session: &mut Session) {
+        self.connections.members.disconnect(slot, std::iter::from_fn(|| session.take_oldest_sent_lease()));
+        self.report_members();
+    }
+
+    /// Passes the reports about members to the cluster thread.
+    #[inline]
+    pub(crate) fn report_members(&mut self) {
+        if self.connections.members.has_reports() {
+            for report in self.connections.members.take_reports(self.index) {
+                self.tell(report);
+            }
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! Sends the messages that partitions lease to members, and finds the verdict of each.
+
+use mqtt_model::message::{Message, QoS};
+use mqtt_model::protocol::{ReasonCode, ReasonString};
+use mqtt_model::shared_subscription::MessageLease;
+use mqtt_shard::message_queue::{LeaseAddress, Verdict};
+
+use crate::connection::{Connection, ConnectionKey, Form, Pause, State, packet_bytes};
+use crate::limits::UNSENDABLE_LEASE_MS;
+use crate::session::{GroupLease, Session, WaitingLease};
+use crate::worker::publish::delivery::{content_of, name_topic};
+use crate::worker::{Connections, Core, ticks};
+
+impl Core {
+    /// Takes a lease, which the flush sends. One for a member that has gone or is closing returns with its Leave.
+    pub(crate) fn take_lease(&mut self, address: LeaseAddress, lease: MessageLease, message: Message) {
+        let LeaseAddress { membership, ack_timeout_seconds } = address;
+        let lease =
+            GroupLease { member: membership.number, shard: lease.shard, number: lease.number, ack_timeout_seconds };
+        self.connections.work += 1;
+        let member = self.connections.members.subscription(lease.member).filter(|_| membership.worker == self.index);
+        let Some((slot, subscription)) = member else { return };
+        let session = self.connections.session_at(slot);
+        let Some(&options) = session.and_then(|session| session.subscriptions.get(subscription)) else { return };
+        let Some(message) = self.sendable(message) else {
+            self.connections.members.settle(lease, Verdict::Done);
+            return self.connections.turn.ask();
+        };
+        if let Some(session) = self.connections.at_mut(slot).and_then(Connection::session_mut) {
+            session.add_lease(WaitingLease { lease, message, options });
+            self.connections.members.holders.insert(slot);
+            self.connections.mark_dirty(slot);
+        }
+    }
+
+    /// Moves leases and the session's own waiting messages to the output of `slot`, as many as may be sent now.
+    pub(crate) fn send_with_leases(&mut self, slot: u32) {
+        let now_ms = self.now_ms();
+        if self.connections.session_at(slot).is_some_and(Session::leases_have_turn) {
+            self.send_leases(slot, now_ms);
+        }
+        if let Some(connection) = self.connections.at(slot)
+            && connection.session().is_some_and(Session::may_send_displaced)
+        {
+            self.deliver_queued(ConnectionKey { slot, generation: connection.generation }, Vec::new());
+        }
+        self.connections.send_backlog(slot, now_ms);
+        self.send_leases(slot, now_ms);
+    }
+
+    fn send_leases(&mut self, slot: u32, now_ms: u64) {
+        let later = self.now() + ticks(UNSENDABLE_LEASE_MS);
+        let Connections { slab, members, counters, layouts, buffer_pool, limits, .. } = &mut self.connections;
+        let Some(connection) = slab.get_mut(slot as usize) else { return };
+        while connection.output.len() < limits.output_bytes_max
+            && let Some(WaitingLease { lease, message, options }) =
+                connection.session_mut().and_then(Session::next_lease)
+        {
+            let Some(content) = content_of(&message, now_ms) else {
+                counters.dropped_expired += 1;
+                members.settle(lease, Verdict::Done);
+                continue;
+            };
+            // A partition does not know the user of a member.
+            let rules = self.policy.acl.as_ref().zip(connection.client());
+            if rules.is_some_and(|(acl, client)| !acl.may_receive(client, content.topic)) {
+                counters.deliveries_denied += 1;
+                members.settle_at(later, lease, Verdict::Denied);
+                continue;
+            }
+            let State::Open(session) = &mut connection.state else { return };
+            let mut form = Form {
+                version: session.params.version,
+                qos: options.qos.min(QoS::AtLeastOnce),
+                packet_id: 0,
+                retain: options.retain_as_published && message.retain,
+                dup: false,
+                identifiers: options.identifier.as_slice(),
+                alias: None,
+            };
+            // [MQTT-3.1.2-24]
+            if packet_bytes(&content, &form) > session.params.packet_bytes_max as usize {
+                counters.dropped_too_large += 1;
+                members.settle_at(later, lease, Verdict::Failed);
+                continue;
+            }
+            match session.send_lease(lease, form.qos) {
+                Some(packet_id) => {
+                    form.packet_id = packet_id;
+                    members.sent(lease);
+                }
+                None => members.settle(lease, Verdict::Done),
+            }
+            name_topic(session, &content, &mut form);
+            layouts.begin();
+            layouts.append(&content, &form, &mut connection.output, buffer_pool);
+            counters.messages_sent += 1;
+            self.observers.delivered(&message.properties, &message.topic, message.serial, || 1);
+        }
+    }
+
+    /// The client at `slot` has sent the PUBACK of a lease.
+    pub(crate) fn lease_acknowledged(&mut self, slot: u32, lease: GroupLease, reason: ReasonCode) {
+        // [MQTT-4.8.2-6]
+        let verdict = if reason.is_error() { Verdict::Rejected } else { Verdict::Done };
+        self.connections.members.settle_sent(lease, verdict);
+        self.connections.turn.ask();
+        self.acknowledged(slot);
+    }
+
+    /// The connection at `slot` is about to end by its client's fault, of which the oldest message that it has may be the cause.
+    /// During an outage of this node, clients give up for other reasons.
+    pub(crate) fn fail_oldest_lease(&mut self, slot: u32) {
+        let session = self.connections.slab.get_mut(slot as usize).and_then(|connection| connection.session_mut());
+        if let Some(session) = session.filter(|session| session.has_had_leases())
+            && self.availability.is_serving()
+            && self.connections.promises.may_leave()
+            && let Some(lease) = session.take_oldest_sent_lease()
+        {
+            self.connections.members.settle_sent(lease, Verdict::Failed);
+        }
+    }
+
+    /// Called at every tick: reports the delayed verdicts, and disconnects the clients whose oldest lease is overdue.
+    pub(crate) fn check_leases(&mut self) {
+        let now = self.now();
+        let Connections { slab, members, .. } = &mut self.connections;
+        members.settle_due(now);
+        let mut overdue = Vec::new();
+        members.holders.retain(|slot| {
+            let session = slab.get_mut(*slot as usize).and_then(|connection| connection.session_mut());
+            let Some((lease, since)) = session.and_then(|session| session.oldest_lease(now)) else { return false };
+            if now - since >= ticks(u64::from(lease.ack_timeout_seconds) * 1000) {
+                overdue.push((*slot, lease.ack_timeout_seconds));
+            }
+            true
+        });
+        for (slot, seconds) in overdue {
+            self.disconnect_overdue(slot, seconds);
+        }
+        self.report_members();
+    }
+
+    /// Only a new connection can be sent the message again ([MQTT-4.4.0-1]).
+    fn disconnect_overdue(&mut self, slot: u32, seconds: u32) {
+        if !self.connections.at(slot).is_some_and(is_paused_for_others) {
+            self.fail_oldest_lease(slot);
+        }
+        self.connections.counters.disconnected_ack_timeout += 1;
+        let words =
+            "a message of a message queue was not acknowledged within {} s, the ack_timeout_seconds of its group";
+        self.disconnect(
+            slot,
+            ReasonCode::IMPLEMENTATION_SPECIFIC_ERROR.with_reason(ReasonString::with(words, seconds)),
+        );
+    }
+}
+
+/// Whether the broker does not read a client for another reason than that it sends too much. Its PUBACK may then be in the socket.
+fn is_paused_for_others(connection: &Connection) -> bool {
+    let mut pauses = connection.pauses;
+    pauses.lift(Pause::Rate);
+    pauses.lift(Pause::TimeSlice);
+    !pauses.none()
+}
