@@ -162,8 +162,7 @@ impl<S: StateMachine> Replica<S> {
 
     /// See [`Group::compact`](super::Group::compact).
     pub(super) fn compact(self: &Rc<Self>, compaction: Compaction) -> bool {
-        let log = &self.parts.log;
-        let room = (compaction == Compaction::Snapshot).then(|| log.reserve_snapshot(self.state_size().live_bytes));
+        let room = (compaction == Compaction::Snapshot).then(|| self.reserve_snapshot());
         let is_refused = matches!(room, Some(None));
         if (is_refused && self.footprint().covered_bytes == 0) || self.compactor.is_running.replace(true) {
             return !is_refused;
@@ -177,6 +176,24 @@ impl<S: StateMachine> Replica<S> {
             replica.compactor.is_running.set(false);
         });
         !is_refused
+    }
+
+    /// Begins a snapshot that frees queue segments, if it can. The log keeps its entries for members that are behind.
+    pub(super) fn snapshot_early(self: &Rc<Self>) {
+        if self.compactor.is_running.get() || self.has_failed() {
+            return;
+        }
+        let Some(room) = self.reserve_snapshot() else { return };
+        self.compactor.is_running.set(true);
+        let replica = self.clone();
+        tokio::task::spawn_local(async move {
+            replica.make_snapshot(room).await;
+            replica.compactor.is_running.set(false);
+        });
+    }
+
+    fn reserve_snapshot(&self) -> Option<Reservation> {
+        self.parts.snapshots.reserve(self.parts.state.borrow().payload_bytes())
     }
 
     /// Returns when a snapshot covers what is applied now, or the replica has stopped.

@@ -12,7 +12,7 @@ use mqtt_model::queue_segment::SegmentRead;
 use mqtt_storage::{GroupLog, Reservation, SnapshotWriter};
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::{ClientWriteError, LinearizableReadError, RaftError};
-use openraft::raft::TransferLeaderRequest;
+use openraft::raft::{SnapshotResponse, TransferLeaderRequest};
 use openraft::{ChangeMembers, ReadPolicy};
 use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
@@ -20,6 +20,7 @@ use tokio::time::Instant;
 use super::compaction::{Compaction, Footprint, StateSize};
 use super::log::term_of;
 use super::network::{Answer, Request, SNAPSHOT_BYTES_MAX, Transport};
+use super::queue_segments::{Pinned, QueueSegments};
 use super::raft::{Command, Snapshot, SnapshotMeta};
 use super::replica::{Parts, Replica, Running};
 use super::settings::Settings;
@@ -34,7 +35,7 @@ use crate::StateMachine;
 const TRANSFER_TIMEOUT: Duration = Duration::from_millis(2_400);
 
 /// A snapshot whose next piece takes longer does not arrive any more.
-const ARRIVING_FOR: Duration = Duration::from_secs(10);
+pub(super) const ARRIVING_FOR: Duration = Duration::from_secs(10);
 
 /// Why an entry may not be committed. Except after `NotLeader`, it may be committed all the same.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -83,7 +84,7 @@ struct Inner<S: StateMachine> {
     heard: Cell<Option<Instant>>,
 }
 
-/// The snapshot in flight to a replica, if there is one.
+/// The snapshot in flight to a replica, or before it its queue segments, if there is one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Arriving {
     /// Bytes that have arrived.
@@ -128,6 +129,10 @@ impl<S: StateMachine> Group<S> {
 
     fn raft(&self) -> Running<S> {
         self.inner.replica.raft()
+    }
+
+    fn segments(&self) -> &Rc<QueueSegments> {
+        &self.inner.replica.parts.snapshots.segments
     }
 
     /// Whether both are handles of one replica, and not of two that ran one after the other.
@@ -193,15 +198,12 @@ impl<S: StateMachine> Group<S> {
         read(&self.inner.replica.parts.state.borrow())
     }
 
-    /// The bytes of each range of a queue segment of the state.
+    /// The bytes of each range of a queue segment of the state: from memory, from its file, or after a repair.
     ///
     /// # Errors
     /// If the segment cannot be read, or the state has dropped it meanwhile. The replica goes on.
     pub async fn read_segment(&self, read: &SegmentRead) -> io::Result<Vec<Bytes>> {
-        match read.in_memory() {
-            Some(parts) => Ok(parts),
-            None => self.inner.replica.parts.log.queue_segments().read(read.segment.id(), &read.ranges).await,
-        }
+        self.segments().read(read).await
     }
 
     /// Whether no proposal is pending: this replica is the only voter, and its state contains everything that its log
@@ -387,6 +389,7 @@ impl<S: StateMachine> Group<S> {
             }
             Request::TransferLeader(_) => self.inner.replica.may_vouch().await,
             Request::Append(_) | Request::Snapshot { .. } => true,
+            Request::OfferSegments { .. } | Request::AwaitSegments(_) | Request::SegmentPiece(_) => true,
         };
         if !vouches {
             return Answer::Failed(
@@ -405,8 +408,23 @@ impl<S: StateMachine> Group<S> {
                 self.inner.replica.campaign.leader_ended(*rpc.from_leader());
                 raft.handle_transfer_leader(rpc).await.map_or_else(|e| failed(&e), Answer::TransferLeader)
             }
-            Request::Snapshot { vote, meta, offset, total, chunk } => {
-                match self.take_chunk(meta, offset, total, chunk).await {
+            Request::OfferSegments { vote, meta, segments } => {
+                let known = raft.metrics().borrow_watched().vote;
+                if known.leader_id.term > vote.leader_id.term {
+                    return Answer::Snapshot(SnapshotResponse { vote: known });
+                }
+                self.segments().stage(NodeId(vote.leader_id.voted_for), &meta, segments);
+                self.segments().staging_progress(&meta).await
+            }
+            Request::AwaitSegments(meta) => self.segments().staging_progress(&meta).await,
+            Request::SegmentPiece(piece) => Box::pin(self.segments().serve(piece)).await,
+            Request::Snapshot { vote, meta, offset, total, chunk, has_segments } => {
+                // This replica may have restarted since the offer.
+                let Some(segments) = (if has_segments { self.segments().staged(&meta) } else { Some(Rc::default()) })
+                else {
+                    return failed(&"the queue segments of this snapshot are not staged");
+                };
+                match self.take_chunk(meta, offset, total, chunk, segments).await {
                     Err(answer) => answer,
                     Ok(snapshot) => {
                         raft.install_full_snapshot(vote, snapshot).await.map_or_else(|e| failed(&e), Answer::Snapshot)
@@ -418,7 +436,14 @@ impl<S: StateMachine> Group<S> {
 
     /// Writes a chunk of a snapshot to disk. Returns the snapshot with the last chunk, before that the answer that asks
     /// for the next one.
-    async fn take_chunk(&self, meta: SnapshotMeta, offset: u64, total: u64, chunk: Bytes) -> Result<Snapshot, Answer> {
+    async fn take_chunk(
+        &self,
+        meta: SnapshotMeta,
+        offset: u64,
+        total: u64,
+        chunk: Bytes,
+        segments: Rc<Pinned>,
+    ) -> Result<Snapshot, Answer> {
         let failed = |error: io::Error| Answer::Failed(format!("a snapshot cannot be written: {error}"));
         let mut incoming = self.inner.incoming.lock().await;
         if total > SNAPSHOT_BYTES_MAX {
@@ -452,7 +477,7 @@ impl<S: StateMachine> Group<S> {
             *incoming = Some(known);
             return Err(Answer::SnapshotChunk { received });
         }
-        Ok(Snapshot { meta: known.meta, snapshot: Data::Arrived(Box::new(known.written)) })
+        Ok(Snapshot { meta: known.meta, snapshot: Data::Arrived(Box::new((known.written, segments))) })
     }
 
     /// The snapshot that this replica is getting.
@@ -460,7 +485,13 @@ impl<S: StateMachine> Group<S> {
         let arriving = self.inner.arriving.get();
         // Its sender may have gone, or found that the log is enough.
         let arrives = self.inner.heard.get().is_some_and(|heard| heard.elapsed() < ARRIVING_FOR);
-        if arrives { arriving } else { Arriving { ever: arriving.ever, ..Arriving::default() } }
+        let (received, total) = if arrives { (arriving.received, arriving.total) } else { (0, 0) };
+        let segments = self.segments().arriving();
+        Arriving {
+            received: received + segments.received,
+            total: total + segments.total,
+            ever: arriving.ever + segments.ever,
+        }
     }
 
     /// Stops this replica. Its data stays on disk.

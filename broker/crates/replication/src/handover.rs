@@ -14,6 +14,7 @@ use openraft::EntryPayload;
 use serde::{Deserialize, Serialize};
 
 use super::log::{PURGED, VOTE, decode_entry, durably};
+use super::queue_segments::is_damage;
 use super::raft::SnapshotMeta;
 use super::state_machine::Position;
 use super::survivor::{RECOVERY, be_sole_voter, last_position, read_next};
@@ -84,6 +85,7 @@ pub async fn hand_over(
     let mut copy = Copy { from, name: name.to_owned(), configuration: None, tombstone };
     new.erase(Some((COPY, encode(&copy)))).await?;
     if let Some(mut reader) = old.read_snapshot().await? {
+        copy_segments(old, new).await?;
         let mut writer = new.begin_snapshot(reader.meta().clone())?;
         while let Some(block) = reader.next().await? {
             writer.write(vec![block]).await?;
@@ -108,6 +110,22 @@ pub async fn hand_over(
     if let Err(error) = erase(old, removal).await {
         // The node does it when it is back, as with any replica that has moved away.
         tracing::debug!(group = %old.id(), %error, "the old log of a group that was taken over is not erased yet");
+    }
+    Ok(())
+}
+
+/// Copies all queue segments, since only the state knows which of them its snapshot names.
+async fn copy_segments(old: &GroupLog, new: &GroupLog) -> io::Result<()> {
+    let (from, to) = (old.queue_segments(), new.queue_segments());
+    for id in from.list() {
+        match from.read(id, std::slice::from_ref(&(0..id.bytes))).await {
+            Ok(content) => to.write(id, &content.concat()).await?,
+            // The group is no worse off than it was: it stops if it ever needs this one.
+            Err(error) if is_damage(&error) => {
+                tracing::error!(group = %old.id(), %error, "a queue segment of a group that is taken over is lost");
+            }
+            Err(error) => return Err(error),
+        }
     }
     Ok(())
 }

@@ -13,6 +13,7 @@ pub mod limits;
 mod log;
 mod network;
 mod observation;
+mod queue_segments;
 mod raft;
 mod replica;
 mod runtime;

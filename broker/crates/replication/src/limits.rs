@@ -1,6 +1,33 @@
 //! Limits of Raft groups.
 
+use std::time::Duration;
+
 /// The budget for applying consecutive entries. It is small, because all shards of a node replay their logs or catch up at the same time.
 pub const ENTRIES_WORK_MAX: usize = 512;
 /// The work of an entry beside its commands, and one more for every 64 bytes.
 pub const ENTRY_WORK: usize = 16;
+
+// Queue segments.
+
+/// Bytes of sealed segments that wait to be written. Beyond it, the replica applies no further entry.
+pub const UNWRITTEN_SEGMENT_BYTES_MAX: u64 = 32 << 20;
+/// The unit in which a member sends a segment. Part of the protocol.
+pub const SEGMENT_PIECE_BYTES: u32 = 256 << 10;
+/// Pieces of one segment that a replica asks for at once.
+pub const SEGMENT_PIECES_IN_FLIGHT_MAX: usize = 4;
+/// How long the state waits for a copy of a damaged segment. Then its replica stops, and is opened again.
+pub const SEGMENT_REPAIR_TIMEOUT: Duration = Duration::from_secs(20);
+/// After this time, a leader whose member is still fetching segments offers its newer snapshot instead, which frees those of the older.
+pub const OFFER_RENEWED_AFTER: Duration = Duration::from_secs(30);
+/// How long a member keeps the segments of a snapshot that does not arrive.
+pub const STAGED_SEGMENTS_KEPT_FOR: Duration = Duration::from_secs(300);
+/// How long a replica that starts keeps files that its log may make again.
+pub const UNKNOWN_SEGMENTS_KEPT_FOR: Duration = Duration::from_secs(60);
+/// A replica makes a snapshot when only the last one keeps so many bytes of segments, and that is more than its own size.
+pub const STALE_SEGMENT_BYTES_MAX: u64 = 64 << 20;
+/// For fewer bytes, it does so after this time.
+pub const STALE_SEGMENTS_KEPT_FOR: Duration = Duration::from_secs(10);
+/// The pause before a replica verifies its next segment.
+pub const SCRUB_PAUSE: Duration = Duration::from_secs(2);
+/// The pause after it has verified all.
+pub const SCRUB_INTERVAL: Duration = Duration::from_secs(24 * 3_600);

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures_util::future::Either;
 use futures_util::{Stream, StreamExt as _};
 use mqtt_model::identity::{GroupId, NodeId};
+use mqtt_model::queue_segment::SegmentId;
 use mqtt_storage::GroupLog;
 use openraft::OptionalSend;
 use openraft::base::{BoxFuture, BoxStream};
@@ -20,9 +21,12 @@ use openraft::raft::{
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
+use super::limits::OFFER_RENEWED_AFTER;
+use super::queue_segments::SegmentPiece;
 use super::raft::{LogId, Snapshot, SnapshotMeta, Types, Vote};
-use super::snapshot::Data;
+use super::snapshot::{Data, Snapshots};
 use super::wire::{decode, encode, entries_bytes};
 
 /// Number of append requests in transit to one follower.
@@ -95,7 +99,24 @@ pub(super) enum Request {
     Vote(VoteRequest<Types>),
     PreVote(VoteRequest<Types>),
     TransferLeader(TransferLeaderRequest<Types>),
-    Snapshot { vote: Vote, meta: SnapshotMeta, offset: u64, total: u64, chunk: Bytes },
+    /// A chunk of a snapshot. One that `has_segments` is refused unless they are staged.
+    Snapshot {
+        vote: Vote,
+        meta: SnapshotMeta,
+        offset: u64,
+        total: u64,
+        chunk: Bytes,
+        has_segments: bool,
+    },
+    /// The queue segments of a snapshot, for the member to stage.
+    OfferSegments {
+        vote: Vote,
+        meta: SnapshotMeta,
+        segments: Vec<SegmentId>,
+    },
+    /// Asks how far it is with that.
+    AwaitSegments(SnapshotMeta),
+    SegmentPiece(SegmentPiece),
 }
 
 /// The answer to a [`Request`].
@@ -109,6 +130,12 @@ pub(super) enum Answer {
         received: u64,
     },
     Failed(String),
+    /// So much of the offered segments is not durable yet.
+    SegmentsLacking {
+        bytes: u64,
+    },
+    /// `None`: the member does not have the piece, or it is damaged there.
+    SegmentPiece(Option<Bytes>),
 }
 
 /// Creates the connections to the members of a group.
@@ -117,6 +144,7 @@ pub(super) struct Network {
     pub(super) group: GroupId,
     pub(super) transport: Rc<dyn Transport>,
     pub(super) log: GroupLog,
+    pub(super) snapshots: Snapshots,
     /// Compaction waits for the purge of the entries below this index.
     pub(super) purge_below: Rc<Cell<u64>>,
 }
@@ -195,6 +223,31 @@ impl PeerClient {
         rpc
     }
 
+    /// Returns when the member has the queue segments of a snapshot, or with its answer if it knows a later leader.
+    async fn offer_segments(
+        &self,
+        vote: Vote,
+        meta: &SnapshotMeta,
+        segments: &[SegmentId],
+        deadline: Duration,
+    ) -> Result<Option<SnapshotResponse<Types>>, RPCError<Types>> {
+        let begun = Instant::now();
+        let mut request = Request::OfferSegments { vote, meta: meta.clone(), segments: segments.to_vec() };
+        loop {
+            match self.call(&request, deadline).await? {
+                Answer::SegmentsLacking { bytes: 0 } => return Ok(None),
+                Answer::SegmentsLacking { .. } => request = Request::AwaitSegments(meta.clone()),
+                Answer::Snapshot(answer) if answer.vote.leader_id.term > vote.leader_id.term => {
+                    return Ok(Some(answer));
+                }
+                _ => return Err(unexpected()),
+            }
+            if begun.elapsed() >= OFFER_RENEWED_AFTER && self.network.snapshots.newer_than(meta).is_some() {
+                return Err(RPCError::Network(NetworkError::from_string("there is a newer snapshot to offer")));
+            }
+        }
+    }
+
     fn is_appending(&self) -> bool {
         Rc::strong_count(&self.appending) > 1
     }
@@ -217,7 +270,8 @@ impl PeerClient {
             Request::Append(_) | Request::Vote(_) | Request::PreVote(_) | Request::TransferLeader(_) => {
                 Urgency::Heartbeat
             }
-            Request::Snapshot { .. } => Urgency::Bulk,
+            Request::Snapshot { .. } | Request::OfferSegments { .. } => Urgency::Bulk,
+            Request::AwaitSegments(_) | Request::SegmentPiece(_) => Urgency::Entries,
         };
         // It is in the log of the peer when it answers, and the disk may be slow: to send it again would make that worse.
         let deadline = if appends { deadline.max(ENTRIES_DEADLINE) } else { deadline };
@@ -361,17 +415,29 @@ impl RaftNetworkV2<Types> for PeerClient {
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let meta = snapshot.meta;
         let Data::Stored(stored) = snapshot.snapshot else { return Err(streaming_error(unexpected())) };
-        let total = stored.data.len() as u64;
+        let total = stored.file.data.len() as u64;
         let mut cancel = Box::pin(cancel);
+        let has_segments = !stored.segments.ids().is_empty();
+        if has_segments {
+            let refusal = tokio::select! {
+                biased;
+                closed = &mut cancel => return Err(StreamingError::Closed(closed)),
+                refusal = self.offer_segments(vote, &meta, stored.segments.ids(), option.hard_ttl()) => refusal,
+            };
+            if let Some(answer) = refusal.map_err(streaming_error)? {
+                return Ok(answer);
+            }
+        }
         let mut offset = 0;
         loop {
             // Send one block at a time, so that a heartbeat never waits long. A damaged block is not sent.
-            let chunk = stored.block_from(offset).await.map_err(|error| {
+            let chunk = stored.file.block_from(offset).await.map_err(|error| {
                 tracing::error!(group = %self.network.group, %error, "cannot send a snapshot");
                 streaming_error(RPCError::Unreachable(Unreachable::new(&error)))
             })?;
             self.network.transport.pace(self.to, self.network.group, chunk.len()).await;
-            let request = Request::Snapshot { vote, meta: meta.clone(), offset: offset as u64, total, chunk };
+            let request =
+                Request::Snapshot { vote, meta: meta.clone(), offset: offset as u64, total, chunk, has_segments };
             let answer = tokio::select! {
                 biased;
                 closed = &mut cancel => return Err(StreamingError::Closed(closed)),

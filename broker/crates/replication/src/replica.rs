@@ -23,6 +23,7 @@ use super::compaction::Compactor;
 use super::log::{RaftLog, purged};
 use super::network::{Network, Transport};
 use super::observation::{Observation, observed, report};
+use super::queue_segments::{Peers, keep_up};
 use super::raft::Types;
 use super::settings::Settings;
 use super::snapshot::Snapshots;
@@ -71,13 +72,23 @@ impl<S: StateMachine> Parts<S> {
         // A new `Raft` knows of no purge that was postponed.
         compactor.purge_below.set(0);
         let (transport, purge_below) = (self.transport.clone(), compactor.purge_below.clone());
-        let network = Network { group: self.id, transport, log: self.log.clone(), purge_below };
+        let network = Network {
+            group: self.id,
+            transport,
+            log: self.log.clone(),
+            snapshots: self.snapshots.clone(),
+            purge_below,
+        };
         if let Some(purged) = purged(&self.log)?.filter(|purged| machine.last_applied() < Some(*purged)) {
             let reason = format!("the snapshot that has the entries up to {} is missing", purged.index());
             self.log.condemn(reason.clone());
             return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
         }
-        Raft::new(self.node.0, config, network, RaftLog(self.log.clone()), machine).await.map_err(io::Error::other)
+        let raft = Raft::new(self.node.0, config, network, RaftLog(self.log.clone()), machine);
+        let raft = raft.await.map_err(io::Error::other)?;
+        let peers = Peers { node: self.node, transport: self.transport.clone(), metrics: raft.metrics() };
+        self.snapshots.segments.connect(peers);
+        Ok(raft)
     }
 }
 
@@ -96,6 +107,12 @@ pub(super) struct Replica<S: StateMachine> {
     opening: Mutex<()>,
     /// Keeps the group's log exclusive while the replica lives.
     claim: RefCell<Option<ExclusiveGroup>>,
+}
+
+impl<S: StateMachine> Drop for Replica<S> {
+    fn drop(&mut self) {
+        self.parts.snapshots.segments.close();
+    }
 }
 
 impl<S: StateMachine> Replica<S> {
@@ -119,6 +136,7 @@ impl<S: StateMachine> Replica<S> {
             claim,
         });
         tokio::task::spawn_local(supervise(Rc::downgrade(&replica)));
+        tokio::task::spawn_local(keep_up(Rc::downgrade(&replica), replica.parts.snapshots.segments.clone()));
         Ok(replica)
     }
 
@@ -175,6 +193,7 @@ impl<S: StateMachine> Replica<S> {
         self.resign();
         // The replica may already have stopped.
         let _ = self.raft().shutdown().await;
+        self.parts.snapshots.close().await;
         self.claim.borrow_mut().take();
         self.publish(Leadership { failed: Some("it was shut down".to_string()), ..Leadership::default() });
     }
@@ -203,8 +222,10 @@ impl<S: StateMachine> Replica<S> {
         // If writes still fail, opening would only stop the replica again.
         self.parts.log.save(PROBE, Bytes::new()).await?;
         // The state of a sole voter contains only durable entries. With other voters, they may have replaced an entry.
-        let keeps_state = self.is_sole_voter() && self.applied_index() < Some(self.parts.log.next_index());
+        let is_whole = !self.parts.state.borrow().is_applying();
+        let keeps_state = is_whole && self.is_sole_voter() && self.applied_index() < Some(self.parts.log.next_index());
         if !keeps_state {
+            self.parts.snapshots.segments.forget_state();
             self.parts.state.borrow_mut().restore(&self.fresh)?;
             (self.parts.sink)(Default::default(), None);
         }

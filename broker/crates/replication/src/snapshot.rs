@@ -10,10 +10,11 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use mqtt_model::identity::GroupId;
-use mqtt_model::state_machine::Image;
+use mqtt_model::state_machine::{Image, StateMachine};
 use mqtt_storage::{GroupLog, Reservation, SnapshotWriter, StoredSnapshot};
 use tokio::sync::Mutex;
 
+use super::queue_segments::{Pinned, QueueSegments};
 use super::raft::SnapshotMeta;
 use super::wire::{decode, encode};
 
@@ -67,9 +68,16 @@ fn in_pieces(bytes: &Bytes) -> impl Iterator<Item = Bytes> + '_ {
 /// The snapshot data that `openraft` passes on. It is boxed, since each group has a queue with room for thousands of these.
 pub(super) enum Data {
     /// The group's current or an earlier snapshot.
-    Stored(Box<StoredSnapshot>),
-    /// On disk, but not the group's snapshot yet.
-    Arrived(Box<SnapshotWriter>),
+    Stored(Box<Stored>),
+    /// On disk with its queue segments, but not the group's snapshot yet.
+    Arrived(Box<(SnapshotWriter, Rc<Pinned>)>),
+}
+
+/// A finished snapshot, and the queue segments that it names.
+#[derive(Clone)]
+pub(super) struct Stored {
+    pub file: StoredSnapshot,
+    pub segments: Rc<Pinned>,
 }
 
 /// The group's snapshot on disk.
@@ -81,7 +89,10 @@ pub(super) enum Data {
 pub(super) struct Snapshots {
     log: GroupLog,
     writing: Rc<Mutex<()>>,
-    newest: Rc<RefCell<Option<(SnapshotMeta, StoredSnapshot)>>>,
+    newest: Rc<RefCell<Option<(SnapshotMeta, Stored)>>>,
+    pub segments: Rc<QueueSegments>,
+    /// The segments of later snapshots that were being finished. One that failed may be on disk all the same.
+    unconfirmed: Rc<RefCell<Vec<Rc<Pinned>>>>,
     /// The bytes of the newest that are not [payload](super::StateMachine::payload_bytes).
     other_bytes: Rc<Cell<u64>>,
     /// Room for a snapshot that is to be made whether or not it is due.
@@ -91,6 +102,8 @@ pub(super) struct Snapshots {
 impl Snapshots {
     pub(super) fn new(log: GroupLog) -> Snapshots {
         Snapshots {
+            segments: QueueSegments::new(log.clone()),
+            unconfirmed: Rc::default(),
             log,
             writing: Rc::default(),
             newest: Rc::default(),
@@ -104,13 +117,13 @@ impl Snapshots {
     }
 
     /// The newest snapshot. Never waits: the group continues while another is written.
-    pub(super) fn newest(&self) -> Option<(SnapshotMeta, StoredSnapshot)> {
+    pub(super) fn newest(&self) -> Option<(SnapshotMeta, Stored)> {
         self.newest.borrow().clone()
     }
 
     /// Size of the newest snapshot.
     pub(super) fn bytes(&self) -> u64 {
-        self.newest.borrow().as_ref().map_or(0, |(_, stored)| stored.data.len() as u64)
+        self.newest.borrow().as_ref().map_or(0, |(_, stored)| stored.file.data.len() as u64)
     }
 
     /// The state of the newest snapshot had `payload_bytes`.
@@ -123,9 +136,9 @@ impl Snapshots {
         payload_bytes + self.other_bytes.get()
     }
 
-    /// Room for a snapshot of a state with `payload_bytes`, if there is some.
+    /// Room for a snapshot of a state with `payload_bytes` and for its segments, if there is some.
     pub(super) fn reserve(&self, payload_bytes: u64) -> Option<Reservation> {
-        self.log.reserve_snapshot(self.estimate(payload_bytes))
+        self.log.reserve_snapshot(self.estimate(payload_bytes) + self.segments.unwritten_bytes()?)
     }
 
     pub(super) fn request(&self, room: Reservation) {
@@ -136,23 +149,43 @@ impl Snapshots {
         self.requested.take()
     }
 
-    fn newer_than(&self, meta: &SnapshotMeta) -> Option<StoredSnapshot> {
+    pub(super) fn newer_than(&self, meta: &SnapshotMeta) -> Option<Stored> {
         let newest = self.newest.borrow();
         newest.as_ref().filter(|(newest, _)| meta.last_log_id < newest.last_log_id).map(|(_, stored)| stored.clone())
     }
 
-    fn is_newest(&self, meta: &SnapshotMeta, stored: &StoredSnapshot) {
+    fn is_newest(&self, meta: &SnapshotMeta, file: StoredSnapshot, segments: Rc<Pinned>) -> Stored {
+        let stored = Stored { file, segments };
         self.newest.replace(Some((meta.clone(), stored.clone())));
+        self.unconfirmed.take();
+        stored
     }
 
-    /// Reads and checks the snapshot on disk, at the start.
-    pub(super) async fn recover(&self) -> io::Result<Option<(SnapshotMeta, StoredSnapshot)>> {
+    /// Reads and checks the snapshot on disk, at the start. Its segments are not known until the state is
+    /// [restored](Snapshots::restored).
+    pub(super) async fn recover(&self) -> io::Result<Option<(SnapshotMeta, Stored)>> {
         let _writing = self.writing.lock().await;
+        self.segments.forget_state();
         let Some(reader) = self.log.read_snapshot().await? else { return Ok(None) };
         let meta: SnapshotMeta = decode("snapshot meta", reader.meta())?;
-        let stored = reader.map().await?;
-        self.is_newest(&meta, &stored);
+        self.is_newest(&meta, reader.map().await?, Rc::default());
         Ok(self.newest())
+    }
+
+    /// `state` is that of the newest snapshot, or the first one if there is none.
+    pub(super) fn restored(&self, state: &impl StateMachine) {
+        let segments = self.segments.restored(state);
+        if let Some((_, newest)) = &mut *self.newest.borrow_mut() {
+            newest.segments = segments;
+        }
+    }
+
+    /// Returns when no snapshot with segments can be finished any more: the next replica on this log would not know that it names them.
+    pub(super) async fn close(&self) {
+        self.segments.close();
+        if !self.unconfirmed.borrow().is_empty() {
+            drop(self.writing.lock().await);
+        }
     }
 
     /// Starts to write a snapshot from another node.
@@ -160,28 +193,40 @@ impl Snapshots {
         self.log.begin_snapshot(encode(meta))
     }
 
-    /// Writes a snapshot of the state. Returns the newest snapshot.
-    pub(super) async fn write(&self, meta: &SnapshotMeta, image: Image) -> io::Result<StoredSnapshot> {
+    /// Writes a snapshot of a state whose `segments` are durable. Returns the newest snapshot.
+    pub(super) async fn write(&self, meta: &SnapshotMeta, image: Image, segments: Rc<Pinned>) -> io::Result<Stored> {
         let _writing = self.writing.lock().await;
         if let Some(newer) = self.newer_than(meta) {
             return Ok(newer);
         }
         let mut writer = self.begin(meta)?;
         write_image(&image, &mut writer).await?;
-        let stored = writer.finish().await?;
-        self.is_newest(meta, &stored);
-        move_image(image, &stored.data).await;
+        let stored = self.finish(meta, writer, segments).await?;
+        move_image(image, &stored.file.data).await;
         Ok(stored)
     }
 
     /// Makes a snapshot from another node the group's own.
-    pub(super) async fn install(&self, meta: &SnapshotMeta, data: Data) -> io::Result<StoredSnapshot> {
+    pub(super) async fn install(&self, meta: &SnapshotMeta, data: Data) -> io::Result<Stored> {
         let _writing = self.writing.lock().await;
-        let stored = match data {
-            Data::Stored(stored) => self.log.write_snapshot(encode(meta), in_pieces(&stored.data)).await?,
-            Data::Arrived(writer) => writer.finish().await?,
+        let (writer, segments) = match data {
+            Data::Stored(stored) => {
+                let mut writer = self.begin(meta)?;
+                for piece in in_pieces(&stored.file.data) {
+                    writer.write(vec![piece]).await?;
+                }
+                (writer, stored.segments)
+            }
+            Data::Arrived(arrived) => *arrived,
         };
-        self.is_newest(meta, &stored);
-        Ok(stored)
+        self.finish(meta, writer, segments).await
+    }
+
+    async fn finish(&self, meta: &SnapshotMeta, writer: SnapshotWriter, segments: Rc<Pinned>) -> io::Result<Stored> {
+        if !segments.ids().is_empty() {
+            self.segments.check_open()?;
+            self.unconfirmed.borrow_mut().push(segments.clone());
+        }
+        Ok(self.is_newest(meta, writer.finish().await?, segments))
     }
 }

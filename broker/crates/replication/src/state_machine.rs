@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _};
+use mqtt_model::queue_segment::Segment;
 use mqtt_model::state_machine::{Image, StateMachine};
 use mqtt_storage::Reservation;
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
@@ -15,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use crate::limits::{ENTRIES_WORK_MAX, ENTRY_WORK};
+use crate::queue_segments::Pinned;
 use crate::raft::{LogId, Membership, Snapshot, SnapshotMeta, Types};
 use crate::settings::Settings;
 use crate::snapshot::{Data, Snapshots};
@@ -73,9 +75,11 @@ impl<S: StateMachine> Machine<S> {
     /// Restores the group's snapshot from disk, if there is one. Before this call the state must be empty.
     pub(super) async fn recover(self) -> io::Result<Machine<S>> {
         *self.applied.borrow_mut() = Applied::default();
-        if let Some((meta, stored)) = self.snapshots.recover().await? {
-            self.replace(&meta, &stored.data)?;
+        match self.snapshots.recover().await? {
+            Some((meta, stored)) => self.replace(&meta, &stored.file.data)?,
+            None => self.snapshots.restored(&*self.state.borrow()),
         }
+        self.snapshots.segments.spare_unknown_files();
         Ok(self)
     }
 
@@ -85,7 +89,9 @@ impl<S: StateMachine> Machine<S> {
     }
 
     fn replace(&self, meta: &SnapshotMeta, bytes: &Bytes) -> io::Result<()> {
+        self.snapshots.segments.forget_state();
         self.state.borrow_mut().restore(bytes)?;
+        self.snapshots.restored(&*self.state.borrow());
         self.snapshots.calibrate(self.state.borrow().payload_bytes());
         {
             let mut applied = self.applied.borrow_mut();
@@ -93,6 +99,23 @@ impl<S: StateMachine> Machine<S> {
             applied.membership = meta.last_membership.clone();
         }
         (self.sink)(meta.last_log_id.as_ref().map(position).unwrap_or_default(), None);
+        Ok(())
+    }
+
+    /// Applies the rest of the entry at `position`, part by part, and supplies what the state needs of its segments.
+    async fn finish_entry(&self, position: Position, effects: &mut Vec<S::Effect>) -> io::Result<()> {
+        let segments = &self.snapshots.segments;
+        while self.state.borrow().is_applying() {
+            (self.sink)(position, Some(std::mem::take(effects)));
+            tokio::task::yield_now().await;
+            let awaited = self.state.borrow().awaited_read();
+            if let Some(read) = awaited {
+                let parts = Box::pin(segments.read_for_state(&read)).await?;
+                self.state.borrow_mut().supply(parts)?;
+            }
+            self.state.borrow_mut().go_on(effects);
+            segments.follow(&mut *self.state.borrow_mut());
+        }
         Ok(())
     }
 }
@@ -120,16 +143,19 @@ impl<S: StateMachine> RaftStateMachine<Types> for Machine<S> {
             match entry.payload {
                 EntryPayload::Blank => {}
                 EntryPayload::Normal(command) => {
+                    let segments = &self.snapshots.segments;
+                    if segments.is_behind() {
+                        Box::pin(segments.until_caught_up()).await?;
+                    }
                     let mut effects = Vec::new();
-                    let applied = self.state.borrow_mut().apply(entry.log_id.index(), &command.0, &mut effects);
+                    let mut applied = self.state.borrow_mut().apply(entry.log_id.index(), &command.0, &mut effects);
+                    if applied.is_ok() {
+                        segments.follow(&mut *self.state.borrow_mut());
+                        applied = self.finish_entry(position(&entry.log_id), &mut effects).await;
+                    }
                     if let Err(error) = applied {
                         tracing::error!(index = entry.log_id.index(), %error, "cannot apply an entry; stopping the replica");
                         return Err(error);
-                    }
-                    while self.state.borrow().is_applying() {
-                        (self.sink)(position(&entry.log_id), Some(std::mem::take(&mut effects)));
-                        tokio::task::yield_now().await;
-                        self.state.borrow_mut().go_on(&mut effects);
                     }
                     work += ENTRY_WORK + command.0.len() / 64 + self.state.borrow().last_work();
                     let mut applied = self.applied.borrow_mut();
@@ -181,13 +207,26 @@ impl<S: StateMachine> RaftStateMachine<Types> for Machine<S> {
             tokio::task::yield_now().await;
         };
         let (snapshots, payload_bytes) = (self.snapshots.clone(), self.state.borrow().payload_bytes());
-        SnapshotBuilder { snapshots, meta, image, payload_bytes, room: None, paused: begun.elapsed() }
+        let mut unwritten = self.state.borrow().segments();
+        let segments = snapshots.segments.pin(unwritten.iter().map(|segment| segment.id()).collect());
+        unwritten.retain(|segment| segment.content().is_some());
+        SnapshotBuilder {
+            snapshots,
+            meta,
+            image,
+            segments,
+            unwritten,
+            payload_bytes,
+            room: None,
+            paused: begun.elapsed(),
+        }
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: Data) -> io::Result<()> {
         // The snapshot must be on disk before the log that it covers is purged.
         let stored = self.snapshots.install(meta, snapshot).await?;
-        self.replace(meta, &stored.data)
+        self.snapshots.segments.end_staging();
+        self.replace(meta, &stored.file.data)
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
@@ -200,6 +239,9 @@ pub(super) struct SnapshotBuilder {
     snapshots: Snapshots,
     meta: SnapshotMeta,
     image: Image,
+    segments: Rc<Pinned>,
+    /// Those of them that were not durable yet.
+    unwritten: Vec<Rc<Segment>>,
     payload_bytes: u64,
     room: Option<Reservation>,
     /// How long the group applied no entries while the image was taken.
@@ -211,14 +253,18 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let begun = Instant::now();
-        let stored = self.snapshots.write(&self.meta, std::mem::take(&mut self.image)).await?;
+        if !self.unwritten.is_empty() {
+            self.snapshots.segments.until_stored(&self.unwritten).await?;
+        }
+        let (image, segments) = (std::mem::take(&mut self.image), std::mem::take(&mut self.segments));
+        let stored = self.snapshots.write(&self.meta, image, segments).await?;
         drop(self.room.take());
         if self.snapshots.newest().is_some_and(|(newest, _)| newest == self.meta) {
             self.snapshots.calibrate(self.payload_bytes);
         }
-        if stored.data.len() >= LOGGED_SNAPSHOT_BYTES_MIN {
+        if stored.file.data.len() >= LOGGED_SNAPSHOT_BYTES_MIN {
             let [paused_ms, took_ms] = [self.paused, self.paused + begun.elapsed()].map(|time| time.as_millis() as u64);
-            tracing::info!(group = %self.snapshots.group(), bytes = stored.data.len(), took_ms, paused_ms, "made a snapshot");
+            tracing::info!(group = %self.snapshots.group(), bytes = stored.file.data.len(), took_ms, paused_ms, "made a snapshot");
         }
         Ok(Snapshot { meta: self.meta.clone(), snapshot: Data::Stored(Box::new(stored)) })
     }

@@ -103,7 +103,7 @@ pub(super) async fn read_next(log: &GroupLog, next: &mut u64) -> io::Result<Opti
 /// The state that a replica would have if everything in its log were committed.
 ///
 /// # Errors
-/// When the snapshot or an entry can't be read.
+/// When the snapshot, an entry or a queue segment that it needs can't be read.
 pub async fn foresee<S: StateMachine>(log: &GroupLog, state: &mut S) -> io::Result<()> {
     let mut applied = None;
     if let Some(reader) = log.read_snapshot().await? {
@@ -116,8 +116,25 @@ pub async fn foresee<S: StateMachine>(log: &GroupLog, state: &mut S) -> io::Resu
         for (index, bytes) in &read {
             if let EntryPayload::Normal(command) = decode_entry(*index, bytes)?.payload {
                 state.apply(*index, &command.0, &mut Vec::new())?;
+                finish_entry(log, state).await?;
             }
         }
     }
+    Ok(())
+}
+
+/// Applies the rest of the last entry. The segments that it seals stay in memory.
+async fn finish_entry<S: StateMachine>(log: &GroupLog, state: &mut S) -> io::Result<()> {
+    while state.is_applying() {
+        if let Some(read) = state.awaited_read() {
+            let parts = match read.in_memory() {
+                Some(parts) => parts,
+                None => log.queue_segments().read(read.segment.id(), &read.ranges).await?,
+            };
+            state.supply(parts)?;
+        }
+        state.go_on(&mut Vec::new());
+    }
+    drop(state.take_sealed());
     Ok(())
 }

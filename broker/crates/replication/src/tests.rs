@@ -1,5 +1,7 @@
 //! Raft groups on disks in memory with an in-memory transport, in one thread on paused time.
 
+mod queue_segments;
+
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -8,6 +8,7 @@ use std::{fmt, io};
 
 use bytes::Bytes;
 use mqtt_model::encoding::{encoded, encoded_bytes};
+use mqtt_model::queue_segment::SegmentId;
 use mqtt_storage::newer_format;
 use openraft::EntryPayload;
 use openraft::entry::RaftEntry as _;
@@ -17,6 +18,7 @@ use openraft::raft::{
 };
 use serde::{Deserialize, Serialize, Serializer};
 
+use super::queue_segments::SegmentPiece;
 use super::raft::{self, Types};
 use super::state_machine::Position;
 use super::{handover, network, tombstone};
@@ -99,6 +101,22 @@ pub(super) enum Request<'a> {
         #[serde(borrow)]
         chunk: Opaque<'a>,
     },
+    // These are sent only about queue segments, which exist from cluster version 4 on.
+    SnapshotWithSegments {
+        vote: Vote,
+        header: SnapshotHeader,
+        offset: u64,
+        total: u64,
+        #[serde(borrow)]
+        chunk: Opaque<'a>,
+    },
+    OfferSegments {
+        vote: Vote,
+        header: SnapshotHeader,
+        segments: Vec<SegmentId>,
+    },
+    AwaitSegments(SnapshotHeader),
+    SegmentPiece(SegmentPiece),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -116,6 +134,8 @@ pub(super) enum Answer<'a> {
     Snapshot { vote: Vote },
     SnapshotChunk { received: u64 },
     Failed(&'a str),
+    SegmentsLacking { bytes: u64 },
+    SegmentPiece(#[serde(borrow)] Option<Opaque<'a>>),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -214,17 +234,23 @@ impl Encodable for network::Request {
                 to: *request.to_node_id(),
                 last: request.last_log_id().map(Encodable::to_wire),
             },
-            Self::Snapshot { vote, meta, offset, total, chunk } => Request::Snapshot {
-                vote: vote.to_wire(),
-                header: meta.to_wire(),
-                offset: *offset,
-                total: *total,
-                chunk: Opaque(chunk),
-            },
+            &Self::Snapshot { vote, ref meta, offset, total, ref chunk, has_segments } => {
+                let (vote, header, chunk) = (vote.to_wire(), meta.to_wire(), Opaque(chunk));
+                match has_segments {
+                    false => Request::Snapshot { vote, header, offset, total, chunk },
+                    true => Request::SnapshotWithSegments { vote, header, offset, total, chunk },
+                }
+            }
+            Self::OfferSegments { vote, meta, segments } => {
+                Request::OfferSegments { vote: vote.to_wire(), header: meta.to_wire(), segments: segments.clone() }
+            }
+            Self::AwaitSegments(meta) => Request::AwaitSegments(meta.to_wire()),
+            Self::SegmentPiece(piece) => Request::SegmentPiece(*piece),
         }
     }
 
     fn from_wire(wire: Request<'_>) -> Self {
+        let has_segments = matches!(wire, Request::SnapshotWithSegments { .. });
         match wire {
             Request::Append { vote, previous, entries, committed } => Self::Append(AppendEntriesRequest {
                 vote: from_wire(vote),
@@ -237,10 +263,16 @@ impl Encodable for network::Request {
             Request::TransferLeader { from, to, last } => {
                 Self::TransferLeader(TransferLeaderRequest::new(from_wire(from), to, from_wire(last)))
             }
-            Request::Snapshot { vote, header, offset, total, chunk } => {
+            Request::Snapshot { vote, header, offset, total, chunk }
+            | Request::SnapshotWithSegments { vote, header, offset, total, chunk } => {
                 let chunk = Bytes::copy_from_slice(chunk.0);
-                Self::Snapshot { vote: from_wire(vote), meta: from_wire(header), offset, total, chunk }
+                Self::Snapshot { vote: from_wire(vote), meta: from_wire(header), offset, total, chunk, has_segments }
             }
+            Request::OfferSegments { vote, header, segments } => {
+                Self::OfferSegments { vote: from_wire(vote), meta: from_wire(header), segments }
+            }
+            Request::AwaitSegments(header) => Self::AwaitSegments(from_wire(header)),
+            Request::SegmentPiece(piece) => Self::SegmentPiece(piece),
         }
     }
 }
@@ -273,6 +305,8 @@ impl Encodable for network::Answer {
             Self::Snapshot(SnapshotResponse { vote }) => Answer::Snapshot { vote: vote.to_wire() },
             Self::SnapshotChunk { received } => Answer::SnapshotChunk { received: *received },
             Self::Failed(why) => Answer::Failed(why),
+            Self::SegmentsLacking { bytes } => Answer::SegmentsLacking { bytes: *bytes },
+            Self::SegmentPiece(piece) => Answer::SegmentPiece(piece.as_deref().map(Opaque)),
         }
     }
 
@@ -286,6 +320,8 @@ impl Encodable for network::Answer {
             Answer::Snapshot { vote } => Self::Snapshot(SnapshotResponse { vote: from_wire(vote) }),
             Answer::SnapshotChunk { received } => Self::SnapshotChunk { received },
             Answer::Failed(why) => Self::Failed(why.to_owned()),
+            Answer::SegmentsLacking { bytes } => Self::SegmentsLacking { bytes },
+            Answer::SegmentPiece(piece) => Self::SegmentPiece(piece.map(|piece| Bytes::copy_from_slice(piece.0))),
         }
     }
 }
