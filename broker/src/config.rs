@@ -49,7 +49,7 @@ const REPAIR_AFTER_SECONDS_MAX: u16 = 43_200;
 const SHARDS_MAX: u16 = 256;
 /// More workers have no use.
 const WORKERS_MAX: u16 = 256;
-/// A terabyte, which is more than queues may hold.
+/// A terabyte.
 const QUEUE_MEMORY_BYTES_MAX: u64 = 1 << 40;
 /// Greatest length of a DNS name.
 const NODE_NAME_BYTES_MAX: usize = 253;
@@ -239,7 +239,7 @@ impl Config {
         let listeners = listeners(run, file.listeners, has_users)?;
         let authenticates = has_users || listeners.iter().any(Listen::has_certified_users);
         let node_name = node_name(run.node_name.as_deref(), node.name)?;
-        Ok(Config {
+        let config = Config {
             zone: zone(run.zone.as_deref(), node.zone)?,
             workers: workers(run.workers, node.workers)?,
             queue_memory_bytes: queue_memory_bytes(node.queue_memory_bytes)?,
@@ -295,19 +295,30 @@ impl Config {
             excessive_packet_bytes_max: limits.excessive_packet_bytes_max(),
             limits: limits.resolve()?,
             shared_subscriptions: strategy(file.shared_subscriptions.and_then(|shared| shared.strategy))?,
+        };
+        config.check_initial_queues()?;
+        Ok(config)
+    }
+
+    /// Checks that a cluster of the initial version can have the limits of queues.
+    fn check_initial_queues(&self) -> Result<(), ConfigError> {
+        let Some(version) = self.cluster.as_ref().map(|peers| peers.initial_version) else { return Ok(()) };
+        self.queues.clone().for_version(version).map(drop).map_err(|error| {
+            let remedy = format!("{}, and remove cluster.initial_version", error.remedy);
+            ConfigError::value(&error.key, &error.value, &remedy)
         })
     }
 }
 
 fn queues(file: file::Queues) -> Result<QueuePolicy, ConfigError> {
     let file::Queues { overflow, messages_max, bytes_max, classes, per_shard } = file;
-    let default = QueuePolicy::default();
+    let default = QueuePolicy::unlimited();
     let policy = QueuePolicy {
         overflow: overflow.unwrap_or_default(),
         messages_max: messages_max.unwrap_or(default.messages_max),
         bytes_max: bytes_max.unwrap_or(default.bytes_max),
         classes: classes.unwrap_or_default().into(),
-        per_shard: per_shard.unwrap_or_default(),
+        per_shard: per_shard.unwrap_or(default.per_shard),
     };
     policy.check().map_err(|error| ConfigError::value(&error.key, &error.value, &error.remedy))?;
     Ok(policy)
@@ -325,7 +336,6 @@ fn interval(key: &str, value: Option<u64>, default: u64) -> Result<Option<u64>, 
     }
 }
 
-/// Checks that a value is between 1 and `max`.
 fn initial_version(number: u64) -> Result<ClusterVersion, ConfigError> {
     u8::try_from(number).ok().and_then(ClusterVersion::from_number).ok_or_else(|| {
         let remedy = format!("choose from {} to {}", ClusterVersion::OLDEST, ClusterVersion::NEWEST);
@@ -333,6 +343,7 @@ fn initial_version(number: u64) -> Result<ClusterVersion, ConfigError> {
     })
 }
 
+/// Checks that a value is between 1 and `max`.
 fn within(key: &str, value: u64, max: u16) -> Result<u16, ConfigError> {
     match u16::try_from(value) {
         Ok(value) if (1..=max).contains(&value) => Ok(value),

@@ -399,12 +399,12 @@ pub struct Queues {
     /// Default: `drop_oldest`.
     pub overflow: Option<Overflow>,
     /// Messages in one queue. With `drop_oldest`, messages that may be in flight to a connected client do not count.
-    /// Default: `100000`.
-    /// Range: 1 to 10000000.
+    /// Default: what the disk holds; before cluster version 4, 100000.
+    /// Range: 1 to 1000000000000000.
     pub messages_max: Option<u64>,
     /// Size of those messages together, with topics, properties and 64 bytes for each.
-    /// Default: `67108864`.
-    /// Range: 1 to 134217728.
+    /// Default: what the disk holds; before cluster version 4, 67108864.
+    /// Range: 1 to 1000000000000000.
     pub bytes_max: Option<u64>,
     /// Up to 32 classes of sessions with other limits, by user or client id. The first class that matches a session applies.
     /// Default: none.

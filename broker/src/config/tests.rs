@@ -463,3 +463,23 @@ fn balancers_origins_and_owners_of_client_ids_are_checked() {
     assert!(prefix.permits(Some("ann"), "ann-phone") && !prefix.permits(Some("ann"), "anna"));
     refused("auth: {client_id: owner}", &["auth.client_id", "choose any, user or prefix"]);
 }
+
+#[test]
+fn only_the_disk_limits_a_queue_unless_a_key_is_set() {
+    assert_eq!(load("").unwrap().queues, QueuePolicy::unlimited());
+    let queues = load("queues: {messages_max: 7, per_shard: {sessions_max: 100}}").unwrap().queues;
+    let limits = (queues.messages_max, queues.bytes_max, queues.per_shard.queue_bytes_max);
+    assert_eq!(limits, (7, limits::UNLIMITED, limits::UNLIMITED));
+}
+
+#[test]
+fn an_older_initial_version_has_its_own_greatest_queue() {
+    let file = |version: u8, queues: &str| {
+        let tls = "tls: {ca_file: a, cert_file: c, key_file: k}";
+        format!("cluster: {{listen: '127.0.0.1:1', initial_version: {version}, {tls}}}\nqueues: {{{queues}}}")
+    };
+    for (version, queues) in [(3, ""), (3, "bytes_max: 134217728"), (4, "bytes_max: 134217729")] {
+        load(&file(version, queues)).unwrap();
+    }
+    refused(&file(3, "bytes_max: 134217729"), &["queues.bytes_max", "allows 134217728", "cluster.initial_version"]);
+}
