@@ -8,6 +8,7 @@ mod cluster;
 mod console;
 mod health;
 mod members;
+mod message_queues;
 mod metrics;
 mod node;
 mod openapi;
@@ -157,6 +158,16 @@ fn router(shared: Arc<Shared>) -> Router {
         .route("/cluster/finalize", post(cluster::finalize))
         .route("/cluster/members/{name}/leave", post(leave).delete(stay))
         .route("/queues", get(queues).put(set_queues))
+        .route("/message-queues", get(message_queues::list))
+        .route(
+            "/message-queues/{name}",
+            get(message_queues::describe).put(message_queues::declare).delete(message_queues::end),
+        )
+        .route("/message-queues/{name}/backlog", get(message_queues::backlog))
+        .route("/message-queues/{name}/messages", get(message_queues::replay::read))
+        .route("/message-queues/{name}/purge", post(message_queues::changes::purge))
+        .route("/message-queues/{name}/redrive", post(message_queues::changes::redrive))
+        .route("/message-queues/{name}/groups/{group}/seek", post(message_queues::changes::seek))
         .route("/replication", put(set_factor))
         .route("/recovery", get(recovery::plan).post(recovery::begin))
         .route("/drain", post(drain))
@@ -207,7 +218,7 @@ async fn not_found() -> Response {
 async fn wrong_method() -> Response {
     refuse(
         StatusCode::METHOD_NOT_ALLOWED,
-        "this path takes another method; GET reads, PUT /api/v1/queues and /api/v1/replication set, POST .../leave, /api/v1/cluster/bootstrap, /api/v1/drain, /api/v1/recovery, /api/v1/reload and /api/v1/config/check ask, DELETE .../leave takes back, DELETE .../clients/ID disconnects, DELETE .../sessions/ID ends a session, DELETE .../retained/TOPIC a retained message",
+        "this path takes another method; GET reads, PUT /api/v1/queues and /api/v1/replication set, POST .../leave, /api/v1/cluster/bootstrap, /api/v1/drain, /api/v1/recovery, /api/v1/reload and /api/v1/config/check ask, DELETE .../leave takes back, DELETE .../clients/ID disconnects, DELETE .../sessions/ID ends a session, DELETE .../retained/TOPIC a retained message; PUT and DELETE .../message-queues/NAME declare and delete a queue, POST .../purge, .../redrive and .../seek change it",
     )
 }
 
@@ -236,6 +247,8 @@ async fn audit(State(shared): State<Arc<Shared>>, request: Request, next: Next) 
     let address = request.extensions().get::<RequestAddress>().map(|from| from.0);
     // The router has removed the beginning.
     let (method, path) = (request.method().clone(), format!("/api/v1{}", request.uri().path()));
+    // It says how much a change destroys: `discard`, `group`.
+    let query = request.uri().query().filter(|_| !reads).map(str::to_owned);
     let response = next.run(request).await;
     let status = response.status();
     let is_denied = matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);
@@ -246,7 +259,8 @@ async fn audit(State(shared): State<Arc<Shared>>, request: Request, next: Next) 
     if let Some(left_out) = left_out {
         let (address, status) = (address.map(tracing::field::display), status.as_u16());
         let left_out = Some(left_out).filter(|left_out| *left_out > 0);
-        tracing::info!(address, %method, path, status, left_out, "admin request");
+        let query = query.filter(|_| !is_denied);
+        tracing::info!(address, %method, path, status, query, left_out, "admin request");
     }
     response
 }

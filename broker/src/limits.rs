@@ -76,6 +76,18 @@ pub const ADMIN_HEAD: Duration = Duration::from_secs(1);
 pub const ADMIN_EXCHANGE: Duration = Duration::from_secs(10);
 /// How long an admin request waits for the cluster.
 pub const ADMIN_REQUEST_WAIT: Duration = Duration::from_secs(5);
+/// How long a request about message queues waits for all its answers together.
+pub const QUEUE_REQUEST_WAIT: Duration = Duration::from_secs(8);
+/// How long it waits for one answer of a partition.
+pub const QUEUE_PARTITION_WAIT: Duration = Duration::from_secs(3);
+/// After so long, it reads or redrives no further messages, and says that more remain.
+pub const QUEUE_WORK_TIME: Duration = Duration::from_secs(2);
+/// Pause before it asks again a partition that is not ready, or has redriven nothing.
+pub const QUEUE_POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Bytes of the messages in its answer, not counting the last one.
+pub const QUEUE_ANSWER_BYTES_MAX: usize = 1 << 20;
+/// How long `/metrics` waits for the figures of message queues before it leaves them out.
+pub const QUEUE_METRICS_WAIT: Duration = Duration::from_secs(1);
 /// A node is unhealthy if its cluster thread has not run for this long.
 pub const HEARTBEAT_SILENCE_MAX: Duration = Duration::from_secs(30);
 
@@ -91,6 +103,7 @@ pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
 // Limits that depend on each other.
 const _: () = {
     assert!(ADMIN_REQUEST_WAIT.as_millis() < ADMIN_EXCHANGE.as_millis(), "the answer must arrive within the exchange");
+    assert!(QUEUE_REQUEST_WAIT.as_millis() < ADMIN_EXCHANGE.as_millis(), "the answer must arrive within the exchange");
     assert!(MEMBER_ANSWER_WAIT.as_millis() < ADMIN_REQUEST_WAIT.as_millis(), "a silent member must not fail a request");
     assert!(ADMIN_CONNECTIONS_PER_ADDRESS_MAX < ADMIN_CONNECTIONS_MAX, "one address must leave room for others");
     assert!(MEMBER_ANSWER_BYTES_MAX < FRAME_BYTES_MAX, "an answer is one frame");

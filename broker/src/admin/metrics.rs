@@ -1,6 +1,7 @@
 //! `GET /metrics`: the text format of Prometheus. Names are stable; each is prefixed `mqtt_broker_`, but for those that every process
-//! has.
+//! has and those of message queues.
 
+mod message_queues;
 mod process;
 
 use std::collections::BTreeMap;
@@ -31,10 +32,12 @@ use super::{Shared, health};
 const GAUGES: [&str; 2] = ["connections", "sessions"];
 
 pub(super) async fn scrape(State(shared): State<Arc<Shared>>) -> Response {
+    let of_queues = message_queues::registry(&shared).await;
     let mut registry = Registry::with_prefix("mqtt_broker");
     registry.register_collector(Box::new(Snapshot::of(&shared)));
     let mut out = String::new();
     let encoded = text::encode_registry(&mut out, &registry)
+        .and_then(|()| text::encode_registry(&mut out, &of_queues))
         .and_then(|()| text::encode_registry(&mut out, &process::registry()))
         .and_then(|()| text::encode_eof(&mut out));
     match encoded {

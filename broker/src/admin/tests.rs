@@ -1,5 +1,8 @@
 //! Tests the admin API over real HTTP on loopback.
 
+mod message_queues;
+mod queue_cluster;
+
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -126,7 +129,7 @@ async fn start_beating(
                 ClusterRequest::AskMembers { question, answer } => {
                     let _ = answer.send(other_members(&question));
                 }
-                ClusterRequest::AnswerMembers(_) => {}
+                ClusterRequest::AnswerMembers(_) | ClusterRequest::MessageQueues(_) => {}
                 ClusterRequest::Finalize(answer) => {
                     let _ = answer.send(Err(api::FinalizeError::Unreachable { name: "mqtt-2".into() }));
                 }
@@ -539,7 +542,7 @@ async fn the_cluster_is_described_as_the_operator_reads_it() {
     let json: serde_json::Value = serde_json::from_str(&body).unwrap();
     let expected = serde_json::json!({
         "cluster_id": "0000000000000abc", "initialised": true, "version": env!("CARGO_PKG_VERSION"),
-        "cluster_version": 2, "cluster_version_max": 3,
+        "cluster_version": 2, "cluster_version_max": 4,
         "by_majority": true, "failover_ready": false, "failover_reason": "one member",
         "survives": {"nodes": 0, "zones": null}, "replication_factor": 1,
         "replication_factor_wanted": 3, "replication_progress": "",
@@ -1077,7 +1080,7 @@ async fn queues_are_set_for_the_cluster_and_what_is_wrong_is_named() {
     let by_default = r#"{"overflow":"drop_oldest","messages_max":100000,"bytes_max":67108864,"classes":[],"#;
     assert!(code == 200 && body.starts_with(by_default), "{code} {body}");
     let (code, body) = set(r#"{"overflow":"refuse","messages_max":7}"#).await;
-    let changed = r#"{"overflow":"refuse","messages_max":7,"bytes_max":67108864,"#;
+    let changed = r#"{"overflow":"refuse","messages_max":7,"bytes_max":1000000000000000,"#;
     assert!(code == 200 && body.starts_with(changed), "{code} {body}");
     for (wrong, named) in [
         (r#"{"overflow":"drop"}"#, "drop_oldest, drop_newest or refuse"),

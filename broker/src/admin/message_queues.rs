@@ -1,0 +1,220 @@
+//! `/api/v1/message-queues`: declares, shows and deletes message queues. The cluster answers for one partition at a time; these
+//! modules ask all of them and merge the answers.
+
+mod access;
+pub(super) mod changes;
+mod declaration;
+mod description;
+mod position;
+pub(super) mod replay;
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::body::Bytes;
+use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
+use axum::extract::{Path, Query, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use futures_util::future::join_all;
+use mqtt_cluster::node::api::{QueueError, QueueRequest};
+use mqtt_shard::message_queue::{CatalogError, Declaration, DeclaredQueue};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use self::access::Access;
+use self::declaration::QueueBody;
+use self::description::{Description, group_backlog, messages};
+use super::{Name, Shared, refuse};
+use crate::limits::{ADMIN_REQUEST_WAIT, QUEUE_POLL_INTERVAL};
+
+/// An error response: its status, and the cause with the remedy.
+#[derive(Debug)]
+pub(super) struct Failure(StatusCode, String);
+
+type Parameters<T> = Result<Query<T>, QueryRejection>;
+
+/// Unknown parameters are refused everywhere: with a misspelt one, a request would do more than was meant.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Discard {
+    #[serde(default)]
+    discard: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct OfGroup {
+    group: Option<String>,
+}
+
+pub(super) async fn list(State(shared): State<Arc<Shared>>) -> Result<Json<Value>, Failure> {
+    let access = Access::open(&shared).await?;
+    let queues = join_all(access.catalog.queues.values().map(|queue| access.describe(queue))).await;
+    Ok(Json(json!({ "queues": queues })))
+}
+
+pub(super) async fn describe(State(shared): State<Arc<Shared>>, name: Name) -> Result<Json<Description>, Failure> {
+    let (Path(name), access) = (name?, Access::open(&shared).await?);
+    Ok(Json(access.describe(access.queue(&name)?).await))
+}
+
+/// An autoscaler stops workers when this number falls, so it is an error rather than a sum with a partition missing.
+pub(super) async fn backlog(
+    State(shared): State<Arc<Shared>>,
+    name: Name,
+    parameters: Parameters<OfGroup>,
+) -> Result<Json<Value>, Failure> {
+    let (Path(name), Query(OfGroup { group }), access) = (name?, parameters?, Access::open(&shared).await?);
+    let queue = access.queue(&name)?;
+    let group = group.map(|group| group_of(queue, &group)).transpose()?;
+    let partitions = access.statuses(queue).await?;
+    let backlog = match group {
+        Some(group) => group_backlog(&partitions, &group).ok_or_else(|| Failure::not_ready(queue))?,
+        None => partitions.iter().map(|partition| partition.backlog).sum(),
+    };
+    Ok(Json(json!({ "backlog": backlog })))
+}
+
+pub(super) async fn declare(
+    State(shared): State<Arc<Shared>>,
+    name: Name,
+    parameters: Parameters<Discard>,
+    body: Bytes,
+) -> Result<Json<Description>, Failure> {
+    let (Path(name), Query(Discard { discard })) = (name?, parameters?);
+    let (Json(body), access) = (Json::<QueueBody>::from_bytes(&body)?, Access::open(&shared).await?);
+    let known = access.catalog.queues.get(name.as_str());
+    let declaration = body.into_declaration(&name, known.map(|known| &known.declaration));
+    declaration.check().map_err(CatalogError::Invalid)?;
+    if let Some(known) = known.filter(|_| !discard) {
+        check_removed_groups(&access, known, &declaration).await?;
+    }
+    let queue = access.change_catalog(|answer| QueueRequest::Declare(Box::new(declaration), answer)).await?;
+    loop {
+        let description = access.describe(&queue).await;
+        if description.ready || access.elapsed() >= ADMIN_REQUEST_WAIT {
+            return Ok(Json(description));
+        }
+        sleep(QUEUE_POLL_INTERVAL).await;
+    }
+}
+
+/// Refuses a declaration without a group that has a backlog.
+async fn check_removed_groups(access: &Access<'_>, known: &DeclaredQueue, new: &Declaration) -> Result<(), Failure> {
+    let removed: Vec<_> = known.declaration.groups.iter().filter(|group| new.group(&group.name).is_none()).collect();
+    if removed.is_empty() {
+        return Ok(());
+    }
+    // Nobody is advised to discard messages for a declaration that would be refused anyway.
+    access.catalog.clone().declare(new.clone(), known.history, 0)?;
+    let partitions = access.statuses(known).await?;
+    for name in removed.into_iter().map(|group| &group.name) {
+        let backlog = group_backlog(&partitions, name).ok_or_else(|| Failure::not_ready(known))?;
+        if backlog > 0 {
+            let what = format!(
+                "groups: {name} is left out and has a backlog of {backlog} messages; keep the group, or give them up with \
+                 ?discard=true (ctl: --discard)"
+            );
+            return Err(Failure(StatusCode::CONFLICT, what));
+        }
+    }
+    Ok(())
+}
+
+pub(super) async fn end(
+    State(shared): State<Arc<Shared>>,
+    name: Name,
+    parameters: Parameters<Discard>,
+) -> Result<StatusCode, Failure> {
+    let (Path(name), Query(Discard { discard }), access) = (name?, parameters?, Access::open(&shared).await?);
+    let queue = access.queue(&name)?;
+    if !discard {
+        let held = messages(&access.statuses(queue).await?);
+        if held > 0 {
+            let what = format!(
+                "queue {name} holds {held} messages; delete it when it is empty, or give them up with ?discard=true (ctl: --discard)"
+            );
+            return Err(Failure(StatusCode::CONFLICT, what));
+        }
+    }
+    access.change_catalog(|answer| QueueRequest::Delete(queue.id, answer)).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// The name of a group, if the queue has it.
+fn group_of(queue: &DeclaredQueue, group: &str) -> Result<Arc<str>, Failure> {
+    let name = &queue.declaration.name;
+    queue.declaration.group(group).map(|group| group.name.clone()).ok_or_else(|| {
+        let what = format!("queue {name} has no group {group:?}; GET /api/v1/message-queues/{name} lists its groups");
+        Failure(StatusCode::NOT_FOUND, what)
+    })
+}
+
+impl Failure {
+    fn wrong(what: String) -> Failure {
+        Failure(StatusCode::BAD_REQUEST, what)
+    }
+
+    fn gone(what: String) -> Failure {
+        Failure(StatusCode::GONE, what)
+    }
+
+    fn unavailable(why: &str) -> Failure {
+        Failure(StatusCode::SERVICE_UNAVAILABLE, format!("{why}; try again"))
+    }
+
+    fn not_ready(queue: &DeclaredQueue) -> Failure {
+        Failure::unavailable(&format!(
+            "not every partition of queue {} has its declaration yet",
+            queue.declaration.name
+        ))
+    }
+}
+
+impl IntoResponse for Failure {
+    fn into_response(self) -> Response {
+        refuse(self.0, &self.1)
+    }
+}
+
+impl From<QueueError> for Failure {
+    fn from(error: QueueError) -> Failure {
+        let status = match error {
+            QueueError::Refused(CatalogError::Invalid(_)) => StatusCode::BAD_REQUEST,
+            QueueError::Refused(CatalogError::Conflict(_)) | QueueError::Version(_) => StatusCode::CONFLICT,
+            QueueError::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
+        };
+        Failure(status, error.to_string())
+    }
+}
+
+impl From<CatalogError> for Failure {
+    fn from(error: CatalogError) -> Failure {
+        QueueError::Refused(error).into()
+    }
+}
+
+impl From<PathRejection> for Failure {
+    fn from(_: PathRejection) -> Failure {
+        Failure::wrong("a name in the path is not UTF-8; GET /api/v1/message-queues lists queues and groups".to_owned())
+    }
+}
+
+impl From<QueryRejection> for Failure {
+    fn from(rejection: QueryRejection) -> Failure {
+        Failure::wrong(format!("{}; GET /api/v1/openapi.json describes the parameters", cause(&rejection.body_text())))
+    }
+}
+
+impl From<JsonRejection> for Failure {
+    fn from(rejection: JsonRejection) -> Failure {
+        Failure::wrong(format!("{}; GET /api/v1/openapi.json describes the body", cause(&rejection.body_text())))
+    }
+}
+
+/// The field and its error, without the preamble of axum.
+fn cause(rejection: &str) -> &str {
+    rejection.split_once(": ").map_or(rejection, |(_, cause)| cause)
+}
