@@ -15,7 +15,7 @@ mod place;
 mod storage;
 mod telemetry;
 mod warnings;
-mod yaml_limits;
+pub(crate) mod yaml_limits;
 
 use std::path::{Path, PathBuf};
 

@@ -5,18 +5,29 @@ use std::net::{SocketAddr, TcpStream, ToSocketAddrs as _};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use mqtt_runtime::bounded_file;
 use serde_json::Value;
 
 use crate::cli::{AdminAccess, Run};
 use crate::config::Config;
-use crate::limits::VALUE_FILE_BYTES_MAX;
+use crate::limits::{LARGEST_PACKET_BYTES, VALUE_FILE_BYTES_MAX};
 
 /// Longer than the broker takes for an answer.
 const PATIENCE: Duration = Duration::from_secs(15);
 /// An answer has at most so many bytes.
 const ANSWER_BYTES_MAX: u64 = 16 << 20;
+/// A page of messages may end with the largest one, whose escapes can double it.
+const MESSAGES_BYTES_MAX: u64 = ANSWER_BYTES_MAX + 2 * LARGEST_PACKET_BYTES as u64;
+
+/// An error response of a broker.
+#[derive(Debug, thiserror::Error)]
+#[error("{what}")]
+pub(super) struct Refusal {
+    /// The same request may succeed later.
+    pub is_temporary: bool,
+    pub what: String,
+}
 
 /// Where to ask.
 pub(crate) struct AdminClient {
@@ -48,7 +59,16 @@ impl AdminClient {
 
     /// Sends a request with this body, which may be null.
     pub(crate) fn ask(&self, method: &str, path: &str, body: &Value) -> Result<Value> {
-        match self.text(method, path, body)?.as_str() {
+        self.json(&self.text(method, path, body)?)
+    }
+
+    /// Asks for a page of the messages of a queue.
+    pub(crate) fn read_messages(&self, path: &str) -> Result<Value> {
+        self.json(&self.exchange("GET", path, &Value::Null, MESSAGES_BYTES_MAX)?)
+    }
+
+    fn json(&self, text: &str) -> Result<Value> {
+        match text {
             "" => Ok(Value::Null),
             text => serde_json::from_str(text).with_context(|| {
                 format!("the answer of {} is not that of an admin API; check the address", self.address)
@@ -56,8 +76,12 @@ impl AdminClient {
         }
     }
 
-    /// The same for an answer that is no JSON.
+    /// Sends a request whose answer is no JSON.
     pub(crate) fn text(&self, method: &str, path: &str, body: &Value) -> Result<String> {
+        self.exchange(method, path, body, ANSWER_BYTES_MAX)
+    }
+
+    fn exchange(&self, method: &str, path: &str, body: &Value, bytes_max: u64) -> Result<String> {
         let address = self.address;
         let body = if body.is_null() { String::new() } else { body.to_string() };
         let authorization = match &self.token_file {
@@ -77,20 +101,18 @@ impl AdminClient {
             "{method} {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\ncontent-length: {length}\r\n{authorization}\r\n{body}"
         )?;
         let mut answer = Vec::new();
-        stream
-            .take(ANSWER_BYTES_MAX + 1)
-            .read_to_end(&mut answer)
-            .with_context(|| format!("no answer from {address}"))?;
+        stream.take(bytes_max + 1).read_to_end(&mut answer).with_context(|| format!("no answer from {address}"))?;
         ensure!(
-            answer.len() as u64 <= ANSWER_BYTES_MAX,
-            "the answer of {address} is larger than the limit of {ANSWER_BYTES_MAX} bytes; check the address, or ask for less"
+            answer.len() as u64 <= bytes_max,
+            "the answer of {address} is larger than the limit of {bytes_max} bytes; check the address, or ask for less"
         );
         let answer = String::from_utf8(answer).with_context(|| format!("the answer of {address} is no text"))?;
         let (head, body) = answer.split_once("\r\n\r\n").context("the answer is cut short")?;
         let code = head.split(' ').nth(1).unwrap_or_default();
         if !code.starts_with('2') {
             let error = serde_json::from_str::<Value>(body).unwrap_or_default();
-            bail!("{}", error["error"].as_str().unwrap_or(head));
+            let what = error["error"].as_str().unwrap_or(head).to_owned();
+            return Err(Refusal { is_temporary: code.starts_with('5'), what }.into());
         }
         ensure!(!body.is_empty() || method != "GET", "the answer is empty");
         Ok(body.to_owned())

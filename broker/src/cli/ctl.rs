@@ -1,11 +1,14 @@
 //! `mqtt-broker ctl`: what the brokers know, as tables for people or as JSON for programs. One broker answers for all.
 
 mod drill;
+mod queue;
+mod queue_limits;
+mod replay;
 mod table;
 
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
-use std::io::{Read as _, Write as _};
+use std::io::{ErrorKind, Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::thread::sleep;
@@ -20,7 +23,7 @@ use tokio::time::Instant;
 use self::table::{Columns, ago, printable, table, time_of_day};
 use super::admin_client::AdminClient;
 use super::mqtt_client::{Brokers, MqttClient};
-use crate::cli::{CtlArguments, Output, Question};
+use crate::cli::{CtlArguments, Output, Question, Replay};
 use crate::limits::LARGEST_PACKET_BYTES;
 
 /// The most items of a page of the API.
@@ -28,11 +31,30 @@ const PAGE: usize = 1000;
 /// Pause between two questions of a trace.
 const TRACE_INTERVAL: Duration = Duration::from_millis(500);
 
+/// Nobody reads the output any more, as after `| head`.
+#[derive(Debug, thiserror::Error)]
+#[error("standard output is closed")]
+struct OutputClosed;
+
 /// Asks the question and prints the answer.
 ///
 /// # Errors
 /// If no broker answers, or it refuses.
 pub fn ctl(asked: &CtlArguments) -> Result<()> {
+    match run(asked) {
+        Err(error) if error.is::<OutputClosed>() => Ok(()),
+        result => result,
+    }
+}
+
+fn say(text: &str) -> Result<()> {
+    match std::io::stdout().write_all(text.as_bytes()) {
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => Err(OutputClosed.into()),
+        written => written.context("cannot write to standard output"),
+    }
+}
+
+fn run(asked: &CtlArguments) -> Result<()> {
     match &asked.question {
         Question::Pub { topic, payload, qos, retain, to } => {
             let payload = match payload {
@@ -54,26 +76,43 @@ pub fn ctl(asked: &CtlArguments) -> Result<()> {
             }
             return client.disconnect();
         }
-        Question::Sub { filters, count, seconds, to } => {
+        Question::Sub { replay: Replay { queue: Some(queue), since }, count, seconds, .. } => {
+            let wanted = replay::Wanted {
+                queue,
+                since: since.as_deref(),
+                count: *count,
+                lasts: seconds.map(Duration::from_secs),
+            };
+            return replay::follow(&AdminClient::all(&asked.broker)?, &wanted, asked.output);
+        }
+        Question::Sub { filters, count, seconds, to, .. } => {
             let lasts = seconds.map(Duration::from_secs);
             return subscribe(asked, Brokers::of(to, &asked.broker)?.connect()?, filters, *count, lasts);
         }
         Question::Drill { seconds, topic, to } => {
             let brokers = Brokers::of(to, &asked.broker)?;
             let balance = drill::drill(&brokers, topic, Duration::from_secs(*seconds))?;
-            print!("{}", answer(asked, &balance.to_json(), |all| table(DRILL, &all["results"])));
-            return balance.judge();
+            let said = say(&answer(asked, &balance.to_json(), |all| table(DRILL, &all["results"])));
+            return balance.judge().and(said);
         }
         _ => {}
     }
-    let broker = &one_that_answers(AdminClient::all(&asked.broker)?)?;
+    ask_admin_api(asked, &one_that_answers(AdminClient::all(&asked.broker)?)?)
+}
+
+fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
     let get = |path: &str| broker.ask("GET", &format!("/api/v1/{path}"), &Value::Null);
     let list = |path: &str, query: &str, limit: &usize, columns: Columns| {
         let found = pages(broker, path, query, *limit)?;
         Ok::<_, anyhow::Error>(answer(asked, &found, |all| table(columns, &all[path])))
     };
     let text = match &asked.question {
-        Question::Status => answer(asked, &with_space(get("cluster")?, &get("nodes").unwrap_or_default()), status),
+        Question::Status => answer(asked, &with_space(get("cluster")?, &get("nodes").unwrap_or_default()), |cluster| {
+            let limits =
+                (cluster["by_majority"] == true).then(|| queue_limits::describe(broker, &cluster["cluster_version"]));
+            status(cluster, &limits.unwrap_or_default())
+        }),
+        Question::Queue(question) => queue::ask(asked, broker, question)?,
         Question::Clients { search, limit } => {
             list("clients", &format!("search={}", encoded(search.as_deref().unwrap_or_default())), limit, CLIENT)?
         }
@@ -106,7 +145,7 @@ pub fn ctl(asked: &CtlArguments) -> Result<()> {
             write_bundle(broker, file)?;
             format!("{} is written; it has names and addresses of clients\n", file.display())
         }
-        // Answered above.
+        // Answered by `run`.
         Question::Pub { .. } | Question::Sub { .. } | Question::Drill { .. } => String::new(),
         Question::Disconnect { client_id } => {
             broker.ask("DELETE", &format!("/api/v1/clients/{}", encoded(client_id)), &Value::Null)?;
@@ -114,15 +153,17 @@ pub fn ctl(asked: &CtlArguments) -> Result<()> {
         }
         Question::Finalize => {
             let raised = broker.ask("POST", "/api/v1/cluster/finalize", &Value::Null)?;
-            answer(asked, &raised, |raised| format!("the cluster version is {}\n", raised["cluster_version"]))
+            answer(asked, &raised, |raised| {
+                let version = &raised["cluster_version"];
+                format!("the cluster version is {version}\n{}", queue_limits::describe(broker, version))
+            })
         }
         Question::Drain => {
             broker.ask("POST", "/api/v1/drain", &Value::Null)?;
             format!("the broker at {} hands over its shards and asks its clients to go\n", broker.address)
         }
     };
-    print!("{text}");
-    Ok(())
+    say(&text)
 }
 
 fn answer(asked: &CtlArguments, value: &Value, show: impl Fn(&Value) -> String) -> String {
@@ -191,22 +232,31 @@ fn subscribe(
         let Some(message) = client.next(&mut BTreeSet::new())? else { continue };
         arrived += 1;
         let (topic, payload) = (&message.topic, String::from_utf8_lossy(&message.payload));
-        match asked.output {
+        let line = match asked.output {
             Output::Json => {
-                println!(
-                    "{}",
-                    json!({ "topic": topic, "payload": payload, "qos": message.qos, "retain": message.retain })
-                );
+                json!({ "topic": topic, "payload": payload, "qos": message.qos, "retain": message.retain }).to_string()
             }
-            Output::Table => println!("{} {}", printable(topic), printable(&payload)),
-        }
+            Output::Table => format!("{} {}", printable(topic), printable(&payload)),
+        };
+        say(&format!("{line}\n"))?;
     }
     Ok(())
 }
 
 /// What is in a support bundle, by its path below `/api/v1`.
-const BUNDLE: [&str; 10] =
-    ["cluster", "nodes", "shards", "node", "limits", "queues", "reload", "recovery", "groups", "refusals?limit=1000"];
+const BUNDLE: [&str; 11] = [
+    "cluster",
+    "nodes",
+    "shards",
+    "node",
+    "limits",
+    "queues",
+    "message-queues",
+    "reload",
+    "recovery",
+    "groups",
+    "refusals?limit=1000",
+];
 
 fn write_bundle(broker: &AdminClient, file: &Path) -> Result<()> {
     let mut bundle = serde_json::Map::new();
@@ -241,8 +291,8 @@ fn trace(asked: &CtlArguments, broker: &AdminClient, wanted: &str, lasts: Durati
         }
         for event in page["events"].as_array().into_iter().flatten() {
             match asked.output {
-                Output::Json => println!("{event}"),
-                Output::Table => println!("{}", traced(event)),
+                Output::Json => say(&format!("{event}\n"))?,
+                Output::Table => say(&format!("{}\n", traced(event)))?,
             }
         }
         page["next"].as_str().unwrap_or("{}").clone_into(&mut after);
@@ -339,7 +389,7 @@ fn cluster_version(cluster: &Value) -> String {
     }
 }
 
-fn status(cluster: &Value) -> String {
+fn status(cluster: &Value, queue_limits: &str) -> String {
     let ready = match cluster["failover_reason"].as_str().unwrap_or_default() {
         "" => "a node may fail: yes".to_owned(),
         why => format!("a node may fail: no ({why})"),
@@ -361,7 +411,7 @@ fn status(cluster: &Value) -> String {
         .map(|(name, words)| format!("{name} {words}\n"))
         .collect();
     format!(
-        "connections {}, sessions {}, shards {} ({} without a leader, {} with too few replicas)\n{ready}\n{}{catching_up}\n{}{}",
+        "connections {}, sessions {}, shards {} ({} without a leader, {} with too few replicas)\n{ready}\n{}{queue_limits}{catching_up}\n{}{}",
         cluster["connections"],
         cluster["sessions"],
         shards["total"],
@@ -446,7 +496,7 @@ mod tests {
     #[test]
     fn a_node_without_a_majority_calls_no_member_active() {
         let members = json!([{"name": "mqtt-2", "state": "active", "shards_led": 8}]);
-        let said = |by_majority: bool| status(&json!({"by_majority": by_majority, "members": members}));
+        let said = |by_majority: bool| status(&json!({"by_majority": by_majority, "members": members}), "");
         assert!(said(true).contains("active") && said(true).contains('8'), "{}", said(true));
         let cut_off = said(false);
         assert!(cut_off.contains("unknown") && cut_off.contains("mqtt-2"), "{cut_off}");

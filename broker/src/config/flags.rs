@@ -1,8 +1,12 @@
 //! The flags and subcommands of the command line, as they were typed.
 
+mod queue;
+
 use std::path::PathBuf;
 
 use clap::{Args, FromArgMatches as _, Parser, Subcommand};
+
+pub use self::queue::{DeclarationFlags, DeclareArguments, QueueQuestion, Replay};
 
 /// A replicated MQTT 3.1.1 and 5.0 broker.
 ///
@@ -251,8 +255,11 @@ pub enum Question {
     /// Subscribe, and print what arrives
     Sub {
         /// Topic filters
-        #[arg(required = true)]
+        #[arg(required_unless_present = "queue")]
         filters: Vec<String>,
+        /// Or a message queue.
+        #[command(flatten)]
+        replay: Replay,
         /// End after so many messages
         #[arg(long, value_name = "N")]
         count: Option<usize>,
@@ -291,6 +298,9 @@ pub enum Question {
     Drain,
     /// End an upgrade: raise the cluster version, after which the older release cannot run in this cluster
     Finalize,
+    /// Declare, show and change message queues
+    #[command(subcommand)]
+    Queue(QueueQuestion),
 }
 
 /// How to connect as an MQTT client.

@@ -16,14 +16,14 @@ const EXPANDED_BYTES_MAX: u64 = 2 * CONFIG_BYTES_MAX;
 
 /// A limit that a text exceeds.
 #[derive(Debug)]
-pub(super) struct Excess {
+pub(crate) struct Excess {
     pub line: Option<usize>,
     /// The limit and the remedy.
     pub what: String,
 }
 
 /// Checks a text.
-pub(super) fn check(text: &str) -> Result<(), Excess> {
+pub(crate) fn check(text: &str) -> Result<(), Excess> {
     let of_whole = |what| Err(Excess { line: None, what });
     if text.len() as u64 > CONFIG_BYTES_MAX {
         return of_whole(format!("has {} bytes, more than the limit of {CONFIG_BYTES_MAX}; shorten it", text.len()));

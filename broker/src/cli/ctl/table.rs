@@ -14,6 +14,9 @@ pub(super) fn table(columns: Columns, items: &Value) -> String {
         Value::String(text) if text.is_empty() => "-".to_owned(),
         Value::String(text) => printable(text),
         Value::Number(at_ms) if key.ends_with("at_ms") => ago(at_ms.as_u64().unwrap_or_default()),
+        Value::Number(seconds) if matches!(key, "oldest_age_seconds" | "seconds_until_full") => {
+            duration(seconds.as_u64().unwrap_or_default())
+        }
         other => other.to_string(),
     };
     let heads = columns.iter().map(|(head, _)| (*head).to_owned()).collect();
@@ -42,10 +45,15 @@ pub(super) fn printable(text: &str) -> String {
 #[expect(clippy::disallowed_methods, reason = "the time is only shown")]
 pub(super) fn ago(at_ms: u64) -> String {
     let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
-    match now_ms.saturating_sub(at_ms) / 1000 {
-        seconds @ 0..120 => format!("{seconds} s"),
-        seconds @ 120..7200 => format!("{} min", seconds / 60),
-        seconds => format!("{} h", seconds / 3600),
+    duration(now_ms.saturating_sub(at_ms) / 1000)
+}
+
+/// So many seconds, roughly.
+pub(super) fn duration(seconds: u64) -> String {
+    match seconds {
+        0..120 => format!("{seconds} s"),
+        120..7200 => format!("{} min", seconds / 60),
+        _ => format!("{} h", seconds / 3600),
     }
 }
 
