@@ -14,6 +14,7 @@ use super::Shared;
 const PAGE: (&str, &str) = ("text/html; charset=utf-8", include_str!("console/index.html"));
 const STYLE: (&str, &str) = ("text/css; charset=utf-8", include_str!("console/console.css"));
 const SCRIPT: (&str, &str) = ("text/javascript; charset=utf-8", include_str!("console/console.js"));
+const MESSAGE_QUEUES: (&str, &str) = ("text/javascript; charset=utf-8", include_str!("console/message_queues.js"));
 const MQTT: (&str, &str) = ("text/javascript; charset=utf-8", include_str!("console/mqtt.js"));
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
@@ -22,6 +23,7 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
         .route("/", file(PAGE))
         .route("/console.css", file(STYLE))
         .route("/console.js", file(SCRIPT))
+        .route("/message_queues.js", file(MESSAGE_QUEUES))
         .route("/mqtt.js", file(MQTT))
 }
 

@@ -1,5 +1,6 @@
 // The console: every page asks the admin API and shows the answer. All text from clients becomes text nodes, never markup.
 
+import { messageQueues, sessionLimits } from "./message_queues.js";
 import { Client } from "./mqtt.js";
 
 const INTERVAL = 2_000;
@@ -240,11 +241,20 @@ function copies(cluster, { shards }) {
     h("div", { className: "legend" }, legend.map(([kind, words]) => h("span", {}, h("i", { className: kind }), words))));
 }
 
+/** What pages in other modules are made of. */
+const parts = { h, show, card, table, sure, openDetails, ask, run, preview, number, size, ago };
+
+/** The limits of session queues in words, if the cluster can have long ones and answers. */
+async function limitsOfSessions(cluster) {
+  const policy = cluster.cluster_version >= 4 && cluster.by_majority && await ask("queues").catch(() => null);
+  return policy ? sessionLimits(parts, policy) : {};
+}
+
 const pages = {
   overview: {
     build(place) {
       return async ({ cluster, nodes, sum }) => {
-        const [shards, refusals] = await Promise.all([ask("shards"), ask("refusals?limit=8")]);
+        const [shards, refusals, { advice }] = await Promise.all([ask("shards"), ask("refusals?limit=8"), limitsOfSessions(cluster)]);
         const total = (name) => nodes.nodes.reduce((all, node) => all + node[name], 0);
         const counted = new Map(nodes.nodes.map((node) => [node.node, node]));
         const rate = (member, name) => perSecond(figures.rates.get(member.name)?.[name] ?? 0);
@@ -260,7 +270,7 @@ const pages = {
           ...(cluster.members.some((member) => member.catching_up) ? [["Catching up", (member) => member.catching_up]] : []),
           ["May stop", (member) => (member.may_stop ? h("span", { className: "good" }, "yes") : h("span", { className: "quiet" }, `no: ${member.why_not_stop}`))],
         ];
-        show(place,
+        show(place, advice,
           h("div", { className: "tiles" },
             tile("Messages in", `${perSecond(sum.messages_received)} / s`, "from clients", line(figures.received)),
             tile("Messages out", `${perSecond(sum.messages_sent)} / s`, "to clients", line(figures.sent)),
@@ -306,12 +316,12 @@ const pages = {
 
   queues: {
     build(place) {
-      return async () => {
-        const found = await ask("sessions");
+      return async ({ cluster }) => {
+        const [found, { limits, advice }] = await Promise.all([ask("sessions"), limitsOfSessions(cluster)]);
         const waits = { client: "its client, which is away", acknowledgements: "acknowledgements of its client", delivery: "nothing: they are on their way" };
         const sessions = found.sessions.sort((one, other) => other.queued_messages - one.queued_messages);
-        show(place, missing(found),
-          card("Persistent sessions, the fullest queues first", table([
+        show(place, missing(found), advice,
+          card("Persistent sessions, the fullest queues first", limits, table([
             ["Client", (session) => client(session.client_id)],
             ["Waiting", (session) => number(session.queued_messages), "number"],
             ["Size", (session) => size(session.queued_bytes), "number"],
@@ -323,6 +333,8 @@ const pages = {
       };
     },
   },
+
+  "message-queues": { build: (place) => messageQueues(parts, place) },
 
   retained: {
     build(place) {
@@ -464,7 +476,10 @@ function sure(name, question, act) {
     if (button.textContent === name) {
       button.textContent = `${question}? Click again`;
       setTimeout(() => { button.textContent = name; }, 5_000);
-    } else run(act, button.parentElement);
+    } else {
+      button.textContent = name;
+      run(act, button.parentElement);
+    }
   };
   return button;
 }
