@@ -1,10 +1,12 @@
 //! The application of log entries: each command is checked against the stream of its origin, dispatched, and answered.
 
 use std::io;
+use std::rc::Rc;
 
 use bytes::Bytes;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, Incarnation, NodeIncarnation};
+use mqtt_model::queue_segment::{Segment, SegmentRead};
 use mqtt_model::state_machine::{Image, StateMachine};
 
 use crate::command::*;
@@ -31,7 +33,27 @@ impl StateMachine for Shard {
     }
 
     fn payload_bytes(&self) -> u64 {
-        (self.stored_bytes() + self.retained.bytes() + self.traffic.bytes()) as u64
+        (self.stored_bytes() - self.sealed_bytes() + self.retained.bytes() + self.traffic.bytes()) as u64
+    }
+
+    fn segments(&self) -> Vec<Rc<Segment>> {
+        self.queued.segments().all().chain(self.message_queues.totals.segments().all()).cloned().collect()
+    }
+
+    fn segment_bytes(&self) -> u64 {
+        self.sealed_bytes() as u64
+    }
+
+    fn take_sealed(&mut self) -> Vec<Rc<Segment>> {
+        self.segment_io.take_sealed()
+    }
+
+    fn awaited_read(&self) -> Option<SegmentRead> {
+        self.segment_io.awaited().cloned()
+    }
+
+    fn supply(&mut self, parts: Vec<Bytes>) -> io::Result<()> {
+        self.segment_io.supply(&parts)
     }
 
     fn is_applying(&self) -> bool {
@@ -65,10 +87,11 @@ impl StateMachine for Shard {
 }
 
 impl Shard {
-    /// Applies a batch, in order. Never fails: a command that cannot be carried out gets an answer that says so.
+    /// Applies a batch, in order. Never fails: a command that cannot be carried out gets an answer that says so. Returns early if the
+    /// shard [awaits a read](StateMachine::awaited_read).
     pub fn apply_entry(&mut self, entry: Entry, effects: &mut Vec<Effect>) {
         self.begin_entry(entry);
-        while self.applying {
+        while self.applying && self.segment_io.awaited().is_none() {
             self.apply_some(effects);
         }
     }
@@ -108,7 +131,7 @@ impl Shard {
                 self.resume_deferred(rest, effects);
             } else if let Some(numbered) = self.unapplied.next() {
                 self.numbered(numbered, effects);
-            } else {
+            } else if !self.tend_message_queues(effects) && !self.tend_backlogs(effects) {
                 self.applying = false;
                 return;
             }
@@ -140,7 +163,7 @@ impl Shard {
     /// Applies the next command of a stream, after making room for its message.
     pub(crate) fn next_command(&mut self, numbered: Numbered, effects: &mut Vec<Effect>) {
         if bytes_to_store(&numbered.command).is_some_and(|bytes| self.needs_relief(bytes)) {
-            return self.begin_relief(Rest::Command(numbered));
+            return self.begin_relief(Some(Rest::Command(numbered)));
         }
         let Numbered { origin, seq, command } = numbered;
         if let (1, Some(before)) = (seq, origin.incarnation.0.checked_sub(1)) {
@@ -195,6 +218,7 @@ impl Shard {
                         self.queued.subtract(session.account(), &queued);
                     }
                 }
+                self.backlogs.check(session);
                 // More messages may be sent now.
                 if session.durable.queue.has_items() {
                     effects.push(Effect::Deliverable(client_id));
@@ -212,6 +236,7 @@ impl Shard {
             }
             Command::FireWill { client_id, epoch, fanout } => self.fire_will(&client_id, epoch, fanout, effects),
             Command::Tick => {
+                self.message_queues.trim_histories(self.now_ms, &mut self.work);
                 self.begin_sweep();
                 self.defer(Rest::PassTime(limits::TICK_DUE_MAX));
                 Outcome::Done
@@ -230,7 +255,8 @@ impl Shard {
                 self.end_exchange(&client_id, epoch, packet_id, effects)
             }
             Command::Relay { from, number, message } => {
-                let answer = self.out_of_order((from, false), number);
+                let early = || self.message_queues.is_early(&message).then_some(Outcome::Refused(Refusal::Unavailable));
+                let answer = self.out_of_order((from, false), number).or_else(early);
                 if answer.is_none() {
                     self.publish(message.into(), Publisher::Relay((origin, seq), (from, false), number), effects);
                 }
@@ -277,8 +303,14 @@ impl Shard {
                 for relayed in relayed {
                     self.relayed(relayed, effects);
                 }
+                self.message_queues.resume_blocked();
                 Outcome::Done
             }
+            Command::SetQueueBudget(bytes) => {
+                self.set_queue_budget(bytes);
+                Outcome::Done
+            }
+            Command::MessageQueues(command) => return self.queue_command((origin, seq), command, effects),
         })
     }
 

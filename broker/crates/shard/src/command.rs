@@ -11,6 +11,7 @@ use mqtt_model::identity::{ClientId, ConnectionId, NodeIncarnation, Principal, S
 use mqtt_model::message::{EncodedMessage, Message, QoS, Subscription};
 use serde::{Deserialize, Serialize};
 
+use crate::message_queue::QueueCommand;
 use crate::policy_record;
 use crate::queue_policy::QueuePolicy;
 
@@ -199,6 +200,10 @@ pub enum Command {
         /// The owner from [`Outcome::OwnedBy`].
         owner: Owner,
     },
+    /// Sets the bytes that the disks of the replicas have for the shard's queues. Queues that may drop shrink to that. From version 4 on.
+    SetQueueBudget(u64),
+    /// A command for the shard's message queues. From version 4 on.
+    MessageQueues(QueueCommand),
 }
 
 /// The connection that published a message from an outbox.

@@ -58,7 +58,7 @@ impl StoredSession {
             subscriptions: session.durable.subscriptions.len(),
             queued_messages: session.durable.queue.len(),
             queued_bytes: session.durable.queue.bytes(),
-            oldest_message_at_ms: session.durable.queue.oldest().map(|queued| queued.message.stored_at_ms()),
+            oldest_message_at_ms: session.durable.queue.oldest_at_ms(),
             dropped_messages: session.durable.dropped,
             waits_for: WaitsFor::of(session),
             queue_class: policy.class(session.class).map(|class| class.name.clone()),

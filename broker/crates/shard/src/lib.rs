@@ -5,6 +5,7 @@
 //! time, set by the shard's leader.
 
 mod apply;
+mod backlog;
 pub mod bus;
 mod command;
 mod inspection;
@@ -38,6 +39,7 @@ pub use command::{
 pub use inspection::{
     SessionList, SharedGroup, SharedGroups, StoredSession, Subscribed, Subscribers, Subscriptions, SubscriptionsOf,
 };
+pub use queue::budget::QueueUsage;
 pub use queue::long_queues::LongQueue;
 pub use queue_policy::{Overflow, PolicyError, QueueClass, QueueLimits, QueuePolicy, ShardLimits};
 pub use retained::Page;

@@ -156,6 +156,36 @@ pub const RETAINED_SEEN_MAX: usize = 10_000;
 /// greatest value from cluster version 4 on.
 pub const UNLIMITED: u64 = 1_000_000_000_000_000;
 
+// The next constants decide which bytes are sealed and when, so they change only with the cluster version.
+
+/// The tails of a shard's backlogs are sealed in a queue segment when they have so many bytes together.
+pub const SEGMENT_BYTES: usize = 2 << 20;
+
+/// Messages in the runs of one segment; a message counts once for each backlog.
+pub const SEGMENT_ITEMS_MAX: usize = 32_768;
+
+/// A smaller tail stays in memory. The head of an absent client's queue has about as much.
+pub const RUN_BYTES_MIN: usize = 16 << 10;
+
+/// A run ends with the message that makes it so large.
+pub const RUN_BYTES_MAX: usize = 256 << 10;
+
+/// Bytes in the head of a connected client's queue, and so in flight to it, not counting the last run.
+pub const HEAD_BYTES_MAX: usize = 32 << 20;
+
+/// While the session queues of a shard have more than this outside of segments, a head gets only [`RUN_BYTES_MAX`]. While its message
+/// queues have, a group reads further only when it has finished all that it has.
+pub const HEADS_BYTES_PLENTY: usize = 64 << 20;
+
+/// Bytes of a shard's queues outside of segments, and so in its snapshots. At the limit the shard is full.
+pub const SHARD_RESIDENT_BYTES_MAX: usize = 2 << 30;
+
+/// Messages of a partition that a group has read and that no member has, not counting the last run. Later ones wait behind them.
+pub const GROUP_WAITING_MAX: usize = 1024;
+
+/// Bytes of these and of those in flight; same policy.
+pub const GROUP_WINDOW_BYTES_MAX: usize = 16 << 20;
+
 /// Message queues of a cluster. Further declarations are refused.
 pub const MESSAGE_QUEUES_MAX: usize = 128;
 

@@ -5,12 +5,164 @@
 
 mod address;
 mod catalog;
+mod changes;
 mod command;
 mod declaration;
+mod dispatch;
+mod group;
+mod members;
+mod partition;
+mod queries;
+mod record;
 mod status;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::identity::ShardId;
+use mqtt_model::message::{EncodedMessage, Message, QoS};
+
+use self::members::{Lease, LeaseKey, Member, MemberKey};
+use self::partition::{Admission, Partition};
+pub(crate) use self::record::{PartitionRecord, QueuesRecord};
+use crate::backlog::sealing::Candidates;
+use crate::command::{Effect, Outcome, Refusal};
+use crate::outbox::Requester;
+use crate::queue::stored::{Outline, Stored};
+use crate::queue::{QueueTotals, Queued};
+use crate::state_machine::Shard;
 
 pub use address::{LeaseAddress, MessageId, PartitionAddress, PartitionId, QueueId, QueueRoute};
 pub use catalog::{Catalog, CatalogError, DeclaredQueue};
 pub use command::{Change, MemberCommand, Membership, QueueCommand, Start, Verdict};
 pub use declaration::{Declaration, GroupDeclaration, Order};
+pub use queries::PageRead;
 pub use status::{GroupStatus, MessagePage, PartitionStatus, Query, QueryAnswer, QueuedMessage};
+
+/// The partitions of a shard, and the members of their groups.
+#[derive(Default)]
+pub(crate) struct MessageQueues {
+    catalog: Catalog,
+    /// Number of the cluster's shards.
+    shards: u16,
+    partitions: BTreeMap<PartitionId, Partition>,
+    members: BTreeMap<MemberKey, Member>,
+    leases: BTreeMap<LeaseKey, Lease>,
+    /// The messages of all partitions and windows.
+    pub totals: QueueTotals,
+    candidates: Candidates<PartitionId>,
+    /// Partitions with a group that may have something to do. Empty between two entries.
+    changed: BTreeSet<PartitionId>,
+    /// Partitions with messages that wait for room in the outboxes.
+    blocked: BTreeSet<PartitionId>,
+}
+
+impl MessageQueues {
+    /// The routes of all partitions.
+    pub(crate) fn routes(&self) -> BTreeSet<Arc<str>> {
+        self.partitions.values().flat_map(Partition::routes).collect()
+    }
+
+    /// Whether a message from another shard is for a queue of which this one has not heard yet.
+    pub(crate) fn is_early(&self, message: &Message) -> bool {
+        let address = message.recipient.as_deref().and_then(PartitionAddress::parse);
+        address.is_some_and(|address| address.partition.queue.0 > self.catalog.revision)
+    }
+
+    /// When a partition has next to trim its history.
+    pub(crate) fn next_due_ms(&self) -> Option<u64> {
+        self.partitions.values().filter_map(Partition::history_due_ms).min()
+    }
+
+    /// Removes the acknowledged messages that were kept for long enough.
+    pub(crate) fn trim_histories(&mut self, now_ms: u64, work: &mut usize) {
+        let is_due = |partition: &&mut Partition| partition.history_due_ms().is_some_and(|at_ms| at_ms <= now_ms);
+        for partition in self.partitions.values_mut().filter(is_due) {
+            *work += partition.log.work();
+            partition.trim_history(now_ms, &mut self.totals);
+        }
+    }
+
+    /// The outboxes have more room.
+    pub(crate) fn resume_blocked(&mut self) {
+        while let Some(id) = self.blocked.pop_first() {
+            self.wake(id);
+        }
+    }
+
+    /// Has all groups of a partition look for work at the end of the entry.
+    fn wake(&mut self, id: PartitionId) {
+        if let Some(partition) = self.partitions.get_mut(&id) {
+            partition.groups.values_mut().for_each(|group| group.wake());
+            self.changed.insert(id);
+        }
+    }
+
+    fn declare(&mut self, catalog: Catalog, shard: ShardId, shards: u16, effects: &mut Vec<Effect>) {
+        let (old_routes, mut old) = (self.routes(), std::mem::take(&mut self.partitions));
+        for queue in catalog.queues.values() {
+            for (id, _) in queue.partitions(shards).filter(|(_, of)| *of == shard) {
+                let mut partition = old.remove(&id).unwrap_or_else(|| Partition::new(id, queue.clone()));
+                partition.declare(queue.clone(), &mut self.totals);
+                self.partitions.insert(id, partition);
+            }
+        }
+        old.into_values().for_each(|partition| partition.delete(&mut self.totals));
+        (self.catalog, self.shards) = (catalog, shards);
+        self.seat_members();
+        self.partitions.keys().copied().collect::<Vec<_>>().into_iter().for_each(|id| self.wake(id));
+        // In this order, so that a filter that stays has a route all the time.
+        let routes = self.routes();
+        effects.extend(routes.difference(&old_routes).cloned().map(Effect::RouteAdded));
+        effects.extend(old_routes.difference(&routes).cloned().map(Effect::RouteRemoved));
+    }
+}
+
+impl Shard {
+    /// Applies a command. `None`: it is answered later.
+    pub(crate) fn queue_command(
+        &mut self,
+        requester: Requester,
+        command: QueueCommand,
+        effects: &mut Vec<Effect>,
+    ) -> Option<Outcome> {
+        match command {
+            _ if self.version < ClusterVersion::V4 => return Some(Outcome::Refused(Refusal::Unavailable)),
+            QueueCommand::Declare { catalog, shard, shards }
+                if catalog.revision > self.message_queues.catalog.revision =>
+            {
+                self.work += catalog.queues.len() + self.message_queues.members.len();
+                self.message_queues.declare(catalog, shard, shards, effects);
+            }
+            QueueCommand::Declare { .. } => {}
+            QueueCommand::Member(membership, command) => {
+                self.member_command((requester.0, membership), command, effects)
+            }
+            QueueCommand::Change(partition, change) => {
+                return self.change_partition(requester, partition, change, effects);
+            }
+        }
+        Some(Outcome::Done)
+    }
+
+    /// Stores a message in a partition. One that `is_moved` from another queue has no publisher that could be refused, and takes no more
+    /// room than before.
+    pub(crate) fn append(&mut self, id: PartitionId, message: EncodedMessage, is_moved: bool) -> Outcome {
+        let (free, recoveries, outline) = (self.unprotected_bytes(), self.recoveries(), Outline::of(&message.view()));
+        let MessageQueues { partitions, totals, candidates, .. } = &mut self.message_queues;
+        let Some(partition) = partitions.get_mut(&id) else { return Outcome::Stored(0) };
+        let message = Stored::of_encoded(&self.spill_buffer, message, outline, self.now_ms);
+        let queued =
+            Queued { message, qos: QoS::AtLeastOnce, retain: false, received: false, identifiers: Default::default() };
+        let bytes = queued.size();
+        match if is_moved { Admission::Store } else { partition.make_room(bytes, free, totals) } {
+            Admission::Store => partition.push(queued, self.now_ms, recoveries, totals),
+            Admission::Drop => return Outcome::Stored(0),
+            Admission::Refuse => return Outcome::Refused(Refusal::Quota),
+        }
+        candidates.grown(&id, &partition.log, bytes);
+        self.message_queues.wake(id);
+        Outcome::Stored(1)
+    }
+}

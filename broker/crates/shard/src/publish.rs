@@ -5,6 +5,7 @@ use std::sync::Arc;
 use mqtt_model::message::EncodedMessage;
 
 use crate::command::{Effect, Outcome, Refusal};
+use crate::message_queue::PartitionAddress;
 use crate::outbox::{OnBehalfOf, Requester, Source};
 use crate::queue::Queued;
 use crate::queue::stored::{Outline, Stored};
@@ -43,6 +44,11 @@ impl Shard {
     /// sessions, most get it in the next steps, before the next command; the entry is committed, so no failure can prevent that.
     pub(crate) fn publish(&mut self, encoded: EncodedMessage, publisher: Publisher, effects: &mut Vec<Effect>) {
         let message = encoded.view();
+        if let Some(address) = message.recipient.and_then(PartitionAddress::parse) {
+            let (partition, is_moved) = (address.partition, address.group.is_some());
+            let outcome = self.append(partition, encoded, is_moved);
+            return self.published(publisher, outcome, effects);
+        }
         if message.recipient.is_some() {
             let outcome = match self.has_room_for(message.size()) {
                 true => self.dispatch(encoded.decode(), effects),

@@ -1,24 +1,29 @@
-//! The queue of a persistent session: numbered from 1 without gaps, acknowledged in any order.
+//! The queue of a persistent session: numbered from 1 without gaps, acknowledged in any order. These are its *head*; later
+//! messages wait in its backlog, without numbers.
 
 pub(crate) mod block_deque;
+pub(crate) mod budget;
 pub(crate) mod long_queues;
 pub(crate) mod overflow;
+pub(crate) mod refill;
 pub(crate) mod relief;
 pub(crate) mod stored;
 pub(crate) mod sweep;
+mod totals;
 
 use bytes::Bytes;
 use mqtt_model::flow::Amount;
 use mqtt_model::message::{Message, QoS};
-use mqtt_model::sparse::EmptyValue;
+use mqtt_model::sparse::{EmptyValue, Sparse};
+use serde::{Deserialize, Serialize};
 
-use crate::command::{Ack, Delivery, Owner};
+pub(crate) use self::totals::{Account, QueueTotals};
+use crate::backlog::Backlog;
+use crate::command::{Ack, Delivery};
 use crate::limits;
 use crate::queue::block_deque::BlockDeque;
 use crate::queue::overflow::may_drop;
 use crate::queue::stored::Stored;
-use crate::queue_policy::{ClassNumber, ClassSet};
-use crate::shares::Shares;
 
 /// The most deliveries for which room is allocated in advance.
 const DELIVERIES_EXPECTED: usize = 64;
@@ -34,6 +39,16 @@ pub(crate) struct Queued {
     /// PUBREC has arrived.
     pub received: bool,
     pub identifiers: Identifiers,
+}
+
+/// A queued message in a snapshot; `message` is an index into the snapshot's messages.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct QueuedRecord {
+    message: usize,
+    qos: QoS,
+    retain: bool,
+    received: bool,
+    identifiers: Vec<u32>,
 }
 
 /// Subscription identifiers. Most messages have none, which then take no memory.
@@ -64,105 +79,25 @@ impl Queued {
         self.message.size() + self.entry_size()
     }
 
-    fn amount(&self) -> Amount {
+    pub(crate) fn amount(&self) -> Amount {
         Amount::item(self.size())
+    }
+
+    /// The message for a snapshot; `place` returns the index of its content.
+    pub(crate) fn record(&self, place: &mut impl FnMut(&Stored) -> usize) -> QueuedRecord {
+        let Queued { qos, retain, received, .. } = *self;
+        QueuedRecord { message: place(&self.message), qos, retain, received, identifiers: self.identifiers.to_vec() }
+    }
+
+    /// Restores a message from a snapshot; `None` if its content is missing.
+    pub(crate) fn restored(record: QueuedRecord, messages: &[Stored]) -> Option<Queued> {
+        let QueuedRecord { message, qos, retain, received, identifiers } = record;
+        Some(Queued { message: messages.get(message)?.clone(), qos, retain, received, identifiers: identifiers.into() })
     }
 
     /// The part of that size which no other queue shares.
     fn entry_size(&self) -> usize {
         limits::QUEUE_ENTRY_BYTES + self.identifiers.bytes()
-    }
-}
-
-/// The totals of all queues of a shard.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct QueueTotals {
-    pub items: usize,
-    pub bytes: usize,
-    /// With each message counted once, however many queues it stands in.
-    pub distinct_bytes: usize,
-    /// The classes whose queues never drop a stored message to make room.
-    protected_classes: ClassSet,
-    /// The content of those queues; a message counts once for each queue.
-    protected: Amount,
-    /// The same for each user with a name.
-    shares: Shares,
-}
-
-/// The user and the class for which a queue counts.
-#[derive(Clone, Copy)]
-pub(crate) struct Account<'s> {
-    pub owner: Option<&'s Owner>,
-    pub class: ClassNumber,
-}
-
-impl QueueTotals {
-    /// Sets the protected classes. Every queue must be counted again by [`QueueTotals::add_protected`].
-    pub(crate) fn reset_protected(&mut self, classes: ClassSet) {
-        self.protected_classes = classes;
-        self.protected = Amount::default();
-        self.shares = Shares::default();
-    }
-
-    /// Whether any queue that is not protected has a message.
-    pub(crate) fn has_droppable(&self) -> bool {
-        self.items > self.protected.items
-    }
-
-    /// At least so many of `distinct_bytes` are in no protected queue.
-    pub(crate) fn droppable_bytes(&self) -> usize {
-        self.distinct_bytes.saturating_sub(self.protected.bytes + self.protected.items * limits::QUEUE_ENTRY_BYTES)
-    }
-
-    /// Whether a user's queues may have so many bytes more while so many are free in the shard: as in [`Shares`], but only for
-    /// protected queues, and a message that several of them have counts for each.
-    pub(crate) fn admits(&self, account: Account<'_>, bytes: usize, free: usize, shard_max: usize) -> bool {
-        if free > shard_max / 2 || !self.protected_classes.contains(account.class) {
-            return true;
-        }
-        account.owner.and_then(Owner::user).is_none_or(|user| self.shares.of(Some(user)).bytes + bytes <= free)
-    }
-
-    /// Counts messages of a queue, if it is protected.
-    pub(crate) fn add_protected(&mut self, account: Account<'_>, amount: Amount) {
-        if self.protected_classes.contains(account.class) {
-            self.protected += amount;
-            if let Some(user) = account.owner.and_then(Owner::user) {
-                self.shares.add(Some(user), amount);
-            }
-        }
-    }
-
-    /// Counts them no longer.
-    pub(crate) fn subtract_protected(&mut self, account: Account<'_>, amount: Amount) {
-        if self.protected_classes.contains(account.class) {
-            self.protected -= amount;
-            if let Some(user) = account.owner.and_then(Owner::user) {
-                self.shares.subtract(Some(user), amount);
-            }
-        }
-    }
-
-    /// A message has come into a queue.
-    pub(crate) fn add(&mut self, account: Account<'_>, queued: &Queued) {
-        self.add_protected(account, queued.amount());
-        self.items += 1;
-        self.bytes += queued.size();
-        self.distinct_bytes += queued.entry_size();
-        if queued.message.kept().enter_queue() {
-            self.distinct_bytes += queued.message.size() + limits::QUEUE_ENTRY_BYTES;
-        }
-    }
-
-    /// A message has left a queue.
-    pub(crate) fn subtract(&mut self, account: Account<'_>, queued: &Queued) {
-        self.subtract_protected(account, queued.amount());
-        self.items -= 1;
-        self.bytes -= queued.size();
-        self.distinct_bytes -= queued.entry_size();
-        if queued.message.kept().leave_queue() {
-            self.distinct_bytes -= queued.message.size() + limits::QUEUE_ENTRY_BYTES;
-        }
     }
 }
 
@@ -172,7 +107,7 @@ pub(crate) struct Queue {
     first: u64,
     /// `None` for a message that was acknowledged before an earlier one.
     items: BlockDeque<Option<Queued>>,
-    /// Number of messages in the queue.
+    /// Number and size of the messages in `items`.
     count: usize,
     bytes: usize,
     /// The highest number that the client has acknowledged.
@@ -186,6 +121,8 @@ pub(crate) struct Queue {
     earliest_expiry_ms: Cached<u64>,
     /// Number of messages of shared subscriptions.
     shared: usize,
+    /// The messages after those in `items`; from cluster version 4 on.
+    pub backlog: Sparse<Backlog>,
 }
 
 /// The range of numbers that the last search for the oldest message has covered: nothing in it can be dropped.
@@ -228,6 +165,7 @@ impl Queue {
             searched: Cached(Searched { from: 0, to: 0 }),
             earliest_expiry_ms: Cached(u64::MAX),
             shared: 0,
+            backlog: Sparse::NONE,
         }
     }
 
@@ -261,9 +199,9 @@ impl Queue {
         items.filter(|(_, item)| item.is_none()).count() as u64
     }
 
-    /// Number of messages.
+    /// Number of messages, with those of the backlog.
     pub(crate) fn len(&self) -> usize {
-        self.count
+        self.amount().items
     }
 
     /// Whether any number is not acknowledged.
@@ -279,7 +217,7 @@ impl Queue {
         (number.min(self.next()).saturating_sub(self.first) - over) as usize
     }
 
-    /// Whether it has a message of a shared subscription.
+    /// Whether its head has a message of a shared subscription.
     pub(crate) fn has_shared(&self) -> bool {
         self.shared > 0
     }
@@ -298,9 +236,10 @@ impl Queue {
         &self.items
     }
 
-    /// The message that has been in the queue for longest.
-    pub(crate) fn oldest(&self) -> Option<&Queued> {
-        self.items.iter().flatten().next()
+    /// When the message that has been in the queue for longest was stored, or a little earlier.
+    pub(crate) fn oldest_at_ms(&self) -> Option<u64> {
+        let in_head = self.items.iter().flatten().next().map(|queued| queued.message.stored_at_ms());
+        in_head.or_else(|| self.backlog.stored_at_ms(self.backlog.first()))
     }
 
     /// The lowest number that is not acknowledged, or the next one.
@@ -314,10 +253,16 @@ impl Queue {
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        self.bytes
+        self.amount().bytes
     }
 
     pub(crate) fn amount(&self) -> Amount {
+        let backlog = self.backlog.amount();
+        Amount { items: self.count + backlog.items, bytes: self.bytes + backlog.bytes }
+    }
+
+    /// The messages that have numbers.
+    pub(crate) fn head(&self) -> Amount {
         Amount { items: self.count, bytes: self.bytes }
     }
 
@@ -327,7 +272,7 @@ impl Queue {
         Some((number, self.remove(number)?))
     }
 
-    /// Appends a message. The caller has checked that there is room.
+    /// Appends a message to the head. The caller has checked that there is room.
     pub(crate) fn push(&mut self, queued: Queued) {
         self.bytes += queued.size();
         self.count += 1;

@@ -123,11 +123,16 @@ pub struct QueueLimits {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ClassNumber(u8);
 
+impl ClassNumber {
+    /// No class has this number, so it is never protected.
+    pub(crate) const NOBODY: ClassNumber = ClassNumber(limits::QUEUE_CLASSES_MAX as u8 + 1);
+}
+
 /// A set of [`ClassNumber`]s.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ClassSet(u64);
 
-const _: () = assert!(limits::QUEUE_CLASSES_MAX < u64::BITS as usize);
+const _: () = assert!(limits::QUEUE_CLASSES_MAX + 1 < u64::BITS as usize);
 
 impl ClassSet {
     pub(crate) fn contains(self, class: ClassNumber) -> bool {

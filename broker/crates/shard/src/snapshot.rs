@@ -1,6 +1,8 @@
 //! Encodes and restores the state of a shard. Equal states have equal bytes on every replica. The state without the
 //! queued messages comes first; the messages follow one after the other and are not decoded.
 
+mod backlogs;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::sync::Arc;
@@ -10,18 +12,19 @@ use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::encoding::{Chunks, MapChunks};
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::ClientId;
-use mqtt_model::message::{Message, QoS, SubscriptionOptions};
+use mqtt_model::message::{Message, SubscriptionOptions};
 use mqtt_model::spill_buffer::{BlobIndex, SpillBuffer};
 use mqtt_model::state_machine::Image;
 use serde::{Deserialize, Serialize};
 
+use self::backlogs::{Backlogs, BacklogsDraft};
 use crate::command::{Destination, Holder, Owner, Will};
 use crate::limits;
 use crate::outbox::leases::{LeaseRecord, MessageLeases};
 use crate::outbox::{Digest, Exchange, OnBehalfOf, Outbox, OutboxEntry, Outboxes, Source};
 use crate::policy_record::{self, PolicyRecord};
 use crate::queue::stored::{Stored, StoredRecord};
-use crate::queue::{Queue, Queued};
+use crate::queue::{Queue, Queued, QueuedRecord};
 use crate::queue_policy::{ClassNumber, QueuePolicy};
 use crate::retained::Retained;
 use crate::retained::backlog::RetainedBacklog;
@@ -132,25 +135,18 @@ impl LeavingRecord {
     }
 }
 
-#[derive(Serialize, Deserialize)]
-struct QueuedRecord {
-    message: usize,
-    qos: QoS,
-    retain: bool,
-    received: bool,
-    identifiers: Vec<u32>,
-}
-
 impl Shard {
     /// The snapshot, in the order of [`State`].
     fn written(&self, draft: Draft) -> Image {
-        let Draft { sessions, mut messages, retained_messages, retained, wills, unassigned, digests, .. } = draft;
+        let Draft { sessions, mut messages, retained_messages, retained, wills, unassigned, digests, backlogs, .. } =
+            draft;
         let mut leaving = |leaving: &OutboxEntry| LeavingRecord::of(messages.place(&leaving.message), &leaving.behalf);
         let outboxes = self.traffic.outboxes.iter();
         let outboxes: Vec<(Destination, u64, Vec<LeavingRecord>)> = outboxes
             .map(|(to, outbox)| (*to, outbox.first, outbox.leaving.iter().map(&mut leaving).collect()))
             .collect();
         let leases = self.leases.records(|message| messages.place(message));
+        let backlogs = self.finish_backlogs(backlogs, &mut messages);
         let mut head = Chunks::default();
         head.push(&(
             format(self.version),
@@ -173,6 +169,9 @@ impl Shard {
         if self.version >= ClusterVersion::V3 {
             head.push(&digests);
         }
+        if self.version >= ClusterVersion::V4 {
+            head.extend(backlogs);
+        }
         Image { head: head.finish(), kept: messages.places.all }
     }
 
@@ -183,7 +182,11 @@ impl Shard {
         let digest = |(packet_id, exchange): (&u16, &Exchange)| Some((client_id.clone(), *packet_id, exchange.digest?));
         draft.digests.extend(session.durable.exchanges.iter().filter_map(digest));
         draft.queue = (items > 0).then_some((client_id, 0));
-        SESSION_WORK + session.durable.subscriptions.len() + draft.sessions.push(&(record(session), items)) / WORK_BYTES
+        let backlog = draft.backlogs.write_session(session, &mut draft.messages) / WORK_BYTES;
+        SESSION_WORK
+            + backlog
+            + session.durable.subscriptions.len()
+            + draft.sessions.push(&(record(session), items)) / WORK_BYTES
     }
 
     /// Writes some items of a queue from index `from` on, and returns the work.
@@ -195,7 +198,7 @@ impl Shard {
                 draft.queue = Some((client_id, index));
                 break;
             }
-            let record = item.as_ref().map(|item| queued_record(item, &mut draft.messages));
+            let record = item.as_ref().map(|item| item.record(&mut |message| draft.messages.place(message)));
             work += 1 + draft.sessions.push(&record) / WORK_BYTES;
         }
         work
@@ -232,6 +235,8 @@ impl Shard {
                 work += 1 + bytes / WORK_BYTES;
             } else if let Some(bytes) = self.unassigned.write_next(&mut draft.unassigned) {
                 work += 1 + bytes / WORK_BYTES;
+            } else if let Some(bytes) = self.write_partition(&mut draft.backlogs, &mut draft.messages) {
+                work += 1 + bytes / WORK_BYTES;
             } else {
                 match self.write_retained(draft) {
                     0 => return Some(self.written(std::mem::take(draft))),
@@ -255,6 +260,12 @@ impl Shard {
         let (digests, rest) = match version >= ClusterVersion::V3 {
             true => postcard::take_from_bytes::<Digests>(rest).map_err(unreadable)?,
             false => (Digests::new(), rest),
+        };
+        let (backlogs, rest) = match version >= ClusterVersion::V4 {
+            true => postcard::take_from_bytes::<Backlogs>(rest)
+                .map(|(found, rest)| (Some(found), rest))
+                .map_err(unreadable)?,
+            false => (None, rest),
         };
         let messages = stored(&self.spill_buffer, &state.messages, bytes.slice_ref(rest))
             .ok_or_else(|| invalid("it is longer or shorter than it says".into()))?;
@@ -296,6 +307,11 @@ impl Shard {
             outboxes.insert(to, Outbox { first, leaving: leaving.ok_or_else(missing)? });
         }
         shard.traffic = Outboxes::restored(state.exchanges, outboxes, state.taken);
+        if let Some(backlogs) = backlogs {
+            shard
+                .restore_backlogs(backlogs, &messages)
+                .ok_or_else(|| invalid("a part of a backlog is missing".into()))?;
+        }
         shard.rebuild();
         *self = shard;
         Ok(())
@@ -314,6 +330,7 @@ pub struct Draft {
     queue: Option<(ClientId, usize)>,
     sessions: Chunks,
     digests: Digests,
+    backlogs: BacklogsDraft,
     messages: Messages,
     wills: WillsDraft,
     unassigned: MapChunks<u64>,
@@ -353,16 +370,6 @@ fn stored(spill_buffer: &SpillBuffer, records: &[StoredRecord], mut bytes: Bytes
     bytes.is_empty().then_some(messages)
 }
 
-fn queued_record(item: &Queued, messages: &mut Messages) -> QueuedRecord {
-    QueuedRecord {
-        message: messages.place(&item.message),
-        qos: item.qos,
-        retain: item.retain,
-        received: item.received,
-        identifiers: item.identifiers.to_vec(),
-    }
-}
-
 fn record(session: &Session) -> SessionRecord {
     SessionRecord {
         client_id: session.client_id.clone(),
@@ -387,18 +394,9 @@ fn record(session: &Session) -> SessionRecord {
 }
 
 fn session(record: SessionRecord, queue: Vec<Option<QueuedRecord>>, messages: &[Stored]) -> Option<Session> {
-    let queued = |item: QueuedRecord| {
-        Some(Queued {
-            message: messages.get(item.message)?.clone(),
-            qos: item.qos,
-            retain: item.retain,
-            received: item.received,
-            identifiers: item.identifiers.into(),
-        })
-    };
     let items = queue.into_iter().map(|item| match item {
         None => Some(None),
-        Some(item) => queued(item).map(Some),
+        Some(item) => Queued::restored(item, messages).map(Some),
     });
     let durable = Durable {
         will: record.will.map(Box::new),

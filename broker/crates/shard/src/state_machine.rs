@@ -11,11 +11,14 @@ use mqtt_model::message::QoS;
 use mqtt_model::shared_subscription::shared_filter;
 use mqtt_model::spill_buffer::SpillBuffer;
 
+use crate::backlog::segments::SegmentIo;
 use crate::command::{ClientEpoch, Delivery, Effect, Numbered};
 use crate::limits;
+use crate::message_queue::MessageQueues;
 use crate::outbox::Outboxes;
 use crate::outbox::leases::MessageLeases;
-use crate::queue::QueueTotals;
+use crate::queue::refill::SessionBacklogs;
+use crate::queue::{Account, QueueTotals};
 use crate::queue_policy::QueuePolicy;
 use crate::receivers::Matching;
 use crate::retained::publisher_epochs::PublisherEpochs;
@@ -65,6 +68,11 @@ pub struct Shard {
     /// Sessions that will expire, by time.
     pub(crate) expiries: BTreeSet<(u64, ClientId)>,
     pub(crate) queued: QueueTotals,
+    pub(crate) backlogs: SessionBacklogs,
+    /// The disk budget that a leader has set last.
+    pub(crate) budget_bytes: Option<u64>,
+    pub(crate) message_queues: MessageQueues,
+    pub(crate) segment_io: SegmentIo,
     pub(crate) session_shares: SessionShares,
     /// The commands of the last entry that are still to be applied.
     pub(crate) unapplied: std::vec::IntoIter<Numbered>,
@@ -130,7 +138,7 @@ impl Shard {
     }
 
     pub(crate) fn has_room_for(&self, bytes: usize) -> bool {
-        self.stored_bytes() + bytes <= self.queue_policy.per_shard.queue_bytes()
+        self.stored_bytes() + bytes <= self.room().bytes_max
     }
 
     /// Computes everything that is derived from the sessions, after a snapshot has restored them into an empty shard.
@@ -148,7 +156,7 @@ impl Shard {
                     self.wanted.insert(filter.clone());
                 }
             }
-            if session.durable.queue.has_shared() {
+            if session.durable.queue.has_shared() || session.durable.queue.backlog.has_addressed() {
                 // It may have unsubscribed since.
                 self.sharing.insert(session.client_id.clone());
             }
@@ -159,7 +167,10 @@ impl Shard {
             for queued in session.durable.queue.items().iter().flatten() {
                 self.queued.add(session.account(), queued);
             }
+            session.durable.queue.backlog.count(&mut self.queued, session.account());
         }
+        self.backlogs.orphans.iter().for_each(|backlog| backlog.count(&mut self.queued, Account::NOBODY));
+        self.wanted.extend(self.message_queues.routes());
         self.wills.count_again(self.sessions.values().filter_map(|session| session.durable.will.as_deref()));
     }
 }
@@ -256,7 +267,7 @@ impl Shard {
     pub fn next_due_ms(&self) -> Option<u64> {
         let expiry = self.expiries.first().map(|(at, _)| *at);
         let of_parts = [self.wills.next_due_ms(), self.evictions.next_due_ms(), self.retained.next_due_ms()];
-        [expiry, self.sweep_due_ms()].into_iter().chain(of_parts).flatten().min()
+        [expiry, self.sweep_due_ms(), self.message_queues.next_due_ms()].into_iter().chain(of_parts).flatten().min()
     }
 
     /// The cluster version by whose rules the shard applies entries.

@@ -14,6 +14,8 @@ use mqtt_model::message::{EncodedMessage, Subscription};
 
 use crate::command::{Effect, Numbered};
 use crate::limits;
+use crate::message_queue::{Change, PartitionId};
+use crate::outbox::Requester;
 use crate::publish::{Broadcast, Publisher};
 use crate::queue::relief::{Relief, Shrink, Survey};
 use crate::queue::sweep::Sweep;
@@ -40,6 +42,8 @@ pub(crate) enum Rest {
     PassTime(usize),
     /// A command that had to wait for room, or for the end of the incarnation before its own.
     Command(Numbered),
+    /// A change of a partition that waits for a run.
+    Change(Requester, PartitionId, Change),
 }
 
 impl Shard {
@@ -50,7 +54,7 @@ impl Shard {
 
     /// Whether other tasks are to run before more work begins.
     pub(crate) fn is_step_over(&self) -> bool {
-        self.work >= limits::APPLY_WORK_MAX
+        self.work >= limits::APPLY_WORK_MAX || self.segment_io.awaited().is_some()
     }
 
     /// Resumes work that was deferred.
@@ -62,8 +66,11 @@ impl Shard {
             Rest::Unsubscribe(request, filters) => {
                 (request.origin, request.seq, self.unsubscribe(request, filters, effects))
             }
+            Rest::Change((origin, seq), partition, change) => {
+                (origin, seq, self.change_partition((origin, seq), partition, change, effects))
+            }
             Rest::Publish(message, publisher) if self.needs_relief(message.bytes().len()) => {
-                return self.begin_relief(Rest::Publish(message, publisher));
+                return self.begin_relief(Some(Rest::Publish(message, publisher)));
             }
             Rest::Publish(message, publisher) => return self.publish(message, publisher, effects),
             Rest::Broadcast(broadcast) => return self.broadcast(broadcast, effects),

@@ -156,6 +156,7 @@ impl Shard {
 
     /// The incarnations of a node up to this one have ended: their leased messages go to other members.
     pub(crate) fn end_leases_of(&mut self, gone: NodeIncarnation, effects: &mut Vec<Effect>) {
+        self.message_queues.forget_node(gone);
         let returned = self.leases.forget(gone);
         if faults::has(Bug::ForgetLeases) {
             return;

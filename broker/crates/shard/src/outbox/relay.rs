@@ -7,6 +7,7 @@ use mqtt_model::message::{EncodedMessage, Message};
 
 use crate::command::*;
 use crate::limits;
+use crate::message_queue::PartitionAddress;
 use crate::outbox::{Digest, Exchange, OnBehalfOf, OutboxEntry, Pending, Requester, Source};
 use crate::publish::Publisher;
 use crate::queue::stored::Stored;
@@ -203,7 +204,7 @@ impl Shard {
         for (at, leaving) in self.traffic.take(to, number) {
             let refused = refused.filter(|_| at == number);
             let waited_for = matches!(leaving.behalf, OnBehalfOf::Exchange { .. });
-            if refused.is_some() && !waited_for && leaving.message.is_for_one() {
+            if refused.is_some() && !waited_for && is_for_member(&leaving.message) {
                 self.unassigned.put(leaving.message.message());
             }
             self.arrived(leaving.behalf, 1, refused, effects);
@@ -326,4 +327,9 @@ pub(crate) fn abandon<'e>(exchanges: impl IntoIterator<Item = &'e Exchange>, eff
         let (origin, seq) = pending.requester;
         effects.push(Effect::Reply { origin, seq, outcome: Outcome::Stale });
     }
+}
+
+/// Whether a message is for a member of a shared subscription, in whose place another one can get it.
+fn is_for_member(message: &Stored) -> bool {
+    message.is_for_one() && message.encoded().view().recipient.and_then(PartitionAddress::parse).is_none()
 }

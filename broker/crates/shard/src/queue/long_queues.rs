@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use mqtt_model::identity::ClientId;
 
+use crate::limits::UNLIMITED;
+use crate::queue::budget::Room;
 use crate::queue_policy::Overflow;
 use crate::state_machine::Shard;
 
@@ -42,9 +44,12 @@ impl Shard {
         let (queue, limits) = (&session.durable.queue, self.queue_policy.limits(session.class));
         let uncounted = if limits.overflow == Overflow::DropOldest { session.send_bound() - queue.first() } else { 0 };
         let messages_max = limits.messages_max + uncounted;
-        let (others, shard_max) = (self.bytes_beside_queues(), self.queue_policy.per_shard.queue_bytes());
+        let Room { others, bytes_max: shard_max, unprotected } = self.room();
+        let is_crowded = self.queued.distinct_bytes + others > shard_max / 4 * 3;
         let room = match limits.overflow {
-            Overflow::DropOldest if self.queued.distinct_bytes + others > shard_max / 4 * 3 => {
+            // Nobody waits while the disk has room.
+            _ if unprotected.is_some() && !is_crowded => UNLIMITED as usize,
+            _ if is_crowded && (unprotected.is_some() || limits.overflow == Overflow::DropOldest) => {
                 shard_max / CROWDED_SHARE
             }
             Overflow::DropOldest => shard_max,
@@ -59,7 +64,9 @@ impl Shard {
         (is_large || messages > messages_max / 2).then(|| LongQueue {
             message_bytes: is_large.then(|| queue.bytes() / queue.len().max(1)),
             is_nearly_full: messages > messages_max / 4 * 3 || bytes > bytes_max / 4 * 3,
-            room: messages_max.saturating_sub(messages).min(bytes_max.saturating_sub(bytes) * messages / bytes.max(1)),
+            room: messages_max
+                .saturating_sub(messages)
+                .min(bytes_max.saturating_sub(bytes).saturating_mul(messages) / bytes.max(1)),
         })
     }
 

@@ -1,12 +1,14 @@
 //! The handling of messages for a full queue, under the settings of `queue_policy`.
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::QoS;
 
 use crate::command::Effect;
 use crate::limits;
+use crate::queue::budget::{Room, protected_room};
 use crate::queue::relief::relief_bytes;
-use crate::queue::{QueueTotals, Queued};
+use crate::queue::{Account, QueueTotals, Queued};
 use crate::queue_policy::{Overflow, QueueLimits, QueuePolicy};
 use crate::session::{Session, SessionPlace};
 use crate::state_machine::Shard;
@@ -33,15 +35,14 @@ impl QueueLimits {
     }
 
     /// Whether the shares of a session and of its user admit so many more bytes.
-    pub(crate) fn is_within_share(
-        &self,
-        session: &Session,
-        bytes: usize,
-        totals: &QueueTotals,
-        others: usize,
-        shard_max: usize,
-    ) -> bool {
+    pub(crate) fn is_within_share(&self, session: &Session, bytes: usize, totals: &QueueTotals, room: Room) -> bool {
+        let Room { others, bytes_max: shard_max, unprotected } = room;
         let free = self.free(totals, others, shard_max);
+        if let Some(unprotected) = unprotected.filter(|_| self.overflow != Overflow::DropOldest) {
+            let own = session.durable.queue.bytes().max(totals.protected_of(session.account()));
+            let has_room = totals.distinct_bytes + others < shard_max + relief_bytes(shard_max);
+            return has_room && bytes <= protected_room(own, unprotected);
+        }
         self.share(free) >= session.durable.queue.bytes() + bytes
             && totals.admits(session.account(), bytes, free, shard_max)
     }
@@ -68,11 +69,31 @@ pub(crate) fn droppable_from(session: &Session) -> u64 {
 /// Removes the expired messages of a queue and counts them: once a second at most, since that goes through the whole queue.
 pub(crate) fn remove_expired(session: &mut Session, totals: &mut QueueTotals, now_ms: u64, work: &mut usize) -> u64 {
     let (from, sent_to) = (droppable_from(session), session.durable.sent_to);
+    let swept_ms = session.durable.queue.swept_ms();
     let expired = session.durable.queue.take_expired(from, sent_to, now_ms, work);
     for queued in &expired {
         totals.subtract(session.account(), queued);
     }
-    expired.len() as u64
+    let (account, queue) =
+        (Account { owner: session.owner.as_ref(), class: session.class }, &mut *session.durable.queue);
+    let is_swept = queue.swept_ms() != swept_ms;
+    let Some(backlog) = queue.backlog.if_any().filter(|_| is_swept) else { return expired.len() as u64 };
+    *work += backlog.work();
+    expired.len() as u64 + backlog.drop_expired(now_ms, totals, account)
+}
+
+/// Drops the oldest message of a queue from number `from` on that is not in the middle of an exchange; if that is in a run, up to `count`
+/// of the run. Returns their number.
+pub(crate) fn drop_oldest(session: &mut Session, totals: &mut QueueTotals, from: u64, count: u64) -> u64 {
+    let (account, sent_to) = (Account { owner: session.owner.as_ref(), class: session.class }, session.durable.sent_to);
+    let queue = &mut *session.durable.queue;
+    match queue.take_oldest(from, sent_to) {
+        Some(oldest) => {
+            totals.subtract(account, &oldest);
+            1
+        }
+        None => queue.backlog.if_any().map_or(0, |backlog| backlog.drop_some(count, totals, account)),
+    }
 }
 
 impl Shard {
@@ -115,9 +136,9 @@ impl Shard {
         }
     }
 
-    /// Bytes of unassigned and leased messages, which share the space of the queues.
+    /// Bytes of unassigned and leased messages and of message queues, which share the space of the queues.
     pub(crate) fn bytes_beside_queues(&self) -> usize {
-        self.unassigned.bytes() + self.leases.bytes()
+        self.unassigned.bytes() + self.leases.bytes() + self.message_queues.totals.distinct_bytes
     }
 
     /// Adds a message to the queue of a session. If the queue has no room, counts the message and returns the queue's policy.
@@ -128,33 +149,34 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Result<(), Overflow> {
         self.plan_sweep(queued.message.expires_at_ms());
-        let (others, shard_max) = (self.bytes_beside_queues(), self.queue_policy.per_shard.queue_bytes());
+        let (room, head_bytes_max) = (self.room(), self.head_bytes_max());
         let Some(session) = self.sessions.get_mut(client_id) else { return Err(self.queue_policy.overflow) };
         let (policy, bytes) = (self.queue_policy.limits(session.class), queued.size());
         let has_room = |session: &Session, totals: &QueueTotals| {
-            !policy.is_full(session, bytes) && policy.is_within_share(session, bytes, totals, others, shard_max)
+            !policy.is_full(session, bytes) && policy.is_within_share(session, bytes, totals, room)
         };
         let mut dropped = 0;
         let mut fits = has_room(session, &self.queued);
         if !fits {
-            let (from, sent_to) = (droppable_from(session), session.durable.sent_to);
+            let from = droppable_from(session);
             self.dropped_queue_expired += remove_expired(session, &mut self.queued, self.now_ms, &mut self.work);
             while policy.is_full(session, bytes) && policy.overflow == Overflow::DropOldest {
                 let span = session.durable.queue.next() - session.durable.queue.first();
                 // If the oldest messages stay in flight for long, dropping those behind them leaves gaps.
                 let gaps = span >= policy.messages_max.saturating_add(limits::SESSION_SPAN_MAX);
-                if gaps || bytes as u64 > policy.bytes_max {
+                if gaps || bytes as u64 > policy.bytes_max || drop_oldest(session, &mut self.queued, from, 1) == 0 {
                     break;
                 }
-                let Some(oldest) = session.durable.queue.take_oldest(from, sent_to) else { break };
-                self.queued.subtract(session.account(), &oldest);
                 dropped += 1;
             }
             fits = has_room(session, &self.queued);
         }
         if fits {
             self.queued.add(session.account(), &queued);
-            session.durable.queue.push(queued);
+            match self.version >= ClusterVersion::V4 {
+                true => self.backlogs.push(session, queued, self.now_ms, head_bytes_max),
+                false => session.durable.queue.push(queued),
+            }
         } else {
             dropped += 1;
         }

@@ -9,7 +9,7 @@ use mqtt_model::identity::ClientId;
 
 use crate::command::{Effect, Owner};
 use crate::limits;
-use crate::queue::overflow::droppable_from;
+use crate::queue::overflow::{drop_oldest, droppable_from};
 use crate::queue::stored::Stored;
 use crate::queue::{Queued, without_content};
 use crate::session::SessionPlace;
@@ -95,8 +95,8 @@ impl Shard {
     }
 
     /// Makes room in the next steps, and then resumes `waiting`. After the limit was lowered, once may not be enough.
-    pub(crate) fn begin_relief(&mut self, waiting: Rest) {
-        self.defer(waiting);
+    pub(crate) fn begin_relief(&mut self, waiting: Option<Rest>) {
+        self.rest.extend(waiting);
         let place = Some(SessionPlace::default());
         self.defer(Rest::Survey(Survey { place, found: BTreeMap::new(), ranking: Ranking::new() }));
     }
@@ -132,7 +132,7 @@ impl Shard {
             return;
         }
         let Some((client_id, keeps)) = relief.next_queue() else {
-            if relief.bytes_before - self.queued.bytes <= relief_bytes(self.queue_policy.per_shard.queue_bytes()) / 2 {
+            if relief.bytes_before - self.queued.bytes <= relief_bytes(self.room().bytes_max) / 2 {
                 self.next_relief_ms = self.now_ms.saturating_add(limits::RELIEF_PAUSE_MS);
             }
             return;
@@ -153,7 +153,16 @@ impl Shard {
             let (unsent, sent_to) = (droppable_from(session), session.durable.sent_to);
             let queue = &mut *session.durable.queue;
             let (oldest, next) = match shrink.loses {
-                Loses::Waiting => (queue.take_oldest(unsent, sent_to), Some(Loses::InFlight)),
+                Loses::Waiting => {
+                    let dropped = drop_oldest(session, &mut self.queued, unsent, u64::MAX);
+                    session.durable.dropped += dropped;
+                    self.dropped_queue_full += dropped;
+                    self.work += usize::from(dropped > 0);
+                    shrink.has_dropped |= dropped > 0;
+                    shrink.loses = if dropped > 0 { Loses::Waiting } else { Loses::InFlight };
+                    self.backlogs.check(session);
+                    continue;
+                }
                 Loses::InFlight => (queue.take_oldest(queue.first(), sent_to), Some(Loses::Contents(queue.first()))),
                 _ if queue.bytes() <= limits::EXCHANGES_KEPT_BYTES => break,
                 Loses::Contents(number) if number < queue.next() => {
@@ -198,7 +207,7 @@ impl Shard {
 
     /// Whether enough room was made.
     fn is_relieved(&self) -> bool {
-        let shard_max = self.queue_policy.per_shard.queue_bytes();
+        let shard_max = self.room().bytes_max;
         self.stored_bytes() <= shard_max - relief_bytes(shard_max)
     }
 }

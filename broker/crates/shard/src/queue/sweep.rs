@@ -17,7 +17,7 @@ pub(crate) struct Sweep {
 impl Shard {
     /// When the next sweep is due; never while the shard has plenty of room.
     pub(crate) fn sweep_due_ms(&self) -> Option<u64> {
-        self.next_sweep_ms.filter(|_| self.stored_bytes() > self.queue_policy.per_shard.queue_bytes() / 4)
+        self.next_sweep_ms.filter(|_| self.stored_bytes() > self.room().bytes_max / 4)
     }
 
     /// A queue has got a message that expires then; `u64::MAX` for never.
@@ -42,6 +42,8 @@ impl Shard {
                 self.dropped_queue_expired += remove_expired(session, &mut self.queued, self.now_ms, &mut self.work);
                 let left = session.durable.queue.items().iter().flatten();
                 earliest_ms = left.map(|queued| queued.message.expires_at_ms()).fold(earliest_ms, u64::min);
+                earliest_ms = earliest_ms.min(session.durable.queue.backlog.next_expiry_ms());
+                self.backlogs.check(session);
             }
         });
         self.sweep_by(earliest_ms.max(sweep.rests_until_ms));

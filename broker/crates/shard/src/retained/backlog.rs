@@ -86,14 +86,14 @@ impl Shard {
         next: Option<RetainedPosition>,
         effects: &mut Vec<Effect>,
     ) -> Outcome {
-        let (stored_bytes, others) = (self.stored_bytes(), self.bytes_beside_queues());
+        let (stored_bytes, shard_room) = (self.stored_bytes(), self.room());
         let Some(session) = held(&mut self.sessions, client_id, epoch) else { return Outcome::Stale };
         let Some(place) = session.durable.retained_backlog.place(filter).cloned() else {
             return Outcome::Pending(None);
         };
         let Some(options) = session.durable.subscriptions.get(filter).copied() else { return Outcome::Pending(None) };
         let policy = self.queue_policy.limits(session.class);
-        let (queue, shard_max) = (&session.durable.queue, self.queue_policy.per_shard.queue_bytes());
+        let (queue, shard_max) = (&session.durable.queue, shard_room.bytes_max);
         // The other half of the queue, and of the shard, stays free for new messages. Others may keep the shard fuller for ever, so an
         // empty queue still gets a page, and a large one while that makes no queue lose messages soon.
         let half_full = queue.len() as u64 > policy.messages_max / 2
@@ -103,7 +103,7 @@ impl Shard {
         let room = if bytes > 2 * limits::RETAINED_PAGE_BYTES_MAX { shard_max / 8 * 7 } else { shard_max };
         let is_too_much = stored_bytes > shard_max / 2
             && (stored_bytes + bytes + limits::QUEUE_SHARE_BYTES_MIN > room
-                || !policy.is_within_share(session, bytes, &self.queued, others, shard_max));
+                || !policy.is_within_share(session, bytes, &self.queued, shard_room));
         if (half_full || is_too_much) && !messages.is_empty() {
             return Outcome::Pending(Some(place));
         }

@@ -77,6 +77,7 @@ impl Shard {
         }
         session.set_will(open.will.map(|will| *will));
         self.session_shares.add(session);
+        self.backlogs.check(session);
         session.tell_members(true, effects);
         self.work += session.memberships_work();
         let has_will_in_flight = self.wills.is_in_flight(&client_id);
@@ -163,6 +164,7 @@ impl Shard {
         if sent_to > session.durable.sent_to {
             session.durable.sent_to = sent_to;
         }
+        self.backlogs.check(session);
         session.tell_members(false, effects);
         self.work += session.memberships_work();
         let will = session.set_will(None);

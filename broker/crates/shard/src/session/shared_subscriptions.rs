@@ -225,6 +225,7 @@ impl Shard {
         }
         let queued = session.durable.queue.acknowledge(Ack::Done(number))?;
         self.queued.subtract(session.account(), &queued);
+        self.backlogs.check(session);
         Some(queued.message.message())
     }
 }

@@ -158,7 +158,9 @@ impl Shard {
                     effects.push(Effect::Unassigned);
                 }
             } else {
-                return;
+                let backlog = left.queue.if_any().and_then(|queue| queue.backlog.if_any()).map(std::mem::take);
+                let account = Account { owner: left.owner.as_ref(), class: left.class };
+                return self.forget_backlog(backlog.unwrap_or_default(), account);
             }
         }
         self.defer(Rest::Forget(left));

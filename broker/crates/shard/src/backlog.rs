@@ -1,0 +1,252 @@
+//! A backlog: messages in the order in which they were stored, of which only the newest are in memory. It holds the part of a
+//! session's queue that cannot be sent yet, and all of a partition. `docs/internals/queues.md` has the reasons.
+//!
+//! Messages have consecutive offsets. The older ones lie in [runs](run) within queue segments; the newer ones are the *tail*, until
+//! they are [sealed](sealing).
+
+pub(crate) mod run;
+pub(crate) mod sealing;
+pub(crate) mod segments;
+
+use std::collections::VecDeque;
+
+use mqtt_model::flow::Amount;
+use mqtt_model::sparse::EmptyValue;
+use serde::{Deserialize, Serialize};
+
+use self::run::{Item, Run};
+use crate::limits;
+use crate::message_queue::Start;
+use crate::queue::stored::Stored;
+use crate::queue::{Account, QueueTotals, Queued, QueuedRecord};
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Backlog {
+    /// Offset of the oldest message.
+    first: u64,
+    runs: VecDeque<Run>,
+    /// The newest messages, and when each was stored.
+    tail: VecDeque<(Queued, u64)>,
+    tail_bytes: usize,
+    /// All messages, by their size for the limits.
+    amount: Amount,
+    /// Number of the runs and of the tail's messages that have a recipient.
+    addressed: usize,
+}
+
+/// Some messages of a backlog, or the run that has them.
+pub(crate) enum Part<'b> {
+    Run(&'b Run),
+    Tail(Vec<Item>),
+}
+
+/// A backlog in a snapshot.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct BacklogRecord {
+    first: u64,
+    runs: VecDeque<Run>,
+    tail: Vec<(QueuedRecord, u64)>,
+}
+
+impl EmptyValue for Backlog {
+    const EMPTY: &'static Self = &Backlog {
+        first: 0,
+        runs: VecDeque::new(),
+        tail: VecDeque::new(),
+        tail_bytes: 0,
+        amount: Amount { items: 0, bytes: 0 },
+        addressed: 0,
+    };
+}
+
+impl Backlog {
+    /// Offset of the oldest message, or of the next one.
+    pub(crate) fn first(&self) -> u64 {
+        self.first
+    }
+
+    /// Offset of the next message.
+    pub(crate) fn end(&self) -> u64 {
+        self.first + self.amount.items as u64
+    }
+
+    pub(crate) fn amount(&self) -> Amount {
+        self.amount
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.amount.items == 0
+    }
+
+    pub(crate) fn tail_bytes(&self) -> usize {
+        self.tail_bytes
+    }
+
+    /// Whether it may have a message with a recipient: in a session's queue, one of a shared subscription.
+    pub(crate) fn has_addressed(&self) -> bool {
+        self.addressed > 0
+    }
+
+    /// The run with the oldest messages.
+    pub(crate) fn oldest_run(&self) -> Option<&Run> {
+        self.runs.front()
+    }
+
+    /// When the message at an offset was stored; in a run, when the first of the run was.
+    pub(crate) fn stored_at_ms(&self, offset: u64) -> Option<u64> {
+        match self.run_from(Start::Offset(offset)) {
+            Some(run) => Some(run.first_at_ms),
+            None => self.tail.get(self.tail_index(Start::Offset(offset))).map(|(_, at_ms)| *at_ms),
+        }
+    }
+
+    /// The size of the messages below an offset; within a run, by their mean size.
+    pub(crate) fn bytes_below(&self, offset: u64) -> usize {
+        let runs = self.runs.iter().take_while(|run| run.first < offset);
+        let tail = self.tail.iter().take(self.tail_index(Start::Offset(offset)));
+        runs.map(|run| run.front(offset - run.first).bytes).sum::<usize>()
+            + tail.map(|(queued, _)| queued.size()).sum::<usize>()
+    }
+
+    /// The next messages from a position on. Those of a run may begin before it.
+    pub(crate) fn part_from(&self, start: Start) -> Part<'_> {
+        if let Some(run) = self.run_from(start) {
+            return Part::Run(run);
+        }
+        let (from, mut bytes) = (self.tail_index(start), 0);
+        let tail = self.tail.range(from..).take_while(|(queued, _)| {
+            let has_room = bytes < limits::RUN_BYTES_MAX;
+            bytes += queued.size();
+            has_room
+        });
+        let offsets = self.tail_first() + from as u64..;
+        Part::Tail(offsets.zip(tail).map(|(offset, (queued, at_ms))| Item::of(offset, queued, *at_ms)).collect())
+    }
+
+    fn run_from(&self, start: Start) -> Option<&Run> {
+        self.runs.get(self.runs.partition_point(|run| !start.includes(run.end() - 1, run.last_at_ms)))
+    }
+
+    fn tail_first(&self) -> u64 {
+        self.end() - self.tail.len() as u64
+    }
+
+    fn tail_index(&self, start: Start) -> usize {
+        match start {
+            Start::Offset(offset) => (offset.clamp(self.tail_first(), self.end()) - self.tail_first()) as usize,
+            Start::Time(time_ms) => self.tail.partition_point(|(_, at_ms)| *at_ms < time_ms),
+        }
+    }
+
+    /// Appends a message that `totals` counts already.
+    pub(crate) fn push(&mut self, queued: Queued, now_ms: u64) {
+        self.amount += queued.amount();
+        self.tail_bytes += queued.size();
+        self.addressed += usize::from(queued.message.is_for_one());
+        self.tail.push_back((queued, now_ms));
+    }
+
+    /// Takes out the oldest message, if it is in the tail. The totals still count it.
+    pub(crate) fn pop(&mut self) -> Option<Queued> {
+        let (queued, _) = self.tail.pop_front_if(|_| self.runs.is_empty())?;
+        self.first += 1;
+        self.forget(&queued);
+        Some(queued)
+    }
+
+    fn forget(&mut self, queued: &Queued) {
+        self.amount -= queued.amount();
+        self.tail_bytes -= queued.size();
+        self.addressed -= usize::from(queued.message.is_for_one());
+    }
+
+    /// Drops up to `count` of the oldest messages from the oldest run, or else one from the tail, without reading any. Returns their
+    /// number.
+    pub(crate) fn drop_some(&mut self, count: u64, totals: &mut QueueTotals, account: Account<'_>) -> u64 {
+        let Some(run) = self.runs.front_mut() else {
+            return self.pop().inspect(|queued| totals.subtract(account, queued)).is_some().into();
+        };
+        let dropped = run.drop_front(count);
+        self.first += dropped.items as u64;
+        self.amount -= dropped;
+        totals.subtract_sealed(account, dropped);
+        if let Some(run) = self.runs.pop_front_if(|run| run.is_empty()) {
+            self.addressed -= usize::from(run.has_addressed);
+            totals.release_run(run.segment);
+        }
+        dropped.items as u64
+    }
+
+    /// Drops all messages below an offset.
+    pub(crate) fn drop_below(&mut self, offset: u64, totals: &mut QueueTotals, account: Account<'_>) {
+        while self.first < offset && self.drop_some(offset - self.first, totals, account) > 0 {}
+        if self.is_empty() && self.runs.capacity() > 0 {
+            *self = Backlog { first: self.first, ..Backlog::default() };
+        }
+    }
+
+    /// Drops the oldest runs if all their messages have expired, and the expired messages of the tail; returns their number. This
+    /// changes the offsets in the tail, so it is only for sessions.
+    pub(crate) fn drop_expired(&mut self, now_ms: u64, totals: &mut QueueTotals, account: Account<'_>) -> u64 {
+        let before = self.amount.items;
+        while self.runs.front().is_some_and(|run| run.expires_at_ms <= now_ms) {
+            self.drop_some(u64::MAX, totals, account);
+        }
+        for (queued, at_ms) in std::mem::take(&mut self.tail) {
+            if queued.message.expires_at_ms() <= now_ms {
+                self.forget(&queued);
+                totals.subtract(account, &queued);
+            } else {
+                self.tail.push_back((queued, at_ms));
+            }
+        }
+        (before - self.amount.items) as u64
+    }
+
+    /// When [`Backlog::drop_expired`] will next find something; `u64::MAX` for never.
+    pub(crate) fn next_expiry_ms(&self) -> u64 {
+        let tail = self.tail.iter().map(|(queued, _)| queued.message.expires_at_ms());
+        tail.chain(self.runs.front().map(|run| run.expires_at_ms)).min().unwrap_or(u64::MAX)
+    }
+
+    /// The cost of going through it, in units of [`limits::APPLY_WORK_MAX`].
+    pub(crate) fn work(&self) -> usize {
+        (self.runs.len() + self.tail.len()) / 16
+    }
+
+    /// The backlog for a snapshot; `place` returns the index of a message.
+    pub(crate) fn record(&self, place: &mut impl FnMut(&Stored) -> usize) -> BacklogRecord {
+        let tail = self.tail.iter().map(|(queued, at_ms)| (queued.record(place), *at_ms)).collect();
+        BacklogRecord { first: self.first, runs: self.runs.clone(), tail }
+    }
+
+    /// Restores a backlog from a snapshot; `None` if a message is missing.
+    pub(crate) fn restored(BacklogRecord { first, runs, tail }: BacklogRecord, messages: &[Stored]) -> Option<Backlog> {
+        let mut backlog = Backlog { first, ..Backlog::default() };
+        for run in &runs {
+            backlog.amount += run.amount();
+            backlog.addressed += usize::from(run.has_addressed);
+        }
+        backlog.runs = runs;
+        for (record, at_ms) in tail {
+            backlog.push(Queued::restored(record, messages)?, at_ms);
+        }
+        Some(backlog)
+    }
+
+    /// Adds a restored backlog to the totals.
+    pub(crate) fn count(&self, totals: &mut QueueTotals, account: Account<'_>) {
+        self.runs.iter().for_each(|run| totals.restore_run(account, run));
+        self.tail.iter().for_each(|(queued, _)| totals.add(account, queued));
+    }
+}
+
+impl Start {
+    /// Whether the message with this offset and time is at this position or after it.
+    pub(crate) fn includes(self, offset: u64, at_ms: u64) -> bool {
+        match self {
+            Start::Offset(start) => offset >= start,
+            Start::Time(start_ms) => at_ms >= start_ms,
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! Sealing: the choice of the tails that leave memory together, and the queue segment that they become.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::rc::Rc;
+
+use mqtt_model::identity::Map;
+use serde::{Deserialize, Serialize};
+
+use super::Backlog;
+use super::run::{Run, Slot};
+use super::segments::SegmentIo;
+use crate::limits;
+use crate::queue::QueueTotals;
+
+/// Tails that are compared for one segment.
+const COMPARED_TAILS_MAX: usize = 4096;
+
+/// A tail is not sealed together with one that is more than so many times larger: a slow queue would keep the segment of a fast one.
+const SIZE_RATIO_MAX: usize = 8;
+
+/// Sealed messages for each unit of [`limits::APPLY_WORK_MAX`].
+const SEALED_ITEMS_PER_WORK: usize = 4;
+
+/// The backlogs whose tails are worth a run, by their keys.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Candidates<K: Ord> {
+    /// Some may have shrunk or gone since.
+    keys: BTreeSet<K>,
+    /// The size of their tails if none has.
+    bytes: usize,
+}
+
+impl<K: Ord> Default for Candidates<K> {
+    fn default() -> Self {
+        Candidates { keys: BTreeSet::new(), bytes: 0 }
+    }
+}
+
+impl<K: Clone + Ord> Candidates<K> {
+    /// A backlog has got a message of so many bytes.
+    pub(crate) fn grown(&mut self, key: &K, backlog: &Backlog, bytes: usize) {
+        if backlog.tail_bytes - bytes >= limits::RUN_BYTES_MIN {
+            self.bytes += bytes;
+        } else if backlog.tail_bytes >= limits::RUN_BYTES_MIN {
+            self.bytes += backlog.tail_bytes;
+            self.keys.insert(key.clone());
+        }
+    }
+
+    /// Whether there may be enough for a segment.
+    pub(crate) fn are_due(&self) -> bool {
+        self.bytes >= limits::SEGMENT_BYTES
+    }
+
+    /// The backlogs for the next segment; none if they have shrunk too much. They stay due until a call finds that.
+    pub(crate) fn select(&mut self, tail_bytes: impl Fn(&K) -> usize) -> Vec<K> {
+        let is_all = self.keys.len() <= COMPARED_TAILS_MAX;
+        let mut tails: Vec<_> =
+            self.keys.iter().take(COMPARED_TAILS_MAX).map(|key| (key.clone(), tail_bytes(key))).collect();
+        tails.retain(|(key, bytes)| *bytes >= limits::RUN_BYTES_MIN || !self.keys.remove(key));
+        let total = tails.iter().map(|(_, bytes)| bytes).sum();
+        if total < limits::SEGMENT_BYTES / 4 * 3 {
+            self.bytes = if is_all { total } else { self.bytes };
+            return Vec::new();
+        }
+        let largest = tails.iter().map(|(_, bytes)| *bytes).max().unwrap_or(0);
+        tails.into_iter().filter(|(_, bytes)| bytes * SIZE_RATIO_MAX >= largest).map(|(key, _)| key).collect()
+    }
+}
+
+/// A segment that is being filled.
+pub(crate) struct Sealing {
+    number: u64,
+    content: Vec<u8>,
+    /// Where each message is, by the address of its bytes: the queues of a shard share them.
+    places: Map<usize, Range<u32>>,
+    runs: u32,
+    items: usize,
+}
+
+impl Sealing {
+    pub(crate) fn begin(io: &SegmentIo) -> Sealing {
+        Sealing { number: io.next_number(), content: Vec::new(), places: Map::default(), runs: 0, items: 0 }
+    }
+
+    /// Turns the tail of a backlog into runs, as far as the segment has room.
+    pub(crate) fn add(&mut self, backlog: &mut Backlog, totals: &mut QueueTotals) {
+        while let Some(run) = self.next_run(backlog, totals) {
+            backlog.addressed += usize::from(run.has_addressed);
+            backlog.runs.push_back(run);
+            self.runs += 1;
+        }
+        backlog.tail.shrink_to_fit();
+    }
+
+    fn next_run(&mut self, backlog: &mut Backlog, totals: &mut QueueTotals) -> Option<Run> {
+        let first_at_ms = backlog.tail.front()?.1;
+        let mut run = Run {
+            segment: self.number,
+            messages: 0..0,
+            slots: 0..0,
+            first: backlog.tail_first(),
+            dropped: 0,
+            count: 0,
+            bytes: 0,
+            first_at_ms,
+            last_at_ms: first_at_ms,
+            expires_at_ms: 0,
+            has_addressed: false,
+        };
+        let (mut slots, mut previous_end) = (Vec::new(), 0);
+        while run.bytes < limits::RUN_BYTES_MAX as u64
+            && let Some(place) = self.place_next(backlog)
+            && let Some((queued, at_ms)) = backlog.tail.pop_front()
+        {
+            slots.push(Slot {
+                gap: i64::from(place.start) - i64::from(previous_end),
+                length: place.end - place.start,
+                qos: queued.qos,
+                retain: queued.retain,
+                identifiers: queued.identifiers.to_vec(),
+                delay_ms: at_ms - run.last_at_ms,
+            });
+            let known = if run.is_empty() { &place } else { &run.messages };
+            run.messages = known.start.min(place.start)..known.end.max(place.end);
+            (previous_end, run.last_at_ms) = (place.end, at_ms);
+            run.count += 1;
+            run.bytes += queued.size() as u64;
+            run.expires_at_ms = run.expires_at_ms.max(queued.message.expires_at_ms());
+            run.has_addressed |= queued.message.is_for_one();
+            backlog.tail_bytes -= queued.size();
+            backlog.addressed -= usize::from(queued.message.is_for_one());
+            totals.leave_memory(&queued);
+        }
+        let start = self.content.len() as u32;
+        for slot in &slots {
+            // Writing plain data to a vector cannot fail.
+            self.content = postcard::to_extend(slot, std::mem::take(&mut self.content)).unwrap_or_default();
+        }
+        run.slots = start..self.content.len() as u32;
+        (!run.is_empty()).then_some(run)
+    }
+
+    /// The place of the oldest message of a tail, which is added unless it is there already. `None` if there is no room for it.
+    fn place_next(&mut self, backlog: &Backlog) -> Option<Range<u32>> {
+        let (queued, _) = backlog.tail.front().filter(|_| self.items < limits::SEGMENT_ITEMS_MAX)?;
+        let address = Rc::as_ptr(queued.message.kept()).addr();
+        if !self.places.contains_key(&address) {
+            if self.content.len() >= 2 * limits::SEGMENT_BYTES {
+                return None;
+            }
+            let start = self.content.len() as u32;
+            self.content.extend_from_slice(&queued.message.kept().bytes());
+            self.places.insert(address, start..self.content.len() as u32);
+        }
+        self.items += 1;
+        self.places.get(&address).cloned()
+    }
+
+    /// Seals the segment, unless it is empty. Returns the work in units of [`limits::APPLY_WORK_MAX`].
+    pub(crate) fn finish(self, io: &mut SegmentIo, totals: &mut QueueTotals) -> usize {
+        if self.runs > 0 {
+            totals.add_segment(io.seal(self.content.into()), self.runs);
+        }
+        self.items / SEALED_ITEMS_PER_WORK
+    }
+}

@@ -1,0 +1,246 @@
+//! A group's progress in one partition, and the choice of a member for each message.
+//!
+//! The group has read the messages below its position. Those that it has not finished are its *window*: each waits, or is leased to a
+//! member. So acknowledgements may come in any order, and nothing needs to be read twice.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Bound;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::declaration::{GroupDeclaration, Order};
+use super::members::{LeaseKey, MemberKey};
+use crate::limits;
+use crate::queue::{Account, QueueTotals, Queued};
+
+#[derive(Default)]
+pub(super) struct Group {
+    pub state: GroupState,
+    /// By offset.
+    window: BTreeMap<u64, Job>,
+    window_bytes: usize,
+    /// The offsets in the window without a lease.
+    waiting: BTreeSet<u64>,
+    seats: BTreeMap<MemberKey, Seat>,
+    /// The topics with leases: the member that got the first, and their number.
+    topics: BTreeMap<Arc<str>, (MemberKey, u32)>,
+    /// It may have something to do.
+    is_awake: bool,
+}
+
+/// The plain part of a group.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct GroupState {
+    /// Offset of the next message to read.
+    pub next: u64,
+    /// The member that got the last message whose topic was free.
+    rotation: Option<MemberKey>,
+    pub acknowledged: u64,
+    pub failed: u64,
+    pub dead_lettered: u64,
+    pub discarded: u64,
+}
+
+/// A message in a window.
+pub(super) struct Job {
+    pub queued: Queued,
+    /// The topic under which members get it.
+    pub topic: Arc<str>,
+    pub stored_at_ms: u64,
+    pub failures: u16,
+    pub lease: Option<LeaseKey>,
+}
+
+/// A member in a group.
+pub(super) struct Seat {
+    pub filter: Arc<str>,
+    pub receive_maximum: u16,
+    pub in_flight: u16,
+}
+
+impl Group {
+    pub(super) fn at(next: u64) -> Group {
+        Group::restored(GroupState { next, ..GroupState::default() })
+    }
+
+    pub(super) fn restored(state: GroupState) -> Group {
+        Group { state, ..Group::default() }
+    }
+
+    pub(super) fn window(&self) -> &BTreeMap<u64, Job> {
+        &self.window
+    }
+
+    /// Number of messages that members have.
+    pub(super) fn in_flight(&self) -> usize {
+        self.window.len() - self.waiting.len()
+    }
+
+    /// Number of members that take messages.
+    pub(super) fn members(&self) -> usize {
+        self.seats.values().filter(|seat| seat.receive_maximum > 0).count()
+    }
+
+    /// The lowest offset that it has not finished.
+    pub(super) fn finished_to(&self) -> u64 {
+        self.window.first_key_value().map_or(self.state.next, |(offset, _)| *offset)
+    }
+
+    pub(super) fn wake(&mut self) {
+        self.is_awake = !self.seats.is_empty();
+    }
+
+    pub(super) fn is_awake(&self) -> bool {
+        self.is_awake
+    }
+
+    pub(super) fn sleep(&mut self) {
+        self.is_awake = false;
+    }
+
+    /// Whether it has room for more messages, while the shard's message queues have `totals`.
+    pub(super) fn may_read(&self, totals: &QueueTotals) -> bool {
+        let has_memory =
+            self.window_bytes < limits::GROUP_WINDOW_BYTES_MAX && totals.resident_bytes() < limits::HEADS_BYTES_PLENTY;
+        !self.seats.is_empty()
+            && self.waiting.len() < limits::GROUP_WAITING_MAX
+            && (has_memory || self.window.is_empty())
+    }
+
+    pub(super) fn add(&mut self, offset: u64, job: Job, totals: &mut QueueTotals) {
+        totals.add(Account::NOBODY, &job.queued);
+        self.window_bytes += job.queued.size();
+        self.waiting.extend(job.lease.is_none().then_some(offset));
+        self.window.insert(offset, job);
+    }
+
+    /// Takes a message out of the window.
+    pub(super) fn finish(&mut self, offset: u64, totals: &mut QueueTotals) -> Option<Job> {
+        let job = self.window.remove(&offset)?;
+        totals.subtract(Account::NOBODY, &job.queued);
+        self.window_bytes -= job.queued.size();
+        self.waiting.remove(&offset);
+        Some(job)
+    }
+
+    /// Gives up the messages below an offset. Their leases count for their members until they end.
+    pub(super) fn forget_below(&mut self, offset: u64, totals: &mut QueueTotals) {
+        while let Some(oldest) = self.window.keys().next().copied().filter(|oldest| *oldest < offset) {
+            self.finish(oldest, totals);
+        }
+        self.state.next = self.state.next.max(offset);
+    }
+
+    /// Begins anew at an offset.
+    pub(super) fn seek(&mut self, offset: u64, totals: &mut QueueTotals) {
+        self.forget_below(u64::MAX, totals);
+        self.state.next = offset;
+    }
+
+    /// Adds a member, or changes it.
+    pub(super) fn seat(&mut self, member: MemberKey, filter: &str, receive_maximum: u16) {
+        let seat =
+            self.seats.entry(member).or_insert_with(|| Seat { filter: filter.into(), receive_maximum, in_flight: 0 });
+        seat.receive_maximum = receive_maximum;
+    }
+
+    /// Removes a member whose leases have ended.
+    pub(super) fn unseat(&mut self, member: MemberKey) {
+        self.seats.remove(&member);
+    }
+
+    /// Forgets all members and their leases, which are then counted again.
+    pub(super) fn clear_seats(&mut self) {
+        self.seats.clear();
+        self.topics.clear();
+    }
+
+    pub(super) fn count_lease(&mut self, member: MemberKey, topic: &Arc<str>) {
+        self.seats.entry(member).and_modify(|seat| seat.in_flight += 1);
+        self.topics.entry(topic.clone()).or_insert((member, 0)).1 += 1;
+    }
+
+    /// Ends a lease. Returns its message, which waits again, unless that was given up meanwhile.
+    pub(super) fn end_lease(&mut self, key: LeaseKey, member: MemberKey, topic: &str, offset: u64) -> Option<&mut Job> {
+        self.seats.entry(member).and_modify(|seat| seat.in_flight -= 1);
+        if let Some((_, leases)) = self.topics.get_mut(topic) {
+            *leases -= 1;
+            if *leases == 0 {
+                self.topics.remove(topic);
+            }
+        }
+        let job = self.window.get_mut(&offset).filter(|job| job.lease == Some(key))?;
+        job.lease = None;
+        self.waiting.insert(offset);
+        Some(job)
+    }
+
+    /// Leases waiting messages to members with room, the oldest first. `lease` sends one, or returns `None` if it cannot now; then the
+    /// result is false.
+    pub(super) fn assign(
+        &mut self,
+        declaration: &GroupDeclaration,
+        work: &mut usize,
+        mut lease: impl FnMut(MemberKey, u64, &Job) -> Option<LeaseKey>,
+    ) -> bool {
+        let has_room = |seat: &Seat| seat.in_flight < seat.receive_maximum.min(declaration.prefetch);
+        let mut free = if self.waiting.is_empty() { VecDeque::new() } else { self.in_rotation(has_room) };
+        let mut after = Bound::Unbounded;
+        while !free.is_empty()
+            && let Some((&offset, job)) = self
+                .waiting
+                .range((after, Bound::Unbounded))
+                .next()
+                .and_then(|offset| self.window.get_key_value(offset))
+        {
+            after = Bound::Excluded(offset);
+            *work += 1;
+            // If a message has to wait, so have the later ones of its topic: nobody gets more room meanwhile.
+            let pinned =
+                self.topics.get(&job.topic).filter(|_| declaration.order == Order::Topic).map(|(member, _)| *member);
+            let takes = |member: &MemberKey| match pinned {
+                Some(pinned) => *member == pinned,
+                None => self.seats.get(member).is_some_and(|seat| intersects(&seat.filter, &job.topic)),
+            };
+            let is_full = pinned.is_some_and(|pinned| !self.seats.get(&pinned).is_some_and(has_room));
+            let Some(member) =
+                (!is_full).then(|| free.iter().position(takes)).flatten().and_then(|place| free.remove(place))
+            else {
+                continue;
+            };
+            let Some(key) = lease(member, offset, job) else { return false };
+            let topic = job.topic.clone();
+            self.count_lease(member, &topic);
+            self.waiting.remove(&offset);
+            self.window.entry(offset).and_modify(|job| job.lease = Some(key));
+            self.state.rotation = if pinned.is_some() { self.state.rotation } else { Some(member) };
+            free.extend(self.seats.get(&member).is_some_and(has_room).then_some(member));
+        }
+        true
+    }
+
+    /// The members with room, beginning after the one whose turn was last.
+    fn in_rotation(&self, has_room: impl Fn(&Seat) -> bool) -> VecDeque<MemberKey> {
+        let mut free: VecDeque<_> =
+            self.seats.iter().filter(|(_, seat)| has_room(seat)).map(|(member, _)| *member).collect();
+        free.rotate_left(free.partition_point(|member| Some(*member) <= self.state.rotation));
+        free
+    }
+}
+
+/// Whether some topic matches both topic filters. A topic name is a filter that matches only itself.
+pub(super) fn intersects(left: &str, right: &str) -> bool {
+    // [MQTT-4.7.2-1]
+    if left.starts_with('$') != right.starts_with('$') {
+        return false;
+    }
+    let (mut left, mut right) = (left.split('/'), right.split('/'));
+    loop {
+        match (left.next(), right.next()) {
+            (Some("#"), _) | (_, Some("#")) | (None, None) => return true,
+            (Some(left), Some(right)) if left == right || left == "+" || right == "+" => {}
+            _ => return false,
+        }
+    }
+}

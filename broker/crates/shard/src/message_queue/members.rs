@@ -1,0 +1,167 @@
+//! The members of groups and their leases: joining, verdicts, and leaving.
+
+use std::sync::Arc;
+
+use mqtt_model::faults::{self, Bug};
+use mqtt_model::identity::NodeIncarnation;
+use mqtt_model::message::Message;
+use serde::{Deserialize, Serialize};
+
+use super::MessageQueues;
+use super::address::PartitionId;
+use super::command::{MemberCommand, Membership, Verdict};
+use super::declaration::DEAD_LETTER_PREFIX;
+use super::group::intersects;
+use super::partition::Partition;
+use crate::command::Effect;
+use crate::state_machine::Shard;
+
+pub(super) type MemberKey = (NodeIncarnation, Membership);
+
+/// The node of a member, and the number of the lease in the outbox for that node.
+pub(super) type LeaseKey = (NodeIncarnation, u64);
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Member {
+    group: Arc<str>,
+    filter: Arc<str>,
+    receive_maximum: u16,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Lease {
+    pub membership: Membership,
+    pub partition: PartitionId,
+    pub group: Arc<str>,
+    pub offset: u64,
+    pub topic: Arc<str>,
+}
+
+impl Partition {
+    /// Seats a member if the partition has its group and may have messages for it. Other queues may have a group of the same name.
+    fn seat(&mut self, key: MemberKey, Member { group, filter, receive_maximum }: &Member) -> bool {
+        let Some(group) = self.groups.get_mut(group) else { return false };
+        let is_reader = match self.queue.declaration.dead_letters {
+            true => filter.starts_with(DEAD_LETTER_PREFIX),
+            false => self.state.filters.iter().any(|stored| intersects(filter, stored)),
+        };
+        if is_reader {
+            group.seat(key, filter, *receive_maximum);
+        }
+        is_reader
+    }
+}
+
+impl MessageQueues {
+    /// Derives the seats of all groups from the members and leases, and drops the leases of groups that have gone.
+    pub(super) fn seat_members(&mut self) {
+        for partition in self.partitions.values_mut() {
+            partition.groups.values_mut().for_each(|group| group.clear_seats());
+            self.members.iter().for_each(|(key, member)| _ = partition.seat(*key, member));
+        }
+        self.leases.retain(|(node, _), lease| {
+            let group =
+                self.partitions.get_mut(&lease.partition).and_then(|partition| partition.groups.get_mut(&lease.group));
+            group.map(|group| group.count_lease((*node, lease.membership), &lease.topic)).is_some()
+        });
+    }
+
+    /// The incarnations of a node up to this one have ended, and with them their members.
+    pub(crate) fn forget_node(&mut self, gone: NodeIncarnation) {
+        let is_gone = |(node, _): &&MemberKey| node.node == gone.node && node.incarnation <= gone.incarnation;
+        let gone: Vec<MemberKey> = self.members.keys().filter(is_gone).copied().collect();
+        self.leave(&gone);
+    }
+
+    fn join(&mut self, key: MemberKey, subscription: &str, receive_maximum: u16) {
+        let Some((group, filter)) = subscription.strip_prefix("$share/").and_then(|rest| rest.split_once('/')) else {
+            return;
+        };
+        let member = Member { group: group.into(), filter: filter.into(), receive_maximum };
+        let seated: Vec<_> = self
+            .partitions
+            .iter_mut()
+            .filter_map(|(id, partition)| partition.seat(key, &member).then_some(*id))
+            .collect();
+        self.members.insert(key, member);
+        seated.into_iter().for_each(|id| self.wake(id));
+    }
+
+    /// Removes members, which are in order. Their messages wait again.
+    fn leave(&mut self, gone: &[MemberKey]) {
+        let (Some((first, _)), Some((last, _))) = (gone.first(), gone.last()) else { return };
+        let of_nodes = self.leases.range((*first, 0)..=(*last, u64::MAX));
+        let leases = of_nodes.filter(|((node, _), lease)| gone.binary_search(&(*node, lease.membership)).is_ok());
+        let verdict = if faults::has(Bug::ForgetGroupLeases) { Verdict::Done } else { Verdict::Denied };
+        for key in leases.map(|(key, _)| *key).collect::<Vec<_>>() {
+            self.settle(key, verdict);
+        }
+        for key in gone {
+            let Some(member) = self.members.remove(key) else { continue };
+            let groups = self.partitions.values_mut().filter_map(|partition| partition.groups.get_mut(&member.group));
+            groups.for_each(|group| group.unseat(*key));
+        }
+    }
+
+    /// Ends a lease. Returns the message if it has to move to a dead-letter queue.
+    fn settle(&mut self, key: LeaseKey, verdict: Verdict) -> Option<DeadLetter> {
+        let Lease { membership, partition: id, group: name, offset, topic } = self.leases.remove(&key)?;
+        let Partition { queue, groups, .. } = self.partitions.get_mut(&id)?;
+        let (group, declaration) = (groups.get_mut(&name)?, queue.declaration.group(&name)?);
+        group.wake();
+        self.changed.insert(id);
+        let job = group.end_lease(key, (key.0, membership), &topic, offset)?;
+        job.failures = job.failures.saturating_add(u16::from(verdict == Verdict::Failed));
+        let has_failed_enough = job.failures >= declaration.deliveries_max && declaration.dead_letter_queue.is_some();
+        group.state.failed += u64::from(matches!(verdict, Verdict::Failed | Verdict::Rejected));
+        let counter = match (verdict, &declaration.dead_letter_queue) {
+            (Verdict::Denied, _) => return None,
+            (Verdict::Failed, _) if !has_failed_enough => return None,
+            (Verdict::Done, _) => &mut group.state.acknowledged,
+            (_, None) => &mut group.state.discarded,
+            (_, Some(_)) => &mut group.state.dead_lettered,
+        };
+        *counter += 1;
+        let job = group.finish(offset, &mut self.totals)?;
+        let to = declaration.dead_letter_queue.clone().filter(|_| verdict != Verdict::Done)?;
+        Some(DeadLetter {
+            message: job.queued.message.message(),
+            to,
+            queue: queue.declaration.name.clone(),
+            group: name,
+        })
+    }
+}
+
+/// A message that has failed in a group of a queue, and the name of its dead-letter queue.
+struct DeadLetter {
+    message: Message,
+    to: Arc<str>,
+    queue: Arc<str>,
+    group: Arc<str>,
+}
+
+impl Shard {
+    pub(super) fn member_command(&mut self, member: MemberKey, command: MemberCommand, effects: &mut Vec<Effect>) {
+        match command {
+            MemberCommand::Join { subscription, receive_maximum } => {
+                self.work += self.message_queues.partitions.len();
+                self.message_queues.join(member, &subscription, receive_maximum);
+            }
+            MemberCommand::Leave => {
+                self.work += self.message_queues.partitions.len() + self.message_queues.leases.len() / 16;
+                self.message_queues.leave(&[member]);
+            }
+            MemberCommand::Settle(verdicts) => {
+                self.work += verdicts.len();
+                for (number, verdict) in verdicts {
+                    if let Some(DeadLetter { message, to, queue, group }) =
+                        self.message_queues.settle((member.0, number), verdict)
+                    {
+                        self.send_to_queue(&to, message, (&queue, &group), effects);
+                    }
+                }
+            }
+        }
+    }
+}

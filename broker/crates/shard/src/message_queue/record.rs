@@ -1,0 +1,111 @@
+//! The message queues of a shard in its snapshot.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+use std::sync::Arc;
+
+use mqtt_model::queue_segment::{Segment, SegmentId};
+use serde::{Deserialize, Serialize};
+
+use super::MessageQueues;
+use super::address::PartitionId;
+use super::catalog::Catalog;
+use super::dispatch::delivered_topic;
+use super::group::{Group, GroupState, Job};
+use super::members::{Lease, LeaseKey, Member, MemberKey};
+use super::partition::{Partition, PartitionState};
+use crate::backlog::sealing::Candidates;
+use crate::backlog::{Backlog, BacklogRecord};
+use crate::queue::stored::Stored;
+use crate::queue::{Account, Queued, QueuedRecord};
+
+/// Everything but the partitions.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct QueuesRecord {
+    catalog: Catalog,
+    shards: u16,
+    members: BTreeMap<MemberKey, Member>,
+    leases: BTreeMap<LeaseKey, Lease>,
+    segments: Vec<SegmentId>,
+    candidates: Candidates<PartitionId>,
+    blocked: BTreeSet<PartitionId>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct PartitionRecord {
+    pub id: PartitionId,
+    state: PartitionState,
+    log: BacklogRecord,
+    groups: Vec<(Arc<str>, GroupState, Vec<JobRecord>)>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct JobRecord {
+    offset: u64,
+    queued: QueuedRecord,
+    stored_at_ms: u64,
+    failures: u16,
+    lease: Option<LeaseKey>,
+}
+
+impl MessageQueues {
+    pub(crate) fn record(&self) -> QueuesRecord {
+        QueuesRecord {
+            catalog: self.catalog.clone(),
+            shards: self.shards,
+            members: self.members.clone(),
+            leases: self.leases.clone(),
+            segments: self.totals.segments().ids(),
+            candidates: self.candidates.clone(),
+            blocked: self.blocked.clone(),
+        }
+    }
+
+    /// The first partition after one; `place` returns the index of a message.
+    pub(crate) fn partition_record(
+        &self,
+        after: Option<PartitionId>,
+        place: &mut impl FnMut(&Stored) -> usize,
+    ) -> Option<PartitionRecord> {
+        let (&id, partition) =
+            self.partitions.range((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded)).next()?;
+        let log = partition.log.record(place);
+        let mut job = |(&offset, job): (&u64, &Job)| {
+            let Job { stored_at_ms, failures, lease, .. } = *job;
+            JobRecord { offset, queued: job.queued.record(place), stored_at_ms, failures, lease }
+        };
+        let groups = partition.groups.iter();
+        let groups = groups
+            .map(|(name, group)| (name.clone(), group.state.clone(), group.window().iter().map(&mut job).collect()));
+        Some(PartitionRecord { id, state: partition.state.clone(), log, groups: groups.collect() })
+    }
+
+    /// `None` if the records refer to something that is missing.
+    pub(crate) fn restored(
+        record: QueuesRecord,
+        partitions: Vec<PartitionRecord>,
+        messages: &[Stored],
+    ) -> Option<MessageQueues> {
+        let QueuesRecord { catalog, shards, members, leases, segments, candidates, blocked } = record;
+        let mut queues =
+            MessageQueues { catalog, shards, members, leases, candidates, blocked, ..MessageQueues::default() };
+        segments.into_iter().for_each(|id| queues.totals.add_segment(Segment::stored(id), 0));
+        for PartitionRecord { id, state, log, groups } in partitions {
+            let (queue, log) = (queues.catalog.by_id(id.queue)?.clone(), Backlog::restored(log, messages)?);
+            log.count(&mut queues.totals, Account::NOBODY);
+            let mut partition = Partition { id, queue, log, groups: BTreeMap::new(), state };
+            for (name, state, jobs) in groups {
+                let group = partition.groups.entry(name).or_insert(Group::restored(state));
+                for JobRecord { offset, queued, stored_at_ms, failures, lease } in jobs {
+                    let queued = Queued::restored(queued, messages)?;
+                    let topic =
+                        delivered_topic(&queued.message.encoded().view(), partition.queue.declaration.dead_letters);
+                    group.add(offset, Job { queued, topic, stored_at_ms, failures, lease }, &mut queues.totals);
+                }
+            }
+            queues.partitions.insert(id, partition);
+        }
+        queues.seat_members();
+        Some(queues)
+    }
+}

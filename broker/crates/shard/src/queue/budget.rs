@@ -1,0 +1,103 @@
+//! The room for the queues of a shard: `queues.per_shard.queue_bytes_max` if that is set, and otherwise the disk budget, which the
+//! leader writes to the log.
+
+use mqtt_model::cluster_version::ClusterVersion;
+
+use crate::limits;
+use crate::state_machine::Shard;
+
+/// A queue that may not drop gets up to so many times what is left of the budget.
+const PROTECTED_TO_FREE: usize = 7;
+
+/// The room of a shard at one moment.
+#[derive(Clone, Copy)]
+pub(crate) struct Room {
+    /// Bytes of unassigned and leased messages and of message queues, which share the space of the session queues.
+    pub others: usize,
+    /// The limit of all together.
+    pub bytes_max: usize,
+    /// The part of the disk budget that is left to queues that may not drop; `None` if a setting is the limit.
+    pub unprotected: Option<usize>,
+}
+
+/// The disk that the queues of a shard take.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct QueueUsage {
+    /// All of them.
+    pub bytes: u64,
+    /// The part that a lower budget would not free.
+    pub protected_bytes: u64,
+    /// The part that is in snapshots, not in queue segments.
+    pub resident_bytes: u64,
+}
+
+/// How many more bytes a queue that may not drop can get, if it has `own` and `free` are left. A small one always has some room.
+pub(crate) fn protected_room(own: usize, free: usize) -> usize {
+    let of_budget = free.saturating_mul(PROTECTED_TO_FREE).saturating_sub(own) / (PROTECTED_TO_FREE + 1);
+    of_budget.max(limits::QUEUE_SHARE_BYTES_MIN.saturating_sub(own))
+}
+
+impl Shard {
+    pub(crate) fn room(&self) -> Room {
+        let (others, configured) = (self.bytes_beside_queues(), self.queue_policy.per_shard.queue_bytes());
+        if self.version < ClusterVersion::V4 {
+            return Room { others, bytes_max: configured, unprotected: None };
+        }
+        let resident_max = self.sealed_bytes() + limits::SHARD_RESIDENT_BYTES_MAX;
+        let Some(budget) = self.queue_budget() else {
+            return Room { others, bytes_max: configured.min(resident_max), unprotected: None };
+        };
+        // The budget may fall below the queues that cannot shrink. The others still need some room.
+        let (budget, protected) = ((budget as usize).min(resident_max), self.protected_bytes());
+        let bytes_max = budget.max(protected + budget / 8).min(resident_max);
+        Room { others, bytes_max, unprotected: Some(budget.saturating_sub(protected)) }
+    }
+
+    /// The bytes that are left to queues that may not drop, whichever limit holds.
+    pub(crate) fn unprotected_bytes(&self) -> usize {
+        let room = self.room();
+        room.unprotected.unwrap_or_else(|| room.bytes_max.saturating_sub(self.protected_bytes()))
+    }
+
+    fn protected_bytes(&self) -> usize {
+        self.bytes_beside_queues() + self.queued.protected_share()
+    }
+
+    /// Bytes of the queue segments in use.
+    pub(crate) fn sealed_bytes(&self) -> usize {
+        self.queued.segments().bytes() + self.message_queues.totals.segments().bytes()
+    }
+
+    pub(crate) fn set_queue_budget(&mut self, bytes: u64) {
+        (self.budget_bytes, self.next_relief_ms) = (Some(bytes), 0);
+        if self.needs_relief(0) {
+            self.begin_relief(None);
+        }
+    }
+}
+
+/// Queries of the shard's leader and of its node.
+impl Shard {
+    /// The disk budget, unless a setting is the limit.
+    pub fn queue_budget(&self) -> Option<u64> {
+        let applies =
+            self.version >= ClusterVersion::V4 && self.queue_policy.per_shard.queue_bytes_max == limits::UNLIMITED;
+        applies.then(|| self.budget_bytes.unwrap_or(limits::SHARD_QUEUE_BYTES_MAX as u64))
+    }
+
+    /// Whether the queues are beyond their limit, and some can shrink.
+    pub fn is_over_budget(&self) -> bool {
+        self.needs_relief(0)
+    }
+
+    /// The disk that the queues take.
+    pub fn queue_usage(&self) -> QueueUsage {
+        let bytes = self.stored_bytes();
+        let protected_bytes = if self.queue_budget().is_some() { self.protected_bytes() } else { bytes };
+        QueueUsage {
+            bytes: bytes as u64,
+            protected_bytes: protected_bytes as u64,
+            resident_bytes: (bytes - self.sealed_bytes()) as u64,
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! The backlogs of sessions: which messages go there, and how they come back into the head of the queue, where they get their numbers.
+//!
+//! Heads are refilled and tails are sealed at the end of an entry, once for all its commands.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use mqtt_model::faults::{self, Bug};
+use mqtt_model::identity::ClientId;
+use mqtt_model::spill_buffer::SpillBuffer;
+use smallvec::SmallVec;
+
+use crate::backlog::sealing::{Candidates, Sealing};
+use crate::backlog::segments::SegmentIo;
+use crate::backlog::{Backlog, Part};
+use crate::command::Effect;
+use crate::limits;
+use crate::queue::{Account, QueueTotals, Queued};
+use crate::session::Session;
+use crate::state_machine::Shard;
+
+#[derive(Default)]
+pub(crate) struct SessionBacklogs {
+    pub candidates: Candidates<ClientId>,
+    /// Sessions whose heads may have room. Empty between two entries.
+    refills: BTreeSet<ClientId>,
+    /// Backlogs of deleted sessions with messages of shared subscriptions, which other members are still to get.
+    pub orphans: VecDeque<Backlog>,
+}
+
+impl SessionBacklogs {
+    /// Has the head of a session refilled at the end of the entry, if it has a backlog.
+    pub(crate) fn check(&mut self, session: &Session) {
+        if !session.durable.queue.backlog.is_empty() {
+            self.refills.insert(session.client_id.clone());
+        }
+    }
+
+    /// Appends a message to a session's queue: to the head while that has room, and to the backlog from then on.
+    pub(crate) fn push(&mut self, session: &mut Session, queued: Queued, now_ms: u64, head_bytes_max: usize) {
+        let queue = &session.durable.queue;
+        let has_room = queue.head().bytes < limits::RUN_BYTES_MIN
+            || (session.holder.is_some() && session.has_head_room(head_bytes_max));
+        if has_room && queue.backlog.is_empty() {
+            return session.durable.queue.push(queued);
+        }
+        let (bytes, backlog) = (queued.size(), &mut *session.durable.queue.backlog);
+        backlog.push(queued, now_ms);
+        self.candidates.grown(&session.client_id, backlog, bytes);
+        if session.wants_refill(head_bytes_max) {
+            self.check(session);
+        }
+    }
+}
+
+impl Session {
+    /// Whether the head lacks messages that may be sent before the log has more acknowledgements.
+    fn has_head_room(&self, bytes_max: usize) -> bool {
+        let head = self.durable.queue.head();
+        head.items < usize::from(self.receive_maximum) + limits::SESSION_ACKS_AHEAD_MAX as usize
+            && head.bytes < bytes_max
+    }
+
+    /// Whether the head needs messages: for the client, or for the other members of a shared subscription.
+    fn wants_refill(&self, bytes_max: usize) -> bool {
+        let queue = &self.durable.queue;
+        let is_wanted = self.holder.is_some() || (queue.backlog.has_addressed() && !queue.has_shared());
+        is_wanted && !queue.backlog.is_empty() && self.has_head_room(bytes_max)
+    }
+}
+
+impl Shard {
+    /// The size up to which the head of a connected client's queue is filled.
+    pub(crate) fn head_bytes_max(&self) -> usize {
+        match self.queued.resident_bytes() < limits::HEADS_BYTES_PLENTY {
+            true => limits::HEAD_BYTES_MAX,
+            false => limits::RUN_BYTES_MAX,
+        }
+    }
+
+    /// Takes one step of the work for backlogs at the end of an entry. False if there is none.
+    pub(crate) fn tend_backlogs(&mut self, effects: &mut Vec<Effect>) -> bool {
+        if let Some(client_id) = self.backlogs.refills.first().cloned() {
+            self.refill(client_id, effects);
+        } else if !self.backlogs.orphans.is_empty() && self.unassigned.bytes() < limits::RUN_BYTES_MAX {
+            self.adopt_orphans(effects);
+        } else if self.backlogs.candidates.are_due() {
+            self.seal_sessions();
+        } else {
+            return false;
+        }
+        true
+    }
+
+    fn refill(&mut self, client_id: ClientId, effects: &mut Vec<Effect>) {
+        let bytes_max = self.head_bytes_max();
+        let Some(session) = self.sessions.get_mut(&client_id).filter(|session| session.wants_refill(bytes_max)) else {
+            self.backlogs.refills.remove(&client_id);
+            return;
+        };
+        let account = Account { owner: session.owner.as_ref(), class: session.class };
+        let queue = &mut *session.durable.queue;
+        let taken =
+            take_oldest(&mut queue.backlog, &mut self.queued, account, &mut self.segment_io, &self.spill_buffer);
+        for queued in taken.into_iter().flatten() {
+            self.work += 1;
+            if queued.message.expires_at_ms() <= self.now_ms {
+                self.queued.subtract(account, &queued);
+                self.dropped_queue_expired += 1;
+            } else {
+                queue.push(queued);
+            }
+        }
+        if queue.backlog.is_empty() {
+            queue.backlog = Default::default();
+        }
+        if session.holder.is_none() {
+            effects.push(Effect::Unassigned);
+        } else if !matches!(effects.last(), Some(Effect::Deliverable(last)) if *last == client_id) {
+            effects.push(Effect::Deliverable(client_id));
+        }
+    }
+
+    /// Deletes the backlog of a deleted session, unless other members of a shared subscription have to get some of it.
+    pub(crate) fn forget_backlog(&mut self, mut backlog: Backlog, account: Account<'_>) {
+        self.work += backlog.work();
+        if backlog.has_addressed() {
+            self.queued.subtract_protected(account, backlog.amount());
+            self.backlogs.orphans.push_back(backlog);
+        } else {
+            backlog.drop_below(backlog.end(), &mut self.queued, account);
+        }
+    }
+
+    /// Makes the oldest messages of a deleted session unassigned.
+    fn adopt_orphans(&mut self, effects: &mut Vec<Effect>) {
+        let Some(backlog) = self.backlogs.orphans.front_mut() else { return };
+        let taken = take_oldest(backlog, &mut self.queued, Account::NOBODY, &mut self.segment_io, &self.spill_buffer);
+        for queued in taken.into_iter().flatten() {
+            self.work += 1;
+            self.queued.subtract(Account::NOBODY, &queued);
+            if queued.message.is_for_one() {
+                self.unassigned.put(queued.message.message());
+            }
+        }
+        effects.push(Effect::Unassigned);
+        if let Some(rest) = self.backlogs.orphans.pop_front_if(|backlog| !backlog.has_addressed()) {
+            self.forget_backlog(rest, Account::NOBODY);
+        }
+    }
+
+    fn seal_sessions(&mut self) {
+        let tail_bytes = |client_id: &ClientId| {
+            self.sessions.get(client_id).map_or(0, |session| session.durable.queue.backlog.tail_bytes())
+        };
+        let mut sealing = Sealing::begin(&self.segment_io);
+        for client_id in self.backlogs.candidates.select(tail_bytes) {
+            if let Some(session) = self.sessions.get_mut(&client_id) {
+                sealing.add(&mut session.durable.queue.backlog, &mut self.queued);
+                self.work += 1;
+            }
+        }
+        self.work += sealing.finish(&mut self.segment_io, &mut self.queued);
+    }
+}
+
+/// Takes the oldest run out of a backlog, or else its oldest message; `totals` counts them as in memory. `None` if the replica has to
+/// supply the run first.
+fn take_oldest(
+    backlog: &mut Backlog,
+    totals: &mut QueueTotals,
+    account: Account<'_>,
+    io: &mut SegmentIo,
+    spill_buffer: &SpillBuffer,
+) -> Option<SmallVec<[Queued; 1]>> {
+    let Some(run) = backlog.oldest_run() else { return Some(backlog.pop().into_iter().collect()) };
+    let items = io.read(Part::Run(run), totals.segments())?;
+    backlog.drop_some(u64::MAX, totals, account);
+    let mut taken: SmallVec<_> = items.into_iter().map(|item| item.into_queued(spill_buffer)).collect();
+    if faults::has(Bug::RepeatSegment) {
+        taken.extend(taken.clone());
+    }
+    taken.iter().for_each(|queued| totals.add(account, queued));
+    Some(taken)
+}

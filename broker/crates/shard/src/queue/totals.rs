@@ -1,0 +1,162 @@
+//! The totals of all session queues of a shard, or of all its message queues.
+
+use std::rc::Rc;
+
+use mqtt_model::flow::Amount;
+use mqtt_model::queue_segment::Segment;
+
+use crate::backlog::run::Run;
+use crate::backlog::segments::SegmentTable;
+use crate::command::Owner;
+use crate::limits;
+use crate::queue::Queued;
+use crate::queue_policy::{ClassNumber, ClassSet};
+use crate::shares::Shares;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct QueueTotals {
+    pub items: usize,
+    pub bytes: usize,
+    /// With each message counted once, however many queues it stands in; sealed messages by the size of their segments.
+    pub distinct_bytes: usize,
+    /// The classes whose queues never drop a stored message to make room.
+    protected_classes: ClassSet,
+    /// The content of those queues; a message counts once for each queue.
+    protected: Amount,
+    /// The same for each user with a name.
+    shares: Shares,
+    segments: SegmentTable,
+}
+
+/// The user and the class for which a queue counts.
+#[derive(Clone, Copy)]
+pub(crate) struct Account<'s> {
+    pub owner: Option<&'s Owner>,
+    pub class: ClassNumber,
+}
+
+impl Account<'_> {
+    /// For messages that belong to no session.
+    pub(crate) const NOBODY: Account<'static> = Account { owner: None, class: ClassNumber::NOBODY };
+}
+
+impl QueueTotals {
+    pub(crate) fn segments(&self) -> &SegmentTable {
+        &self.segments
+    }
+
+    /// The part of `distinct_bytes` that is not in segments.
+    pub(crate) fn resident_bytes(&self) -> usize {
+        self.distinct_bytes - self.segments.bytes()
+    }
+
+    /// The part of `distinct_bytes` that protected queues take, by their share of `bytes`.
+    pub(crate) fn protected_share(&self) -> usize {
+        match self.protected.bytes {
+            0 => 0,
+            bytes => (self.distinct_bytes as u128 * bytes as u128 / self.bytes.max(bytes) as u128) as usize,
+        }
+    }
+
+    /// The bytes in the protected queues of a user; 0 without a name.
+    pub(crate) fn protected_of(&self, account: Account<'_>) -> usize {
+        account.owner.and_then(Owner::user).map_or(0, |user| self.shares.of(Some(user)).bytes)
+    }
+
+    /// Sets the protected classes. Every queue must be counted again by [`QueueTotals::add_protected`].
+    pub(crate) fn reset_protected(&mut self, classes: ClassSet) {
+        self.protected_classes = classes;
+        self.protected = Amount::default();
+        self.shares = Shares::default();
+    }
+
+    /// Whether any queue that is not protected has a message.
+    pub(crate) fn has_droppable(&self) -> bool {
+        self.items > self.protected.items
+    }
+
+    /// At least so many of `distinct_bytes` are in no protected queue.
+    pub(crate) fn droppable_bytes(&self) -> usize {
+        self.distinct_bytes.saturating_sub(self.protected.bytes + self.protected.items * limits::QUEUE_ENTRY_BYTES)
+    }
+
+    /// Whether a user's queues may have so many bytes more while so many are free in the shard: as in [`Shares`], but only for
+    /// protected queues, and a message that several of them have counts for each.
+    pub(crate) fn admits(&self, account: Account<'_>, bytes: usize, free: usize, shard_max: usize) -> bool {
+        if free > shard_max / 2 || !self.protected_classes.contains(account.class) {
+            return true;
+        }
+        account.owner.and_then(Owner::user).is_none_or(|user| self.shares.of(Some(user)).bytes + bytes <= free)
+    }
+
+    /// Counts messages of a queue, if it is protected.
+    pub(crate) fn add_protected(&mut self, account: Account<'_>, amount: Amount) {
+        if self.protected_classes.contains(account.class) {
+            self.protected += amount;
+            if let Some(user) = account.owner.and_then(Owner::user) {
+                self.shares.add(Some(user), amount);
+            }
+        }
+    }
+
+    /// Counts them no longer.
+    pub(crate) fn subtract_protected(&mut self, account: Account<'_>, amount: Amount) {
+        if self.protected_classes.contains(account.class) {
+            self.protected -= amount;
+            if let Some(user) = account.owner.and_then(Owner::user) {
+                self.shares.subtract(Some(user), amount);
+            }
+        }
+    }
+
+    /// A message has come into a queue.
+    pub(crate) fn add(&mut self, account: Account<'_>, queued: &Queued) {
+        self.add_protected(account, queued.amount());
+        self.items += 1;
+        self.bytes += queued.size();
+        self.distinct_bytes += queued.entry_size();
+        if queued.message.kept().enter_queue() {
+            self.distinct_bytes += queued.message.size() + limits::QUEUE_ENTRY_BYTES;
+        }
+    }
+
+    /// A message has left a queue.
+    pub(crate) fn subtract(&mut self, account: Account<'_>, queued: &Queued) {
+        self.subtract_protected(account, queued.amount());
+        self.items -= 1;
+        self.bytes -= queued.size();
+        self.leave_memory(queued);
+    }
+
+    /// A segment with so many runs was sealed, or restored with none.
+    pub(crate) fn add_segment(&mut self, segment: Rc<Segment>, runs: u32) {
+        self.distinct_bytes += self.segments.add(segment, runs);
+    }
+
+    pub(crate) fn restore_run(&mut self, account: Account<'_>, run: &Run) {
+        self.add_protected(account, run.amount());
+        self.items += run.amount().items;
+        self.bytes += run.amount().bytes;
+        self.segments.hold(run.segment);
+    }
+
+    /// Messages have left a run.
+    pub(crate) fn subtract_sealed(&mut self, account: Account<'_>, amount: Amount) {
+        self.subtract_protected(account, amount);
+        self.items -= amount.items;
+        self.bytes -= amount.bytes;
+    }
+
+    /// A run of this segment has gone.
+    pub(crate) fn release_run(&mut self, segment: u64) {
+        self.distinct_bytes -= self.segments.release(segment);
+    }
+
+    /// A message of a queue takes no memory any more: it has left the queue, or was sealed.
+    pub(crate) fn leave_memory(&mut self, queued: &Queued) {
+        self.distinct_bytes -= queued.entry_size();
+        if queued.message.kept().leave_queue() {
+            self.distinct_bytes -= queued.message.size() + limits::QUEUE_ENTRY_BYTES;
+        }
+    }
+}
