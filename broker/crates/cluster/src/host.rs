@@ -9,6 +9,7 @@
 
 mod admin;
 mod barrier;
+mod budget;
 mod fanout;
 mod frames;
 mod io;
@@ -30,13 +31,14 @@ use mqtt_model::identity::{ClientId, NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::{Message, QoS};
 use mqtt_runtime::latency::Latencies;
 use mqtt_shard::bus::{ToCluster, ToWorker};
+use mqtt_shard::message_queue::{Change, PartitionId, PartitionStatus, Query, QueryAnswer, QueueCommand};
 use mqtt_shard::{
-    Command, Destination, Fanout, Page, PublishOnce, SessionList, SharedGroups, StoredSession, Subscribed, Subscribers,
-    Subscriptions, Totals,
+    Command, Destination, Fanout, Outcome, Page, PublishOnce, SessionList, SharedGroups, StoredSession, Subscribed,
+    Subscribers, Subscriptions, Totals,
 };
 use tokio::sync::oneshot;
 
-use self::admin::{Inspections, Listing};
+use self::admin::{Inspections, Listing, PartitionQueries};
 use self::barrier::{Question, Subject, Target};
 use self::frames::ShardFrame;
 use self::io::{Io, Mail};
@@ -56,6 +58,10 @@ const fn ticks_of(span: Duration) -> u32 {
     span.as_millis().div_ceil(TICK.as_millis()) as u32 + 1
 }
 
+fn was_found(outcome: Outcome) -> bool {
+    outcome != Outcome::NotFound
+}
+
 /// The shard host. Created by [`ShardHost::build`] and used by the node through [`Shards`].
 pub(super) struct ShardHost {
     io: Rc<Io>,
@@ -65,6 +71,7 @@ pub(super) struct ShardHost {
     leaders: Rc<Leaders>,
     receiver: RefCell<Receiver>,
     inspections: RefCell<Inspections>,
+    partition_queries: RefCell<PartitionQueries>,
 }
 
 impl ShardHost {
@@ -74,7 +81,8 @@ impl ShardHost {
         let origin = Rc::new(RefCell::new(Origin::new(io.clone(), replicas.clone())));
         let leaders = Rc::new(Leaders::new(io.clone(), OriginPort::new(&origin), replicas.clone()));
         let receiver = RefCell::new(Receiver::new(io.clone(), OriginPort::new(&origin)));
-        let host = Rc::new(ShardHost { io, replicas, origin, leaders, receiver, inspections: RefCell::default() });
+        let (inspections, partition_queries) = Default::default();
+        let host = Rc::new(ShardHost { io, replicas, origin, leaders, receiver, inspections, partition_queries });
         let (turns, ticks) = (host.clone(), host.clone());
         host.io.deps.tasks.spawn(async move {
             loop {
@@ -123,6 +131,8 @@ impl ShardHost {
     fn tick(&self) {
         self.origin().tick();
         self.inspections.borrow_mut().ask(&self.io);
+        self.partition_queries.borrow_mut().tick(&self.io);
+        self.leaders.shared().levels.measure(&self.io, &self.replicas);
         self.receiver().tick();
         self.leaders.tick();
         self.io.end_of_turn.ask();
@@ -150,6 +160,10 @@ impl ShardHost {
                 leaders.with(shard, |led| led.asked_sessions(from, read, after, count));
             }
 
+            ShardFrame::AskPartition { shard, read, partition, query } => {
+                leaders.with(shard, |led| led.asked_partition(from, read, partition, query));
+            }
+            ShardFrame::QueueLevel { bytes } => leaders.shared().levels.announced(from.node, bytes),
             // To an origin.
             ShardFrame::Replies { shard, replies } => {
                 let mut origin = self.origin();
@@ -198,6 +212,7 @@ impl ShardHost {
                 self.receiver().barrier_answered(number, Target::Shard(shard))
             }
             ShardFrame::Retained { read, messages, next } => self.receiver().page(read, Page { messages, next }),
+            ShardFrame::Partition { read, answer } => self.partition_queries.borrow_mut().answered(read, answer),
             ShardFrame::Sessions { shard, read, sessions } => self.inspections.borrow_mut().add(read, shard, sessions),
         }
     }
@@ -249,6 +264,13 @@ impl Shards for ShardHost {
                 let reply_to = ReplyTo::Enqueue { connection, token };
                 request(shard_of(&client_id), Command::Enqueue { client_id, epoch, filter, messages, next }, reply_to);
             }
+            ToCluster::GroupMember { shard, membership, command } => {
+                request(
+                    Some(shard),
+                    Command::MessageQueues(QueueCommand::Member(membership, command)),
+                    ReplyTo::Nobody,
+                );
+            }
             ToCluster::Chosen { token, chosen } => match self.leaders.awaiting(token) {
                 Some(leader) => leader.borrow_mut().chosen(chosen),
                 None => self.origin().chosen(token, chosen),
@@ -264,7 +286,6 @@ impl Shards for ShardHost {
             ToCluster::ReadRetained { connection, token, filter, place } => {
                 self.receiver().read_retained(Reader::Subscriber { connection, token }, filter, place);
             }
-            ToCluster::GroupMember { .. } => {}
             ToCluster::Route { .. }
             | ToCluster::Settle { .. }
             | ToCluster::RoutesApplied { .. }
@@ -287,6 +308,7 @@ impl Shards for ShardHost {
     fn link_up(&self, peer: NodeIncarnation) {
         self.io.link_up(peer);
         self.origin().link_up(peer.node);
+        self.leaders.shared().levels.link_up(peer.node);
         self.leaders.each(|leader| leader.link_up(peer));
         self.io.end_of_turn.ask();
     }
@@ -373,7 +395,12 @@ impl Shards for ShardHost {
     }
 
     fn end_session(&self, client_id: ClientId, answer: oneshot::Sender<bool>) {
-        self.origin().administer(self.io.shard_of_client(&client_id), Command::DeleteSession { client_id }, answer);
+        self.origin().administer(
+            self.io.shard_of_client(&client_id),
+            Command::DeleteSession { client_id },
+            answer,
+            was_found,
+        );
     }
 
     fn list_retained(&self, filter: Arc<str>, after: Option<Arc<str>>, count: usize, answer: oneshot::Sender<Page>) {
@@ -382,7 +409,34 @@ impl Shards for ShardHost {
 
     fn set_retained(&self, message: Message, answer: oneshot::Sender<bool>) {
         let shard = self.io.shard_of_topic(&message.topic);
-        self.origin().administer(shard, Command::Retain { message, publisher_epoch: 0 }, answer);
+        self.origin().administer(shard, Command::Retain { message, publisher_epoch: 0 }, answer, was_found);
+    }
+
+    fn query_partition(
+        &self,
+        shard: ShardId,
+        partition: PartitionId,
+        query: Query,
+        answer: oneshot::Sender<QueryAnswer>,
+    ) {
+        self.partition_queries.borrow_mut().begin(&self.io, shard, partition, query, answer);
+    }
+
+    fn change_partition(
+        &self,
+        shard: Option<ShardId>,
+        partition: PartitionId,
+        change: Change,
+        answer: oneshot::Sender<Outcome>,
+    ) {
+        let command = Command::MessageQueues(QueueCommand::Change(partition, change));
+        self.origin().administer(shard, command, answer, std::convert::identity);
+    }
+
+    fn partitions(&self) -> Vec<PartitionStatus> {
+        let mut partitions = Vec::new();
+        self.leaders.each(|leader| partitions.extend(leader.partitions()));
+        partitions
     }
 
     fn applied_ms(&self) -> u64 {

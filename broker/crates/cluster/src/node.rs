@@ -26,6 +26,7 @@ mod rpc;
 
 mod adoption;
 mod compaction;
+mod queues;
 mod rebuild;
 mod replicas;
 

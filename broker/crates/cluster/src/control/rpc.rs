@@ -6,6 +6,7 @@ use bytes::Bytes;
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{GroupId, NodeId, NodeIncarnation};
 use mqtt_replication::{Position, Removal};
+use mqtt_shard::message_queue::{Declaration, QueueId};
 use mqtt_shard::{QueuePolicy, policy_record};
 use serde::{Deserialize, Serialize};
 
@@ -102,6 +103,15 @@ pub(crate) enum ControlRequest {
         /// The version of the control state whose members were checked.
         checked: u64,
     },
+    /// Add or change a message queue. Sent only from cluster version 4 on, as is the next.
+    DeclareQueue {
+        /// The queue.
+        declaration: Box<Declaration>,
+        /// A random number, for the ids of a new queue's messages.
+        history: u64,
+    },
+    /// Delete a message queue.
+    DeleteQueue(QueueId),
 }
 
 /// The leader's answer.

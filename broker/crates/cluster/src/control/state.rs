@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{Incarnation, NodeId, NodeIncarnation, ShardId};
+use mqtt_shard::message_queue::{Catalog, CatalogError, Declaration, QueueId};
 use mqtt_shard::{QueuePolicy, policy_record};
 use serde::{Deserialize, Serialize};
 
@@ -56,6 +57,9 @@ pub struct Control {
     /// The formats and rules that the cluster uses. A snapshot has it in its header.
     #[serde(skip)]
     pub cluster_version: ClusterVersion,
+    /// The declared message queues. A snapshot has them at its end, from cluster version 4 on.
+    #[serde(skip)]
+    pub catalog: Catalog,
 }
 
 /// A member of the cluster.
@@ -198,6 +202,15 @@ pub enum ControlCommand {
         /// [`Control::version`] whose members were checked.
         checked: u64,
     },
+    /// Add a message queue, or change the one of that name. From cluster version 4 on.
+    DeclareQueue {
+        /// The queue.
+        declaration: Box<Declaration>,
+        /// A random number, for the ids of a new queue's messages.
+        history: u64,
+    },
+    /// Delete a message queue with its messages. From cluster version 4 on.
+    DeleteQueue(QueueId),
 }
 
 /// A node that joins.
@@ -280,6 +293,11 @@ impl Control {
             ControlCommand::Recover { number, at_ms, given_up } => self.recover(*number, *at_ms, given_up),
             ControlCommand::GoOnFrom { number, survivors } => self.go_on_from(*number, survivors),
             ControlCommand::SetVersion { version, checked } => self.set_cluster_version(*version, *checked),
+            ControlCommand::DeclareQueue { declaration, history } => self
+                .change_catalog(|catalog, recoveries| catalog.declare((**declaration).clone(), *history, recoveries)),
+            ControlCommand::DeleteQueue(id) => {
+                self.change_catalog(|catalog, recoveries| catalog.delete(*id, recoveries))
+            }
         };
         match changed {
             Ok(changed) => {
@@ -421,6 +439,17 @@ impl Control {
         }
         self.cluster_version = version;
         Ok(true)
+    }
+
+    fn change_catalog(
+        &mut self,
+        change: impl FnOnce(&mut Catalog, u32) -> Result<bool, CatalogError>,
+    ) -> Result<bool, ControlAnswer> {
+        if self.cluster_version < ClusterVersion::V4 {
+            return Err(ControlAnswer::Refused);
+        }
+        let recoveries = self.recovery_number();
+        change(&mut self.catalog, recoveries).map_err(|_| ControlAnswer::Refused)
     }
 
     fn member_mut(&mut self, origin: NodeIncarnation) -> Result<&mut Member, ControlAnswer> {

@@ -1,4 +1,4 @@
-//! The lists of sessions and of retained messages that administrators wait for, collected from the leaders of all shards.
+//! What administrators wait for from the leaders of shards: lists of sessions and of retained messages, and answers about partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,6 +7,7 @@ use mqtt_model::flow::Budget;
 use mqtt_model::identity::ShardId;
 use mqtt_model::message::Message;
 use mqtt_shard::limits::ANSWER_WITHIN;
+use mqtt_shard::message_queue::{PartitionId, Query, QueryAnswer};
 use mqtt_shard::{Page, RetainedPosition, SessionList, StoredSession};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -73,6 +74,55 @@ impl Inspection {
         self.found.truncate(self.count);
         // The requester may have gone.
         let _ = self.answer.send(SessionList { sessions: self.found, missing: self.outstanding.into_iter().collect() });
+    }
+}
+
+/// The questions about partitions that no leader has answered, by their numbers.
+#[derive(Default)]
+pub(super) struct PartitionQueries(BTreeMap<u64, PartitionQuery>);
+
+struct PartitionQuery {
+    shard: ShardId,
+    partition: PartitionId,
+    query: Query,
+    since: Instant,
+    answer: oneshot::Sender<QueryAnswer>,
+}
+
+impl PartitionQueries {
+    pub(super) fn begin(
+        &mut self,
+        io: &Io,
+        shard: ShardId,
+        partition: PartitionId,
+        query: Query,
+        answer: oneshot::Sender<QueryAnswer>,
+    ) {
+        let (read, query) = (io.keys.next(), PartitionQuery { shard, partition, query, since: Instant::now(), answer });
+        query.ask(io, read);
+        self.0.insert(read, query);
+    }
+
+    /// Called at intervals: asks again, since leaders change. After [`ANSWER_WITHIN`] the requester is left without an answer.
+    pub(super) fn tick(&mut self, io: &Io) {
+        self.0.retain(|_, query| query.since.elapsed() < ANSWER_WITHIN && !query.answer.is_closed());
+        self.0.iter().for_each(|(read, query)| query.ask(io, *read));
+    }
+
+    pub(super) fn answered(&mut self, read: u64, answer: QueryAnswer) {
+        if let Some(query) = self.0.remove(&read) {
+            // The requester may have gone.
+            let _ = query.answer.send(answer);
+        }
+    }
+}
+
+impl PartitionQuery {
+    fn ask(&self, io: &Io, read: u64) {
+        let PartitionQuery { shard, partition, .. } = *self;
+        if let Some((leader, _)) = io.deps.directory.leader(shard) {
+            io.send(leader, ShardFrame::AskPartition { shard, read, partition, query: self.query.clone() });
+        }
     }
 }
 

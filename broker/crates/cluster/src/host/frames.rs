@@ -6,6 +6,7 @@ use bytes::Bytes;
 use mqtt_model::encoding::{encoded, encoded_bytes, pieces};
 use mqtt_model::identity::{ClientId, ConnectionId, Incarnation, NodeId, ShardId};
 use mqtt_model::message::{Message, Subscription};
+use mqtt_shard::message_queue::{PartitionId, Query, QueryAnswer};
 use mqtt_shard::{Command, Delivery, Evicted, Outcome, RetainedPosition, StoredSession};
 use serde::{Deserialize, Serialize};
 
@@ -69,6 +70,13 @@ pub(super) enum ShardFrame {
     AskReaders(Question),
     /// Answers `AskReaders`.
     ReadersTook { shard: ShardId, numbers: Vec<u64> },
+    /// To all nodes, when it has changed: the bytes that the queues of a shard may take on the sender. From link protocol 6 on, as are
+    /// the next.
+    QueueLevel { bytes: u64 },
+    /// To a leader: a question about a partition of a message queue. The answer repeats `read`.
+    AskPartition { shard: ShardId, read: u64, partition: PartitionId, query: Query },
+    /// Answers `AskPartition`.
+    Partition { read: u64, answer: QueryAnswer },
 }
 
 /// A part of what a session has, as [`Outcome::Opened`] tells it.

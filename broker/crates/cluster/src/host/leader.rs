@@ -9,6 +9,7 @@ mod large_sessions;
 mod outbox_cursors;
 mod outboxes;
 mod pacing;
+mod partitions;
 pub(super) mod proposals;
 mod queries;
 mod redistribution;
@@ -35,12 +36,14 @@ use self::gathering::Gathering;
 use self::large_sessions::{LargeAnswer, LargeAnswers, is_large};
 use self::outbox_cursors::Relays;
 use self::pacing::SlowReaders;
+use self::partitions::Partitions;
 use self::proposals::{Accepted, Proposals};
 use self::queries::{Queries, SearchThrottle};
 use self::redistribution::Redistribution;
 use self::sessions::OverflowLog;
 use self::wills::Wills;
 use crate::control::status::Overflows;
+use crate::host::budget::Levels;
 use crate::host::frames::ShardFrame;
 use crate::host::io::Io;
 use crate::host::origin::{LeaderRequest, OriginPort, ReplyTo};
@@ -64,6 +67,7 @@ pub(super) struct Leader {
     wills: Wills,
     redistribution: Redistribution,
     queries: Queries,
+    partitions: Partitions,
 }
 
 /// The counters of the leaders on one thread, and their shares of its time and of the links.
@@ -72,6 +76,7 @@ pub(super) struct Shared {
     pub commits: Latencies,
     pub overflows: Overflows,
     pub large_answers: LargeAnswers,
+    pub levels: Levels,
     /// The shards that are doing what has fallen due.
     pub expiring: BTreeSet<ShardId>,
     /// Delayed acknowledgements will be proposed soon; those of all shards together, so that one write to the log has them all.
@@ -128,6 +133,7 @@ impl Leader {
                 wills: Wills::default(),
                 redistribution: Redistribution::default(),
                 queries: Queries::default(),
+                partitions: Partitions::default(),
             })
         });
         leader.borrow_mut().start_term();
@@ -344,6 +350,7 @@ impl Leader {
         self.queries.tick(|from| self.io.is_linked(from));
         self.tick_slow_readers();
         self.propose_settings();
+        self.sample_partitions();
         self.redistribute();
         self.deliveries.ask_again().into_iter().for_each(|ask| self.act(ask));
         self.retry_wills();
@@ -352,7 +359,7 @@ impl Leader {
 
     /// Proposes every setting in which the shard differs from the cluster. Shards are not ordered against the control log, so an
     /// entry of their own tells all replicas from where on a setting holds.
-    fn propose_settings(&self) {
+    fn propose_settings(&mut self) {
         self.propose_version();
         let directory = &self.io.deps.directory;
         let (queues, scarce, recoveries) = (directory.queues(), directory.is_memory_scarce(), directory.recoveries());
@@ -364,6 +371,18 @@ impl Leader {
             ]
         });
         differences.into_iter().flatten().for_each(|command| self.submit(command));
+        self.propose_catalog();
+        self.propose_budget();
+    }
+
+    /// Proposes the lowest level of the replicas that can be reached; also the same again, while the queues are beyond it.
+    fn propose_budget(&self) {
+        let Some(budget) = self.read(Shard::queue_budget) else { return };
+        let voters = self.group.replication_status().voters.into_iter().filter(|node| self.io.linked(*node).is_some());
+        let lowest = self.shared.borrow().levels.lowest(voters);
+        if let Some(bytes) = lowest.filter(|bytes| *bytes != budget || self.read(Shard::is_over_budget)) {
+            self.submit(Command::SetQueueBudget(bytes));
+        }
     }
 
     /// Proposes the cluster version, if the shard has an older one.
@@ -395,8 +414,9 @@ impl Leader {
     }
 
     pub(super) fn begin_incarnation(&mut self) {
-        // Reports of arrived messages may have been dropped with the origin's commands.
+        // Reports of arrived messages, and the catalog, may have been dropped with the origin's commands.
         self.relays = Relays::default();
+        self.partitions = Partitions::default();
         self.propose_ends(&self.io.deps.directory.ended());
     }
 

@@ -49,7 +49,7 @@ pub(super) struct Origin {
     /// The parts of sessions that precede the results of their CONNECTs: by leader, shard and number.
     opened_parts: BTreeMap<(NodeId, ShardId, u64), SessionPart>,
     /// Administrators that wait for the outcome of a command.
-    administrators: BTreeMap<u64, oneshot::Sender<bool>>,
+    administrators: BTreeMap<u64, Box<dyn FnOnce(Outcome)>>,
 }
 
 /// All that a leader or a receiver may ask of the origin. The origin never calls them: it answers with [`Mail`].
@@ -117,10 +117,17 @@ impl Origin {
         }
     }
 
-    /// Submits an administrator's command. The answer is false if the shard did not have the item.
-    pub(super) fn administer(&mut self, shard: Option<ShardId>, command: Command, answer: oneshot::Sender<bool>) {
+    /// Submits an administrator's command. The requester gets what `answer` makes of the outcome, and nothing after a refusal.
+    pub(super) fn administer<T: 'static>(
+        &mut self,
+        shard: Option<ShardId>,
+        command: Command,
+        to: oneshot::Sender<T>,
+        answer: fn(Outcome) -> T,
+    ) {
         let key = self.io.keys.next();
-        self.administrators.insert(key, answer);
+        // The requester may have gone.
+        self.administrators.insert(key, Box::new(move |outcome| _ = to.send(answer(outcome))));
         self.request(shard, command, ReplyTo::Administrator(key));
     }
 
@@ -240,11 +247,11 @@ impl Origin {
             }
             (ReplyTo::Leader(shard, request), outcome) => self.io.post(Mail::Answer(shard, request, outcome)),
             (ReplyTo::Administrator(key), outcome) => {
-                // Dropping the sender tells the requester that there is no answer. The requester may have gone.
+                // Dropping the sender tells the requester that there is no answer.
                 if let Some(answer) = self.administrators.remove(&key)
                     && matches!(outcome, Outcome::Done | Outcome::Stored(_) | Outcome::NotFound)
                 {
-                    let _ = answer.send(outcome != Outcome::NotFound);
+                    answer(outcome);
                 }
             }
             (ReplyTo::Nobody | ReplyTo::Acknowledge(_) | ReplyTo::Withdrawn | ReplyTo::Begun(_), _) => {}

@@ -20,7 +20,10 @@ use mqtt_runtime::clock::Clock;
 use mqtt_runtime::latency::Latencies;
 use mqtt_runtime::spans::Spans;
 use mqtt_shard::bus::{ToCluster, ToWorker};
-use mqtt_shard::{Page, QueuePolicy, SessionList, SharedGroups, StoredSession, Subscribed, Subscriptions, Totals};
+use mqtt_shard::message_queue::{Catalog, Change, PartitionId, PartitionStatus, Query, QueryAnswer};
+use mqtt_shard::{
+    Outcome, Page, QueuePolicy, SessionList, SharedGroups, StoredSession, Subscribed, Subscriptions, Totals,
+};
 use mqtt_storage::Log;
 use tokio::sync::oneshot;
 
@@ -62,6 +65,9 @@ pub(crate) trait Directory {
 
     /// The limits of the session queues; `None` while this node may know only earlier ones.
     fn queues(&self) -> Option<QueuePolicy>;
+
+    /// The declared message queues, if this node knows a later revision than this.
+    fn catalog_after(&self, revision: u64) -> Option<Catalog>;
 
     /// The cluster version; an older one while this node has not learnt of a newer.
     fn cluster_version(&self) -> ClusterVersion;
@@ -165,6 +171,27 @@ pub(crate) trait Shards {
     /// Stores a retained message, or deletes that of its topic if it has no payload; answers once that is so. Not answered if this
     /// incarnation ends before, or the shard refuses.
     fn set_retained(&self, message: Message, answer: oneshot::Sender<bool>);
+
+    /// Asks the leader of a partition. Not answered if its shard has no leader.
+    fn query_partition(
+        &self,
+        shard: ShardId,
+        partition: PartitionId,
+        query: Query,
+        answer: oneshot::Sender<QueryAnswer>,
+    );
+
+    /// Changes a partition. Not answered if this incarnation ends before.
+    fn change_partition(
+        &self,
+        shard: Option<ShardId>,
+        partition: PartitionId,
+        change: Change,
+        answer: oneshot::Sender<Outcome>,
+    );
+
+    /// The partitions of the shards that this node leads.
+    fn partitions(&self) -> Vec<PartitionStatus>;
 
     /// The latest time in the entries that the replicas here have applied, in milliseconds of cluster time.
     fn applied_ms(&self) -> u64;

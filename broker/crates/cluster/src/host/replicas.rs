@@ -41,6 +41,11 @@ impl Replicas {
         self.0.borrow().get(&shard).filter(|hosted| !hosted.is_led)?.group.clone().filter(Group::is_settled)
     }
 
+    /// The replicas that run.
+    pub(super) fn groups(&self) -> Vec<Group<Shard>> {
+        self.0.borrow().values().filter_map(|hosted| hosted.group.clone()).collect()
+    }
+
     /// The latest time in the entries that the replicas have applied.
     pub(super) fn applied_ms(&self) -> u64 {
         self.0

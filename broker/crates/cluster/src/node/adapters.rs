@@ -11,6 +11,7 @@ use mqtt_model::shared_subscription::MessageLease;
 use mqtt_replication::{Transport, TransportError, Urgency};
 use mqtt_shard::QueuePolicy;
 use mqtt_shard::bus::ToWorker;
+use mqtt_shard::message_queue::{Catalog, LeaseAddress};
 
 use crate::host::ports::{Directory, LocalFuture, Mesh, NotLinked, Workers};
 use crate::links::dialer::CallError;
@@ -51,6 +52,10 @@ impl Directory for ClusterNode {
 
     fn queues(&self) -> Option<QueuePolicy> {
         self.control.borrow().view().current().map(|control| control.queues.clone())
+    }
+
+    fn catalog_after(&self, revision: u64) -> Option<Catalog> {
+        self.control().filter(|control| control.catalog.revision > revision).map(|control| control.catalog.clone())
     }
 
     fn cluster_version(&self) -> ClusterVersion {
@@ -96,7 +101,9 @@ impl Workers for ClusterNode {
     }
 
     fn lease_out(&self, lease: MessageLease, message: Message) {
-        let worker = self.workers.borrow().of_member(message.recipient.as_deref().unwrap_or_default());
+        let recipient = message.recipient.as_deref().unwrap_or_default();
+        let of_group = LeaseAddress::parse(recipient).map(|address| address.membership.worker);
+        let worker = of_group.unwrap_or_else(|| self.workers.borrow().of_member(recipient));
         self.to_worker(worker, ToWorker::LeaseOut { lease, message });
     }
 }

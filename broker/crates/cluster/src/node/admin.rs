@@ -56,7 +56,8 @@ impl ClusterNode {
         match request {
             ClusterRequest::Leave { name, leaving, answer } => send(answer, self.set_leaving(name, leaving).await),
             ClusterRequest::Queues { set, answer } => send(answer, self.queue_policy(set).await),
-            ClusterRequest::MessageQueues(_) => {}
+            ClusterRequest::SetQueues { policy, answer } => send(answer, self.set_queue_policy(policy).await),
+            ClusterRequest::MessageQueues(request) => self.queue_request(request).await,
             ClusterRequest::Bootstrap { answer } => send(answer, self.permit_bootstrap()),
             ClusterRequest::SetFactor { factor, answer } => send(answer, self.set_factor(factor).await),
             ClusterRequest::Finalize(answer) => send(answer, self.finalize().await),
@@ -101,10 +102,7 @@ impl ClusterNode {
     /// Returns the limits of the session queues, after setting them if there are new ones.
     async fn queue_policy(&self, set: Option<QueuePolicy>) -> Result<QueuePolicy, LeaveError> {
         let Some(queues) = set else { return Ok(self.control().ok_or(LeaveError::Unavailable)?.queues.clone()) };
-        match self.command(ControlRequest::SetQueues(queues.clone())).await {
-            Some(ControlAnswer::Done(_)) => Ok(queues),
-            _ => Err(LeaveError::Unavailable),
-        }
+        self.set_queue_policy(queues).await.map_err(|_| LeaveError::Unavailable)
     }
 
     async fn set_factor(&self, factor: Option<u8>) -> Result<(), FactorError> {
@@ -134,7 +132,7 @@ impl ClusterNode {
     }
 }
 
-fn send<T>(answer: oneshot::Sender<T>, value: T) {
+pub(super) fn send<T>(answer: oneshot::Sender<T>, value: T) {
     // The requester may have gone.
     let _ = answer.send(value);
 }

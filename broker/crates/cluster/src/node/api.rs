@@ -146,6 +146,13 @@ pub enum ClusterRequest {
         /// Receives the result.
         answer: oneshot::Sender<Result<(), LeaveError>>,
     },
+    /// Sets the limits of the session queues as far as the cluster version allows, and answers with those in force.
+    SetQueues {
+        /// The limits.
+        policy: QueuePolicy,
+        /// Receives the result.
+        answer: oneshot::Sender<Result<QueuePolicy, QueueError>>,
+    },
     /// A request about message queues.
     MessageQueues(QueueRequest),
     /// Reads or changes the limits of the session queues.
@@ -439,7 +446,7 @@ pub enum QueueRequest {
     /// Reads the declarations, as this node knows them.
     Catalog(oneshot::Sender<Result<Catalog, QueueError>>),
     /// Adds or changes a queue. Answered when this node's catalog has it; its shards follow.
-    Declare(Box<Declaration>, oneshot::Sender<Result<std::sync::Arc<DeclaredQueue>, QueueError>>),
+    Declare(Box<Declaration>, oneshot::Sender<Result<Arc<DeclaredQueue>, QueueError>>),
     /// Deletes a queue with its messages.
     Delete(QueueId, oneshot::Sender<Result<(), QueueError>>),
     /// Asks the leader of a partition.
@@ -450,7 +457,7 @@ pub enum QueueRequest {
     Led(oneshot::Sender<Vec<PartitionStatus>>),
 }
 
-/// Why the catalog of message queues was not read or changed.
+/// Why the message queues, or the limits of the session queues, were not read or changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum QueueError {
     /// The catalog refuses the change.

@@ -178,7 +178,7 @@ impl ClusterNode {
         if version > ClusterVersion::OLDEST {
             self.apply(ControlCommand::SetVersion { version, checked }).await?;
         }
-        let (queues, founder) = (self.config.queues.clone(), self.joiner());
+        let (queues, founder) = (self.config.queues.clone().for_version(version)?, self.joiner());
         let version = self.apply(ControlCommand::Found { cluster, shards, factor, queues, founder }).await?;
         tracing::info!(shards, "bootstrapped the cluster");
         self.save_identity(cluster, false).await?;

@@ -20,8 +20,12 @@ use crate::control::rpc::{ControlRequest, ControlResponse};
 use crate::control::state::Control;
 use crate::limits::CATCH_UP_BYTES_PER_SECOND;
 use crate::links::frames::Frame;
+use crate::links::link::Lane;
 use crate::links::pace::Pace;
 use crate::node::ClusterNode;
+
+/// An answer of this size is a piece of a queue segment, which must not delay heartbeats.
+const BULK_ANSWER_BYTES_MIN: usize = 4 << 10;
 
 /// How long to wait before trying again to start a replica.
 const START_AGAIN: Duration = Duration::from_secs(1);
@@ -141,8 +145,9 @@ impl ClusterNode {
         };
         let received = replica.receive(request);
         self.spawn(|this| async move {
-            let answer = Some(received.await);
-            this.links.send(from, &Frame::Answer { call, answer });
+            let answer = received.await;
+            let lane = if answer.len() >= BULK_ANSWER_BYTES_MIN { Lane::Bulk } else { Lane::Control };
+            this.links.send_in(lane, from, &Frame::Answer { call, answer: Some(answer) });
         });
     }
 

@@ -108,6 +108,10 @@ impl ClusterNode {
             ControlRequest::Leave { name, leaving } => ControlCommand::Leave { name, leaving },
             ControlRequest::SetFactor(factor) => ControlCommand::SetFactor(factor),
             ControlRequest::SetVersion { version, checked } => ControlCommand::SetVersion { version, checked },
+            ControlRequest::DeclareQueue { declaration, history } => {
+                ControlCommand::DeclareQueue { declaration, history }
+            }
+            ControlRequest::DeleteQueue(id) => ControlCommand::DeleteQueue(id),
         };
         if let Err(leader) = self.led_control() {
             return ControlResponse::NotLeader(leader);

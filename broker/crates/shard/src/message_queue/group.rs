@@ -23,8 +23,8 @@ pub(super) struct Group {
     /// The offsets in the window without a lease.
     waiting: BTreeSet<u64>,
     seats: BTreeMap<MemberKey, Seat>,
-    /// The topics with leases: the member that got the first, and their number.
-    topics: BTreeMap<Arc<str>, (MemberKey, u32)>,
+    /// The number of leases of each topic, by member. With [`Order::Topic`] there is one member.
+    topics: BTreeMap<Arc<str>, BTreeMap<MemberKey, u32>>,
     /// It may have something to do.
     is_awake: bool,
 }
@@ -158,15 +158,16 @@ impl Group {
 
     pub(super) fn count_lease(&mut self, member: MemberKey, topic: &Arc<str>) {
         self.seats.entry(member).and_modify(|seat| seat.in_flight += 1);
-        self.topics.entry(topic.clone()).or_insert((member, 0)).1 += 1;
+        *self.topics.entry(topic.clone()).or_default().entry(member).or_default() += 1;
     }
 
     /// Ends a lease. Returns its message, which waits again, unless that was given up meanwhile.
     pub(super) fn end_lease(&mut self, key: LeaseKey, member: MemberKey, topic: &str, offset: u64) -> Option<&mut Job> {
         self.seats.entry(member).and_modify(|seat| seat.in_flight -= 1);
-        if let Some((_, leases)) = self.topics.get_mut(topic) {
-            *leases -= 1;
-            if *leases == 0 {
+        if let Some(holders) = self.topics.get_mut(topic) {
+            holders.entry(member).and_modify(|leases| *leases -= 1);
+            holders.retain(|_, leases| *leases > 0);
+            if holders.is_empty() {
                 self.topics.remove(topic);
             }
         }
@@ -197,8 +198,8 @@ impl Group {
             after = Bound::Excluded(offset);
             *work += 1;
             // If a message has to wait, so have the later ones of its topic: nobody gets more room meanwhile.
-            let pinned =
-                self.topics.get(&job.topic).filter(|_| declaration.order == Order::Topic).map(|(member, _)| *member);
+            let holders = self.topics.get(&job.topic).filter(|_| declaration.order == Order::Topic);
+            let pinned = holders.and_then(|holders| holders.keys().next().copied());
             let takes = |member: &MemberKey| match pinned {
                 Some(pinned) => *member == pinned,
                 None => self.seats.get(member).is_some_and(|seat| intersects(&seat.filter, &job.topic)),

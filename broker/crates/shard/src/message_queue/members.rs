@@ -155,6 +155,15 @@ impl Shard {
             MemberCommand::Settle(verdicts) => {
                 self.work += verdicts.len();
                 for (number, verdict) in verdicts {
+                    // A late verdict from before its node was fenced may have the number of a newer lease.
+                    if self
+                        .message_queues
+                        .leases
+                        .get(&(member.0, number))
+                        .is_none_or(|lease| lease.membership != member.1)
+                    {
+                        continue;
+                    }
                     if let Some(DeadLetter { message, to, queue, group }) =
                         self.message_queues.settle((member.0, number), verdict)
                     {

@@ -55,7 +55,11 @@ impl StateMachine for Control {
             version => [&SNAPSHOT_MAGIC[..], &[version.number()]].concat(),
         };
         // The state consists of maps of known length and plain values, which postcard can always encode.
-        postcard::to_extend(self, header).unwrap_or_default().into()
+        let encoded = match self.cluster_version >= ClusterVersion::V4 {
+            true => postcard::to_extend(&(self, &self.catalog), header),
+            false => postcard::to_extend(self, header),
+        };
+        encoded.unwrap_or_default().into()
     }
 
     fn restore(&mut self, bytes: &Bytes) -> io::Result<()> {
@@ -68,8 +72,12 @@ impl StateMachine for Control {
             }
             _ => (ClusterVersion::V2, &bytes[..]),
         };
-        let state = postcard::from_bytes(rest).map_err(|error| invalid(error.to_string()))?;
-        *self = Control { cluster_version, ..state };
+        let (state, rest) = postcard::take_from_bytes(rest).map_err(|error| invalid(error.to_string()))?;
+        let catalog = match cluster_version >= ClusterVersion::V4 {
+            true => postcard::from_bytes(rest).map_err(|error| invalid(error.to_string()))?,
+            false => Default::default(),
+        };
+        *self = Control { cluster_version, catalog, ..state };
         Ok(())
     }
 }

@@ -84,11 +84,11 @@ impl SearchThrottle {
 
 impl Handle {
     /// Whether a majority confirms the leadership. Then the replica has everything that any leader has committed before this call.
-    async fn confirm(&self) -> bool {
+    pub(super) async fn confirm(&self) -> bool {
         let Some((shard, group)) = self.with(|leader| (leader.shard.0, leader.group.clone())) else { return false };
         match timeout(CONFIRM_TIMEOUT, group.linearizable()).await {
             Ok(Ok(())) => return true,
-            Ok(Err(error)) => tracing::debug!(shard, %error, "cannot read retained messages"),
+            Ok(Err(error)) => tracing::debug!(shard, %error, "cannot confirm the leadership for a read"),
             Err(_) => tracing::debug!(shard, "no majority confirms that this node is the leader"),
         }
         false

@@ -144,6 +144,10 @@ impl Origin {
                     self.end_part(key, Ok(1));
                 }
             }
+            // A message queue stores QoS 0 only while that is possible at once.
+            None if self.is_unserved(shard) || self.is_full(shard) || self.io.deps.log.is_full() => {
+                tracing::debug!(shard = shard.0, "a message of QoS 0 for a message queue was dropped");
+            }
             None => self.push(shard, command, ReplyTo::Nobody),
         }
     }

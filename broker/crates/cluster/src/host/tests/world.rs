@@ -582,6 +582,10 @@ impl Mesh for Wire {
 }
 
 impl Directory for Wire {
+    fn catalog_after(&self, _: u64) -> Option<mqtt_shard::message_queue::Catalog> {
+        None
+    }
+
     fn runnable_time(&self) -> Option<Duration> {
         None
     }
