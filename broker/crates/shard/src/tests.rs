@@ -1,12 +1,15 @@
 //! Tests of the shard's rules, and random histories: all replicas stay equal, and a snapshot is equivalent to the log.
 
+mod backlogs;
 mod exactly_once;
 mod golden;
 mod inspection;
 mod leases;
+mod message_queues;
 mod model;
 mod overflow;
 mod queue_policy;
+mod replicas;
 mod retained;
 mod session_shares;
 mod shares;

@@ -1,0 +1,368 @@
+//! Message queues in a cluster of one shard.
+
+use std::ops::Range;
+
+use super::replicas::{Replicas, number_of, numbered};
+use super::*;
+use crate::message_queue::*;
+
+struct Queues {
+    replicas: Replicas,
+    catalog: Catalog,
+}
+
+/// A lease as its member gets it.
+#[derive(Debug)]
+struct Got {
+    lease: u64,
+    member: u64,
+    topic: String,
+    number: usize,
+}
+
+fn jobs(groups: &[GroupDeclaration]) -> Declaration {
+    Declaration { filters: vec!["jobs/#".into()], partitions: 1, groups: groups.to_vec(), ..Declaration::named("jobs") }
+}
+
+fn group(name: &str) -> GroupDeclaration {
+    GroupDeclaration::named(name)
+}
+
+fn numbers(got: &[Got]) -> Vec<usize> {
+    got.iter().map(|got| got.number).collect()
+}
+
+impl Queues {
+    fn of(declarations: &[Declaration]) -> Queues {
+        let mut queues = Queues { replicas: Replicas::new(), catalog: Catalog::default() };
+        declarations.iter().for_each(|declaration| queues.declare(declaration.clone()));
+        queues
+    }
+
+    fn declare(&mut self, declaration: Declaration) {
+        self.catalog.declare(declaration, 7, 0).unwrap();
+        self.command(QueueCommand::Declare { catalog: self.catalog.clone(), shard: ShardId(0), shards: 1 });
+    }
+
+    fn command(&mut self, command: QueueCommand) -> Outcome {
+        self.replicas.say(NODE_A, Command::MessageQueues(command))
+    }
+
+    fn partition(&self, name: &str) -> PartitionId {
+        PartitionId { queue: self.catalog.queues[name].id, index: 0 }
+    }
+
+    fn publish(&mut self, numbers: Range<usize>, topics: usize) -> Vec<Outcome> {
+        let address = PartitionAddress { partition: self.partition("jobs"), group: None }.text();
+        let publish = |number: &usize| {
+            Command::Publish(
+                numbered(&format!("jobs/{}", number % topics), *number).with_recipient(address.clone()).into(),
+            )
+        };
+        let numbers: Vec<usize> = numbers.collect();
+        numbers.chunks(16).flat_map(|some| self.replicas.say_all(NODE_B, some.iter().map(publish).collect())).collect()
+    }
+
+    fn member(&mut self, number: u64, command: MemberCommand) {
+        self.command(QueueCommand::Member(Membership { worker: 0, number }, command));
+    }
+
+    fn join(&mut self, member: u64, subscription: &str, receive_maximum: u16) {
+        self.member(member, MemberCommand::Join { subscription: subscription.into(), receive_maximum });
+    }
+
+    fn settle(&mut self, got: &[Got], verdict: Verdict) {
+        for of_one in got.chunk_by(|left, right| left.member == right.member) {
+            self.member(
+                of_one[0].member,
+                MemberCommand::Settle(of_one.iter().map(|got| (got.lease, verdict)).collect()),
+            );
+        }
+    }
+
+    /// Takes the messages out of an outbox.
+    fn arrive(&mut self, to: Destination) -> Vec<(u64, Message)> {
+        let leaving = self.replicas.leader.leaving(to, 0, usize::MAX);
+        if let Some((number, _)) = leaving.last() {
+            self.replicas.say(NODE_A, Command::Relayed(vec![Relayed { to, number: *number, refused: None }]));
+        }
+        leaving
+    }
+
+    fn leases(&mut self) -> Vec<Got> {
+        let got = |(lease, message): (u64, Message)| {
+            let member = LeaseAddress::parse(message.recipient.as_ref().unwrap()).unwrap().membership.number;
+            Got { lease, member, topic: message.topic.to_string(), number: number_of(&message.payload) }
+        };
+        self.arrive(Destination::LeaseHolder(NODE_A)).into_iter().map(got).collect()
+    }
+
+    /// Acknowledges everything, and returns it.
+    fn work(&mut self) -> Vec<Got> {
+        let mut all = Vec::new();
+        while let got = self.leases()
+            && !got.is_empty()
+        {
+            self.settle(&got, Verdict::Done);
+            all.extend(got);
+        }
+        all
+    }
+
+    /// Brings the messages for other queues there.
+    fn relay(&mut self) {
+        for (number, message) in self.arrive(Destination::Shard(ShardId(0))) {
+            assert_eq!(
+                self.replicas.say(NODE_A, Command::Relay { from: ShardId(0), number, message }),
+                Outcome::Stored(1)
+            );
+        }
+    }
+
+    fn status(&self, name: &str) -> PartitionStatus {
+        self.replicas.leader.partition_status(self.partition(name)).unwrap()
+    }
+
+    fn change(&mut self, name: &str, change: Change) -> Outcome {
+        self.command(QueueCommand::Change(self.partition(name), change))
+    }
+
+    fn read(&self, mut from: Start, group: Option<&str>) -> Vec<QueuedMessage> {
+        let mut messages = Vec::new();
+        loop {
+            let read = self.replicas.leader.read_partition(self.partition("jobs"), from, group, 50).unwrap();
+            let parts = read.needs().map(|read| read.in_memory().unwrap()).unwrap_or_default();
+            let page = read.finish(&parts).unwrap();
+            messages.extend(page.messages);
+            if page.next == page.end {
+                return messages;
+            }
+            from = Start::Offset(page.next);
+        }
+    }
+
+    fn pass(&mut self, ms: u64) {
+        self.replicas.now_ms += ms;
+        assert!(self.replicas.leader.next_due_ms().is_some_and(|at_ms| at_ms <= self.replicas.now_ms));
+        self.replicas.say(NODE_A, Command::Tick);
+    }
+}
+
+#[test]
+fn every_group_gets_everything_and_then_it_is_gone() {
+    let mut queues = Queues::of(&[jobs(&[group("a"), group("b")])]);
+    queues.publish(0..1_500, 7);
+    assert!(queues.replicas.leader.segment_bytes() > 0);
+    for (member, subscription, left) in [(1, "$share/a/jobs/#", 1_500), (2, "$share/b/#", 0)] {
+        queues.join(member, subscription, 100);
+        assert_eq!(numbers(&queues.work()), Vec::from_iter(0..1_500));
+        assert_eq!(queues.status("jobs").backlog, left);
+    }
+    assert!(queues.replicas.reads > 0);
+    assert_eq!(queues.replicas.leader.queue_usage().bytes, 0);
+    queues.replicas.restart();
+}
+
+#[test]
+fn a_topic_is_at_one_member_and_passes_on_in_order() {
+    let mut queues = Queues::of(&[jobs(&[group("a")])]);
+    queues.join(1, "$share/a/jobs/#", 3);
+    queues.join(2, "$share/a/jobs/#", 10);
+    queues.publish(0..10, 2);
+    let (first, second): (Vec<_>, Vec<_>) = queues.leases().into_iter().partition(|got| got.member == 1);
+    assert_eq!((numbers(&first), numbers(&second)), (vec![0, 2, 4], vec![1, 3, 5, 7, 9]));
+    let status = &queues.status("jobs").groups[0];
+    assert_eq!((status.waiting, status.in_flight, status.members), (2, 8, 2));
+    queues.settle(&second, Verdict::Done);
+    queues.member(1, MemberCommand::Leave);
+    // It is too late for this.
+    queues.settle(&first, Verdict::Done);
+    assert_eq!(numbers(&queues.work()), [0, 2, 4, 6, 8]);
+}
+
+#[test]
+fn without_order_the_members_share_one_topic() {
+    let mut queues = Queues::of(&[jobs(&[GroupDeclaration { order: Order::None, prefetch: 2, ..group("a") }])]);
+    queues.join(1, "$share/a/jobs/#", 10);
+    queues.join(2, "$share/a/jobs/#", 10);
+    queues.publish(0..9, 1);
+    assert_eq!(Vec::from_iter(queues.leases().iter().map(|got| got.member)), [1, 2, 1, 2]);
+}
+
+#[test]
+fn a_member_gets_only_what_its_filter_matches() {
+    let mut queues = Queues::of(&[jobs(&[group("a")])]);
+    queues.join(1, "$share/a/jobs/1", 10);
+    queues.join(2, "$share/a/other/#", 10);
+    queues.publish(0..4, 2);
+    assert_eq!(numbers(&queues.work()), [1, 3]);
+    assert_eq!((queues.status("jobs").backlog, queues.status("jobs").groups[0].members), (2, 1));
+    assert_eq!(Vec::from_iter(queues.read(Start::Offset(0), Some("a")).iter().map(|read| read.id.offset)), [0, 2]);
+}
+
+#[test]
+fn the_leases_of_a_node_that_has_gone_return() {
+    let mut queues = Queues::of(&[jobs(&[group("a")])]);
+    let join = MemberCommand::Join { subscription: "$share/a/#".into(), receive_maximum: 10 };
+    queues.publish(0..3, 1);
+    queues
+        .replicas
+        .say(NODE_B, Command::MessageQueues(QueueCommand::Member(Membership { worker: 0, number: 1 }, join)));
+    queues.join(1, "$share/a/#", 10);
+    assert!(queues.leases().is_empty());
+    queues.replicas.say(NODE_A, Command::NodeGone(NODE_B));
+    assert_eq!(numbers(&queues.work()), [0, 1, 2]);
+}
+
+#[test]
+fn a_message_that_fails_too_often_is_a_dead_letter_and_is_redriven_to_its_group_alone() {
+    let failed =
+        Declaration { dead_letters: true, partitions: 1, groups: vec![group("d")], ..Declaration::named("failed") };
+    let a = GroupDeclaration { deliveries_max: 2, dead_letter_queue: Some("failed".into()), ..group("a") };
+    let mut queues = Queues::of(&[failed, jobs(&[a, group("b")])]);
+    queues.join(1, "$share/a/#", 1);
+    queues.publish(0..2, 1);
+    for (verdict, number) in [(Verdict::Denied, 0), (Verdict::Failed, 0), (Verdict::Failed, 0), (Verdict::Rejected, 1)]
+    {
+        let got = queues.leases();
+        assert_eq!(numbers(&got), [number]);
+        queues.settle(&got, verdict);
+    }
+    queues.relay();
+    assert_eq!((queues.status("jobs").groups[0].dead_lettered, queues.status("failed").backlog), (2, 2));
+    queues.join(3, "$share/d/$dead/#", 1);
+    assert_eq!(queues.leases()[0].topic, "$dead/jobs/a/jobs/0");
+    assert_eq!(queues.change("failed", Change::Redrive(2)), Outcome::Stored(2));
+    queues.relay();
+    assert_eq!((numbers(&queues.work()), queues.status("failed").backlog), (vec![0, 1], 0));
+    queues.join(2, "$share/b/#", 10);
+    assert_eq!((numbers(&queues.work()), queues.status("jobs").backlog), (vec![0, 1], 0));
+    queues.replicas.restart();
+}
+
+#[test]
+fn a_dead_letter_waits_for_a_shard_that_has_not_heard_of_its_queue() {
+    let mut queues = Queues::of(&[]);
+    let address = PartitionAddress { partition: PartitionId { queue: QueueId(1), index: 0 }, group: Some(("q", "g")) };
+    let relay =
+        Command::Relay { from: ShardId(1), number: 1, message: numbered("t", 0).with_recipient(address.text()) };
+    assert_eq!(queues.replicas.say(NODE_A, relay.clone()), Outcome::Refused(Refusal::Unavailable));
+    queues.declare(Declaration { dead_letters: true, ..Declaration::named("failed") });
+    assert_eq!(queues.replicas.say(NODE_A, relay), Outcome::Stored(1));
+}
+
+#[test]
+fn a_full_queue_follows_its_policy() {
+    let refused = Outcome::Refused(Refusal::Quota);
+    let policies = [
+        (Overflow::Refuse, refused, 0..3),
+        (Overflow::DropNewest, Outcome::Stored(0), 0..3),
+        (Overflow::DropOldest, Outcome::Stored(1), 2..5),
+    ];
+    for (overflow, last, kept) in policies {
+        let mut queues = Queues::of(&[Declaration { messages_max: Some(3), overflow, ..jobs(&[group("a")]) }]);
+        assert_eq!(queues.publish(0..5, 1).pop(), Some(last));
+        let status = queues.status("jobs");
+        assert_eq!((status.refused + status.dropped, status.room_bytes), (2, 0));
+        queues.join(1, "$share/a/#", 10);
+        assert_eq!(numbers(&queues.work()), Vec::from_iter(kept));
+    }
+}
+
+#[test]
+fn without_a_limit_a_queue_refuses_near_the_disk_budget() {
+    let mut queues = Queues::of(&[jobs(&[])]);
+    queues.replicas.say(NODE_A, Command::SetQueueBudget(8 << 20));
+    let stored = queues.publish(0..2_200, 1).iter().filter(|outcome| **outcome == Outcome::Stored(1)).count();
+    assert!((1_700..1_850).contains(&stored), "{stored}");
+}
+
+#[test]
+fn history_stays_for_its_time_and_a_group_can_be_set_back_into_it() {
+    let mut queues = Queues::of(&[Declaration { keep_seconds: Some(64), ..jobs(&[group("a")]) }]);
+    queues.join(1, "$share/a/#", 100);
+    queues.publish(0..100, 3);
+    queues.replicas.now_ms = 1;
+    queues.publish(100..700, 3);
+    queues.work();
+    queues.pass(1_000);
+    let read = queues.read(Start::Time(1), None);
+    assert_eq!(Vec::from_iter(read.iter().map(|read| number_of(&read.message.payload))), Vec::from_iter(100..700));
+    assert_eq!(MessageId::parse(&read[0].id.to_string()), Some(MessageId { history: 7, partition: 0, offset: 100 }));
+    assert_eq!(queues.change("jobs", Change::Seek("a".into(), Start::Time(1))), Outcome::Stored(600));
+    queues.pass(65_000);
+    assert_eq!(queues.status("jobs").first, 100);
+    assert_eq!(numbers(&queues.work()), Vec::from_iter(100..700));
+    queues.pass(1_000);
+    queues.pass(65_000);
+    assert_eq!((queues.status("jobs").first, queues.replicas.leader.queue_usage().bytes), (700, 0));
+}
+
+#[test]
+fn history_stays_within_its_size_and_gives_way_to_new_messages() {
+    let mut queues =
+        Queues::of(&[Declaration { keep_bytes: Some(41_000), messages_max: Some(700), ..jobs(&[group("a")]) }]);
+    queues.join(1, "$share/a/#", 100);
+    queues.publish(0..700, 1);
+    queues.work();
+    assert_eq!(queues.publish(700..701, 1), [Outcome::Stored(1)]);
+    queues.pass(1_000);
+    assert_eq!((queues.status("jobs").first, queues.status("jobs").dropped), (690, 0));
+}
+
+#[test]
+fn ids_differ_after_a_recovery() {
+    let mut queues = Queues::of(&[jobs(&[])]);
+    queues.publish(0..1, 1);
+    queues.replicas.say(NODE_A, Command::Recovered(1));
+    queues.publish(1..2, 1);
+    assert_eq!(Vec::from_iter(queues.read(Start::Offset(0), None).iter().map(|read| read.id.history)), [7, 8]);
+}
+
+#[test]
+fn purging_and_deleting_leave_nothing_and_an_older_catalog_changes_nothing() {
+    let mut queues = Queues::of(&[jobs(&[group("a"), group("b")])]);
+    let older = queues.catalog.clone();
+    queues.join(1, "$share/a/#", 5);
+    queues.publish(0..600, 1);
+    assert_eq!(queues.change("jobs", Change::Purge(Some("b".into()))), Outcome::Stored(600));
+    assert_eq!(queues.status("jobs").backlog, 600);
+    assert_eq!(queues.change("jobs", Change::Purge(None)), Outcome::Stored(600));
+    queues.publish(600..601, 1);
+    assert_eq!(numbers(&queues.work()), [0, 1, 2, 3, 4, 600]);
+    queues.catalog.delete(queues.partition("jobs").queue, 0).unwrap();
+    for catalog in [queues.catalog.clone(), older] {
+        queues.command(QueueCommand::Declare { catalog, shard: ShardId(0), shards: 1 });
+    }
+    assert_eq!((queues.replicas.leader.routes(None).0, queues.replicas.leader.queue_usage().bytes), (Vec::new(), 0));
+    queues.replicas.restart();
+}
+
+#[test]
+fn a_wrong_declaration_names_its_field_and_changes_nothing() {
+    let mut catalog = Catalog::default();
+    catalog.declare(jobs(&[]), 1, 0).unwrap();
+    let before = catalog.clone();
+    let wrong = [
+        ("name", Declaration { name: "a/b".into(), ..jobs(&[]) }),
+        ("filters", Declaration { filters: Vec::new(), ..jobs(&[]) }),
+        ("filters[0]", Declaration { filters: vec!["a/#/b".into()], ..jobs(&[]) }),
+        ("partitions", Declaration { partitions: 2, ..jobs(&[]) }),
+        ("owner", Declaration { owner: Some("other".into()), ..jobs(&[]) }),
+        ("groups", jobs(&vec![group("a"); limits::QUEUE_GROUPS_MAX + 1])),
+        ("groups[1].name", jobs(&[group("a"), group("a")])),
+        ("groups[0].prefetch", jobs(&[GroupDeclaration { prefetch: 0, ..group("a") }])),
+        (
+            "groups[0].dead_letter_queue",
+            jobs(&[GroupDeclaration { dead_letter_queue: Some("jobs".into()), ..group("a") }]),
+        ),
+    ];
+    for (key, declaration) in wrong {
+        let error = catalog.declare(declaration, 2, 0).unwrap_err().to_string();
+        assert!(error.starts_with(&format!("{key}: ")), "{error}");
+    }
+    assert_eq!(catalog, before);
+    let declare =
+        |number: usize| catalog.declare(Declaration { name: number.to_string().into(), ..jobs(&[]) }, 1, 0).is_ok();
+    assert_eq!((0..200).map(declare).filter(|is_declared| *is_declared).count(), limits::MESSAGE_QUEUES_MAX - 1);
+}
