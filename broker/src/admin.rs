@@ -51,6 +51,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout};
 
 use self::health::Pulse;
+use self::members::ask_cluster;
 pub(crate) use self::probe::{Probe, probe_shards};
 use self::server::RequestAddress;
 use crate::config::Admin;
@@ -382,14 +383,18 @@ type Name = Result<Path<String>, PathRejection>;
 
 /// Returns the limits of the session queues.
 async fn queues(State(shared): State<Arc<Shared>>) -> Response {
-    ask_queues(&shared, None).await
+    match ask_cluster(&shared, |answer| ClusterRequest::Queues { set: None, answer }).await {
+        Ok(Ok(queues)) => axum::Json(queues).into_response(),
+        Ok(Err(error)) => refuse(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()),
+        Err(refusal) => refusal,
+    }
 }
 
 /// Sets the limits of the session queues for the whole cluster. Missing keys get their defaults.
 async fn set_queues(State(shared): State<Arc<Shared>>, body: String) -> Response {
     match serde_json::from_str::<QueuePolicy>(&body) {
         Ok(queues) => match queues.check() {
-            Ok(()) => ask_queues(&shared, Some(queues)).await,
+            Ok(()) => set_queue_policy(&shared, queues).await,
             Err(error) => refuse(StatusCode::UNPROCESSABLE_ENTITY, &error.to_string()),
         },
         Err(error) => {
@@ -401,19 +406,12 @@ async fn set_queues(State(shared): State<Arc<Shared>>, body: String) -> Response
     }
 }
 
-async fn ask_queues(shared: &Shared, set: Option<QueuePolicy>) -> Response {
-    let (answer, wait) = oneshot::channel();
-    let answered = async {
-        if let Err(refusal) = ask(shared, ClusterRequest::Queues { set, answer }).await {
-            return refusal;
-        }
-        match wait.await {
-            Ok(Ok(queues)) => axum::Json(queues).into_response(),
-            Ok(Err(error)) => refuse(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()),
-            Err(_) => ending(),
-        }
-    };
-    timeout(limits::ADMIN_REQUEST_WAIT, answered).await.unwrap_or_else(|_| no_answer())
+async fn set_queue_policy(shared: &Shared, policy: QueuePolicy) -> Response {
+    match ask_cluster(shared, |answer| ClusterRequest::SetQueues { policy, answer }).await {
+        Ok(Ok(queues)) => axum::Json(queues).into_response(),
+        Ok(Err(error)) => message_queues::Failure::from(error).into_response(),
+        Err(refusal) => refusal,
+    }
 }
 
 async fn leave(shared: State<Arc<Shared>>, name: Name) -> Response {

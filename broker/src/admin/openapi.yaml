@@ -79,7 +79,7 @@ paths:
         1000000000000000 stands for what the disk holds
       responses: { '200': { description: the limits, content: { application/json: { schema: { $ref: '#/components/schemas/Queues' } } } }, default: { $ref: '#/components/responses/Error' } }
     put:
-      summary: sets them at run time; the body has the same form, and what is left out is as by default
+      summary: sets them at run time; the body has the same form, and what is left out is as by default. 409 for a value that needs a later cluster version
       requestBody: { required: true, content: { application/json: { schema: { $ref: '#/components/schemas/Queues' } } } }
       responses: { '200': { description: the limits in force, content: { application/json: { schema: { $ref: '#/components/schemas/Queues' } } } }, default: { $ref: '#/components/responses/Error' } }
   /message-queues:
@@ -158,7 +158,7 @@ paths:
     post:
       summary: >-
         moves the messages of a dead-letter queue back to the groups where they failed, for two seconds at most: `redriven`, `remaining`.
-        Repeat it with the answer's `until` while some remain
+        Repeat it with the answer's `until` while some remain. Those whose group is gone stay
       parameters: [{ name: until, in: query, description: Leaves dead letters that came after the first request., schema: { type: string } }]
       responses:
         '200':

@@ -13,6 +13,7 @@ use mqtt_cluster::node::recovery::RecoveryPlan;
 use mqtt_frontend::worker::{AdminRequest, ConnectedClient, Counters, UserConnections};
 use mqtt_model::identity::{GroupId, ShardId};
 use mqtt_model::message::{Message, MessageFields, QoS};
+use mqtt_shard::message_queue::CatalogError;
 use mqtt_shard::{Page, SessionList, SharedGroups, StoredSession, Subscribed, Totals};
 use mqtt_storage::Health;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -107,12 +108,17 @@ async fn start_beating(
 ) -> (std::net::SocketAddr, Arc<std::sync::atomic::AtomicU64>) {
     let (channels, cluster) = api::channels();
     let heartbeat = cluster.heartbeat.clone();
+    let version = status.cluster_version;
     let mut channels = channels.for_test(status);
     tokio::spawn(async move {
         while let Some(request) = channels.next_request().await {
             match request {
                 ClusterRequest::Queues { set, answer } => {
                     let _ = answer.send(Ok(set.unwrap_or_default()));
+                }
+                ClusterRequest::SetQueues { policy, answer } => {
+                    let _ =
+                        answer.send(policy.for_version(version).map_err(|error| CatalogError::Conflict(error).into()));
                 }
                 ClusterRequest::Leave { name, answer, .. } => {
                     let _ = answer.send(match name.as_str() {
@@ -1080,8 +1086,10 @@ async fn queues_are_set_for_the_cluster_and_what_is_wrong_is_named() {
     let by_default = r#"{"overflow":"drop_oldest","messages_max":100000,"bytes_max":67108864,"classes":[],"#;
     assert!(code == 200 && body.starts_with(by_default), "{code} {body}");
     let (code, body) = set(r#"{"overflow":"refuse","messages_max":7}"#).await;
-    let changed = r#"{"overflow":"refuse","messages_max":7,"bytes_max":1000000000000000,"#;
+    let changed = r#"{"overflow":"refuse","messages_max":7,"bytes_max":67108864,"#;
     assert!(code == 200 && body.starts_with(changed), "{code} {body}");
+    let (code, body) = set(r#"{"bytes_max":134217729}"#).await;
+    assert!(code == 409 && body.contains("queues.bytes_max") && body.contains("ctl finalize"), "{code} {body}");
     for (wrong, named) in [
         (r#"{"overflow":"drop"}"#, "drop_oldest, drop_newest or refuse"),
         (r#"{"messages_max":0}"#, "queues.messages_max: 0: choose from 1"),

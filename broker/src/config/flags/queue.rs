@@ -48,7 +48,7 @@ pub enum QueueQuestion {
         #[arg(long)]
         group: Option<String>,
     },
-    /// Move dead letters back to the groups where they have failed
+    /// Move dead letters back to the groups where they have failed; those whose group is gone stay
     Redrive {
         /// Name of the dead-letter queue
         name: String,
