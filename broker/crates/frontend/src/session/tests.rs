@@ -1,6 +1,10 @@
+use std::collections::HashSet;
+
+use mqtt_model::identity::ShardId;
 use mqtt_model::message::{Message, MessageFields};
 
 use super::*;
+use crate::limits::LEASE_IDS;
 
 const BOUNDS: BacklogBounds = BacklogBounds { items_max: 10, bytes_max: 10_000 };
 
@@ -158,4 +162,55 @@ fn a_second_subscription_to_a_filter_replaces_the_first() {
     assert!(subscriptions.remove("a").is_some());
     assert!(subscriptions.remove("a").is_none());
     assert_eq!(subscriptions.len(), 1);
+}
+
+/// Adds a lease at QoS 1, and sends the oldest that waits if it may be sent; returns its packet id.
+fn lease(session: &mut Session) -> Option<u16> {
+    let lease = GroupLease { member: 1, shard: ShardId(0), number: 1, ack_timeout_seconds: 1 };
+    let options = SubscriptionOptions { qos: QoS::AtLeastOnce, ..Default::default() };
+    session.add_lease(WaitingLease { lease, message: Message::default(), options });
+    let next = session.next_lease()?;
+    session.send_lease(next.lease, next.options.qos)
+}
+
+#[test]
+fn a_lease_takes_no_packet_id_that_is_in_flight() {
+    let mut session = session(true, 9);
+    let first = lease(&mut session).unwrap();
+    // The queue has the id after it in flight, and goes on where it was.
+    let numbers = [u64::from(first), 65_535];
+    assert_eq!(session.admit_deliveries(numbers.map(delivery).into()).len(), 2);
+    let in_flight = [first, Delivery::packet_id(numbers[0]), Delivery::packet_id(numbers[1])];
+    let mut seen = HashSet::new();
+    for _ in 0..2 * LEASE_IDS {
+        let packet_id = lease(&mut session).unwrap();
+        assert!(!in_flight.contains(&packet_id));
+        assert!(session.acknowledge_lease(packet_id).is_some());
+        seen.insert(packet_id);
+    }
+    assert_eq!(seen.len() as u64, LEASE_IDS - 2);
+}
+
+#[test]
+fn leases_wait_when_their_packet_ids_are_used_up() {
+    let mut session = session(false, u16::MAX);
+    let packet_ids: Vec<u16> = std::iter::from_fn(|| lease(&mut session)).collect();
+    assert_eq!(packet_ids.iter().collect::<HashSet<_>>().len() as u64, LEASE_IDS);
+    session.acknowledge_lease(packet_ids[7]);
+    assert_eq!(lease(&mut session), Some(packet_ids[7]));
+}
+
+#[test]
+fn an_ephemeral_session_waits_for_a_packet_id_that_a_lease_holds() {
+    let mut session = session(false, 9);
+    let held = lease(&mut session).unwrap();
+    let mut last = 0;
+    while let Admission::Send(Some(packet_id)) = session.admit(QoS::AtLeastOnce, true) {
+        assert_ne!(packet_id, held);
+        assert!(session.acknowledge(packet_id));
+        last = packet_id;
+    }
+    assert_eq!(last, held - 1);
+    session.acknowledge_lease(held);
+    assert_eq!(session.admit(QoS::AtLeastOnce, true), Admission::Send(Some(held)));
 }

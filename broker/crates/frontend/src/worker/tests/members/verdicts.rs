@@ -129,6 +129,23 @@ fn a_lease_that_cannot_be_sent_in_time_just_returns() {
 }
 
 #[test]
+fn a_lease_does_not_fail_while_its_client_is_not_read() {
+    run_test(async {
+        let node = node_with_queue().await;
+        node.cluster.borrow_mut().answers_publishes = false;
+        let (mut client, membership) = member(&node, receive_maximum(9)).await;
+        node.command(0, lease(membership, 1));
+        let packet_id = expect_lease(&mut client, 1).await;
+        // The second message waits until the first is stored.
+        client.publish(Q1, 1, "a/result", "first").await;
+        client.publish(Q0, 0, "a/result", "second").await;
+        client.send(puback(packet_id)).await;
+        client.expect_disconnect(0x83).await;
+        assert_eq!(commands(&node).await, [LEAVE]);
+    });
+}
+
+#[test]
 fn the_oldest_lease_fails_only_if_the_connection_ends_by_the_clients_fault() {
     let faults = ["socket", "keep alive", "protocol", "error"];
     for end in faults.into_iter().chain(["normal", "will", "takeover", "drain", "outage"]) {

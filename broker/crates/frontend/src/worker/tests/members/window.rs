@@ -55,33 +55,6 @@ fn leases_take_packet_ids_far_from_the_queue_and_from_the_last_connection() {
 }
 
 #[test]
-fn a_lease_takes_no_packet_id_that_is_in_flight() {
-    run_test(async {
-        let node = node_with_queue().await;
-        let (mut client, membership) = persistent_member(&node, 9).await;
-        node.command(0, lease(membership, 0));
-        let first = expect_lease(&mut client, 0).await;
-        // The ids of the next leases begin again after that of the first, where the queue has one in flight.
-        let oldest = number_of(first) + 1;
-        deliver(&node, [oldest, 65_535]);
-        expect_own(&mut client, oldest).await;
-        expect_own(&mut client, 65_535).await;
-        let in_flight = [first, first + 1, Delivery::packet_id(65_535)];
-        node.command(0, lease(membership, 1));
-        let second = expect_lease(&mut client, 1).await;
-        assert!(!in_flight.contains(&second));
-        client.send(puback(second)).await;
-        // Once around all ids.
-        for number in 2..LEASE_IDS + 2 {
-            node.command(0, lease(membership, number));
-            let packet_id = expect_lease(&mut client, number).await;
-            assert!(!in_flight.contains(&packet_id));
-            client.send(puback(packet_id)).await;
-        }
-    });
-}
-
-#[test]
 fn a_delivery_whose_packet_id_a_lease_holds_waits_in_order_and_counts_for_a_new_leader() {
     run_test(async {
         let node = node_with_queue().await;
@@ -109,28 +82,6 @@ fn a_delivery_whose_packet_id_a_lease_holds_waits_in_order_and_counts_for_a_new_
             |what: &ToCluster| matches!(what, ToCluster::Acknowledge { acks, .. } if *acks == [Ack::Done(number)]);
         node.until("the delivery is acknowledged", |cluster| cluster.told.iter().any(is_done)).await;
         client.expect_nothing().await;
-    });
-}
-
-#[test]
-fn an_ephemeral_session_waits_for_a_packet_id_that_a_lease_holds() {
-    run_test(async {
-        let node = node_with_queue().await;
-        let (mut client, membership) = member(&node, PropertiesBuilder::new()).await;
-        client.subscribe("b", Q1, 1).await;
-        node.command(0, lease(membership, 1));
-        let packet_id = expect_lease(&mut client, 1).await;
-        let own =
-            Message::new(MessageFields { topic: "b".into(), payload: "own".into(), qos: Q1, ..Default::default() });
-        for number in 1..number_of(packet_id) {
-            node.command(0, ToWorker::Forward(vec![own.clone()]));
-            expect_own(&mut client, number).await;
-            client.send(puback(Delivery::packet_id(number))).await;
-        }
-        node.command(0, ToWorker::Forward(vec![own]));
-        assert!(client.is_silent().await);
-        client.send(puback(packet_id)).await;
-        expect_own(&mut client, number_of(packet_id)).await;
     });
 }
 
@@ -184,15 +135,16 @@ fn a_client_that_refills_its_own_window_does_not_starve_its_leases() {
     run_test(async {
         let node = node_with_queue().await;
         let (mut client, membership) = member(&node, receive_maximum(1)).await;
-        client.subscribe("b", Q1, 1).await;
-        client.publish(Q1, 1, "b", "own").await;
+        // The shared subscription does not match this topic.
+        client.subscribe("$b", Q1, 1).await;
+        client.publish(Q1, 1, "$b", "own").await;
         expect_own(&mut client, 1).await;
         client.expect(puback(1)).await;
         node.command(0, lease(membership, 1));
         assert!(client.is_silent().await);
         let mut bytes = Vec::new();
         puback(Delivery::packet_id(1)).encode(Version::V5, &mut bytes);
-        publish(Q1, 2, "b", "own").encode(Version::V5, &mut bytes);
+        publish(Q1, 2, "$b", "own").encode(Version::V5, &mut bytes);
         client.send_bytes(&bytes).await;
         client.expect(puback(2)).await;
         expect_lease(&mut client, 1).await;
