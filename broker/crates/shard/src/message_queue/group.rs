@@ -23,8 +23,8 @@ pub(super) struct Group {
     /// The offsets in the window without a lease.
     waiting: BTreeSet<u64>,
     seats: BTreeMap<MemberKey, Seat>,
-    /// The number of leases of each topic, by member. With [`Order::Topic`] there is one member.
-    topics: BTreeMap<Arc<str>, BTreeMap<MemberKey, u32>>,
+    /// The leases of each topic, by offset, with their members. With [`Order::Topic`] those are all the same.
+    topics: BTreeMap<Arc<str>, BTreeMap<(u64, LeaseKey), MemberKey>>,
     /// It may have something to do.
     is_awake: bool,
 }
@@ -156,18 +156,17 @@ impl Group {
         self.topics.clear();
     }
 
-    pub(super) fn count_lease(&mut self, member: MemberKey, topic: &Arc<str>) {
+    pub(super) fn count_lease(&mut self, key: LeaseKey, member: MemberKey, topic: &Arc<str>, offset: u64) {
         self.seats.entry(member).and_modify(|seat| seat.in_flight += 1);
-        *self.topics.entry(topic.clone()).or_default().entry(member).or_default() += 1;
+        self.topics.entry(topic.clone()).or_default().insert((offset, key), member);
     }
 
     /// Ends a lease. Returns its message, which waits again, unless that was given up meanwhile.
     pub(super) fn end_lease(&mut self, key: LeaseKey, member: MemberKey, topic: &str, offset: u64) -> Option<&mut Job> {
         self.seats.entry(member).and_modify(|seat| seat.in_flight -= 1);
-        if let Some(holders) = self.topics.get_mut(topic) {
-            holders.entry(member).and_modify(|leases| *leases -= 1);
-            holders.retain(|_, leases| *leases > 0);
-            if holders.is_empty() {
+        if let Some(leases) = self.topics.get_mut(topic) {
+            leases.remove(&(offset, key));
+            if leases.is_empty() {
                 self.topics.remove(topic);
             }
         }
@@ -187,7 +186,7 @@ impl Group {
     ) -> bool {
         let has_room = |seat: &Seat| seat.in_flight < seat.receive_maximum.min(declaration.prefetch);
         let mut free = if self.waiting.is_empty() { VecDeque::new() } else { self.in_rotation(has_room) };
-        let mut after = Bound::Unbounded;
+        let (mut after, mut draining) = (Bound::Unbounded, BTreeSet::new());
         while !free.is_empty()
             && let Some((&offset, job)) = self
                 .waiting
@@ -197,22 +196,28 @@ impl Group {
         {
             after = Bound::Excluded(offset);
             *work += 1;
-            // If a message has to wait, so have the later ones of its topic: nobody gets more room meanwhile.
-            let holders = self.topics.get(&job.topic).filter(|_| declaration.order == Order::Topic);
-            let pinned = holders.and_then(|holders| holders.keys().next().copied());
+            let leases = self.topics.get(&job.topic).filter(|_| declaration.order == Order::Topic);
+            let last = leases.and_then(BTreeMap::last_key_value);
+            // A message that has come back holds its topic until the later ones have, too; then any member can have them in order.
+            if last.is_some_and(|((last, _), _)| *last >= offset) {
+                draining.insert(job.topic.clone());
+            }
+            // If a message has to wait for room, so have the later ones of its topic: nobody gets more room meanwhile.
+            let pinned = last.map(|(_, member)| *member);
             let takes = |member: &MemberKey| match pinned {
                 Some(pinned) => *member == pinned,
                 None => self.seats.get(member).is_some_and(|seat| intersects(&seat.filter, &job.topic)),
             };
-            let is_full = pinned.is_some_and(|pinned| !self.seats.get(&pinned).is_some_and(has_room));
+            let must_wait = draining.contains(&job.topic)
+                || pinned.is_some_and(|pinned| !self.seats.get(&pinned).is_some_and(has_room));
             let Some(member) =
-                (!is_full).then(|| free.iter().position(takes)).flatten().and_then(|place| free.remove(place))
+                (!must_wait).then(|| free.iter().position(takes)).flatten().and_then(|place| free.remove(place))
             else {
                 continue;
             };
             let Some(key) = lease(member, offset, job) else { return false };
             let topic = job.topic.clone();
-            self.count_lease(member, &topic);
+            self.count_lease(key, member, &topic, offset);
             self.waiting.remove(&offset);
             self.window.entry(offset).and_modify(|job| job.lease = Some(key));
             self.state.rotation = if pinned.is_some() { self.state.rotation } else { Some(member) };

@@ -59,10 +59,10 @@ impl MessageQueues {
             partition.groups.values_mut().for_each(|group| group.clear_seats());
             self.members.iter().for_each(|(key, member)| _ = partition.seat(*key, member));
         }
-        self.leases.retain(|(node, _), lease| {
+        self.leases.retain(|key, lease| {
             let group =
                 self.partitions.get_mut(&lease.partition).and_then(|partition| partition.groups.get_mut(&lease.group));
-            group.map(|group| group.count_lease((*node, lease.membership), &lease.topic)).is_some()
+            group.map(|group| group.count_lease(*key, (key.0, lease.membership), &lease.topic, lease.offset)).is_some()
         });
     }
 

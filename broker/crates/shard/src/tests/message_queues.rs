@@ -181,6 +181,20 @@ fn a_topic_is_at_one_member_and_passes_on_in_order() {
 }
 
 #[test]
+fn a_topic_leaves_a_member_that_may_not_read_it() {
+    let mut queues = Queues::of(&[jobs(&[group("a")])]);
+    queues.join(1, "$share/a/jobs/#", 10);
+    queues.join(2, "$share/a/jobs/#", 10);
+    queues.publish(0..2, 1);
+    let denied = queues.leases();
+    queues.settle(&denied[..1], Verdict::Denied);
+    queues.publish(2..3, 1);
+    assert!(queues.leases().is_empty());
+    queues.settle(&denied[1..], Verdict::Denied);
+    assert_eq!(Vec::from_iter(queues.leases().iter().map(|got| (got.member, got.number))), [(2, 0), (2, 1), (2, 2)]);
+}
+
+#[test]
 fn without_order_the_members_share_one_topic() {
     let mut queues = Queues::of(&[jobs(&[GroupDeclaration { order: Order::None, prefetch: 2, ..group("a") }])]);
     queues.join(1, "$share/a/jobs/#", 10);
