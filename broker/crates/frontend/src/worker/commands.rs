@@ -74,7 +74,7 @@ impl Core {
             ToWorker::Serving(serving) => self.availability.set_serving(serving, self.now()),
             ToWorker::Fenced => {
                 if !faults::has(Bug::IgnoreEviction) {
-                    self.connections.members.forget_all();
+                    // Members still report that they leave: a Join may have reached the next incarnation.
                     self.close_sessions(Ending::Evicted);
                 }
                 self.connections.promises.fenced();

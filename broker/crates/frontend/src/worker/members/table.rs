@@ -97,11 +97,6 @@ impl Members {
         }
     }
 
-    /// The node's incarnation has ended, and all memberships with it.
-    pub(crate) fn forget_all(&mut self) {
-        *self = Members { last: self.last, ..Members::default() };
-    }
-
     /// A lease was sent and waits for PUBACK.
     pub(super) fn sent(&mut self, lease: GroupLease) {
         if let Some(member) = self.all.get_mut(&lease.member) {

@@ -123,7 +123,7 @@ fn acknowledgements_are_reported_before_the_member_leaves() {
 }
 
 #[test]
-fn a_fenced_worker_reports_nothing_and_gives_no_number_twice() {
+fn a_fenced_worker_reports_that_its_members_leave_and_gives_no_number_twice() {
     run_test(async {
         let node = node_with_queue().await;
         let (mut client, membership) = member(&node, receive_maximum(5)).await;
@@ -131,7 +131,7 @@ fn a_fenced_worker_reports_nothing_and_gives_no_number_twice() {
         expect_lease(&mut client, 1).await;
         node.command(0, ToWorker::Fenced);
         client.expect_disconnect(0x9c).await;
-        assert_eq!(commands(&node).await, []);
+        assert_eq!(commands(&node).await, [MemberCommand::Leave]);
         let (_client, second) = member(&node, receive_maximum(5)).await;
         assert_ne!(second, membership);
     });
