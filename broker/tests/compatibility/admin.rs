@@ -2,8 +2,9 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
+use std::process::Command;
 
-use mqtt_test_support::broker::{Broker, free_address};
+use mqtt_test_support::broker::{Broker, free_address, program};
 use mqtt_test_support::cluster::Cluster;
 use mqtt_test_support::wire::{self, Connect, V5};
 use serde_json::{Value, json};
@@ -81,4 +82,28 @@ fn a_setting_opens_the_api_without_a_token_under_any_host_name() {
     assert!(is_valid && printed.contains("admin.allow_anonymous: true: whoever"), "{printed}");
     let (is_valid, printed) = check_config("admin: { listen: '127.0.0.1:1', allow_anonymous: true, token_file: t }");
     assert!(!is_valid && printed.contains("contradicts admin.token_file"), "{printed}");
+}
+
+fn ctl_status(broker: &Broker) -> Command {
+    let mut command = Command::new(program());
+    command.args(["ctl", "status", "--admin", &broker.admin.to_string()]);
+    command
+}
+
+#[test]
+fn limits_of_queues_at_their_old_defaults_stay_and_the_status_says_how_to_raise_them() {
+    let (broker, _) = start(&[], "queues: { messages_max: 100000, bytes_max: 1000 }");
+    let status = || String::from_utf8(ctl_status(&broker).output().unwrap().stdout).unwrap();
+    broker.until("it gives advice", || status().contains("default of cluster version 3: messages_max. To let"));
+    assert!(broker.ask_with("PUT /api/v1/queues", "{}").starts_with("HTTP/1.1 200 "));
+    broker.until("it gives none", || status().contains("limited by: the disk\n\n"));
+}
+
+#[test]
+fn ctl_ends_quietly_when_nobody_reads_its_output() {
+    let (broker, _) = start(&[], "");
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    let done = ctl_status(&broker).stdout(writer).output().unwrap();
+    assert!(done.status.success() && done.stderr.is_empty(), "{done:?}");
 }

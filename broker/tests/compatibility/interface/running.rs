@@ -26,6 +26,11 @@ pub(super) fn add(interface: &mut Interface) {
         alone.until(&format!("{path} is served"), || alone.ask(&format!("GET {path}")).starts_with("HTTP/1.1 200 "));
         interface.add(format!("route GET {path} 200"));
     }
+    // The metrics of message queues have samples, and so labels, only where there is one.
+    let queue = r#"{"filters": ["jobs/#"], "groups": [{"name": "workers"}]}"#;
+    alone.until("a queue is ready", || {
+        alone.ask_with("PUT /api/v1/message-queues/jobs", queue).contains(r#""ready":true"#)
+    });
     add_metrics(interface, &alone.ask("GET /metrics"));
     add_sys_topics(interface, plain);
 
