@@ -151,7 +151,14 @@ impl QueueSegments {
         if let Err(error) = &fetched {
             tracing::warn!(group = %self.log.id(), %error, "cannot fetch the queue segments of a snapshot; trying again");
             if error.kind() == io::ErrorKind::StorageFull {
-                offer.lacks_room.set(true);
+                if !offer.lacks_room.replace(true) {
+                    tracing::warn!(
+                        group = %self.log.id(),
+                        lacking_bytes = offer.total - offer.received.get(),
+                        "no room for the queue segments of a snapshot: removing this replica's outdated ones; enlarge the store if \
+                         that is not enough"
+                    );
+                }
                 self.changed.notify_one();
             }
             sleep(FAILURE_PAUSE).await;

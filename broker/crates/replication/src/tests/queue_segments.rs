@@ -238,6 +238,25 @@ fn what_was_fetched_serves_after_a_restart_and_for_a_newer_snapshot() {
 }
 
 #[test]
+fn the_same_seed_repeats_a_repair_and_a_catch_up() {
+    let run = |seed| {
+        simulate(seed, async |_| {
+            let begun = tokio::time::Instant::now();
+            let (cluster, leader) = three_with(2).await;
+            cluster.crash(3, Crash::PowerCut);
+            leader.disk.flip(file(1), 5, 1);
+            leader.propose(Command::Pop, 1).await;
+            leader.push(3).await;
+            leader.compact().await;
+            cluster.start(3).await.until_files(30, 2..=5).await;
+            (begun.elapsed(), [1, 2, 3].map(|node| cluster.disk(node).operations()))
+        })
+    };
+    assert_eq!(run(1), run(1));
+    assert_ne!(run(1), run(2));
+}
+
+#[test]
 fn a_snapshot_whose_segments_are_not_staged_is_refused() {
     simulate(1, async |_| {
         let (_cluster, node) = Cluster::of(1).await;
@@ -364,7 +383,7 @@ fn k14_a_group_is_foreseen_and_handed_over_with_its_segments() {
         assert_eq!(old.queue_segments().list(), []);
         drop(new);
         let heir = cluster.start(2).await;
-        within(3_100, || heir.group.leadership().borrow().ready.then_some(())).await;
+        within(10, || heir.group.leadership().borrow().ready.then_some(())).await;
         heir.propose(Command::Pop, 2).await;
     });
 }
