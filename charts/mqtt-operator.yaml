@@ -105,7 +105,7 @@ spec:
                     nullable: true
                     type: boolean
                   allowedNamespaces:
-                    description: Further namespaces whose `MqttUser`s this broker takes. It always takes those of its own.
+                    description: Further namespaces whose `MqttUser`s and `MqttQueue`s this broker takes. It always takes those of its own.
                     items:
                       type: string
                     maxItems: 1000
@@ -1088,8 +1088,19 @@ spec:
               monitoring:
                 default:
                   enabled: true
-                description: Collection of the brokers' metrics.
+                description: Collection of the brokers' metrics, and who may read their admin API.
                 properties:
+                  apiReaders:
+                    description: |-
+                      Namespaces whose pods may reach the admin API, such as that of KEDA. With any, the Service `NAME-admin` leads to it, and it
+                      accepts the key `read-token` of the Secret `NAME-admin-token`. That token changes nothing, but reads everything, messages too.
+                      Adding the first namespace or removing the last one restarts the brokers.
+                    items:
+                      maxLength: 63
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    maxItems: 64
+                    type: array
                   enabled:
                     default: true
                     description: Create a PodMonitor, if its CRD is installed.
@@ -1436,11 +1447,8 @@ spec:
                 type: integer
               queues:
                 default:
-                  bytesMax: 67108864
-                  messagesMax: 100000
                   overflow: DropOldest
                   perShard:
-                    queueBytesMax: 268435456
                     retainedBytesMax: 134217728
                     retainedMessagesMax: 500000
                     sessionsBytesMax: 4294967296
@@ -1448,11 +1456,13 @@ spec:
                 description: Queues of persistent sessions.
                 properties:
                   bytesMax:
-                    default: 67108864
-                    description: Size of those messages together, with topics, properties and 64 bytes for each.
+                    description: |-
+                      Size of those messages together, with topics, properties and 64 bytes for each. Unset: the disk is the limit. Before cluster
+                      version 4, it defaults to 64 MiB, and more than 128 MiB count as that.
                     format: int64
-                    maximum: 134217728.0
+                    maximum: 1000000000000000.0
                     minimum: 1.0
+                    nullable: true
                     type: integer
                   classes:
                     description: Up to 32 classes of sessions with other limits, by user or client id. The first class that matches a session applies.
@@ -1462,7 +1472,7 @@ spec:
                         bytesMax:
                           description: Size of those messages together. Defaults to `queues.bytesMax`.
                           format: int64
-                          maximum: 134217728.0
+                          maximum: 1000000000000000.0
                           minimum: 1.0
                           nullable: true
                           type: integer
@@ -1475,7 +1485,7 @@ spec:
                         messagesMax:
                           description: Messages in one queue. Defaults to `queues.messagesMax`.
                           format: int64
-                          maximum: 10000000.0
+                          maximum: 1000000000000000.0
                           minimum: 1.0
                           nullable: true
                           type: integer
@@ -1522,11 +1532,13 @@ spec:
                     nullable: true
                     type: integer
                   messagesMax:
-                    default: 100000
-                    description: Messages in one queue. With `DropOldest`, messages that may be in flight to a connected client do not count.
+                    description: |-
+                      Messages in one queue. With `DropOldest`, messages that may be in flight to a connected client do not count. Unset: the disk is
+                      the limit. Before cluster version 4, it defaults to 100000, and more than 10000000 count as that.
                     format: int64
-                    maximum: 10000000.0
+                    maximum: 1000000000000000.0
                     minimum: 1.0
+                    nullable: true
                     type: integer
                   overflow:
                     default: DropOldest
@@ -1538,7 +1550,6 @@ spec:
                     type: string
                   perShard:
                     default:
-                      queueBytesMax: 268435456
                       retainedBytesMax: 134217728
                       retainedMessagesMax: 500000
                       sessionsBytesMax: 4294967296
@@ -1546,11 +1557,13 @@ spec:
                     description: Limits of each shard. One user gets about half of the sessions and of the retained messages.
                     properties:
                       queueBytesMax:
-                        default: 268435456
-                        description: Size of all queues of one shard; a message in several queues counts once.
+                        description: |-
+                          Size of all queues of one shard; a message in several queues counts once. Unset: the disk is the limit. Before cluster version 4,
+                          it defaults to 256 MiB, and more than 2 GiB count as that.
                         format: int64
-                        maximum: 2147483648.0
+                        maximum: 1000000000000000.0
                         minimum: 16777216.0
+                        nullable: true
                         type: integer
                       retainedBytesMax:
                         default: 134217728
@@ -2165,6 +2178,350 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  name: mqttqueues.mqttbroker.dev
+spec:
+  group: mqttbroker.dev
+  names:
+    categories:
+    - mqtt
+    kind: MqttQueue
+    plural: mqttqueues
+    shortNames:
+    - mqq
+    singular: mqttqueue
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.brokerRef.name
+      name: Broker
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.columns.backlog
+      name: Backlog
+      type: string
+    - description: age of the oldest message
+      jsonPath: .status.oldestMessageTime
+      name: Oldest
+      type: date
+    - jsonPath: .status.columns.members
+      name: Members
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: A message queue of an MQTT broker
+        properties:
+          spec:
+            description: A message queue of an MQTT broker.
+            properties:
+              brokerRef:
+                description: The broker that has this queue.
+                properties:
+                  name:
+                    description: Name of the `MqttBroker`.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: Its namespace, if it is another than that of this resource. The broker must list the latter in `auth.allowedNamespaces`.
+                    maxLength: 63
+                    minLength: 1
+                    nullable: true
+                    type: string
+                required:
+                - name
+                type: object
+              bytesMax:
+                description: The same in bytes.
+                format: int64
+                maximum: 1000000000000000.0
+                minimum: 1.0
+                nullable: true
+                type: integer
+              deadLetters:
+                default: false
+                description: The queue has no filters, and stores the dead letters of the groups that name it.
+                type: boolean
+                x-kubernetes-validations:
+                - message: 'deadLetters can''t change: make a new MqttQueue'
+                  rule: self == oldSelf
+              deletionPolicy:
+                default: WhenEmpty
+                description: |-
+                  What deleting this resource does. `WhenEmpty` waits until the queue holds no messages, not even for replay. `Discard` deletes it
+                  with its messages, and also allows removing a group that has a backlog. `Retain` leaves the queue in the broker, where it goes on
+                  storing.
+                enum:
+                - WhenEmpty
+                - Discard
+                - Retain
+                type: string
+              filters:
+                description: Up to 16 topic filters. The queue stores each message that matches one of them, once.
+                items:
+                  maxLength: 512
+                  minLength: 1
+                  type: string
+                maxItems: 16
+                type: array
+                x-kubernetes-validations:
+                - message: 'filters: one is no topic filter, + stands for one whole level and # for the last ones'
+                  rule: self.all(one, one.matches('^(([^/+#]*|[+])/)*([^/+#]*|[+#])$'))
+                - message: 'filters: none may begin with $share/ or $dead/, use groups and their deadLetterQueue'
+                  rule: self.all(one, !one.startsWith('$share/') && !one.startsWith('$dead/'))
+              groups:
+                description: Up to 16 groups. Each gets every message, and shares it out among its members.
+                items:
+                  description: A group of a message queue.
+                  properties:
+                    ackTimeoutSeconds:
+                      default: 30
+                      description: For how long a message may be the oldest that a member has not acknowledged. Then the member is disconnected.
+                      format: int32
+                      maximum: 86400.0
+                      minimum: 1.0
+                      type: integer
+                    deadLetterQueue:
+                      description: Name of an `MqttQueue` with `deadLetters`, in the same namespace and of the same broker.
+                      maxLength: 253
+                      minLength: 1
+                      nullable: true
+                      type: string
+                    deliveriesMax:
+                      default: 5
+                      description: After so many failed deliveries a message moves to the dead-letter queue, if there is one.
+                      format: int32
+                      maximum: 1000.0
+                      minimum: 1.0
+                      type: integer
+                    name:
+                      description: Members subscribe to `$share/NAME/FILTER`. On a broker, a name belongs to the namespace that had it first.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                      - message: 'groups: a name must not hold ''/'', ''+'' or ''#'''
+                        rule: self.matches('^[^/+#]+$')
+                    order:
+                      default: Topic
+                      description: '`Topic`: the messages of a topic come in order, and are at one member at a time. `None`: any member with room gets the next.'
+                      enum:
+                      - Topic
+                      - None
+                      type: string
+                    prefetch:
+                      default: 32
+                      description: Most messages in flight from each partition to one member.
+                      format: int32
+                      maximum: 1024.0
+                      minimum: 1.0
+                      type: integer
+                  required:
+                  - name
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
+              keep:
+                description: Messages that stay for replay after all groups have acknowledged them. With both limits, the smaller history holds.
+                properties:
+                  bytes:
+                    description: How many bytes of them stay.
+                    format: int64
+                    maximum: 1000000000000000.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
+                  seconds:
+                    description: For how long such messages stay.
+                    format: int64
+                    maximum: 4294967295.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
+                type: object
+              messagesMax:
+                description: 'Most messages; each partition gets an equal share. Unset: the disk is the limit.'
+                format: int64
+                maximum: 1000000000000000.0
+                minimum: 1.0
+                nullable: true
+                type: integer
+              overflow:
+                default: Refuse
+                description: 'What happens at a limit: `Refuse`, which refuses the publish (0x97) whatever other queues do, `DropOldest` or `DropNewest`.'
+                enum:
+                - DropOldest
+                - DropNewest
+                - Refuse
+                type: string
+              partitions:
+                default: 4
+                description: Number of partitions, over which topics are spread.
+                format: int32
+                maximum: 16.0
+                minimum: 1.0
+                type: integer
+                x-kubernetes-validations:
+                - message: 'partitions can''t change: make a new MqttQueue to have another number'
+                  rule: self == oldSelf
+              storeQos0:
+                default: true
+                description: Also store messages of QoS 0, on a best-effort basis.
+                type: boolean
+            required:
+            - brokerRef
+            type: object
+            x-kubernetes-validations:
+            - message: 'filters is empty: list a topic filter, or set deadLetters'
+              rule: self.deadLetters || has(self.filters) && size(self.filters) > 0
+            - message: 'filters: a queue with deadLetters has none, remove them'
+              rule: '!self.deadLetters || !has(self.filters) || size(self.filters) == 0'
+            - message: 'groups: a queue with deadLetters can''t have a deadLetterQueue itself, remove it'
+              rule: '!self.deadLetters || !has(self.groups) || self.groups.all(one, !has(one.deadLetterQueue))'
+            - message: 'messagesMax is below partitions: raise it, each partition gets an equal share'
+              rule: '!has(self.messagesMax) || self.messagesMax >= self.partitions'
+          status:
+            default:
+              observedGeneration: -1
+            description: Observed state of a message queue.
+            nullable: true
+            properties:
+              backlog:
+                description: Messages that wait or are in flight. Like all figures, it is unset while unknown, and about ten seconds old at most.
+                format: int64
+                nullable: true
+                type: integer
+              backlogUrl:
+                description: |-
+                  Where KEDA's `metrics-api` trigger reads the backlog; add `?group=NAME` for that of one group. Unset unless the broker has
+                  `monitoring.apiReaders`.
+                nullable: true
+                type: string
+              columns:
+                description: Figures as `kubectl get` shows them.
+                nullable: true
+                properties:
+                  backlog:
+                    description: A number, or `unknown`.
+                    type: string
+                  members:
+                    description: A number, or `unknown`.
+                    type: string
+                required:
+                - backlog
+                - members
+                type: object
+              conditions:
+                default: []
+                description: 'The condition `Ready`: the queue is as the resource says, and stores every matching message.'
+                items:
+                  properties:
+                    lastTransitionTime:
+                      format: date-time
+                      type: string
+                    message:
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    reason:
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    status:
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      maxLength: 316
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              groups:
+                description: The figures of each group.
+                items:
+                  description: Observed state of a group.
+                  properties:
+                    backlog:
+                      description: Messages that wait for it or are in flight.
+                      format: int64
+                      nullable: true
+                      type: integer
+                    members:
+                      description: Its members.
+                      format: int64
+                      nullable: true
+                      type: integer
+                    name:
+                      description: Name of the group.
+                      type: string
+                  required:
+                  - name
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
+              members:
+                description: Members of all groups.
+                format: int64
+                nullable: true
+                type: integer
+              observedGeneration:
+                description: Generation of the resource that this status describes; -1 until an operator has seen it.
+                format: int64
+                nullable: true
+                type: integer
+              oldestMessageTime:
+                description: When the oldest message was stored. Unset also where there is none.
+                format: date-time
+                type: string
+              queueName:
+                description: 'Name of the queue in the admin API and in metrics: that of the resource, or `NAMESPACE.NAME` outside of the broker''s namespace.'
+                nullable: true
+                type: string
+            type: object
+        required:
+        - spec
+        title: MqttQueue
+        type: object
+        x-kubernetes-validations:
+        - message: 'brokerRef can''t change: make a new MqttQueue for another broker'
+          rule: self.spec.brokerRef == oldSelf.spec.brokerRef
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+# Generated by `mqtt-operator crd`; a test fails when it is stale.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
   name: mqttusers.mqttbroker.dev
 spec:
   group: mqttbroker.dev
@@ -2235,7 +2592,7 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: Its namespace, if it is another than that of the user. The broker must list the user's in `auth.allowedNamespaces`.
+                    description: Its namespace, if it is another than that of this resource. The broker must list the latter in `auth.allowedNamespaces`.
                     maxLength: 63
                     minLength: 1
                     nullable: true
@@ -2459,11 +2816,15 @@ metadata:
 rules:
   # The resources themselves: read, and followed.
   - apiGroups: ["mqttbroker.dev"]
-    resources: ["mqttbrokers", "mqttusers"]
+    resources: ["mqttbrokers", "mqttqueues", "mqttusers"]
     verbs: ["list", "watch"]
   # What is said about them.
   - apiGroups: ["mqttbroker.dev"]
-    resources: ["mqttbrokers/status", "mqttusers/status"]
+    resources: ["mqttbrokers/status", "mqttqueues/status", "mqttusers/status"]
+    verbs: ["patch"]
+  # A queue's finalizer, which holds up its deletion while it has messages.
+  - apiGroups: ["mqttbroker.dev"]
+    resources: ["mqttqueues"]
     verbs: ["patch"]
   # Children carry an owner reference that blocks the owner's deletion, which the API server allows only with this.
   - apiGroups: ["mqttbroker.dev"]
@@ -2551,10 +2912,10 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: ["mqttbroker.dev"]
-    resources: ["mqttbrokers", "mqttusers"]
+    resources: ["mqttbrokers", "mqttqueues", "mqttusers"]
     verbs: ["get", "list", "watch"]
   - apiGroups: ["mqttbroker.dev"]
-    resources: ["mqttbrokers/scale", "mqttbrokers/status", "mqttusers/status"]
+    resources: ["mqttbrokers/scale", "mqttbrokers/status", "mqttqueues/status", "mqttusers/status"]
     verbs: ["get"]
 ---
 # Adds to edit and admin, which can already run pods and read Secrets in their namespace. Only the operator writes the status.
@@ -2571,7 +2932,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: ["mqttbroker.dev"]
-    resources: ["mqttusers"]
+    resources: ["mqttqueues", "mqttusers"]
     verbs: ["create", "update", "patch", "delete", "deletecollection"]
   - apiGroups: ["mqttbroker.dev"]
     resources: ["mqttbrokers"]

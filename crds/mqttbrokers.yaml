@@ -97,7 +97,7 @@ spec:
                     nullable: true
                     type: boolean
                   allowedNamespaces:
-                    description: Further namespaces whose `MqttUser`s this broker takes. It always takes those of its own.
+                    description: Further namespaces whose `MqttUser`s and `MqttQueue`s this broker takes. It always takes those of its own.
                     items:
                       type: string
                     maxItems: 1000
@@ -1080,8 +1080,19 @@ spec:
               monitoring:
                 default:
                   enabled: true
-                description: Collection of the brokers' metrics.
+                description: Collection of the brokers' metrics, and who may read their admin API.
                 properties:
+                  apiReaders:
+                    description: |-
+                      Namespaces whose pods may reach the admin API, such as that of KEDA. With any, the Service `NAME-admin` leads to it, and it
+                      accepts the key `read-token` of the Secret `NAME-admin-token`. That token changes nothing, but reads everything, messages too.
+                      Adding the first namespace or removing the last one restarts the brokers.
+                    items:
+                      maxLength: 63
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    maxItems: 64
+                    type: array
                   enabled:
                     default: true
                     description: Create a PodMonitor, if its CRD is installed.
@@ -1428,11 +1439,8 @@ spec:
                 type: integer
               queues:
                 default:
-                  bytesMax: 67108864
-                  messagesMax: 100000
                   overflow: DropOldest
                   perShard:
-                    queueBytesMax: 268435456
                     retainedBytesMax: 134217728
                     retainedMessagesMax: 500000
                     sessionsBytesMax: 4294967296
@@ -1440,11 +1448,13 @@ spec:
                 description: Queues of persistent sessions.
                 properties:
                   bytesMax:
-                    default: 67108864
-                    description: Size of those messages together, with topics, properties and 64 bytes for each.
+                    description: |-
+                      Size of those messages together, with topics, properties and 64 bytes for each. Unset: the disk is the limit. Before cluster
+                      version 4, it defaults to 64 MiB, and more than 128 MiB count as that.
                     format: int64
-                    maximum: 134217728.0
+                    maximum: 1000000000000000.0
                     minimum: 1.0
+                    nullable: true
                     type: integer
                   classes:
                     description: Up to 32 classes of sessions with other limits, by user or client id. The first class that matches a session applies.
@@ -1454,7 +1464,7 @@ spec:
                         bytesMax:
                           description: Size of those messages together. Defaults to `queues.bytesMax`.
                           format: int64
-                          maximum: 134217728.0
+                          maximum: 1000000000000000.0
                           minimum: 1.0
                           nullable: true
                           type: integer
@@ -1467,7 +1477,7 @@ spec:
                         messagesMax:
                           description: Messages in one queue. Defaults to `queues.messagesMax`.
                           format: int64
-                          maximum: 10000000.0
+                          maximum: 1000000000000000.0
                           minimum: 1.0
                           nullable: true
                           type: integer
@@ -1514,11 +1524,13 @@ spec:
                     nullable: true
                     type: integer
                   messagesMax:
-                    default: 100000
-                    description: Messages in one queue. With `DropOldest`, messages that may be in flight to a connected client do not count.
+                    description: |-
+                      Messages in one queue. With `DropOldest`, messages that may be in flight to a connected client do not count. Unset: the disk is
+                      the limit. Before cluster version 4, it defaults to 100000, and more than 10000000 count as that.
                     format: int64
-                    maximum: 10000000.0
+                    maximum: 1000000000000000.0
                     minimum: 1.0
+                    nullable: true
                     type: integer
                   overflow:
                     default: DropOldest
@@ -1530,7 +1542,6 @@ spec:
                     type: string
                   perShard:
                     default:
-                      queueBytesMax: 268435456
                       retainedBytesMax: 134217728
                       retainedMessagesMax: 500000
                       sessionsBytesMax: 4294967296
@@ -1538,11 +1549,13 @@ spec:
                     description: Limits of each shard. One user gets about half of the sessions and of the retained messages.
                     properties:
                       queueBytesMax:
-                        default: 268435456
-                        description: Size of all queues of one shard; a message in several queues counts once.
+                        description: |-
+                          Size of all queues of one shard; a message in several queues counts once. Unset: the disk is the limit. Before cluster version 4,
+                          it defaults to 256 MiB, and more than 2 GiB count as that.
                         format: int64
-                        maximum: 2147483648.0
+                        maximum: 1000000000000000.0
                         minimum: 16777216.0
+                        nullable: true
                         type: integer
                       retainedBytesMax:
                         default: 134217728

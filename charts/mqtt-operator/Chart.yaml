@@ -25,6 +25,11 @@ annotations:
       name: mqttbrokers.mqttbroker.dev
       displayName: MQTT broker
       description: A replicated MQTT broker
+    - kind: MqttQueue
+      version: v1alpha1
+      name: mqttqueues.mqttbroker.dev
+      displayName: MQTT message queue
+      description: A message queue of an MQTT broker
   artifacthub.io/crdsExamples: |
     - apiVersion: mqttbroker.dev/v1alpha1
       kind: MqttBroker

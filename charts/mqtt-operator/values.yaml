@@ -46,7 +46,7 @@ unrestrictedPodTemplate: false
 allowedImages: []
 
 # Namespaces whose pods may read the brokers' metrics, such as that of Prometheus. The brokers' NetworkPolicies let nobody else but
-# the operator reach the admin port. "*" lets in every pod.
+# the operator and a resource's monitoring.apiReaders reach the admin port. "*" lets in every pod.
 metricsFrom: []
 
 # DNS domain of the Kubernetes cluster. Empty: the one in the operator's /etc/resolv.conf. A change replaces the brokers' pods.
@@ -91,8 +91,8 @@ serviceAccount:
 rbac:
   # Creates roles and their bindings.
   create: true
-  # Lets Kubernetes' role view read MqttBrokers and MqttUsers, and edit and admin write them. Unset: yes, but not with watchNamespaces,
-  # since it takes ClusterRoles; and with unrestrictedPodTemplate, MqttBrokers are only read.
+  # Lets Kubernetes' role view read MqttBrokers, MqttQueues and MqttUsers, and edit and admin write them. Unset: yes, but not with
+  # watchNamespaces, since it takes ClusterRoles; and with unrestrictedPodTemplate, MqttBrokers are only read.
   aggregate: null
 
 # A Grafana dashboard, as a ConfigMap with the label that Grafana's sidecar looks for.

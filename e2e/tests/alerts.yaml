@@ -136,3 +136,20 @@ tests:
     interval: 1m
     input_series: [*gone, *other]
     promql_expr_test: [*down]
+
+  - name: one partition of a message queue fills and then refuses, beside a queue that has refused long ago
+    interval: 1m
+    input_series:
+      - *leading
+      - { series: 'mqtt_message_queue_seconds_until_full{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", queue="jobs", partition="0"}', values: 4000-200x20 }
+      - { series: 'mqtt_message_queue_seconds_until_full{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", queue="jobs", partition="1"}', values: 90000x20 }
+      - { series: 'mqtt_message_queue_refused_total{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", queue="jobs", partition="0"}', values: 0x19 7 }
+      - { series: 'mqtt_message_queue_refused_total{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", queue="calm", partition="0"}', values: 9x20 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 7m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: [&filling { labels: '{alertname="MqttMessageQueueFilling", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }]
+      - expr: *firing
+        eval_time: 20m
+        exp_samples: [*filling, { labels: '{alertname="MqttMessageQueueFull", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }]

@@ -246,7 +246,7 @@ const NO_REASONS: [&str; 31] = [
 /// Every reason of a condition or an Event in the operator's sources.
 fn reasons() -> BTreeSet<String> {
     let mut reasons = BTreeSet::new();
-    let mut files: Vec<PathBuf> = ["plan.rs", "reconcile.rs", "apply.rs"]
+    let mut files: Vec<PathBuf> = ["plan.rs", "reconcile.rs", "apply.rs", "queue_limits.rs"]
         .into_iter()
         .map(|name| root().join("operator/src").join(name))
         .collect();
@@ -338,7 +338,12 @@ fn the_reference_of_each_resource_is_generated_from_its_definition() {
         `config` are those of [the broker's configuration](configuration.md).\n";
     let of_user =
         "[Security](../security.md#users-as-resources) has an example. The API server enforces every rule below.\n";
-    for (plural, page, words) in [("mqttbrokers", "resource", of_broker), ("mqttusers", "user", of_user)] {
+    let of_queue = "`charts/mqtt-operator/examples/queue.yaml` is an example. The API server enforces every rule below.\n\n\
+        In the namespace of its broker, the annotation `mqttbroker.dev/owner` makes the resource manage an existing queue with that\n\
+        owner, as after a restore into another namespace. An empty value stands for a queue without an owner.\n";
+    let pages =
+        [("mqttbrokers", "resource", of_broker), ("mqttusers", "user", of_user), ("mqttqueues", "queue", of_queue)];
+    for (plural, page, words) in pages {
         let written = reference(plural, words);
         let path = root().join(format!("docs/src/reference/{page}.md"));
         if std::env::var_os("UPDATE_DOCS").is_some() {
@@ -408,6 +413,8 @@ fn commands_that_need_a_cluster_name_what_there_is() {
         "mqttbroker",
         "mqttbrokers",
         "mqttuser",
+        "mqttqueue",
+        "mqq",
         "pod",
         "pvc",
         "secret",

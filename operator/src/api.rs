@@ -14,6 +14,7 @@ mod load_balancers;
 mod login;
 mod monitoring;
 mod network;
+mod queue;
 mod secret_key;
 mod spread;
 mod status;
@@ -23,7 +24,9 @@ mod user;
 
 pub use access::{AclMode, AclsSecret, Auth, PasswordsSecret, ServiceAccounts};
 pub use availability::DisruptionBudget;
-pub use behaviour::{Limits, Log, LogFormat, Overflow, QueueClass, Queues, ShardLimits, SharedSubscriptions, Strategy};
+pub use behaviour::{
+    Limits, Log, LogFormat, Overflow, QueueClass, Queues, ShardLimits, SharedSubscriptions, Strategy, UNLIMITED,
+};
 pub use definitions::{crds, listener_policy};
 pub use issuer::IssuerRef;
 pub use listeners::{
@@ -34,6 +37,10 @@ pub use listeners::{
 pub use login::{Algorithm, Jwt, LoginServer, WithoutAnswer};
 pub use monitoring::Monitoring;
 pub use network::NetworkPolicySettings;
+pub use queue::{
+    Group, GroupStatus, Keep, MqttQueue, MqttQueueSpec, MqttQueueStatus, OWNER_ANNOTATION, Order, QueueColumns,
+    QueueDeletionPolicy,
+};
 pub use secret_key::{CA_KEY, JWKS_KEY, SecretKey, TOKEN_KEY};
 pub use spread::{Spread, Spreading};
 pub use status::{Binding, ListenerStatus, MqttBrokerStatus, StoreStatus, condition};
@@ -265,7 +272,7 @@ pub struct MqttBrokerSpec {
     #[serde(default)]
     pub pod_disruption_budget: DisruptionBudget,
 
-    /// Collection of the brokers' metrics.
+    /// Collection of the brokers' metrics, and who may read their admin API.
     #[serde(default)]
     pub monitoring: Monitoring,
 }
@@ -438,5 +445,15 @@ mod tests {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../charts/mqtt-operator/examples/broker.yaml");
         let example: MqttBroker = serde_yaml::from_str(&std::fs::read_to_string(path).unwrap()).unwrap();
         assert_eq!((example.spec.replicas, example.spec.replication.shards), (3, 16));
+    }
+
+    #[test]
+    fn the_queues_of_the_chart_have_no_field_that_would_be_dropped() {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../charts/mqtt-operator/examples/queue.yaml");
+        let text = std::fs::read_to_string(path).unwrap();
+        let (jobs, failed) = text.split_once("---\n").unwrap();
+        let [jobs, failed] = [jobs, failed].map(|text| serde_yaml::from_str::<MqttQueue>(text).unwrap());
+        assert!(failed.spec.dead_letters && jobs.spec.filters == ["jobs/#"]);
+        assert_eq!(jobs.spec.groups[0].dead_letter_queue, failed.metadata.name);
     }
 }

@@ -4,6 +4,7 @@
 //! counts: a suspended or disconnected broker delays nothing. Deliberately absent: retries, which are up to the next
 //! reconcile.
 
+mod message_queues;
 mod queues;
 
 use std::{
@@ -25,7 +26,8 @@ use tokio::{
     net::TcpStream,
 };
 
-pub use queues::{ClassLimits, QueueLimits, ShardLimits};
+pub use message_queues::{Declaration, GroupDeclaration, GroupFigures, HeldQueue, KeepDeclaration};
+pub use queues::{ClassLimits, LONG_QUEUES_VERSION, QueueLimits, ShardLimits};
 
 /// How long one request to one broker may take.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
@@ -312,8 +314,8 @@ pub enum BrokerError {
     #[error("no broker is running")]
     NobodyToAsk,
     /// The broker did not answer in time.
-    #[error("broker at {0} did not answer within {REQUEST_TIMEOUT:?}")]
-    Timeout(SocketAddr),
+    #[error("broker at {0} did not answer within {1:?}")]
+    Timeout(SocketAddr, Duration),
     /// The connection has failed.
     #[error("broker at {0} cannot be reached: {1}")]
     Connect(SocketAddr, io::Error),
@@ -331,6 +333,18 @@ pub enum BrokerError {
     Unreadable(SocketAddr, serde_json::Error),
 }
 
+impl BrokerError {
+    /// The message of a broker that has refused; otherwise the error as a sentence.
+    pub fn words(&self) -> String {
+        match self {
+            Self::Refused(_, _, said) => {
+                serde_json::from_str::<Refusal>(said).map_or_else(|_| said.clone(), |refusal| refusal.error)
+            }
+            other => other.to_string(),
+        }
+    }
+}
+
 /// A connection to a broker.
 pub trait Wire: AsyncRead + AsyncWrite + Send + Unpin {}
 
@@ -344,6 +358,7 @@ pub type Dial = Arc<dyn Fn(SocketAddr) -> BoxFuture<'static, io::Result<Box<dyn 
 pub struct BrokerClient {
     port: u16,
     dial: Dial,
+    timeout: Duration,
 }
 
 impl fmt::Debug for BrokerClient {
@@ -360,7 +375,7 @@ impl BrokerClient {
 
     /// A client that opens connections in another way than TCP.
     pub fn dialling(port: u16, dial: Dial) -> Self {
-        Self { port, dial }
+        Self { port, dial, timeout: REQUEST_TIMEOUT }
     }
 
     /// Asks all of them how the cluster is. The first that knows decides, then one that belongs to a founded cluster.
@@ -490,9 +505,8 @@ impl BrokerClient {
             let body = Bytes::copy_from_slice(config.as_bytes());
             match self.request(*broker, token, Method::POST, "/api/v1/config/check", body).await {
                 Ok(_) => return None,
-                Err(BrokerError::Refused(_, StatusCode::UNPROCESSABLE_ENTITY, said)) => {
-                    let error = serde_json::from_str::<Refusal>(&said).map(|refusal| refusal.error);
-                    return Some(error.unwrap_or(said));
+                Err(error @ BrokerError::Refused(_, StatusCode::UNPROCESSABLE_ENTITY, _)) => {
+                    return Some(error.words());
                 }
                 Err(error) => tracing::debug!(%error, "a broker could not check the configuration"),
             }
@@ -538,7 +552,7 @@ impl BrokerClient {
             let wire = (self.dial)(address).await.map_err(|error| BrokerError::Connect(address, error))?;
             exchange(wire, address, token, method, path, body).await
         };
-        tokio::time::timeout(REQUEST_TIMEOUT, exchange).await.map_err(|_| BrokerError::Timeout(address))?
+        tokio::time::timeout(self.timeout, exchange).await.map_err(|_| BrokerError::Timeout(address, self.timeout))?
     }
 }
 

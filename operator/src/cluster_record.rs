@@ -35,6 +35,8 @@ pub(crate) struct ClusterRecord {
     pub pod_ids: PodIds,
     /// Its brokers get default CPU and memory. A cluster from before there were defaults may need more, and must not get a limit.
     pub default_resources: bool,
+    /// Limits of queues that its resource leaves unset stand for the disk; see `queue_limits::unset_is_unlimited`.
+    pub unlimited_queues: bool,
     /// It admits anonymous clients although its resource does not ask for that; see `legacy::stays_open`.
     pub stays_open: bool,
     /// Its pods of release 73a1992, for as long as its volumes may have data of that release.
@@ -52,6 +54,7 @@ const IMAGE: &str = "image";
 const RESTARTED_AT: &str = "restarted-at";
 const POD_IDS: &str = "pod-ids";
 const DEFAULT_RESOURCES: &str = "default-resources";
+const UNLIMITED_QUEUES: &str = "unlimited-queues";
 const STAYS_OPEN: &str = "stays-open";
 const LEGACY_PODS: &str = "legacy-pods";
 
@@ -78,6 +81,7 @@ impl ClusterRecord {
             restarted_at: text(RESTARTED_AT),
             pod_ids: text(POD_IDS).and_then(|ids| serde_json::from_str(&ids).ok()).unwrap_or_default(),
             default_resources: text(DEFAULT_RESOURCES).is_some(),
+            unlimited_queues: text(UNLIMITED_QUEUES).is_some(),
             stays_open: text(STAYS_OPEN).is_some(),
             legacy_pods: text(LEGACY_PODS).and_then(|pods| serde_json::from_str(&pods).ok()),
         })
@@ -98,6 +102,7 @@ impl ClusterRecord {
             restarted_at,
             pod_ids,
             default_resources,
+            unlimited_queues,
             stays_open,
             legacy_pods,
         } = self;
@@ -114,6 +119,7 @@ impl ClusterRecord {
             (RESTARTED_AT, restarted_at.clone()),
             (POD_IDS, (*pod_ids != PodIds::Image).then(|| json!(pod_ids).to_string())),
             (DEFAULT_RESOURCES, default_resources.then(|| "true".to_owned())),
+            (UNLIMITED_QUEUES, unlimited_queues.then(|| "true".to_owned())),
             (STAYS_OPEN, stays_open.then(|| "true".to_owned())),
             (LEGACY_PODS, legacy_pods.as_ref().map(|pods| json!(pods).to_string())),
         ]
@@ -134,8 +140,13 @@ mod tests {
             ClusterRecord { founder: Some("c".to_owned()), cluster_id: Some("0a".to_owned()), ..told.clone() };
         let database = serde_yaml::from_str("{postgres: {urlSecret: {name: db}}}").unwrap();
         let in_database = ClusterRecord { in_database: [0, 2].into(), database: Some(database), ..founded.clone() };
-        let with_defaults =
-            ClusterRecord { default_resources: true, stays_open: true, salt_key: Some("k".to_owned()), ..told.clone() };
+        let with_defaults = ClusterRecord {
+            default_resources: true,
+            unlimited_queues: true,
+            stays_open: true,
+            salt_key: Some("k".to_owned()),
+            ..told.clone()
+        };
         for record in [told, founded, in_database, with_defaults] {
             let secret = Secret { data: Some(record.data()), ..Secret::default() };
             assert_eq!(ClusterRecord::read(&secret), Some(record));

@@ -34,6 +34,7 @@ use crate::{
     certificate::Certificate,
     event::Recorder,
     kind::{self, Kind},
+    message_queues::{self, Schedule},
     mutex::lock,
     names::{Names, WATCH_SELECTOR, broker_of},
     observe::{Caches, Memory},
@@ -42,7 +43,8 @@ use crate::{
     settings::Settings,
     stored::Stored,
     telemetry::Metrics,
-    users::{self, Connections, Hashes, WatchedUsers},
+    users::{self, Connections, Hashes},
+    watched::{self, Watched},
     zones,
 };
 
@@ -119,7 +121,9 @@ async fn run_one(
     let certificate_kind = Kind::optional("Certificate");
     let (certificates, certificate_changes) =
         reflect(certificate_kind.clone().watch(watches.api::<Certificate>(), labelled()));
-    let (mqtt_users, mqtt_user_changes) = WatchedUsers::watch(&client, watched);
+    let (mqtt_users, mqtt_user_changes) = Watched::watch(&client, watched);
+    let (mqtt_queues, mqtt_queue_changes) = Watched::watch(&client, watched);
+    let mqtt_queue_changes = stream::select(mqtt_queue_changes, message_queues::reminders(mqtt_queues.clone()).map(Ok));
     let (pods, pod_changes) = watches.start::<Pod>();
     let pods_changed = Arc::new(Notify::new());
     let pod_changes = pod_changes.inspect({
@@ -143,6 +147,7 @@ async fn run_one(
         certificates,
         certificate_kind: certificate_kind.clone(),
         mqtt_users,
+        mqtt_queues,
         pods,
         claims,
     };
@@ -157,6 +162,7 @@ async fn run_one(
         owner_refusals: OwnerRefusals::default(),
         hashes: Hashes::default(),
         connections: Connections::default(),
+        queue_schedule: Schedule::default(),
         metrics,
         now,
     });
@@ -184,8 +190,12 @@ async fn run_one(
         // The StatefulSet owns pods, and claims and a Secret may outlive the resource: their label says whose they are.
         .watches_stream(secret_changes, of_instance)
         .watches_stream(mqtt_user_changes, {
+            let (namespace, watched) = (namespace.clone(), watched.to_vec());
+            move |user| watched::broker_of(&user, namespace.as_deref(), &watched)
+        })
+        .watches_stream(mqtt_queue_changes, {
             let watched = watched.to_vec();
-            move |user| users::broker_of(&user, namespace.as_deref(), &watched)
+            move |queue| watched::broker_of(&queue, namespace.as_deref(), &watched)
         })
         .reconcile_on(context.hashes.changes())
         .watches_stream(pod_changes, of_instance)
@@ -207,12 +217,13 @@ async fn run_one(
                 Ok((broker, _)) => tracing::debug!(%broker, "reconciled"),
                 // Failed reconciles are logged where they are counted.
                 Err(controller::Error::ReconcilerFailed(..)) => {}
-                // The resource was deleted before the reconcile, or a user names one that was never there.
+                // The resource was deleted before the reconcile, or a user or a queue names one that was never there.
                 Err(controller::Error::ObjectNotFound(broker)) => {
                     let namespace = broker.namespace.clone().unwrap_or_default();
                     let names = Names { broker: broker.name.clone(), namespace };
                     told_context.hashes.forget(&names);
                     users::tell_orphans(&names, told_context).await;
+                    message_queues::tell_orphans(&names, told_context).await;
                 }
                 Err(error) => tracing::warn!(%error, "a reconcile could not start"),
             }
@@ -264,6 +275,7 @@ async fn caches_filled(caches: &Caches) -> bool {
         certificates: _,
         certificate_kind,
         mqtt_users,
+        mqtt_queues,
         pods,
         claims,
     } = caches;
@@ -271,6 +283,7 @@ async fn caches_filled(caches: &Caches) -> bool {
     pod_monitor_kind.looked_for().await;
     certificate_kind.looked_for().await;
     mqtt_users.filled().await;
+    mqtt_queues.filled().await;
     stateful_sets.wait_until_ready().await.is_ok()
         && services.wait_until_ready().await.is_ok()
         && config_maps.wait_until_ready().await.is_ok()

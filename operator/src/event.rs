@@ -109,6 +109,7 @@ fn subject(reason: &'static str) -> &'static str {
     match reason {
         "Recovered" => "Degraded",
         "Unavailable" => "Available",
+        "QueueNotReady" => "QueueReady",
         "FailoverNotReady" => "FailoverReady",
         reason => reason,
     }

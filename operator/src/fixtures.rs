@@ -18,7 +18,7 @@ pub(crate) use self::{
     brokers::serve_brokers,
 };
 use crate::{
-    api::{MqttBroker, MqttUser},
+    api::{MqttBroker, MqttQueue, MqttUser},
     broker_client::{Cluster, Member, MemberState, Shards, Survives},
     build::{Applied, BuildInput, Prepared, Resources, build},
     certificate::Certificate,
@@ -30,8 +30,9 @@ use crate::{
     plan::{Plan, founding::FoundingStep, plan},
     pod_monitor::PodMonitor,
     settings::{ListenOn, Settings},
-    users::{Account, WatchedUsers},
+    users::Account,
     validate::{ValidBroker, validate},
+    watched::Watched,
 };
 
 /// The time in all tests.
@@ -81,7 +82,12 @@ pub(crate) fn credentials() -> Credentials {
 
 /// What is remembered of a cluster that nobody has founded yet.
 pub(crate) fn record() -> ClusterRecord {
-    ClusterRecord { token: "token".to_owned(), resource: "uid-mqtt".to_owned(), ..ClusterRecord::default() }
+    ClusterRecord {
+        token: "token".to_owned(),
+        resource: "uid-mqtt".to_owned(),
+        unlimited_queues: true,
+        ..ClusterRecord::default()
+    }
 }
 
 pub(crate) fn settings() -> Settings {
@@ -200,8 +206,8 @@ pub(crate) fn healthy_cluster(members: i32) -> Cluster {
         initialised: true,
         by_majority: true,
         version: "0.1.0".to_owned(),
-        cluster_version: 3,
-        cluster_version_max: 3,
+        cluster_version: 4,
+        cluster_version_max: 4,
         failover_ready: members > 2,
         failover_reason: if members > 2 { String::new() } else { "there are fewer than three members".to_owned() },
         survives: Some(Survives { nodes: u32::from(members > 2), zones: None }),
@@ -237,6 +243,7 @@ pub(crate) struct CacheWriters {
     pub(crate) pod_monitors: Writer<PodMonitor>,
     pub(crate) certificates: Writer<Certificate>,
     pub(crate) mqtt_users: Writer<MqttUser>,
+    pub(crate) mqtt_queues: Writer<MqttQueue>,
     pub(crate) pods: Writer<Pod>,
     pub(crate) claims: Writer<k8s_openapi::api::core::v1::PersistentVolumeClaim>,
 }
@@ -254,6 +261,7 @@ impl CacheWriters {
             pod_monitors: Writer::new(()),
             certificates: Writer::new(()),
             mqtt_users: Writer::new(()),
+            mqtt_queues: Writer::new(()),
             pods: Writer::new(()),
             claims: Writer::new(()),
         };
@@ -269,7 +277,8 @@ impl CacheWriters {
             pod_monitor_kind: Kind::optional("PodMonitor"),
             certificates: writers.certificates.as_reader(),
             certificate_kind: Kind::optional("Certificate"),
-            mqtt_users: WatchedUsers::of(writers.mqtt_users.as_reader()),
+            mqtt_users: Watched::of(writers.mqtt_users.as_reader()),
+            mqtt_queues: Watched::of(writers.mqtt_queues.as_reader()),
             pods: writers.pods.as_reader(),
             claims: writers.claims.as_reader(),
         };
@@ -289,6 +298,7 @@ impl CacheWriters {
         fill(&mut self.pod_monitors, server);
         fill(&mut self.certificates, server);
         fill(&mut self.mqtt_users, server);
+        fill(&mut self.mqtt_queues, server);
     }
 
     /// Copies the API server's pods and claims to the caches.

@@ -2,7 +2,7 @@
 //!
 //! A reconcile has five steps, and the modules are in that order. `validate`, `plan` and `build` are pure. Requests to
 //! the API server and the brokers happen in `observe`, `apply` and `status`, and in `reconcile` with its helpers `users`,
-//! `mounted`, `pod_ids`, `legacy` and `rival`.
+//! `message_queues`, `queue_limits`, `mounted`, `pod_ids`, `legacy` and `rival`.
 //!
 //! Deliberately absent: the broker crate. The operator uses only the brokers' admin API, so that both can be upgraded
 //! independently.
@@ -33,6 +33,7 @@ mod plan;
 mod status;
 mod users;
 pub mod validate;
+mod watched;
 
 pub mod broker_client;
 pub mod controller;
@@ -40,8 +41,10 @@ mod event;
 pub mod leader;
 pub mod lease;
 mod legacy;
+mod message_queues;
 mod mounted;
 mod pod_ids;
+mod queue_limits;
 mod reconcile;
 mod restore;
 mod rival;

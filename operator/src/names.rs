@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use kube::{Resource, ResourceExt};
 use serde_json::json;
 
 use crate::{api::Listener, content_hash};
@@ -64,6 +65,9 @@ pub(crate) const ZONE_VOLUME: &str = "mqtt-broker-zone";
 /// Into so many Secrets the users of a broker are divided at most.
 pub const USER_FILES_MAX: usize = 8;
 
+/// Key of the token for reading, in the Secret with the token of the admin API.
+pub const READ_TOKEN_KEY: &str = "read-token";
+
 /// Port for connections between brokers.
 pub const PEER_PORT: i32 = 7883;
 
@@ -89,6 +93,11 @@ pub struct Names {
 }
 
 impl Names {
+    /// Those of a resource.
+    pub(crate) fn of(broker: &impl Resource) -> Self {
+        Self { broker: broker.name_any(), namespace: broker.namespace().unwrap_or_default() }
+    }
+
     /// The StatefulSet, whose name its pods begin with.
     pub fn stateful_set(&self) -> String {
         self.broker.clone()
@@ -137,6 +146,11 @@ impl Names {
     /// The headless Service, which gives each pod a DNS name.
     pub fn peers_service(&self) -> String {
         format!("{}-peers", self.broker)
+    }
+
+    /// The Service that leads to the admin API of a ready broker. No listener may be called like its ending.
+    pub fn admin_service(&self) -> String {
+        format!("{}-admin", self.broker)
     }
 
     /// The ConfigMap with the configuration file.

@@ -28,15 +28,16 @@ use kube::{
 use serde::de::DeserializeOwned;
 
 use crate::{
-    api::{Listener, MqttBroker, MqttUser, URL_KEY},
+    api::{Listener, MqttBroker, MqttQueue, MqttUser, URL_KEY},
     broker_client::{BrokerClient, BrokerError, Cluster, Node, Reload, StorageState},
     certificate::Certificate,
     kind::Kind,
     names::{BROKER_LABEL, Names, USER_FILES_MAX, broker_of},
     peer_pki::{Kept, admin_token, not_after},
     pod_monitor::PodMonitor,
-    users::{TokenIssuer, WatchedUsers},
+    users::TokenIssuer,
     validate::ValidBroker,
+    watched::Watched,
 };
 
 pub(crate) use self::{
@@ -70,7 +71,9 @@ pub(crate) struct Caches {
     /// Whether Kubernetes knows Certificates.
     pub certificate_kind: Kind,
     /// All users.
-    pub mqtt_users: WatchedUsers,
+    pub mqtt_users: Watched<MqttUser>,
+    /// All message queues.
+    pub mqtt_queues: Watched<MqttQueue>,
     /// Pods with our label.
     pub pods: Store<Pod>,
     /// Volume claims with our label.

@@ -22,7 +22,7 @@ use crate::{
     api::{MqttBroker, MqttBrokerStatus, condition},
     api_error,
     apply::{AppliedVersions, Applier, ApplyError, Owned, OwnerRefusals},
-    broker_client::{BrokerClient, Engine, Node, QueueLimits},
+    broker_client::{BrokerClient, Engine, Node},
     build::{
         BuildInput, Prepared, Resources, build, config_sha256, config_text, names_in_database, nodes_in_database,
         users_sha256,
@@ -31,6 +31,7 @@ use crate::{
     event::{Event, Recorder},
     image,
     legacy::{self, LegacyPods},
+    message_queues::{self, Schedule},
     mounted::{self, Files},
     names::Names,
     observe::{
@@ -46,7 +47,7 @@ use crate::{
         places::{self, Places},
         plan,
     },
-    pod_ids, restore,
+    pod_ids, queue_limits, restore,
     rival::{self, Rival},
     settings::Settings,
     status::{self, Outcome},
@@ -87,6 +88,8 @@ pub(crate) struct Context {
     pub hashes: Hashes,
     /// The connections of users that their statuses are still to say.
     pub connections: Connections,
+    /// When the message queues of each broker are looked after next.
+    pub queue_schedule: Schedule,
     /// The metrics of the operator.
     pub metrics: Metrics,
     /// The clock.
@@ -141,6 +144,7 @@ pub(crate) async fn reconcile(broker: Arc<MqttBroker>, context: Arc<Context>) ->
 async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Action, Error> {
     if broker.metadata.deletion_timestamp.is_some() {
         // The garbage collector deletes all objects by their owner references, so no finalizer is needed.
+        message_queues::tell_orphans(&Names::of(&*broker), &context).await;
         return Ok(Action::await_change());
     }
     let rival = rival(&broker, &context).await?;
@@ -182,17 +186,19 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
     if let Some(event) = status::overflow(&observed) {
         context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, now).await;
     }
-    match failure {
-        Some(error) => Err(error),
-        None if broker.spec.replicas == 0 && observed.pods.is_empty() => Ok(Action::requeue(REST_INTERVAL)),
-        None if observed.users_wait && !status.is_true(condition::DEGRADED) => Ok(Action::requeue(WAITING_INTERVAL)),
-        None if observed.since.has_fault() => Ok(Action::requeue(interval(&outcome, &status).min(RECOVERING_INTERVAL))),
-        None => Ok(Action::requeue(interval(&outcome, &status))),
-    }
+    let queues_due = message_queues::look_after(&broker, &observed, &outcome, &context).await;
+    let wait = match failure {
+        Some(error) => return Err(error),
+        None if broker.spec.replicas == 0 && observed.pods.is_empty() => REST_INTERVAL,
+        None if observed.users_wait && !status.is_true(condition::DEGRADED) => WAITING_INTERVAL,
+        None if observed.since.has_fault() => interval(&outcome, &status).min(RECOVERING_INTERVAL),
+        None => interval(&outcome, &status),
+    };
+    Ok(Action::requeue(queues_due.map_or(wait, |due| wait.min(due))))
 }
 
 async fn rival(broker: &MqttBroker, context: &Context) -> Result<Rival, Error> {
-    let names = Names { broker: broker.name_any(), namespace: broker.namespace().unwrap_or_default() };
+    let names = Names::of(broker);
     let set = context.caches.stateful_sets.get(&ObjectRef::new(&names.stateful_set()).within(&names.namespace));
     let rival = rival::of(set.as_deref(), &context.settings.release, &context.client, (context.now)());
     rival.await.map_err(|error| Error::Observe(Box::new(error)))
@@ -200,10 +206,12 @@ async fn rival(broker: &MqttBroker, context: &Context) -> Result<Rival, Error> {
 
 /// Says in the status and by an Event why a resource can't be read. What belongs to it stays as it is.
 pub(crate) async fn tell_unreadable(unreadable: &Unreadable, context: &Context) -> Result<Action, Error> {
+    let stored = Stored::Unreadable(Arc::new(unreadable.clone()));
     if unreadable.metadata.deletion_timestamp.is_some() {
+        message_queues::tell_orphans(&Names::of(&stored), context).await;
         return Ok(Action::await_change());
     }
-    let stored = Stored::Unreadable(Arc::new(unreadable.clone()));
+    message_queues::tell_unknown(&Names::of(&stored), &unreadable.why, context).await;
     let now = (context.now)();
     let changed = status::unreadable::publish(&context.client, unreadable, now)
         .await
@@ -254,10 +262,18 @@ async fn carry_out(
     let credentials = Credentials::complete(kept, &valid.names, &domains, (context.now)())?;
     let salt_key = record.and_then(|record| record.salt_key).map_or_else(new_token, Ok)?;
     let (record, founding) = foundation(valid, observed, context).await?;
+    let unlimited_queues = queue_limits::unset_is_unlimited(&valid.spec.queues, &record, observed);
     let legacy_pods = record.legacy_pods.or_else(|| LegacyPods::find(valid, observed));
     let pod_ids =
         pod_ids::find(valid, observed, &context.client).await.map_err(|error| Error::Observe(Box::new(error)))?;
-    let record = ClusterRecord { pod_ids, stays_open, legacy_pods, salt_key: Some(salt_key.clone()), ..record };
+    let record = ClusterRecord {
+        pod_ids,
+        unlimited_queues,
+        stays_open,
+        legacy_pods,
+        salt_key: Some(salt_key.clone()),
+        ..record
+    };
     let foundation = (record, founding);
     let users = users::look_after(valid, observed, &salt_key, context).await?;
     let accounts: Vec<Account> = users.iter().filter_map(|(_, verdict)| verdict.clone().ok()).collect();
@@ -307,7 +323,8 @@ async fn carry_out(
     }
 
     let step_failure = take_step(&plan, valid, broker, observed, &credentials, context).await.err();
-    let queues_failure = keep_queues(valid, broker, observed, &credentials, context).await.err();
+    let queues_failure =
+        queue_limits::keep(broker, &plan.record, observed, &credentials.admin_token, context).await.err();
     let step_failure = step_failure.or(queues_failure);
     if let Some(failure) = &step_failure {
         tracing::warn!(name = valid.names.broker, namespace = valid.names.namespace, failure, "a step failed");
@@ -496,31 +513,6 @@ async fn take_step(
         }
     };
     context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
-    Ok(())
-}
-
-/// The configuration file says what queues hold when a cluster is founded; later the brokers are told.
-async fn keep_queues(
-    valid: &ValidBroker,
-    broker: &MqttBroker,
-    observed: &Observed,
-    credentials: &Credentials,
-    context: &Context,
-) -> Result<(), String> {
-    if observed.known_cluster().is_err() {
-        return Ok(());
-    }
-    let wanted = QueueLimits::from(&valid.spec.queues);
-    let told = context.brokers.keep_queues(&observed.brokers(), &credentials.admin_token, &wanted).await;
-    if told.map_err(|error| format!("the brokers can't be told what queues may hold: {error}"))? {
-        let QueueLimits { overflow, messages_max, bytes_max, classes, .. } = wanted;
-        let words = format!(
-            "queues hold up to {messages_max} messages and {bytes_max} bytes, at the limit: {overflow}; classes: {}",
-            classes.len()
-        );
-        let event = Event::normal("QueuesChanged", words);
-        context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
-    }
     Ok(())
 }
 

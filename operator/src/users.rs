@@ -14,7 +14,6 @@ mod password_secrets;
 mod service_accounts;
 mod tell;
 mod wakeups;
-mod watched;
 
 use std::sync::{
     Arc,
@@ -28,10 +27,9 @@ use self::hashes::Login;
 pub(crate) use self::{
     connections::{Connections, count, write as write_connections},
     hashes::Hashes,
-    judge::{Account, Refusal},
+    judge::{Account, Refusal, admit, is_filter},
     service_accounts::{ISSUER_KEY, KEYS_KEY, TokenIssuer, look_for_issuer},
     tell::{tell, tell_orphans},
-    watched::{WatchedUsers, broker_of},
 };
 use crate::{
     api::MqttUser,

@@ -124,6 +124,22 @@ groups:
           summary: "sessions on {{ $labels.pod }} lose messages because their queues are full"
           description: "`kubectl mqtt sessions` names them. Let their clients connect, end the sessions, or raise spec.queues."
           runbook_url: "$DOCS/operating/monitoring.html#mqttqueueoverflows"
+      # The leader of a partition has its metrics, so they move between pods.
+      - alert: MqttMessageQueueFilling
+        expr: min by (namespace, mqttbroker_dev_broker, queue) (mqtt_message_queue_seconds_until_full) < 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "queue {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} is full in {{ $value | humanizeDuration }}"
+          description: "Its groups take less than arrives. Add members, or raise the queue's limits or persistence.size."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttmessagequeuefilling"
+      - alert: MqttMessageQueueFull
+        expr: sum by (namespace, mqttbroker_dev_broker, queue) (increase(mqtt_message_queue_refused_total[5m])) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "queue {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} is full and refuses messages"
+          description: "Publishers get an error. Add members, raise the queue's limits or persistence.size, or purge it."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttmessagequeuefull"
       - alert: MqttMessagesDropped
         expr: sum by (namespace, pod, reason) (rate(mqtt_broker_messages_dropped_total[5m])) > 1
         for: 10m
@@ -132,8 +148,9 @@ groups:
           summary: "{{ $labels.pod }} drops {{ $value }} messages a second: {{ $labels.reason }}"
           description: "A client does not keep up, or messages expire before they are delivered."
           runbook_url: "$DOCS/operating/monitoring.html#mqttmessagesdropped"
+      # The status of a busy MqttQueue follows its backlog.
       - alert: MqttOperatorWritesForEver
-        expr: sum by (kind) (rate(mqtt_operator_writes_total[30m])) > 0.5
+        expr: sum by (kind) (rate(mqtt_operator_writes_total{kind!="MqttQueue"}[30m])) > 0.5
         for: 30m
         labels: { severity: warning }
         annotations:

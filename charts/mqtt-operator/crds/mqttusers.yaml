@@ -72,7 +72,7 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: Its namespace, if it is another than that of the user. The broker must list the user's in `auth.allowedNamespaces`.
+                    description: Its namespace, if it is another than that of this resource. The broker must list the latter in `auth.allowedNamespaces`.
                     maxLength: 63
                     minLength: 1
                     nullable: true

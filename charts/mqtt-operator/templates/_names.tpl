@@ -59,11 +59,15 @@ annotations:
 {{- define "mqtt-operator.rules" -}}
 # The resources themselves: read, and followed.
 - apiGroups: ["mqttbroker.dev"]
-  resources: ["mqttbrokers", "mqttusers"]
+  resources: ["mqttbrokers", "mqttqueues", "mqttusers"]
   verbs: ["list", "watch"]
 # What is said about them.
 - apiGroups: ["mqttbroker.dev"]
-  resources: ["mqttbrokers/status", "mqttusers/status"]
+  resources: ["mqttbrokers/status", "mqttqueues/status", "mqttusers/status"]
+  verbs: ["patch"]
+# A queue's finalizer, which holds up its deletion while it has messages.
+- apiGroups: ["mqttbroker.dev"]
+  resources: ["mqttqueues"]
   verbs: ["patch"]
 # Children carry an owner reference that blocks the owner's deletion, which the API server allows only with this.
 - apiGroups: ["mqttbroker.dev"]

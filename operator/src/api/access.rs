@@ -33,7 +33,7 @@ pub struct Auth {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acl_mode: Option<AclMode>,
 
-    /// Further namespaces whose `MqttUser`s this broker takes. It always takes those of its own.
+    /// Further namespaces whose `MqttUser`s and `MqttQueue`s this broker takes. It always takes those of its own.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 1000))]
     pub allowed_namespaces: Vec<String>,

@@ -4,6 +4,9 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// The greatest limit of a queue. To brokers it means that the disk is the limit.
+pub const UNLIMITED: i64 = 1_000_000_000_000_000;
+
 macro_rules! limits {
     ($($(#[doc = $doc:literal])+ $name:ident: $min:literal..=$max:literal;)*) => {
         /// Limits of each client and connection.
@@ -94,22 +97,24 @@ limits! {
 }
 
 /// Queues of persistent sessions. A change reaches the brokers while they run.
-#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Queues {
     /// What happens at a limit: `DropOldest`, `DropNewest`, or `Refuse`, which refuses the publish (0x97) if no other queue takes it.
     #[serde(default)]
     pub overflow: Overflow,
 
-    /// Messages in one queue. With `DropOldest`, messages that may be in flight to a connected client do not count.
-    #[serde(default = "default_messages_max")]
-    #[schemars(range(min = 1, max = 10_000_000))]
-    pub messages_max: i64,
+    /// Messages in one queue. With `DropOldest`, messages that may be in flight to a connected client do not count. Unset: the disk is
+    /// the limit. Before cluster version 4, it defaults to 100000, and more than 10000000 count as that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = UNLIMITED))]
+    pub messages_max: Option<i64>,
 
-    /// Size of those messages together, with topics, properties and 64 bytes for each.
-    #[serde(default = "default_bytes_max")]
-    #[schemars(range(min = 1, max = 134_217_728))]
-    pub bytes_max: i64,
+    /// Size of those messages together, with topics, properties and 64 bytes for each. Unset: the disk is the limit. Before cluster
+    /// version 4, it defaults to 64 MiB, and more than 128 MiB count as that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = UNLIMITED))]
+    pub bytes_max: Option<i64>,
 
     /// Memory of each broker for queued messages; beyond it, the oldest are in files of its volume. Defaults to a quarter of
     /// `resources.limits.memory`, or to 64 MiB without that.
@@ -129,19 +134,6 @@ pub struct Queues {
     /// Limits of each shard. One user gets about half of the sessions and of the retained messages.
     #[serde(default)]
     pub per_shard: ShardLimits,
-}
-
-impl Default for Queues {
-    fn default() -> Self {
-        Self {
-            overflow: Overflow::default(),
-            messages_max: default_messages_max(),
-            bytes_max: default_bytes_max(),
-            memory_bytes: None,
-            classes: Vec::new(),
-            per_shard: ShardLimits::default(),
-        }
-    }
 }
 
 /// Sessions whose queues have limits of their own.
@@ -176,12 +168,12 @@ pub struct QueueClass {
 
     /// Messages in one queue. Defaults to `queues.messagesMax`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 10_000_000))]
+    #[schemars(range(min = 1, max = UNLIMITED))]
     pub messages_max: Option<i64>,
 
     /// Size of those messages together. Defaults to `queues.bytesMax`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 134_217_728))]
+    #[schemars(range(min = 1, max = UNLIMITED))]
     pub bytes_max: Option<i64>,
 }
 
@@ -205,9 +197,11 @@ pub struct ShardLimits {
     #[schemars(range(min = 1_048_576, max = 1_073_741_824))]
     pub retained_bytes_max: i64,
 
-    /// Size of all queues of one shard; a message in several queues counts once.
-    #[schemars(range(min = 16_777_216, max = 2_147_483_648i64))]
-    pub queue_bytes_max: i64,
+    /// Size of all queues of one shard; a message in several queues counts once. Unset: the disk is the limit. Before cluster version 4,
+    /// it defaults to 256 MiB, and more than 2 GiB count as that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 16_777_216, max = UNLIMITED))]
+    pub queue_bytes_max: Option<i64>,
 }
 
 impl Default for ShardLimits {
@@ -217,7 +211,7 @@ impl Default for ShardLimits {
             sessions_bytes_max: 4 << 30,
             retained_messages_max: 500_000,
             retained_bytes_max: 128 << 20,
-            queue_bytes_max: 256 << 20,
+            queue_bytes_max: None,
         }
     }
 }
@@ -306,12 +300,4 @@ impl Strategy {
             Self::HashTopic => "hash_topic",
         }
     }
-}
-
-fn default_messages_max() -> i64 {
-    100_000
-}
-
-fn default_bytes_max() -> i64 {
-    64 << 20
 }

@@ -127,7 +127,7 @@ pub struct BrokerRef {
     #[schemars(length(min = 1, max = 63))]
     pub name: String,
 
-    /// Its namespace, if it is another than that of the user. The broker must list the user's in `auth.allowedNamespaces`.
+    /// Its namespace, if it is another than that of this resource. The broker must list the latter in `auth.allowedNamespaces`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub namespace: Option<String>,

@@ -2,7 +2,24 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::api;
+use crate::api::{self, UNLIMITED};
+
+/// The cluster version from which queues may be as large as the disk, and message queues exist.
+pub const LONG_QUEUES_VERSION: u32 = 4;
+
+/// `messages_max` before that version.
+const FORMER_MESSAGES: Former = Former { default: 100_000, max: 10_000_000 };
+/// `bytes_max` before it.
+const FORMER_BYTES: Former = Former { default: 64 << 20, max: 128 << 20 };
+/// `per_shard.queue_bytes_max` before it.
+const FORMER_SHARD_BYTES: Former = Former { default: 256 << 20, max: 2 << 30 };
+
+/// A limit before [`LONG_QUEUES_VERSION`].
+#[derive(Clone, Copy)]
+struct Former {
+    default: i64,
+    max: i64,
+}
 
 /// The limits of queues and shards in the whole cluster.
 #[derive(Clone, Debug, Deserialize, Serialize, PartialEq, Eq)]
@@ -10,9 +27,11 @@ pub struct QueueLimits {
     /// What happens at a limit.
     pub overflow: String,
     /// Messages in one queue.
-    pub messages_max: i64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub messages_max: Option<i64>,
     /// Size of those messages.
-    pub bytes_max: i64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bytes_max: Option<i64>,
     /// Sessions with other limits, in order.
     pub classes: Vec<ClassLimits>,
     /// The limits of each shard.
@@ -42,7 +61,63 @@ pub struct ShardLimits {
     sessions_bytes_max: i64,
     retained_messages_max: i64,
     retained_bytes_max: i64,
-    queue_bytes_max: i64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    queue_bytes_max: Option<i64>,
+}
+
+impl QueueLimits {
+    /// The limits of a resource. Those that are unset stand for the disk, or else get their former defaults.
+    pub fn of(queues: &api::Queues, unset_is_unlimited: bool) -> Self {
+        let mut limits = Self::from(queues);
+        if !unset_is_unlimited {
+            for (limit, former) in limits.of_all_sessions() {
+                limit.get_or_insert(former.default);
+            }
+        }
+        limits
+    }
+
+    /// What a cluster of this version can hold, as it reports it: asking for anything else would be repeated without end.
+    pub fn for_version(mut self, cluster_version: u32) -> Self {
+        let has_long_queues = cluster_version >= LONG_QUEUES_VERSION;
+        for (limit, former) in self.of_all_sessions() {
+            limit.get_or_insert(if has_long_queues { UNLIMITED } else { former.default });
+        }
+        if !has_long_queues {
+            self.for_each(|limit, former| *limit = limit.map(|limit| limit.min(former.max)));
+        }
+        self
+    }
+
+    /// Without the values that brokers of the previous release refuse. The file only matters until the new cluster is told its limits.
+    pub fn for_file(mut self) -> Self {
+        self.for_each(|limit, former| *limit = limit.filter(|limit| *limit <= former.max));
+        self
+    }
+
+    /// The fields of the resource whose limit is its former default, with their values.
+    pub fn former_defaults(mut self) -> Vec<String> {
+        let fields = ["queues.messagesMax", "queues.bytesMax", "queues.perShard.queueBytesMax"];
+        let limits = fields.into_iter().zip(self.of_all_sessions());
+        let kept = limits.filter(|(_, (limit, former))| **limit == Some(former.default));
+        kept.map(|(field, (_, former))| format!("{field} ({})", former.default)).collect()
+    }
+
+    fn of_all_sessions(&mut self) -> [(&mut Option<i64>, Former); 3] {
+        [
+            (&mut self.messages_max, FORMER_MESSAGES),
+            (&mut self.bytes_max, FORMER_BYTES),
+            (&mut self.per_shard.queue_bytes_max, FORMER_SHARD_BYTES),
+        ]
+    }
+
+    fn for_each(&mut self, change: impl Fn(&mut Option<i64>, Former)) {
+        self.of_all_sessions().into_iter().for_each(|(limit, former)| change(limit, former));
+        for class in &mut self.classes {
+            change(&mut class.messages_max, FORMER_MESSAGES);
+            change(&mut class.bytes_max, FORMER_BYTES);
+        }
+    }
 }
 
 impl From<&api::Queues> for QueueLimits {

@@ -19,7 +19,7 @@ use crate::api::{
 };
 use crate::broker_client::QueueLimits;
 use crate::cluster_record::ClusterRecord;
-use crate::names::{ADMIN_PORT, Names, PEER_PORT, PROBE_PORT};
+use crate::names::{ADMIN_PORT, Names, PEER_PORT, PROBE_PORT, READ_TOKEN_KEY};
 use crate::peer_pki::CERTIFICATE_SUFFIX;
 use crate::quantity;
 use crate::settings::ListenOn;
@@ -125,17 +125,18 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
     if let Some(auth) = auth_section::build(input) {
         content.insert("auth".to_owned(), auth);
     }
-    content.insert(
-        "admin".to_owned(),
-        json!({
-            "listen": listen_on.at(ADMIN_PORT),
-            "probe_listen": listen_on.at(PROBE_PORT),
-            "token_file": format!("{ADMIN_DIR}/token"),
-        }),
-    );
+    let mut admin = json!({
+        "listen": listen_on.at(ADMIN_PORT),
+        "probe_listen": listen_on.at(PROBE_PORT),
+        "token_file": format!("{ADMIN_DIR}/token"),
+    });
+    if spec.monitoring.has_api_readers() {
+        admin["read_token_file"] = json!(format!("{ADMIN_DIR}/{READ_TOKEN_KEY}"));
+    }
+    content.insert("admin".to_owned(), admin);
     content.insert("cluster".to_owned(), cluster);
     content.insert("replication".to_owned(), replication);
-    for (section, settings) in behaviour(spec) {
+    for (section, settings) in behaviour(spec, &input.plan.record) {
         if !settings.is_empty() {
             let mut merged = content.get(section).and_then(Value::as_object).cloned().unwrap_or_default();
             merged.extend(settings);
@@ -155,17 +156,18 @@ fn storage(database: &Database, schema: &str) -> Value {
 }
 
 /// The sections that say how brokers treat clients, without what nobody has set.
-fn behaviour(spec: &MqttBrokerSpec) -> [(&'static str, Map<String, Value>); 5] {
+fn behaviour(spec: &MqttBrokerSpec, record: &ClusterRecord) -> [(&'static str, Map<String, Value>); 5] {
     let format = spec.log.format.map(|format| match format {
         LogFormat::Text => json!("text"),
         LogFormat::Json => json!("json"),
     });
     let strategy = spec.shared_subscriptions.strategy.map(|strategy| json!(strategy.of_broker()));
-    let QueueLimits { overflow, messages_max, bytes_max, classes, per_shard } = QueueLimits::from(&spec.queues);
+    let QueueLimits { overflow, messages_max, bytes_max, classes, per_shard } =
+        QueueLimits::of(&spec.queues, record.unlimited_queues).for_file();
     let queues = [
         ("overflow", Some(json!(overflow))),
-        ("messages_max", Some(json!(messages_max))),
-        ("bytes_max", Some(json!(bytes_max))),
+        ("messages_max", messages_max.map(|max| json!(max))),
+        ("bytes_max", bytes_max.map(|max| json!(max))),
         ("classes", (!classes.is_empty()).then(|| json!(classes))),
         ("per_shard", Some(json!(per_shard))),
     ];

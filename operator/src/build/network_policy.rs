@@ -46,7 +46,10 @@ fn ingress(input: &BuildInput<'_>, brokers: NetworkPolicyPeer) -> Vec<NetworkPol
     let spec = &input.broker.spec;
     let rule = |ports: &[i32], from| NetworkPolicyIngressRule { from, ports: Some(with_protocol("TCP", ports)) };
     let mut rules: Vec<_> = spec.served().map(|one| rule(&[one.pod_port], one.listener.from.clone())).collect();
-    rules.extend([rule(&[PEER_PORT], Some(vec![brokers])), rule(&[ADMIN_PORT], administrators(input.settings))]);
+    rules.extend([
+        rule(&[PEER_PORT], Some(vec![brokers])),
+        rule(&[ADMIN_PORT], administrators(input.settings, &spec.monitoring.api_readers)),
+    ]);
     rules.push(rule(&MESH_PORTS, all_sources(&rules)));
     // In Istio's ambient mode, probes come from a link-local address instead of the node's.
     rules.push(rule(&[PROBE_PORT], None));
@@ -60,9 +63,9 @@ fn all_sources(rules: &[NetworkPolicyIngressRule]) -> Option<Vec<NetworkPolicyPe
     sources.map(|sources| sources.concat())
 }
 
-/// The operator's pods, and all pods of the namespaces that may read metrics. An operator outside of the Kubernetes cluster could come
-/// from anywhere.
-fn administrators(settings: &Settings) -> Option<Vec<NetworkPolicyPeer>> {
+/// The operator's pods, and all pods of the namespaces that may read metrics or the admin API. An operator outside of the Kubernetes
+/// cluster could come from anywhere.
+fn administrators(settings: &Settings, api_readers: &[String]) -> Option<Vec<NetworkPolicyPeer>> {
     let labelled = |key: &str, value: &str| LabelSelector {
         match_labels: Some(BTreeMap::from([(key.to_owned(), value.to_owned())])),
         ..LabelSelector::default()
@@ -78,7 +81,8 @@ fn administrators(settings: &Settings) -> Option<Vec<NetworkPolicyPeer>> {
         pod_selector: Some(labelled("app.kubernetes.io/name", OPERATOR)),
         ..namespace(settings.namespace.as_deref()?)
     };
-    Some(std::iter::once(operator).chain(settings.metrics_from.iter().map(|name| namespace(name))).collect())
+    let readers = settings.metrics_from.iter().chain(api_readers);
+    Some(std::iter::once(operator).chain(readers.map(|name| namespace(name))).collect())
 }
 
 /// The other brokers, and DNS at any address: it may be a cache on the node.
@@ -135,6 +139,23 @@ mod tests {
         assert_eq!(from(1883), [json!({"podSelector": {"matchLabels": {"app": "a"}}})]);
         assert_eq!(from(15008), [from(1883), from(7883), from(8080)].concat());
         assert_eq!(Draft::of(spec).plan.restart_hash, Draft::of(&spec.replace("app: a", "app: b")).plan.restart_hash);
+    }
+
+    #[test]
+    fn readers_of_the_admin_api_get_a_way_to_it_and_a_token_of_their_own() {
+        let spec = "{monitoring: {apiReaders: [keda]}}";
+        let keda = json!({"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "keda"}}});
+        for (spec, has_readers) in [(spec, true), ("{}", false)] {
+            assert_eq!(rule(&policy(spec)["ingress"], 8080)["from"].as_array().unwrap().contains(&keda), has_readers);
+            let built = Draft::of(spec).build();
+            assert_eq!(json!(built.client_services).to_string().contains("mqtt-admin"), has_readers);
+            assert_eq!(json!(built.config_map).to_string().contains("/admin/read-token"), has_readers);
+            let tokens = built.admin_token.data.unwrap();
+            assert_ne!(tokens["read-token"], tokens["token"]);
+        }
+        let hash = |spec: &str| Draft::of(spec).plan.restart_hash;
+        assert_ne!(hash(spec), hash("{}"), "brokers take a second token only when they start");
+        assert_eq!(hash(spec), hash(&spec.replace("keda", "keda, other")));
     }
 
     #[test]

@@ -1,12 +1,13 @@
 //! The Secrets: authority, keys and certificates of the peers, token of the admin API, record of the cluster. The authority's key is
 //! in a Secret of its own that no pod mounts.
 
+use aws_lc_rs::hmac;
 use k8s_openapi::{ByteString, api::core::v1::Secret, apimachinery::pkg::apis::meta::v1::ObjectMeta};
 
 use super::{BuildInput, annotation, metadata};
 use crate::{
     api::DeletionPolicy,
-    names::NOT_AFTER_ANNOTATION,
+    names::{NOT_AFTER_ANNOTATION, READ_TOKEN_KEY},
     peer_pki::{ByPod, CERTIFICATE_SUFFIX, KEY_SUFFIX},
 };
 
@@ -49,7 +50,11 @@ fn keep_tls_type(secret: &mut Secret, present: &Secret, is_used: bool) {
 
 pub(super) fn admin_token(input: &BuildInput<'_>) -> Secret {
     let token = input.credentials.admin_token.clone();
-    secret(input, input.broker.names.admin_token_secret(), [("token".to_owned(), token)])
+    // It follows from the other, so that both are replaced together, and tells nothing about it.
+    let read_token = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, token.as_bytes()), READ_TOKEN_KEY.as_bytes());
+    let read_token = read_token.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+    let files = [("token".to_owned(), token), (READ_TOKEN_KEY.to_owned(), read_token)];
+    secret(input, input.broker.names.admin_token_secret(), files)
 }
 
 pub(super) fn cluster_record(input: &BuildInput<'_>) -> Secret {

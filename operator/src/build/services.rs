@@ -29,7 +29,7 @@ pub(super) fn peers(input: &BuildInput<'_>) -> Service {
     }
 }
 
-/// One for the listeners that share it, if any do, and one for each other listener.
+/// One for the listeners that share it, if any do, one for each other listener, and one for readers of the admin API.
 pub(super) fn clients(input: &BuildInput<'_>) -> Vec<Service> {
     let names = &input.broker.names;
     let spec = &input.broker.spec;
@@ -39,7 +39,21 @@ pub(super) fn clients(input: &BuildInput<'_>) -> Vec<Service> {
         let wanted = one.listener.service.as_ref()?;
         Some(for_clients(input, names.service_of(one.listener), wanted, std::slice::from_ref(one)))
     });
-    shared.into_iter().chain(own).collect()
+    shared.into_iter().chain(own).chain(spec.monitoring.has_api_readers().then(|| admin(input))).collect()
+}
+
+/// Unlike the headless Service, it leads only to ready brokers.
+fn admin(input: &BuildInput<'_>) -> Service {
+    let names = &input.broker.names;
+    Service {
+        metadata: metadata(input, names.admin_service()),
+        spec: Some(ServiceSpec {
+            selector: Some(names.selector_labels()),
+            ports: Some(vec![port("admin", ADMIN_PORT, "admin")]),
+            ..ServiceSpec::default()
+        }),
+        ..Service::default()
+    }
 }
 
 fn for_clients(input: &BuildInput<'_>, name: String, wanted: &ClientService, listeners: &[Served<'_>]) -> Service {

@@ -55,6 +55,7 @@ pub(crate) fn hash(
         ("storage", json!([spec.storage, database]), spec.storage.is_none()),
         ("secrets", json!(mounted), mounted.is_empty()),
         ("onlyLogin", json!(only_login), !only_login),
+        ("readToken", json!(true), !spec.monitoring.has_api_readers()),
     ];
     for (key, value, absent) in optional {
         if !absent {

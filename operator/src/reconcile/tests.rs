@@ -3,7 +3,9 @@
 mod database;
 mod maintenance;
 mod many_users;
+mod message_queues;
 mod passwords;
+mod queue_limits;
 mod upgrade;
 mod workload;
 
@@ -17,6 +19,7 @@ use axum::{
 use serde_json::{Value, json};
 
 use super::*;
+use crate::broker_client::QueueLimits;
 use crate::fixtures::{ApiServer, CacheWriters, broker, now, pod, put, serve_brokers, settings, user};
 
 const RESOURCE: &str = "/apis/mqttbroker.dev/v1alpha1/namespaces/ns/mqttbrokers/mqtt";
@@ -34,6 +37,9 @@ struct Stage {
     reload: Arc<Mutex<Value>>,
     /// The users with connections, as each broker tells them.
     connected: Arc<Mutex<Value>>,
+    /// The limits of queues that the brokers hold.
+    limits: Arc<Mutex<Value>>,
+    catalog: Arc<Mutex<message_queues::Catalog>>,
 }
 
 impl Stage {
@@ -45,23 +51,27 @@ impl Stage {
         let node = Arc::new(Mutex::new(storage("healthy")));
         let reload = Arc::new(Mutex::new(Value::Null));
         let connected = Arc::new(Mutex::new(Value::Null));
+        let catalog = Arc::<Mutex<message_queues::Catalog>>::default();
+        let limits = Arc::new(Mutex::new(json!(QueueLimits::of(&crate::api::Queues::default(), false))));
+        let admin_api = admin_api(cluster.clone(), node.clone(), reload.clone(), connected.clone(), limits.clone());
         let broker = broker(spec);
         server.insert(RESOURCE, serde_json::to_value(&*broker).unwrap());
         let context = Arc::new(Context {
             recorder: Arc::new(Recorder::new(client.clone(), "test".to_owned())),
             client,
             caches,
-            brokers: serve_brokers(admin_api(cluster.clone(), node.clone(), reload.clone(), connected.clone())),
+            brokers: serve_brokers(admin_api.merge(message_queues::admin_api(catalog.clone()))),
             settings: settings(),
             memory: Memory::default(),
             applied_versions: AppliedVersions::default(),
             owner_refusals: OwnerRefusals::default(),
             hashes: Hashes::default(),
             connections: Connections::default(),
+            queue_schedule: Schedule::default(),
             metrics: Metrics::default(),
             now,
         });
-        Self { server, writers, context, broker, cluster, node, reload, connected }
+        Self { server, writers, context, broker, cluster, node, reload, connected, limits, catalog }
     }
 
     /// With three running brokers and nothing left to do.
@@ -129,6 +139,7 @@ fn admin_api(
     node: Arc<Mutex<Value>>,
     reload: Arc<Mutex<Value>>,
     connected: Arc<Mutex<Value>>,
+    queues: Arc<Mutex<Value>>,
 ) -> Router {
     let told = |what: Arc<Mutex<Value>>| {
         move || {
@@ -141,7 +152,6 @@ fn admin_api(
         true => (StatusCode::UNPROCESSABLE_ENTITY, r#"{"error":"unknown field no_such_key"}"#),
         false => (StatusCode::NO_CONTENT, ""),
     };
-    let queues = Arc::new(Mutex::new(json!(QueueLimits::from(&crate::api::Queues::default()))));
     let set = {
         let queues = queues.clone();
         move |wanted: String| {
@@ -152,8 +162,8 @@ fn admin_api(
     let finalize = {
         let cluster = cluster.clone();
         move || {
-            cluster.lock().unwrap()["cluster_version"] = json!(3);
-            async { Json(json!({"cluster_version": 3})) }
+            cluster.lock().unwrap()["cluster_version"] = json!(4);
+            async { Json(json!({"cluster_version": 4})) }
         }
     };
     Router::new()

@@ -72,6 +72,7 @@ impl Operator {
             owner_refusals: OwnerRefusals::default(),
             hashes: Hashes::default(),
             connections: Connections::default(),
+            queue_schedule: crate::message_queues::Schedule::default(),
             metrics: Metrics::default(),
             now,
         });

@@ -5,9 +5,10 @@ use std::{collections::BTreeSet, sync::Arc};
 use kube::ResourceExt;
 
 use crate::{
-    api::{Access, MqttUser, MqttUserSpec, UserFrom},
+    api::{Access, Auth, MqttUser, MqttUserSpec, UserFrom},
     apply::ApplyError,
     build::USERS_BYTES_MAX,
+    names::Names,
     validate::ValidBroker,
 };
 
@@ -125,10 +126,10 @@ pub(super) fn judge(broker: &ValidBroker, users: &[Arc<MqttUser>]) -> Vec<(Arc<M
     users.into_iter().zip(verdicts).collect()
 }
 
-fn account(broker: &ValidBroker, user: &MqttUser) -> Result<Account, Refusal> {
-    let auth = &broker.spec.auth;
-    let (name, namespace) = (&broker.names.broker, user.namespace().unwrap_or_default());
-    if namespace != broker.names.namespace && !auth.allowed_namespaces.contains(&namespace) {
+/// Whether a broker takes users of a namespace, who may then be given any topic.
+pub(crate) fn admit(broker: &Names, auth: &Auth, namespace: &str) -> Result<(), Refusal> {
+    let name = &broker.broker;
+    if namespace != broker.namespace && !auth.allowed_namespaces.iter().any(|allowed| allowed == namespace) {
         let message = format!("{name} takes no users of namespace {namespace}: add it to its auth.allowedNamespaces");
         return Err(Refusal::new("NamespaceNotAllowed", message));
     }
@@ -143,6 +144,12 @@ fn account(broker: &ValidBroker, user: &MqttUser) -> Result<Account, Refusal> {
         let message = format!("{name} takes no MqttUsers while its {field} is set: remove the field");
         return Err(Refusal::new("UsersElsewhere", message));
     }
+    Ok(())
+}
+
+fn account(broker: &ValidBroker, user: &MqttUser) -> Result<Account, Refusal> {
+    let (name, namespace) = (&broker.names.broker, user.namespace().unwrap_or_default());
+    admit(&broker.names, &broker.spec.auth, &namespace)?;
     if user.spec.certificate.is_some() && !takes_certificates(broker) {
         let message = format!(
             "{name} has no listener that takes the user from a certificate: give one tls.clientCA and tls.userFrom CommonName"
@@ -230,7 +237,7 @@ fn rules(spec: &MqttUserSpec) -> Result<String, Refusal> {
 }
 
 /// Whether the text is a topic filter that keeps its meaning in a line.
-fn is_filter(text: &str) -> bool {
+pub(crate) fn is_filter(text: &str) -> bool {
     let levels: Vec<&str> = text.split('/').collect();
     let wildcards_are_alone = levels.iter().enumerate().all(|(index, level)| match *level {
         "+" => true,

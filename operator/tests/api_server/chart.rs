@@ -41,6 +41,9 @@ fn namespace_admins_manage_brokers_and_viewers_read_them(server: &Server) {
     for (question, answer) in [
         ("--as edit -n team create mqttusers", "yes"),
         ("--as view -n team create mqttusers", "no"),
+        ("--as edit -n team create mqttqueues", "yes"),
+        ("--as view -n team list mqttqueues", "yes"),
+        ("--as view -n team create mqttqueues", "no"),
         ("--as view -n team patch mqttbrokers --subresource=scale", "no"),
         ("--as admin -n team patch mqttbrokers --subresource=status", "no"),
         ("--as admin -n default create mqttbrokers", "no"),

@@ -91,6 +91,7 @@ type: Opaque
 apiVersion: v1
 kind: Secret
 data:
+  read-token: YTg5ZWNiNDBjNDlkN2UwNTgxNGE4NDlkMjE2NzViZTdmMjdlNmM2ZjUwMzNiMjAyNzRlNWZlZTZiMTJlZjgyYg==
   token: dG9rZW4=
 metadata:
   labels:
@@ -115,6 +116,7 @@ data:
   image: cmVnaXN0cnkuZXhhbXBsZTo1MDAwL21xdHQtYnJva2VyOjAuMS4w
   resource: dWlkLW1xdHQ=
   token: dG9rZW4=
+  unlimited-queues: dHJ1ZQ==
 metadata:
   labels:
     app.kubernetes.io/instance: mqtt
@@ -224,7 +226,6 @@ data:
     node:
       queue_memory_bytes: 536870912
     queues:
-      bytes_max: 67108864
       classes:
       - bytes_max: 4096
         client_id: meter-*
@@ -235,7 +236,6 @@ data:
       messages_max: 1000
       overflow: refuse
       per_shard:
-        queue_bytes_max: 268435456
         retained_bytes_max: 134217728
         retained_messages_max: 500000
         sessions_bytes_max: 4294967296

@@ -91,6 +91,7 @@ type: Opaque
 apiVersion: v1
 kind: Secret
 data:
+  read-token: YTg5ZWNiNDBjNDlkN2UwNTgxNGE4NDlkMjE2NzViZTdmMjdlNmM2ZjUwMzNiMjAyNzRlNWZlZTZiMTJlZjgyYg==
   token: dG9rZW4=
 metadata:
   labels:
@@ -115,6 +116,7 @@ data:
   image: bG9jYWxob3N0L21xdHQtYnJva2VyOmRldg==
   resource: dWlkLW1xdHQ=
   token: dG9rZW4=
+  unlimited-queues: dHJ1ZQ==
 metadata:
   labels:
     app.kubernetes.io/managed-by: mqtt-operator
@@ -167,11 +169,8 @@ data:
     - allow_anonymous: false
       url: mqtt://0.0.0.0:1883
     queues:
-      bytes_max: 67108864
-      messages_max: 100000
       overflow: drop_oldest
       per_shard:
-        queue_bytes_max: 268435456
         retained_bytes_max: 134217728
         retained_messages_max: 500000
         sessions_bytes_max: 4294967296

@@ -13,7 +13,7 @@ async fn rolled(upgrade: &str) -> Stage {
     let mut stage = Stage::new(&format!("{{image: i, replicas: 3, upgrade: {upgrade}}}")).await;
     stage.reconcile().await.unwrap();
     stage.start_brokers(3);
-    stage.cluster.lock().unwrap()["cluster_version_max"] = json!(3);
+    stage.cluster.lock().unwrap()["cluster_version_max"] = json!(4);
     stage
 }
 
@@ -27,7 +27,7 @@ async fn cluster_version(stage: &mut Stage) -> Option<i64> {
 
 #[tokio::test]
 async fn a_settled_roll_is_finalized_unless_the_user_does_that() {
-    for (upgrade, version) in [("{settleSeconds: 0}", 3), ("{}", 2), ("{settleSeconds: 0, finalize: Manual}", 2)] {
+    for (upgrade, version) in [("{settleSeconds: 0}", 4), ("{}", 2), ("{settleSeconds: 0, finalize: Manual}", 2)] {
         let mut stage = rolled(upgrade).await;
         assert_eq!(cluster_version(&mut stage).await, Some(version), "{upgrade}");
         assert_eq!(stage.reconcile().await.unwrap(), Action::requeue(REST_INTERVAL), "{upgrade}");

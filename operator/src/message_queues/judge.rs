@@ -1,0 +1,217 @@
+//! What the brokers are to have for an `MqttQueue`, or why not. Pure: everybody who may write one anywhere can name any broker.
+
+use kube::ResourceExt;
+
+use super::Held;
+use crate::{
+    api::{Auth, Group, Keep, MqttQueue, MqttQueueSpec, OWNER_ANNOTATION, Order},
+    broker_client::{Declaration, GroupDeclaration, HeldQueue, KeepDeclaration},
+    names::Names,
+    users::{self, Refusal},
+};
+
+/// The only filter of a queue whose author may not read any more. A queue needs one, and keeps its messages when they change.
+const SUSPENDED_FILTER: &str = "$suspended";
+
+/// The broker that queues name.
+pub(super) struct Host<'a> {
+    pub names: Names,
+    pub auth: &'a Auth,
+}
+
+/// The condition `Ready` of a queue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Verdict {
+    /// `None`: nobody knows.
+    pub ready: Option<bool>,
+    /// A short reason in CamelCase.
+    pub reason: &'static str,
+    /// A sentence with the remedy.
+    pub message: String,
+    /// It usually passes within seconds, without anybody's help.
+    pub passes: bool,
+}
+
+impl Verdict {
+    pub(super) fn no(reason: &'static str, message: impl Into<String>) -> Self {
+        Self { ready: Some(false), reason, message: message.into(), passes: false }
+    }
+
+    pub(super) fn not_yet(reason: &'static str, message: impl Into<String>) -> Self {
+        Self { passes: true, ..Self::no(reason, message) }
+    }
+
+    /// A reconcile follows when the cluster can be asked again, so this does not hurry the next round.
+    pub(super) fn unknown(why: &str) -> Self {
+        Self { ready: None, ..Self::no("BrokerUnavailable", format!("the brokers can't be asked: {why}")) }
+    }
+
+    /// That of a queue which is declared as its resource says.
+    pub(super) fn of(held: &HeldQueue) -> Self {
+        match held.ready {
+            true => Self { ready: Some(true), ..Self::no("Storing", "the queue stores every matching message") },
+            false => Self::not_yet("PartitionsNotReady", held.reason.as_deref().unwrap_or("a partition is not ready")),
+        }
+    }
+}
+
+impl Host<'_> {
+    /// What the brokers call the queue of a resource. No namespace has a dot, so two other namespaces never share a name.
+    fn queue_name(&self, namespace: &str, name: &str) -> String {
+        if namespace == self.names.namespace { name.to_owned() } else { format!("{namespace}.{name}") }
+    }
+
+    pub(super) fn name_of(&self, queue: &MqttQueue) -> String {
+        self.queue_name(&queue.namespace().unwrap_or_default(), &queue.name_any())
+    }
+
+    /// Only the broker's own namespace may manage a queue of another owner.
+    fn owner_of(&self, queue: &MqttQueue) -> Option<String> {
+        let namespace = queue.namespace().unwrap_or_default();
+        match queue.annotations().get(OWNER_ANNOTATION).filter(|_| namespace == self.names.namespace) {
+            Some(owner) => Some(owner.clone()).filter(|owner| !owner.is_empty()),
+            None => Some(format!("{namespace}/{}", queue.name_any())),
+        }
+    }
+
+    /// The queue of a resource, if the brokers have it.
+    pub(super) fn own<'a>(&self, queue: &MqttQueue, held: &'a Held) -> Option<&'a HeldQueue> {
+        held.get(&self.name_of(queue)).filter(|held| held.declaration.owner == self.owner_of(queue))
+    }
+
+    /// The namespace whose resource has declared a queue. All other queues count as the broker's own.
+    fn author<'a>(&'a self, held: &'a HeldQueue) -> &'a str {
+        let owner = held.declaration.owner.as_deref().and_then(|owner| owner.split_once('/'));
+        let of_resource = owner.filter(|(namespace, name)| held.name == format!("{namespace}.{name}"));
+        of_resource.map_or(&self.names.namespace, |(namespace, _)| namespace)
+    }
+
+    /// Another namespace may read by a queue exactly when it may by a user. The broker's own also has its files of users.
+    fn admit(&self, namespace: &str) -> Result<(), Refusal> {
+        if namespace == self.names.namespace { Ok(()) } else { users::admit(&self.names, self.auth, namespace) }
+    }
+
+    /// The declaration that stops a queue from storing, if it stores although its author may not read. Its resource may be gone.
+    pub(super) fn suspension(&self, held: &HeldQueue) -> Option<Declaration> {
+        (stores(held) && self.admit(self.author(held)).is_err())
+            .then(|| Declaration { filters: vec![SUSPENDED_FILTER.to_owned()], ..held.declaration.clone() })
+    }
+
+    /// What the brokers are to have for a resource.
+    pub(super) fn judge(&self, queue: &MqttQueue, held: &Held) -> Result<Declaration, Verdict> {
+        let namespace = queue.namespace().unwrap_or_default();
+        let own = self.own(queue, held);
+        self.admit(&namespace).map_err(|Refusal { reason, message }| {
+            let state = match own.map(stores) {
+                None => "a queue reads what users of its namespace may",
+                Some(true) => "the queue is about to stop storing",
+                Some(false) => "the queue keeps its messages, but stores no new ones",
+            };
+            Verdict::no(reason, format!("{state}: {message}"))
+        })?;
+        if let Some(other) = held.get(&self.name_of(queue)).filter(|_| own.is_none()) {
+            return Err(self.name_taken(&namespace, other));
+        }
+        if let Some((index, filter)) = queue.spec.filters.iter().enumerate().find(|(_, one)| !users::is_filter(one)) {
+            let message =
+                format!("filters[{index}]: {filter:?} is no topic filter that a user could be allowed: correct it");
+            return Err(Verdict::no("Invalid", message));
+        }
+        for (index, group) in queue.spec.groups.iter().enumerate() {
+            self.check_group(index, group, &namespace, own, held)?;
+        }
+        Ok(self.declaration(queue, &namespace))
+    }
+
+    fn name_taken(&self, namespace: &str, other: &HeldQueue) -> Verdict {
+        let mut message =
+            format!("{} has a queue {} of another owner: choose another name", self.names.broker, other.name);
+        if namespace == self.names.namespace {
+            let owner = other.declaration.owner.as_deref().unwrap_or_default();
+            message
+                .push_str(&format!(", or manage that queue by setting the annotation {OWNER_ANNOTATION} to {owner:?}"));
+        }
+        Verdict::no("NameTaken", message)
+    }
+
+    /// A member gets the messages of every queue with its group's name, so two namespaces never share one.
+    fn check_group(
+        &self,
+        index: usize,
+        group: &Group,
+        namespace: &str,
+        own: Option<&HeldQueue>,
+        held: &Held,
+    ) -> Result<(), Verdict> {
+        let has_group = |held: &HeldQueue| held.declaration.groups.iter().any(|one| one.name == group.name);
+        if !own.is_some_and(has_group) && held.values().any(|other| has_group(other) && self.author(other) != namespace)
+        {
+            let message = format!(
+                "groups[{index}].name: a queue of another namespace has the group {:?}: choose another name, such as {:?}",
+                group.name,
+                format!("{namespace}.{}", group.name)
+            );
+            return Err(Verdict::no("GroupTaken", message));
+        }
+        let Some(name) = &group.dead_letter_queue else { return Ok(()) };
+        match held.get(&self.queue_name(namespace, name)) {
+            Some(target) if target.declaration.dead_letters && self.author(target) == namespace => Ok(()),
+            _ => {
+                let message = format!(
+                    "groups[{index}].deadLetterQueue: namespace {namespace} has no MqttQueue {name:?} with deadLetters on {}: make it",
+                    self.names.broker
+                );
+                Err(Verdict::no("DeadLetterQueueMissing", message))
+            }
+        }
+    }
+
+    fn declaration(&self, queue: &MqttQueue, namespace: &str) -> Declaration {
+        // No `..`: a field that does not reach the brokers does not compile.
+        let MqttQueueSpec {
+            broker_ref: _,
+            filters,
+            dead_letters,
+            partitions,
+            store_qos0,
+            messages_max,
+            bytes_max,
+            overflow,
+            keep: Keep { seconds, bytes },
+            groups,
+            deletion_policy: _,
+        } = queue.spec.clone();
+        let group = |Group { name, order, ack_timeout_seconds, prefetch, deliveries_max, dead_letter_queue }| {
+            let order = match order {
+                Order::Topic => "topic",
+                Order::None => "none",
+            };
+            let dead_letter_queue = dead_letter_queue.map(|name| self.queue_name(namespace, &name));
+            GroupDeclaration {
+                name,
+                order: order.to_owned(),
+                ack_timeout_seconds,
+                prefetch,
+                deliveries_max,
+                dead_letter_queue,
+            }
+        };
+        Declaration {
+            owner: self.owner_of(queue),
+            filters,
+            dead_letters,
+            partitions,
+            store_qos0,
+            messages_max,
+            bytes_max,
+            overflow: overflow.of_broker().to_owned(),
+            keep: KeepDeclaration { seconds, bytes },
+            groups: groups.into_iter().map(group).collect(),
+        }
+    }
+}
+
+/// Whether a queue takes messages from publishers.
+fn stores(held: &HeldQueue) -> bool {
+    held.declaration.filters.iter().any(|filter| filter != SUSPENDED_FILTER)
+}
