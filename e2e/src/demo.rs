@@ -1,5 +1,5 @@
-//! The demo: installs the operator and three brokers, kills a broker, scales from three brokers to five and back, and checks that no
-//! acknowledged message is lost.
+//! The demo: installs the operator and three brokers, kills a broker, scales from three brokers to five and back, lets a back end be
+//! away, and checks that no acknowledged message is lost.
 //!
 //! The same demo also runs as a test. Each step has a time limit, and a failure names the step.
 
@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 
+use crate::backlog::{self, AbsentReader};
 use crate::cluster::Cluster;
 use crate::command::is_installed;
 use crate::installation::{BROKER, Installation, NAMESPACE, OPERATOR_NAMESPACE, Pod, example};
@@ -25,6 +26,8 @@ const RECOVERY_DEADLINE: Duration = Duration::from_secs(120);
 const TRAFFIC_DEADLINE: Duration = Duration::from_secs(60);
 /// How often a publisher reconnects until the Service connects it to another pod than the subscriber's.
 const TRIES_FOR_ANOTHER_POD: usize = 20;
+/// Messages that wait for the back end: enough for several queue segments, and few enough for brokers that are not optimised.
+const BACKLOG: usize = 20_000;
 const TOPIC: &str = "demo/greetings";
 
 /// The counts of one step of the demo.
@@ -101,7 +104,20 @@ pub async fn tell(cluster: &Cluster, load: fn(&str) -> Load, progress: &mut Prog
     ledger.more(500, TRAFFIC_DEADLINE).await.context("after scaling")?;
     let scaled = judge(progress, "3 to 5 to 3", pair.settle().await?, ledger).await?;
 
+    back_end_is_away(&endpoint, progress).await?;
     Ok(vec![killed, scaled])
+}
+
+/// A persistent session gets everything that was acknowledged while its client was away.
+async fn back_end_is_away(endpoint: &Endpoint, progress: &mut Progress) -> Result<()> {
+    progress.step("A back end that is away, and gets everything");
+    let back_end = AbsentReader::leave(endpoint, "reports").await?;
+    progress.say("the back end has subscribed to reports/# with a persistent session, and has gone");
+    backlog::publish(endpoint, "reports", BACKLOG).await?;
+    progress.say(format!("{BACKLOG} messages are acknowledged meanwhile; its queue has no limit but the disk"));
+    back_end.catch_up(BACKLOG).await?;
+    progress.say(format!("the back end is back, and has received all {BACKLOG}"));
+    Ok(())
 }
 
 /// A `mosquitto_pub` and a `mosquitto_sub`, in this order, if they are installed.

@@ -249,7 +249,7 @@ impl<'a> Installation<'a> {
             .map(|namespace| ["logs", "-n", namespace, "--prefix", "--tail=8", "--ignore-errors", "-l", brokers])
             .collect();
         let questions: [&[&str]; 6] = [
-            &["get", "node,mqb,statefulset,pod,service,pvc", "-A", "-o", "wide"],
+            &["get", "node,mqtt,statefulset,pod,service,pvc", "-A", "-o", "wide"],
             &["get", "mqb", "-A", "-o", "jsonpath={.items[*].status}"],
             &["get", "event", "-A", "--sort-by=.lastTimestamp"],
             &[

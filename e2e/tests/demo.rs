@@ -36,6 +36,7 @@ fn without_root_or_docker_three_processes_show_the_ledger_and_the_demo_says_why(
         "left out: a cluster made by kind, because it needs a running Docker engine",
         "killing node-0",
         "lost 0",
+        "the back end is back, and has received all 20000",
         "Left out without Kubernetes: the operator",
     ] {
         assert!(printed.contains(words), "no {words:?} in\n{printed}");

@@ -11,7 +11,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::process::{Child, Command};
 use tokio::task::JoinSet;
 
-use super::{FOUND_DEADLINE, Outcome, RECOVERY_DEADLINE, TRAFFIC_DEADLINE, judge, light_load};
+use super::{FOUND_DEADLINE, Outcome, RECOVERY_DEADLINE, TRAFFIC_DEADLINE, back_end_is_away, judge, light_load};
 use crate::command::Program;
 use crate::ledger::Ledger;
 use crate::progress::Progress;
@@ -47,7 +47,7 @@ pub async fn tell(program: &Path, progress: &mut Progress) -> Result<Outcome> {
     let mut balancer = JoinSet::new();
     balancer.spawn(balance(listener, nodes.iter().map(|node| loopback(node.port)).collect()));
     progress.say(format!("a load balancer on {} stands in for the Service", endpoint.address));
-    let ledger = Ledger::start(endpoint, light_load("kill"), TRAFFIC_DEADLINE).await?;
+    let ledger = Ledger::start(endpoint.clone(), light_load("kill"), TRAFFIC_DEADLINE).await?;
     ledger.more(500, TRAFFIC_DEADLINE).await?;
     progress.say("killing node-0 without grace (SIGKILL)");
     running[0].kill().await?;
@@ -56,7 +56,10 @@ pub async fn tell(program: &Path, progress: &mut Progress) -> Result<Outcome> {
     running[0] = nodes[0].start()?;
     replicated(&nodes, RECOVERY_DEADLINE).await?;
     progress.say("node-0 is back, and every shard has all its replicas");
-    let outcome = judge(progress, "a broker killed", None, ledger).await;
+    let outcome = match judge(progress, "a broker killed", None, ledger).await {
+        Ok(outcome) => back_end_is_away(&endpoint, progress).await.map(|()| outcome),
+        failed => failed,
+    };
     // Their folder can be removed only when they no longer write to it.
     for process in &mut running {
         process.kill().await?;

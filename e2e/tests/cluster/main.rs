@@ -17,6 +17,7 @@ mod issuer;
 mod neighbours;
 mod plugin;
 mod postgres;
+mod queues;
 mod random;
 mod reading;
 mod rest;
@@ -29,6 +30,7 @@ mod story;
 mod upgrade;
 mod users;
 mod volume;
+mod workers;
 
 use std::pin::Pin;
 use std::process::ExitCode;
@@ -59,7 +61,7 @@ use On::{Any, Local};
 
 /// In the order in which they run. The first one starts the cluster and has an hour, since it may have to build
 /// Kubernetes.
-const TESTS: [Test; 40] = [
+const TESTS: [Test; 41] = [
     Test("the_demo_balances", 3600, Any, |cluster| Box::pin(story::the_demo_balances(cluster))),
     Test("kubectl_tells_the_truth_about_the_example", 120, Any, |cluster| {
         Box::pin(reading::kubectl_tells_the_truth(cluster))
@@ -105,6 +107,9 @@ const TESTS: [Test; 40] = [
     }),
     Test("one_more_of_many_users_can_connect_soon", 3600, Local, |cluster| {
         Box::pin(users::one_more_of_many_users_can_connect_soon(cluster))
+    }),
+    Test("jobs_wait_for_workers_that_follow_the_backlog", 600, Local, |cluster| {
+        Box::pin(queues::jobs_wait_for_workers_that_follow_the_backlog(cluster))
     }),
     Test("clients_and_brokers_find_their_way_by_ipv6_alone", 600, Local, |cluster| {
         Box::pin(ipv6::clients_and_brokers_find_their_way_by_ipv6_alone(cluster))
@@ -181,7 +186,7 @@ const TESTS: [Test; 40] = [
 ];
 
 /// Tests of `e2e/soak`, which run only if `MQTT_E2E_ONLY` has their whole name.
-const SOAKS: [Test; 4] = [
+const SOAKS: [Test; 5] = [
     Test("another_domain_and_namespace_lock_nobody_out", 900, Local, |cluster| {
         Box::pin(restore::another_domain_and_namespace_lock_nobody_out(cluster))
     }),
@@ -190,6 +195,9 @@ const SOAKS: [Test; 4] = [
     }),
     Test("a_stopped_cluster_resumes_whole", 600, Local, |cluster| {
         Box::pin(stop::a_stopped_cluster_resumes_whole(cluster))
+    }),
+    Test("keda_scales_workers_by_the_backlog", 3600, Local, |cluster| {
+        Box::pin(queues::keda_scales_workers_by_the_backlog(cluster))
     }),
     Test("the_previous_release_is_upgraded", 1800, Local, |cluster| {
         Box::pin(upgrade::the_previous_release_is_upgraded(cluster))

@@ -18,7 +18,7 @@ use super::TRAFFIC_DEADLINE;
 /// The previous release, which is also the tag of its images.
 const PREVIOUS: &str = "507781e";
 /// Its cluster version, and that of this build.
-const CLUSTER_VERSIONS: [i64; 2] = [2, 3];
+const CLUSTER_VERSIONS: [i64; 2] = [2, 4];
 /// Its programs are debug builds.
 const ROLL_DEADLINE: Duration = Duration::from_secs(300);
 
@@ -65,6 +65,16 @@ pub(crate) async fn the_previous_release_is_upgraded(cluster: &Cluster) -> Resul
     has_cluster_version(&broker, &version).await?;
     let events = ["get", "events", "-n", NAMESPACE, "--field-selector=reason=Finalized", "-o", "name"];
     ensure!(!cluster.kubectl(events).output().await?.is_empty(), "no Event says that the upgrade is finalized");
+    wait::until(
+        "an Event says how to raise the limits of queues that the cluster keeps",
+        TRAFFIC_DEADLINE,
+        async || {
+            let events = ["get", "events", "-n", NAMESPACE, "--field-selector=reason=QueuesLimited"];
+            let events = cluster.kubectl(events).output().await?;
+            Ok(seen(events.contains("queues.messagesMax (100000)"), || events.clone()))
+        },
+    )
+    .await?;
 
     ledger.more(200, TRAFFIC_DEADLINE).await.context("after the finalization")?;
     let balance = ledger.settle(TRAFFIC_DEADLINE).await?;
@@ -80,7 +90,8 @@ async fn install_previous(cluster: &Cluster, image: &str) -> Result<()> {
     installation.delete().await?;
     let uninstall = ["uninstall", "mqtt-operator", "--namespace", OPERATOR_NAMESPACE, "--wait"];
     cluster.helm(uninstall).deadline(ROLL_DEADLINE).output().await?;
-    let definitions = ["delete", "crd", "mqttbrokers.mqttbroker.dev", "mqttusers.mqttbroker.dev"];
+    let definitions =
+        ["delete", "crd", "mqttbrokers.mqttbroker.dev", "mqttqueues.mqttbroker.dev", "mqttusers.mqttbroker.dev"];
     cluster.kubectl(definitions).deadline(TRAFFIC_DEADLINE).output().await?;
 
     let archives = cluster.state().await?.with_file_name("images").join(PREVIOUS);
