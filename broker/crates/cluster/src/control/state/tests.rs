@@ -159,3 +159,19 @@ fn a_snapshot_names_its_cluster_version_so_that_no_older_release_misreads_it() {
     let error = Control::default().restore(&newer.into()).unwrap_err();
     assert!(error.to_string().contains("cluster version 200"), "{error}");
 }
+
+#[test]
+fn message_queues_are_declared_from_version_4_on_and_survive_a_snapshot() {
+    use mqtt_replication::StateMachine as _;
+    let declaration = Box::new(Declaration { filters: vec!["a/#".into()], ..Declaration::named("q") });
+    let (mut control, declare) = (founded(), ControlCommand::DeclareQueue { declaration, history: 7 });
+    assert_eq!(control.apply(&declare), ControlAnswer::Refused);
+    control.apply(&ControlCommand::SetVersion { version: ClusterVersion::V4, checked: 1 });
+    assert_eq!([control.apply(&declare), control.apply(&declare)], [ControlAnswer::Done(3); 2]);
+    let mut restored = Control::default();
+    restored.restore(&control.snapshot().to_bytes()).unwrap();
+    let queue = restored.catalog.queues["q"].clone();
+    assert_eq!((queue.history, &restored), (7, &control));
+    restored.apply(&ControlCommand::DeleteQueue(queue.id));
+    assert!(restored.catalog.queues.is_empty());
+}
