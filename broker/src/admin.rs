@@ -249,7 +249,7 @@ async fn audit(State(shared): State<Arc<Shared>>, request: Request, next: Next) 
     // The router has removed the beginning.
     let (method, path) = (request.method().clone(), format!("/api/v1{}", request.uri().path()));
     // It says how much a change destroys: `discard`, `group`.
-    let query = request.uri().query().filter(|_| !reads).map(str::to_owned);
+    let query = request.uri().query().filter(|query| !reads && !query.is_empty()).map(str::to_owned);
     let response = next.run(request).await;
     let status = response.status();
     let is_denied = matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);

@@ -214,10 +214,15 @@ async fn a_cursor_that_would_miss_messages_is_gone() {
     cluster.refuses(&request, "", 410, "2 messages have left partition 1").await;
     assert_eq!(replay(&cluster, "", "").await.0, [3]);
 
-    for (after, code) in
-        [("x", 400), ("1.ab.0.0.2", 400), ("1.ab.0.1.2.0", 410), ("1.ac.0.0.2.0", 410), ("9.ab.0.0.2.0", 503)]
-    {
-        cluster.refuses(&format!("GET /orders/messages?after={after}"), "", code, "cursor").await;
+    for (after, code, words) in [
+        ("x", 400, "unchanged"),
+        ("1.ab.1.0.2", 400, "each partition"),
+        ("1.ab.1.1.2.0", 410, "beyond the end"),
+        ("1.ac.1.0.2.0", 410, "not of queue"),
+        ("1.ab.0.0.2.0", 410, "recovered"),
+        ("9.ab.1.0.2.0", 503, "does not know"),
+    ] {
+        cluster.refuses(&format!("GET /orders/messages?after={after}"), "", code, words).await;
     }
     cluster.ask("DELETE", "/orders?discard=true", "").await;
     cluster.refuses(&request, "", 410, "deleted").await;

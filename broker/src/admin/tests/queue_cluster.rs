@@ -42,10 +42,11 @@ struct Partition {
 }
 
 impl QueueCluster {
-    /// The time of its clock is 1,000 ms.
+    /// The time of its clock is 1,000 ms, and it was recovered once.
     pub(super) async fn start(token: Option<&str>) -> QueueCluster {
         let (channels, cluster) = api::channels();
-        let mut channels = channels.for_test(Status { cluster_version: ClusterVersion::V4, ..healthy() });
+        let recoveries = serde_json::from_str(r#"[{"number": 1, "at_ms": 0, "given_up": [], "shards": []}]"#).unwrap();
+        let mut channels = channels.for_test(Status { cluster_version: ClusterVersion::V4, recoveries, ..healthy() });
         let queues = Arc::<Mutex<Queues>>::default();
         let asked = queues.clone();
         tokio::spawn(async move {
