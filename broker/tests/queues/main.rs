@@ -1,9 +1,16 @@
 //! Queues larger than memory: a real `mqtt-broker` process queues far more for disconnected clients than it may hold in
 //! memory, is killed, and delivers everything in order and once.
+//!
+//! - [`long`]: queues of sessions in segments, and their limits. [`settings`]: classes and the limits of a shard.
+//! - [`groups`] and [`administration`]: message queues, in the [`scene`] that they share.
 
 #![allow(clippy::unwrap_used, missing_docs)]
 #![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
 
+mod administration;
+mod groups;
+mod long;
+mod scene;
 mod settings;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -13,6 +20,7 @@ use std::time::Instant;
 use crate::broker::{Broker, PATIENCE, free_address};
 use crate::client::Client;
 use crate::wire::*;
+use mqtt_test_support::numbered::connected;
 use mqtt_test_support::{broker, client, wire};
 
 const SESSIONS: usize = 6;
@@ -41,19 +49,6 @@ fn anonymous_bytes(broker: &Broker) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{}/status", broker.process_id())).unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap();
     line.trim().strip_suffix(" kB").unwrap().parse::<u64>().unwrap() * 1024
-}
-
-/// Connects. A node whose disk was slow for a second refuses clients meanwhile (K3), so this tries again.
-fn connected(address: SocketAddr, connect: &Connect) -> (Client, bool) {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        let mut client = Client::dial(address, connect.version);
-        client.send(&connect.bytes());
-        match client.receive() {
-            Some(answer) if answer.first == 0x20 && answer.body[1] == 0 => return (client, answer.body[0] == 1),
-            refused => assert!(Instant::now() < deadline, "{refused:?}"),
-        }
-    }
 }
 
 fn session(number: usize) -> Connect {

@@ -17,7 +17,7 @@ use crate::proxy::Proxy;
 use crate::servers::{Postgres, Redis, Server};
 
 /// A broker in a folder of its own: each is on another machine.
-fn start(url: &str, address: SocketAddr) -> Broker {
+pub(crate) fn start(url: &str, address: SocketAddr) -> Broker {
     let config = format!(
         "node: {{ name: node, workers: 1 }}\nreplication: {{ shards: 2 }}\nstorage: {{ url: \"{url}\" }}\n\
          listeners: [{{ url: \"mqtt://{address}\" }}]"

@@ -23,6 +23,8 @@ const SERVER_BUSY: u8 = 0x89;
 /// Bytes that a publisher sends before it waits for their acknowledgements, in at most so many messages.
 const WINDOW_BYTES: usize = 100_000;
 const WINDOW_MESSAGES: usize = 50;
+/// With a limit for the queues of a shard there is no disk budget: the store fills up before a queue drops anything.
+const WITHOUT_BUDGET: &str = "queues: { per_shard: { queue_bytes_max: 268435456 } }";
 
 /// A file system in memory, mounted in the namespace of a process that ends with the test.
 struct Volume {
@@ -308,15 +310,16 @@ mod twenty_times {
 fn live_data_is_refused_before_a_write_fails_and_can_be_taken_or_deleted() {
     let (volume, (_server, in_redis)) = (Volume::of(32 * MIB), redis(32 * MIB));
     for place in [volume.place(), in_redis] {
-        let (broker, address) = start(&place);
+        let (broker, address) = start(&format!("{place}\n{WITHOUT_BUDGET}"));
         connected(address, &Connect::clean(V5, "client")).publishes(3, "kept", &[], "retained");
         let queued = fill(&broker, address, "away");
-        assert!((60..130).contains(&queued), "{queued} messages in {place}");
+        // Queue segments are never written again, so they may take nearly three quarters of the store.
+        assert!((160..252).contains(&queued), "{queued} messages in {place}");
         connected(address, &Connect::clean(V5, "client")).publishes(3, "kept", &[], "");
         drain(address, "away", queued);
         until_storage(&broker, "healthy");
 
-        assert!(fill(&broker, address, "away") < 130);
+        assert!(fill(&broker, address, "away") < 252);
         assert!(broker.ask("DELETE /api/v1/sessions/away").contains(" 204 "));
         until_storage(&broker, "healthy");
         broker.until("the space is free", || space(&broker, "used_bytes") < 14 * MIB);
@@ -328,8 +331,9 @@ fn live_data_is_refused_before_a_write_fails_and_can_be_taken_or_deleted() {
 fn a_directory_keeps_to_its_configured_size_which_grows_without_a_restart() {
     let (folder, address) = (tempfile::tempdir().expect("a folder"), free_address());
     fs::write(folder.path().join("storage-size"), (16 * MIB).to_string()).expect("a file");
-    let broker = Broker::start(folder, &config("data_dir: FOLDER/data", address));
-    assert!((40..70).contains(&queue(address, "away", 16 * MIB)));
+    let broker = Broker::start(folder, &config(&format!("data_dir: FOLDER/data\n{WITHOUT_BUDGET}"), address));
+    let queued = queue(address, "away", 16 * MIB);
+    assert!((80..126).contains(&queued), "{queued} messages");
     until_storage(&broker, "full");
     fs::write(broker.path("storage-size"), (64 * MIB).to_string()).expect("a file");
     until_storage(&broker, "healthy");

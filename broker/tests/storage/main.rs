@@ -6,6 +6,7 @@
 //! - [`clusters`]: one of several such brokers is gone, and brokers that move from one place to another.
 //! - [`durability`]: servers whose settings change, and that load their data.
 //! - [`pooler`]: PostgreSQL behind PgBouncer.
+//! - [`queues`]: queue segments in databases.
 //! - [`replacements`]: a node's machine dies and leaves its connections open.
 //! - [`urls`]: the URLs and certificates that providers hand out.
 
@@ -18,6 +19,7 @@ mod durability;
 mod engines;
 mod pooler;
 mod proxy;
+mod queues;
 mod replacements;
 mod servers;
 mod urls;

@@ -9,6 +9,7 @@ use mqtt_test_support::broker::{Broker, PATIENCE, program};
 use mqtt_test_support::client::Client;
 use mqtt_test_support::ledger::client::{Dial, Wire};
 use mqtt_test_support::ledger::load::{Load, Shape};
+use mqtt_test_support::numbered::Numbered;
 use mqtt_test_support::wire::{Connect, V5};
 use tempfile::tempdir;
 use tokio::net::TcpStream;
@@ -21,7 +22,11 @@ use crate::state;
 const NODES: usize = 3;
 const SHAPE: Shape = Shape { publishers: 2, persistent: 4, passing: 0, contended: 0, pace: Duration::from_millis(20) };
 /// The cluster versions of the previous release and of this build.
-const VERSIONS: [u64; 2] = [2, 3];
+const VERSIONS: [u64; 2] = [2, 4];
+/// The limit that the previous release has for one queue, which is long enough for queue segments.
+const QUEUE_LIMIT: usize = 100;
+const DECLARE: &str = "PUT /api/v1/message-queues/jobs";
+const DECLARATION: &str = r#"{"filters": ["jobs/#"]}"#;
 
 fn number(variable: &str, default: usize) -> usize {
     std::env::var(variable).map_or(default, |text| text.parse().expect(variable))
@@ -36,9 +41,11 @@ fn a_cluster_is_upgraded_rolled_back_and_finalized_under_load_and_loses_nothing(
     cluster.until_whole();
     let clients = cluster.nodes.clients.clone();
     state::store(&cluster.brokers[0], clients[0]);
+    let mut long = Numbered::subscribe(clients[0], "long", 32 << 10);
+    long.publish(clients[1], 0..QUEUE_LIMIT + 10);
 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let (history, _cluster) = tokio::task::LocalSet::new().block_on(&runtime, async {
+    let (history, cluster) = tokio::task::LocalSet::new().block_on(&runtime, async {
         let load = Load::start(clients.iter().copied().map(dial).collect(), SHAPE, rand::random());
         load.until_subscribed(SHAPE.persistent, PATIENCE).await.unwrap();
         let upgrade = tokio::task::spawn_blocking(move || cluster.upgrade(&previous));
@@ -53,6 +60,7 @@ fn a_cluster_is_upgraded_rolled_back_and_finalized_under_load_and_loses_nothing(
     let violations = history.violations();
     assert!(violations.is_empty(), "{} violations: {:?}", violations.len(), &violations[..violations.len().min(20)]);
     state::check(clients[1]);
+    cluster.outgrows_its_limits(long);
 }
 
 struct Cluster {
@@ -76,6 +84,8 @@ impl Cluster {
         self.restart(0, &program());
         self.until_version(VERSIONS[0]);
         let broker = &self.brokers[1];
+        let (status, refusal) = broker.call(DECLARE, DECLARATION);
+        assert!(status == 409 && refusal.to_string().contains("ctl finalize"), "{status} {refusal}");
         broker.until("it is finalized", || {
             json(broker, "POST /api/v1/cluster/finalize")["cluster_version"] == VERSIONS[1]
         });
@@ -83,6 +93,21 @@ impl Cluster {
         self.until_more_is_acknowledged();
         self.refuses(2, previous);
         self
+    }
+
+    /// The finalized cluster keeps the limits that it had, until they are lifted.
+    fn outgrows_its_limits(&self, mut long: Numbered) {
+        let (broker, address) = (&self.brokers[0], self.nodes.clients[0]);
+        let limits = json(broker, "GET /api/v1/queues");
+        let defaults = [&limits["messages_max"], &limits["bytes_max"], &limits["per_shard"]["queue_bytes_max"]];
+        assert_eq!(defaults, [100_000, 64 << 20, 256 << 20], "{limits}");
+        long.publish(address, QUEUE_LIMIT + 10..QUEUE_LIMIT + 20);
+        assert_eq!(broker.call("PUT /api/v1/queues", "{}").0, 200);
+        broker.until("the shards know it", || !broker.ask("GET /api/v1/sessions").contains(r#""queue_class":"long""#));
+        long.publish(address, QUEUE_LIMIT + 20..3 * QUEUE_LIMIT);
+        broker.until("it has queue segments", || !broker.queue_segments().is_empty());
+        long.receive(self.nodes.clients[2], 20..3 * QUEUE_LIMIT);
+        assert_eq!(broker.call(DECLARE, DECLARATION).1["ready"], true);
     }
 
     /// The previous release does not start on the data of a finalized cluster, and the node comes back with this build.
@@ -118,7 +143,9 @@ impl Cluster {
     }
 
     fn spawn(&self, number: usize, program: &Path, folder: tempfile::TempDir) -> Broker {
-        self.nodes.spawn(number, program, folder, NODES, "replication: { shards: 4 }")
+        let class = format!("{{ name: long, client_id: long, messages_max: {QUEUE_LIMIT} }}");
+        let settings = format!("replication: {{ shards: 4 }}\nqueues: {{ classes: [{class}] }}");
+        self.nodes.spawn(number, program, folder, NODES, &settings)
     }
 
     fn until_whole(&self) {

@@ -7,6 +7,10 @@ use mqtt_broker::identity::{ConnectionId, Incarnation, NodeId, NodeIncarnation, 
 use mqtt_broker::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use mqtt_broker::replication::StateMachine as _;
 use mqtt_broker::shard::*;
+use mqtt_shard::message_queue::{
+    Catalog, Declaration, GroupDeclaration, MemberCommand, Membership, PartitionAddress, PartitionId, QueueCommand,
+    Verdict,
+};
 use mqtt_test_support::golden;
 
 const NODE_A: NodeIncarnation = NodeIncarnation { node: NodeId(1), incarnation: Incarnation(2) };
@@ -22,9 +26,12 @@ fn golden_bytes_of_shard_snapshots() {
         }
         fill(&mut shard);
         let snapshot = shard.snapshot().to_bytes().to_vec();
-        let samples = vec![("Shard".to_owned(), snapshot.clone())];
-        golden::check_lines(&format!("shard-snapshot-{}", snapshot[0]), samples, |bytes| {
-            anyhow::ensure!(bytes == snapshot, "the same commands give another state");
+        let mut samples = vec![("Shard".to_owned(), snapshot.clone())];
+        if version >= ClusterVersion::V4 {
+            samples.push(("Backlogs".to_owned(), with_backlogs(version).snapshot().to_bytes().to_vec()));
+        }
+        golden::check_lines(&format!("shard-snapshot-{}", snapshot[0]), samples.clone(), |bytes| {
+            anyhow::ensure!(samples.iter().any(|(_, sample)| sample == bytes), "the same commands give another state");
             let mut shard = Shard::default();
             shard.restore(&bytes.to_vec().into())?;
             let Totals { persistent_sessions, queued_items, retained_items, .. } = shard.totals();
@@ -73,10 +80,57 @@ fn fill(shard: &mut Shard) {
     open(shard, NODE_B, "evicted", 9);
 }
 
+/// A session and a partition with a run and a tail each, and a group with a member, a lease and a failure. The snapshot has the checksums
+/// of the queue segments, so their layout is golden too.
+fn with_backlogs(version: ClusterVersion) -> Shard {
+    let mut shard = Shard::default();
+    let policy = QueuePolicy { messages_max: 2, ..QueuePolicy::unlimited() };
+    for command in [Command::SetVersion(version), Command::SetQueues(policy), Command::SetQueueBudget(1 << 30)] {
+        apply(&mut shard, NODE_A, command);
+    }
+    let (client_id, epoch) = ("away".into(), open(&mut shard, NODE_A, "away", 5).unwrap());
+    let options = SubscriptionOptions { qos: QoS::AtLeastOnce, identifier: Some(6), ..Default::default() };
+    let subscriptions = vec![Subscription { filter: "a".into(), options }];
+    apply(&mut shard, NODE_A, Command::Subscribe { client_id: "away".into(), epoch, subscriptions });
+    let close = Close { client_id, epoch, cause: CloseCause::WithWill, session_expiry_seconds: None, sent_to: 0 };
+    apply(&mut shard, NODE_A, Command::Close(close));
+    // The first fills the head, and is dropped for the last.
+    for bytes in [16 << 10, 2 << 20, 1] {
+        apply(&mut shard, NODE_B, Command::Publish(message("a", &"x".repeat(bytes)).into()));
+    }
+
+    let mut catalog = Catalog::default();
+    for (name, groups) in [("read", vec![GroupDeclaration::named("g")]), ("unread", Vec::new())] {
+        let declaration = Declaration { filters: vec!["t".into()], partitions: 1, groups, ..Declaration::named(name) };
+        catalog.declare(declaration, 7, 0).unwrap();
+    }
+    let declare = QueueCommand::Declare { catalog: catalog.clone(), shard: ShardId(0), shards: 1 };
+    apply(&mut shard, NODE_A, Command::MessageQueues(declare));
+    for (name, bytes) in [("unread", 2 << 20), ("unread", 1), ("read", 2), ("read", 3)] {
+        let address =
+            PartitionAddress { partition: PartitionId { queue: catalog.queues[name].id, index: 0 }, group: None };
+        apply(
+            &mut shard,
+            NODE_B,
+            Command::Publish(message("t", &"y".repeat(bytes)).with_recipient(address.text()).into()),
+        );
+    }
+    let join = MemberCommand::Join { subscription: GROUP.into(), receive_maximum: 1 };
+    for command in [join, MemberCommand::Settle(vec![(1, Verdict::Failed)])] {
+        let command = QueueCommand::Member(Membership { worker: 1, number: 2 }, command);
+        apply(&mut shard, NODE_B, Command::MessageQueues(command));
+    }
+    assert_eq!(shard.segments().len(), 2);
+    shard
+}
+
 fn apply(shard: &mut Shard, origin: NodeIncarnation, command: Command) -> Vec<Effect> {
     let Expected::Next(seq) = shard.expected(origin) else { panic!("{origin:?} has ended") };
     let mut effects = Vec::new();
     shard.apply_entry(Entry { now_ms: 1_000, commands: vec![Numbered { origin, seq, command }] }, &mut effects);
+    while shard.is_applying() {
+        shard.go_on(&mut effects);
+    }
     effects
 }
 
@@ -104,8 +158,8 @@ fn open(shard: &mut Shard, origin: NodeIncarnation, client_id: &str, delay_secon
     })
 }
 
-fn message(topic: &str, payload: &'static str) -> Message {
-    let (topic, payload, publisher) = (topic.into(), payload.into(), "publisher".into());
+fn message(topic: &str, payload: &str) -> Message {
+    let (topic, payload, publisher) = (topic.into(), payload.to_owned().into(), "publisher".into());
     Message::new(MessageFields { topic, payload, qos: QoS::ExactlyOnce, publisher, ..Default::default() })
 }
 

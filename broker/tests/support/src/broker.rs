@@ -133,6 +133,23 @@ impl Broker {
         answer
     }
 
+    /// The status of the answer to such a request, or 0, and its body as JSON, or null.
+    pub fn call(&self, request: &str, body: &str) -> (u16, serde_json::Value) {
+        let answer = self.ask_with(request, body);
+        let (head, body) = answer.split_once("\r\n\r\n").unwrap_or_default();
+        let status = head.split(' ').nth(1).map_or(0, |status| status.parse().unwrap());
+        (status, serde_json::from_str(body).unwrap_or_default())
+    }
+
+    /// The names of the queue segments in `FOLDER/data`, sorted.
+    pub fn queue_segments(&self) -> Vec<String> {
+        let entries = std::fs::read_dir(self.path("data")).into_iter().flatten().flatten();
+        let names = entries.map(|entry| entry.file_name().into_string().unwrap());
+        let mut names: Vec<String> = names.filter(|name| name.starts_with("queue-")).collect();
+        names.sort();
+        names
+    }
+
     /// Kills it (SIGKILL), and returns its folder for the next broker.
     pub fn kill(mut self) -> tempfile::TempDir {
         self.process.kill().unwrap();

@@ -50,6 +50,11 @@ impl Cluster {
         }
     }
 
+    /// Starts a node that does not run in this folder, without waiting.
+    pub fn spawn(&self, node: usize, folder: tempfile::TempDir) -> Broker {
+        Broker::spawn(folder, &self.configs[node])
+    }
+
     /// Kills a node (SIGKILL), starts it with its data, and waits until it is ready.
     pub fn restart(&mut self, node: usize) {
         let folder = self.brokers.remove(node).kill();

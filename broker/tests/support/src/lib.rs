@@ -1,7 +1,7 @@
 //! What several tests of this repository share.
 //!
 //! - Against a broker process: [`broker`], [`client`] (sends any bytes, also invalid ones), [`mosquitto`], [`authority`],
-//!   [`token`]; a [`cluster`] of them.
+//!   [`token`]; a [`cluster`] of them; [`numbered`] messages for a long queue.
 //! - The [`ledger`] of what clients did and saw, against processes and in the simulation.
 //! - The [`golden`] bytes of stored and sent formats.
 //! - [`seeds`] of simulations, [`changes`] of subscriptions, and the [`rules`] of the resource with their examples.
@@ -19,6 +19,7 @@ pub mod cluster;
 pub mod golden;
 pub mod ledger;
 pub mod mosquitto;
+pub mod numbered;
 pub mod rules;
 pub mod seeds;
 pub mod token;
