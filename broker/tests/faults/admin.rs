@@ -19,6 +19,7 @@ pub(crate) const ADMIN_PORT: u16 = 8080;
 /// `guest:guest`, RabbitMQ's first user.
 const GUEST: &str = "Basic Z3Vlc3Q6Z3Vlc3Q=";
 const HTTP_TIMEOUT: Duration = Duration::from_secs(2);
+const DECLARE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The program that a node runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -104,17 +105,30 @@ impl Admin {
         Ok(())
     }
 
+    /// Declares a message queue at our node, which must be ready by its answer.
+    pub(crate) async fn declare(&self, name: &str, declaration: &serde_json::Value) -> Result<()> {
+        let path = format!("/api/v1/message-queues/{name}");
+        let (status, body) = self.exchange("PUT", &path, &declaration.to_string(), DECLARE_TIMEOUT).await?;
+        ensure!(status == 200 && body.contains("\"ready\":true"), "declaring {name}: {status}: {body}");
+        Ok(())
+    }
+
     async fn request(&self, method: &str, path: &str) -> Result<(u16, String)> {
+        self.exchange(method, path, "", HTTP_TIMEOUT).await
+    }
+
+    async fn exchange(&self, method: &str, path: &str, body: &str, limit: Duration) -> Result<(u16, String)> {
         let authorization = match self.broker {
             Broker::Ours => format!("Bearer {TOKEN}"),
             Broker::RabbitMq => GUEST.to_owned(),
         };
-        let answer = timeout(HTTP_TIMEOUT, async {
+        let answer = timeout(limit, async {
             let mut stream = TcpStream::connect(self.address).await?;
             let request = format!(
-                "{method} {path} HTTP/1.1\r\nHost: {}\r\nAuthorization: {authorization}\r\nContent-Length: 0\r\n\
-                 Connection: close\r\n\r\n",
-                self.address
+                "{method} {path} HTTP/1.1\r\nHost: {}\r\nAuthorization: {authorization}\r\nContent-Length: {}\r\n\
+                 Connection: close\r\n\r\n{body}",
+                self.address,
+                body.len()
             );
             stream.write_all(request.as_bytes()).await?;
             let mut answer = String::new();

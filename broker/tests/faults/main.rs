@@ -1,6 +1,7 @@
 //! Faults of all kinds against real `mqtt-broker` processes, each in a network namespace of its own that the test makes, under QoS 1
 //! and 2 load; the ledger of every publish, acknowledgement and delivery is checked against the contract (K1, K2, K4, K5,
-//! K6), and the cluster must be whole again within a deadline after each fault.
+//! K6), and the cluster must be whole again within a deadline after each fault. A second load, with a ledger of its own, has sessions
+//! and groups of a message queue that are away until their messages lie in queue segments (K14, K15).
 //!
 //! Rounds are drawn from a seed. A cluster lives for [`ROUNDS_PER_LIFE`] of them; the seed of its life is in what a failure prints, with
 //! the command that repeats the choices. It needs `unshare`, `nsenter`, `ip` and `cc`, and user namespaces.
@@ -35,6 +36,7 @@ use anyhow::{Context, Result, ensure};
 use client::Dial;
 use history::{History, MARGIN, Violation};
 use kinds::{Kind, befall};
+use load::backlog::{self, Backlog};
 use load::{Load, Shape, Speech};
 use mqtt_test_support::ledger::{client, history, load};
 use node::{Node, until_whole};
@@ -55,6 +57,7 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Beside another broker, both have so long instead.
 const PATIENCE: Duration = Duration::from_secs(180);
 const SHAPE: Shape = Shape { publishers: 4, persistent: 4, passing: 2, contended: 1, pace: Duration::from_millis(25) };
+const BACKLOG: Backlog = Backlog { payload_bytes: 10 << 10, pace: Duration::from_millis(100), absence: 300 };
 
 /// What a cluster does not survive yet; drawn only if `FAULTS_KINDS` names it.
 const EXPECTED_TO_FAIL: &[Kind] = &[];
@@ -103,6 +106,15 @@ struct Life<'l> {
     /// Limits how long the cluster may take to recover.
     recovery_max: Duration,
     speech: Speech,
+    backlog: Option<Backlog>,
+}
+
+/// The clients of a life, which still go on, its rounds, and whether the cluster has recovered from the last.
+struct Lived {
+    load: Load,
+    backlog: Option<Load>,
+    rounds: Vec<Round>,
+    outcome: Result<()>,
 }
 
 /// One cluster after another, until there were so many rounds.
@@ -128,7 +140,14 @@ fn live(seed: u64, rounds: u32, report: &mut Report) -> Result<()> {
         println!("life {number}: FAULTS_SEED={seed}, {rounds} rounds, {left} left");
         match &rabbitmq {
             None => live_once(
-                &Life { seed, rounds, kinds: &kinds, recovery_max: RECOVERY_MAX, speech: Speech::All },
+                &Life {
+                    seed,
+                    rounds,
+                    kinds: &kinds,
+                    recovery_max: RECOVERY_MAX,
+                    speech: Speech::All,
+                    backlog: Some(BACKLOG),
+                },
                 report,
             )?,
             Some(packages) => live_beside(packages, seed, rounds, &kinds, report)?,
@@ -142,9 +161,13 @@ fn live_once(life: &Life<'_>, report: &mut Report) -> Result<()> {
     let directory = tempfile::tempdir()?;
     let lived = run(async {
         let mut nodes = clusters::ours(directory.path())?;
-        let (load, rounds, outcome) = one_life(&mut nodes, life).await?;
+        let Lived { load, backlog, rounds, outcome } = one_life(&mut nodes, life).await?;
         outcome?;
-        judge(Broker::Ours.name(), &load.finish(SETTLE_TIMEOUT).await?, &rounds, report)
+        let backlog = backlog.context("a life without a backlog")?;
+        let (history, of_backlog) = tokio::join!(load.finish(SETTLE_TIMEOUT), backlog.finish(SETTLE_TIMEOUT));
+        judge(Broker::Ours.name(), &history?, &rounds, report)?;
+        // The table is about the first load.
+        judge(Broker::Ours.name(), &of_backlog?, &rounds, &mut Report::default()).context("the backlog")
     });
     if let Err(error) = lived {
         // These disks are in the memory of a mount namespace that ends with the test: what the nodes said is copied out.
@@ -167,7 +190,7 @@ fn live_once(life: &Life<'_>, report: &mut Report) -> Result<()> {
 fn live_beside(packages: &Path, seed: u64, rounds: u32, kinds: &[Kind], report: &mut Report) -> Result<()> {
     let kinds: Vec<Kind> = kinds.iter().copied().filter(|kind| kind.heals_by_itself()).collect();
     ensure!(!kinds.is_empty(), "RabbitMQ gets over none of these faults by itself");
-    let life = Life { seed, rounds, kinds: &kinds, recovery_max: PATIENCE, speech: Speech::V311AtQos1 };
+    let life = Life { seed, rounds, kinds: &kinds, recovery_max: PATIENCE, speech: Speech::V311AtQos1, backlog: None };
     for broker in [Broker::Ours, Broker::RabbitMq] {
         let directory = tempfile::tempdir()?;
         println!(" {}", broker.name());
@@ -176,7 +199,7 @@ fn live_beside(packages: &Path, seed: u64, rounds: u32, kinds: &[Kind], report: 
                 Broker::Ours => clusters::ours(directory.path())?,
                 Broker::RabbitMq => clusters::rabbitmq(directory.path(), packages)?,
             };
-            let (load, rounds, outcome) = one_life(&mut nodes, &life).await?;
+            let Lived { load, rounds, outcome, .. } = one_life(&mut nodes, &life).await?;
             if let Err(error) = outcome {
                 report.note(format!("{}, life {seed}, ended early: {error:#}", broker.name()));
             }
@@ -198,8 +221,8 @@ fn run<T>(test: impl Future<Output = Result<T>>) -> Result<T> {
     tokio::task::LocalSet::new().block_on(&runtime, test)
 }
 
-/// Starts the nodes and harms them round by round, until one fails to recover. The load still goes on.
-async fn one_life(nodes: &mut [Node], life: &Life<'_>) -> Result<(Load, Vec<Round>, Result<()>)> {
+/// Starts the nodes and harms them round by round, until one fails to recover.
+async fn one_life(nodes: &mut [Node], life: &Life<'_>) -> Result<Lived> {
     let mut rng = StdRng::seed_from_u64(life.seed);
     let longest = Duration::from_millis(from_environment("FAULTS_LONGEST_MS").unwrap_or(LONGEST_MS).max(201));
     let settle_max = SETTLE_TIMEOUT.max(life.recovery_max);
@@ -208,6 +231,10 @@ async fn one_life(nodes: &mut [Node], life: &Life<'_>) -> Result<(Load, Vec<Roun
     }
     until_whole(nodes, settle_max).await.context("at the beginning")?;
     let dials: Vec<Dial> = nodes[..FOUNDERS].iter().map(|node| world::dial(node.address)).collect();
+    let backlog = match life.backlog {
+        Some(backlog) => Some(start_backlog(&nodes[0], dials.clone(), backlog, life.seed).await?),
+        None => None,
+    };
     let begun = Instant::now();
     // The nodes' logs have the time of day, the ledger has the time since now.
     let seconds = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH)?.as_secs_f64() % 86_400.0;
@@ -225,15 +252,24 @@ async fn one_life(nodes: &mut [Node], life: &Life<'_>) -> Result<(Load, Vec<Roun
         let from = begun.elapsed();
         let outcome = one_round(kind, nodes, &mut rng, longest, life.recovery_max).await;
         if kind == Kind::Stop {
-            load.stood_still(begun + from, Instant::now());
+            backlog.iter().chain([&load]).for_each(|load| load.stood_still(begun + from, Instant::now()));
         }
         done.push(Round { kind: kind.name(), from, to: begun.elapsed() });
         if outcome.is_err() {
-            return Ok((load, done, outcome.with_context(|| format!("round {number}, {}", kind.name()))));
+            let outcome = outcome.with_context(|| format!("round {number}, {}", kind.name()));
+            return Ok(Lived { load, backlog, rounds: done, outcome });
         }
         println!("  round {number}: {} was over after {:?}", kind.name(), begun.elapsed() - from);
     }
-    Ok((load, done, Ok(())))
+    Ok(Lived { load, backlog, rounds: done, outcome: Ok(()) })
+}
+
+async fn start_backlog(node: &Node, dials: Vec<Dial>, backlog: Backlog, seed: u64) -> Result<Load> {
+    let groups = backlog::GROUPS.map(|name| serde_json::json!({"name": name, "prefetch": backlog::PREFETCH}));
+    node.admin
+        .declare("long", &serde_json::json!({"filters": [backlog::FILTER], "partitions": 1, "groups": groups}))
+        .await?;
+    Load::start_backlog(dials, backlog, seed, SETTLE_TIMEOUT).await
 }
 
 async fn one_round(

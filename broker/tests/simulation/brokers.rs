@@ -9,13 +9,17 @@ use std::time::Duration;
 use mqtt_broker::auth::AuthHandle;
 use mqtt_broker::cluster::control::state::RUN_BITS;
 use mqtt_broker::cluster::control::status::Status;
-use mqtt_broker::cluster::node::api::{self, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Founding};
+use mqtt_broker::cluster::node::api::{
+    self, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Founding, QueueRequest,
+};
 use mqtt_broker::identity::{Incarnation, NodeId, NodeIncarnation};
 use mqtt_broker::limits::ClientLimits;
 use mqtt_broker::listener::Accepted;
 use mqtt_broker::replication::Settings;
+use mqtt_broker::shard::QueuePolicy;
 use mqtt_broker::storage::{Crash, Disk, Log, Options};
 use mqtt_broker::worker::{self, WorkerConfig};
+use mqtt_shard::message_queue::{Declaration, Query, QueryAnswer};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep};
@@ -46,7 +50,7 @@ pub(crate) struct Brokers {
     named: bool,
     shards: u16,
     /// A shard makes a snapshot after so many entries.
-    snapshot_entries: u64,
+    pub snapshot_entries: Cell<u64>,
     spoil: Spoil,
     /// How often a broker found that its disk had lost something.
     pub damaged: Cell<u32>,
@@ -74,7 +78,7 @@ impl Brokers {
             unfounded: Cell::new(true),
             named,
             shards: world.draw(1..1 + SHARDS_MAX) as u16,
-            snapshot_entries: world.draw(50..500),
+            snapshot_entries: Cell::new(world.draw(50..500)),
             spoil,
             damaged: Cell::new(0),
         })
@@ -179,11 +183,11 @@ impl Brokers {
     }
 
     /// Asks any node that runs, again until it is done: the control group may have no leader for a moment.
-    async fn ask<E: std::fmt::Debug>(
+    async fn ask<T, E: std::fmt::Debug>(
         &self,
         what: &str,
-        request: impl Fn(oneshot::Sender<Result<(), E>>) -> ClusterRequest,
-    ) {
+        request: impl Fn(oneshot::Sender<Result<T, E>>) -> ClusterRequest,
+    ) -> T {
         let deadline = Instant::now() + WHOLE_WITHIN;
         loop {
             let requests: Vec<_> =
@@ -193,8 +197,8 @@ impl Brokers {
             // A node that is killed meanwhile answers nothing.
             let _ = requests[node].send(request(answer)).await;
             match answered.await {
-                Ok(Ok(())) => return,
-                refused => assert!(Instant::now() < deadline, "{what}: {refused:?}"),
+                Ok(Ok(done)) => return done,
+                refused => assert!(Instant::now() < deadline, "{what}: {:?}", refused.map(Result::err)),
             }
             sleep(Duration::from_millis(100)).await;
         }
@@ -203,6 +207,26 @@ impl Brokers {
     /// Sets the replication factor.
     pub(crate) async fn set_factor(&self, factor: Option<u8>) {
         self.ask("setting the factor", |answer| ClusterRequest::SetFactor { factor, answer }).await;
+    }
+
+    /// Declares a message queue, and waits until it stores what any node accepts.
+    pub(crate) async fn declare(&self, declaration: Declaration) {
+        let declare = |answer| ClusterRequest::MessageQueues(QueueRequest::Declare(declaration.clone().into(), answer));
+        let queue = self.ask("declaring a queue", declare).await;
+        let requests = self.running.borrow()[HOSTS[0]].cluster.requests.clone();
+        let deadline = Instant::now() + WHOLE_WITHIN;
+        for (partition, _) in queue.partitions(self.shards) {
+            loop {
+                let (answer, answered) = oneshot::channel();
+                let query = QueueRequest::Query(partition, Query::Status, answer);
+                requests.send(ClusterRequest::MessageQueues(query)).await.expect("the node runs");
+                match answered.await {
+                    Ok(QueryAnswer::Status(status)) if status.is_routed => break,
+                    other => assert!(Instant::now() < deadline, "{partition:?} is not ready: {other:?}"),
+                }
+                sleep(Duration::from_millis(20)).await;
+            }
+        }
     }
 
     /// Lets a member leave, and waits until it is none. Its volume is empty afterwards.
@@ -277,12 +301,12 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         },
         shards: brokers.shards,
         factor: None,
-        queues: Default::default(),
+        queues: QueuePolicy::unlimited(),
         repair_after: Duration::from_secs(300),
         take_over: None,
         settings: Settings {
-            snapshot_entries: brokers.snapshot_entries,
-            kept_entries: brokers.snapshot_entries / 10,
+            snapshot_entries: brokers.snapshot_entries.get(),
+            kept_entries: brokers.snapshot_entries.get() / 10,
             ..Settings::default()
         },
         spans: None,

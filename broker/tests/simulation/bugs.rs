@@ -9,13 +9,13 @@ use std::sync::Mutex;
 
 use mqtt_broker::faults::{self, Bug};
 
-use crate::{chaos, clocks, groups, k1, k3, k6, k10};
+use crate::{chaos, clocks, groups, k1, k3, k6, k10, k14};
 
 /// Each bug is found within so many seeds.
 const SEEDS: u64 = 200;
 
 /// Histories that are made for one bug: chaos seldom gets there. Each panics if something is wrong.
-const STAGED: [(Bug, fn(u64)); 8] = [
+const STAGED: [(Bug, fn(u64)); 12] = [
     (Bug::ForgetVote, groups::votes_of_a_node_that_dies),
     (Bug::VoteFromEmptyReplica, groups::vote_of_a_node_without_its_disk),
     (Bug::ForgetLeases, k1::deaths_of_borrowers),
@@ -24,6 +24,10 @@ const STAGED: [(Bug, fn(u64)); 8] = [
     (Bug::IgnoreLease, k3::brokers_that_stood_still),
     (Bug::IgnoreChecksums, k10::damage_to_a_log),
     (Bug::TrustWallClock, clocks::jumps_of_clocks),
+    (Bug::LoseSegment, k14::blackout_with_a_backlog),
+    (Bug::RepeatSegment, k14::blackout_with_a_backlog),
+    (Bug::SkipSegmentSync, k14::blackout_with_a_backlog),
+    (Bug::ForgetGroupLeases, k14::blackout_with_a_backlog),
 ];
 
 fn chaos(seed: u64) {

@@ -67,7 +67,7 @@ fn damage_to_a_broker(seed: u64, what: Spoilt) -> History {
     ledger
 }
 
-async fn until(limit: Duration, what: &str, condition: impl Fn() -> bool) {
+pub(crate) async fn until(limit: Duration, what: &str, condition: impl Fn() -> bool) {
     let waits = async {
         while !condition() {
             sleep(Duration::from_millis(100)).await;

@@ -1,12 +1,14 @@
 //! Clients that keep a cluster busy while nodes fail, and write the ledger: publishers, persistent and ephemeral
 //! subscribers, and pairs that compete for one client id. Every second publisher and some of the subscribers use QoS 2.
 
+pub mod backlog;
+
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeSet, VecDeque};
 use std::rc::Rc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use mqtt_model::message::QoS;
 use mqtt_model::protocol::{ReasonCode, Version};
 use rand::rngs::StdRng;
@@ -25,6 +27,8 @@ const RECONNECT_PAUSE: Duration = Duration::from_millis(20);
 /// A persistent subscriber that leaves stays away for so long, at most.
 const AWAY_MS_MAX: u64 = 3_000;
 const TOPICS: [&str; 2] = ["a", "b"];
+/// A payload is the id of its message in so many bytes, once or several times.
+const ID_BYTES: usize = 64;
 
 /// The size of the load.
 #[derive(Clone, Copy, Debug)]
@@ -72,6 +76,11 @@ struct Shared {
     go_on: Cell<bool>,
     refusals: Cell<u64>,
     ready: Cell<u32>,
+    /// The first level of all topics.
+    root: &'static str,
+    payload_bytes: usize,
+    /// The subscribers stay away.
+    away: Cell<bool>,
 }
 
 impl Load {
@@ -82,16 +91,7 @@ impl Load {
 
     /// The same with clients that ask for less.
     pub fn start_speaking(speech: Speech, nodes: Vec<Dial>, shape: Shape, seed: u64) -> Load {
-        let shared = Rc::new(Shared {
-            nodes,
-            start: Instant::now(),
-            history: RefCell::default(),
-            connections: Cell::new(0),
-            publish: Cell::new(true),
-            go_on: Cell::new(true),
-            refusals: Cell::new(0),
-            ready: Cell::new(0),
-        });
+        let shared = Rc::new(Shared::new(nodes));
         let mut rng = StdRng::seed_from_u64(seed);
         let mut fork = || StdRng::seed_from_u64(rng.random());
         let version = |number: u32| speech.version(number);
@@ -133,8 +133,7 @@ impl Load {
     }
 
     pub fn acknowledged(&self) -> usize {
-        let history = self.shared.history.borrow();
-        history.published.values().filter(|published| published.acknowledged.is_some()).count()
+        self.shared.acknowledged_count()
     }
 
     /// Tells the ledger that a node stood still.
@@ -177,6 +176,26 @@ fn identity(role: &str, number: u32, version: Version, persistent: bool) -> Iden
 }
 
 impl Shared {
+    fn new(nodes: Vec<Dial>) -> Shared {
+        Shared {
+            nodes,
+            start: Instant::now(),
+            history: RefCell::default(),
+            connections: Cell::new(0),
+            publish: Cell::new(true),
+            go_on: Cell::new(true),
+            refusals: Cell::new(0),
+            ready: Cell::new(0),
+            root: "load",
+            payload_bytes: ID_BYTES,
+            away: Cell::new(false),
+        }
+    }
+
+    fn acknowledged_count(&self) -> usize {
+        self.history.borrow().published.values().filter(|published| published.acknowledged.is_some()).count()
+    }
+
     fn now(&self) -> At {
         self.start.elapsed()
     }
@@ -238,13 +257,14 @@ impl Shared {
     }
 }
 
-/// A payload of 64 bytes that contains the message's id.
-fn payload(message: MessageId) -> Vec<u8> {
-    format!("{:<64}", message.to_string()).into_bytes()
+fn payload(message: MessageId, bytes: usize) -> Vec<u8> {
+    format!("{:<ID_BYTES$}", message.to_string()).repeat(bytes / ID_BYTES).into_bytes()
 }
 
 fn message_id(payload: &[u8]) -> Result<MessageId> {
-    let text = std::str::from_utf8(payload)?.trim_end();
+    let (id, rest) = payload.split_at_checked(ID_BYTES).context("a payload that is too short")?;
+    ensure!(payload.starts_with(rest), "a payload that has changed");
+    let text = std::str::from_utf8(id)?.trim_end();
     let (publisher, sequence) = text.split_once(':').with_context(|| format!("a strange payload: {text:?}"))?;
     Ok(MessageId { publisher: publisher.parse()?, sequence: sequence.parse()? })
 }
@@ -365,7 +385,7 @@ async fn publish_on(
                 let all_sent = outgoing.waiting.iter().all(|waiting| waiting.sent);
                 if shared.publish.get() && all_sent && outgoing.waiting.len() < WINDOW {
                     let message = MessageId { publisher: outgoing.number, sequence: outgoing.next };
-                    let topic = format!("load/{}/{}", outgoing.number, TOPICS[(outgoing.next % 2) as usize]);
+                    let topic = format!("{}/{}/{}", shared.root, outgoing.number, TOPICS[(outgoing.next % 2) as usize]);
                     outgoing.next += 1;
                     if outgoing.waiting.is_empty() {
                         heard = Instant::now();
@@ -397,7 +417,7 @@ async fn send(shared: &Shared, sender: &mut Sender, outgoing: &mut Outgoing, pla
         published.attempts.push(now);
     }
     let dup = std::mem::replace(sent, true);
-    sender.publish(qos, dup, *packet_id, topic, &payload(*message)).await
+    sender.publish(qos, dup, *packet_id, topic, &payload(*message, shared.payload_bytes)).await
 }
 
 /// Subscribes, acknowledges what arrives, and reconnects to any node. Ephemeral subscribers also disconnect now and then, and so
@@ -414,7 +434,9 @@ async fn subscriber(
     let mut unreleased = BTreeSet::new();
     while shared.go_on.get() {
         let expected = identity.persistent && subscribed;
-        if let Ok((sender, receiver, connection)) = shared.connect(&identity, expected, &mut rng).await {
+        if !shared.away.get()
+            && let Ok((sender, receiver, connection)) = shared.connect(&identity, expected, &mut rng).await
+        {
             let subscribe = (!expected).then_some((filter, qos));
             if !identity.persistent {
                 unreleased.clear();
@@ -452,7 +474,7 @@ async fn receive_on(
     if let Some((filter, qos)) = subscribe {
         sender.subscribe(1, qos, &[filter]).await?;
     }
-    while shared.go_on.get() && begun.elapsed() < stay {
+    while shared.go_on.get() && !shared.away.get() && begun.elapsed() < stay {
         if !acknowledged && begun.elapsed() > ANSWER_TIMEOUT {
             bail!("no SUBACK in time");
         }
