@@ -50,6 +50,20 @@ fn every_scenario_gives_a_figure_and_every_figure_a_line() {
 }
 
 #[test]
+fn a_small_backlog_is_measured_and_loses_nothing() {
+    let run = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
+        .args(["backlog", "--queue", "--devices", "30", "--messages", "600", "--fill-rate", "600"])
+        .args(["--warm-up", "0", "--seconds", "1", "--restarts", "1", "--broker"])
+        .arg(broker())
+        .env("TMPDIR", env!("CARGO_TARGET_TMPDIR"))
+        .output()
+        .expect("mqtt-bench runs");
+    let (stdout, stderr) = (String::from_utf8_lossy(&run.stdout), String::from_utf8_lossy(&run.stderr));
+    assert!(run.status.success(), "{}: {stderr}", run.status);
+    assert!(stdout.contains(" 0 lost") && !stdout.contains("NaN") && !stdout.contains("did not catch up"), "{stdout}");
+}
+
+#[test]
 fn a_broker_that_is_not_there_is_an_error_that_says_what_to_do() {
     let run = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
         .args(["run", "--broker", "/nowhere/mqtt-broker"])
