@@ -48,7 +48,7 @@ impl Shard {
             return Room { others, bytes_max: configured.min(resident_max), unprotected: None };
         };
         // The budget may fall below the queues that cannot shrink. The others still need some room.
-        let (budget, protected) = ((budget as usize).min(resident_max), self.protected_bytes());
+        let (budget, protected) = (budget as usize, self.protected_bytes());
         let bytes_max = budget.max(protected + budget / 8).min(resident_max);
         Room { others, bytes_max, unprotected: Some(budget.saturating_sub(protected)) }
     }

@@ -289,6 +289,9 @@ fn without_a_limit_a_queue_refuses_near_the_disk_budget() {
     queues.replicas.say(NODE_A, Command::SetQueueBudget(8 << 20));
     let stored = queues.publish(0..2_200, 1).iter().filter(|outcome| **outcome == Outcome::Stored(1)).count();
     assert!((1_700..1_850).contains(&stored), "{stored}");
+    // What a snapshot can hold is no limit for what will be sealed.
+    queues.replicas.say(NODE_A, Command::SetQueueBudget(80 << 30));
+    assert_eq!(queues.status("jobs").room_bytes >> 30, 69);
 }
 
 #[test]
