@@ -174,7 +174,7 @@ pub const RUN_BYTES_MAX: usize = 256 << 10;
 pub const HEAD_BYTES_MAX: usize = 32 << 20;
 
 /// While the session queues of a shard have more than this outside of segments, a head gets only [`RUN_BYTES_MAX`]. While its message
-/// queues have, a group reads further only when it has finished all that it has.
+/// queues have, a group reads further only when it has finished all that it has. A small disk budget lowers it.
 pub const HEADS_BYTES_PLENTY: usize = 64 << 20;
 
 /// Bytes of a shard's queues outside of segments, and so in its snapshots. At the limit the shard is full.

@@ -22,6 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::encoding::encoded;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, NodeId, NodeIncarnation, ShardId};
@@ -377,10 +378,13 @@ impl Leader {
 
     /// Proposes the lowest level of the replicas that can be reached; also the same again, while the queues are beyond it.
     fn propose_budget(&self) {
-        let Some(budget) = self.read(Shard::queue_budget) else { return };
+        if self.read(Shard::version) < ClusterVersion::V4 {
+            return;
+        }
+        let budget = self.read(Shard::last_queue_budget);
         let voters = self.group.replication_status().voters.into_iter().filter(|node| self.io.linked(*node).is_some());
         let lowest = self.shared.borrow().levels.lowest(voters);
-        if let Some(bytes) = lowest.filter(|bytes| *bytes != budget || self.read(Shard::is_over_budget)) {
+        if let Some(bytes) = lowest.filter(|bytes| Some(*bytes) != budget || self.read(Shard::is_over_budget)) {
             self.submit(Command::SetQueueBudget(bytes));
         }
     }

@@ -40,11 +40,12 @@ impl Shard {
 
     /// Reads the next messages into the window of a group, if it has room. `None` if the replica has to supply them first.
     fn read_window(&mut self, id: PartitionId, name: &str) -> Option<()> {
+        let plenty_bytes = self.heads_bytes_plenty();
         let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
         let partition = partitions.get_mut(&id)?;
         let (group, is_dead_letter) = (partition.groups.get_mut(name)?, partition.queue.declaration.dead_letters);
         let from = group.state.next;
-        if from >= partition.log.end() || !group.may_read(totals) {
+        if from >= partition.log.end() || !group.may_read(totals, plenty_bytes) {
             return Some(());
         }
         let items = self.segment_io.read(partition.log.part_from(Start::Offset(from)), totals.segments())?;
@@ -67,7 +68,7 @@ impl Shard {
 
     /// Leases the waiting messages of a group to its members, through the outboxes for their nodes.
     fn lease_window(&mut self, id: PartitionId, name: &Arc<str>, effects: &mut Vec<Effect>) -> Option<()> {
-        let recoveries = self.recoveries();
+        let (recoveries, plenty_bytes) = (self.recoveries(), self.heads_bytes_plenty());
         let MessageQueues { partitions, leases, totals, blocked, .. } = &mut self.message_queues;
         let partition = partitions.get_mut(&id)?;
         let group = partition.groups.get_mut(name)?;
@@ -95,7 +96,7 @@ impl Shard {
         };
         if !group.assign(declaration, &mut self.work, lease) {
             blocked.insert(id);
-        } else if group.state.next < partition.log.end() && group.may_read(totals) {
+        } else if group.state.next < partition.log.end() && group.may_read(totals, plenty_bytes) {
             group.wake();
         }
         Some(())

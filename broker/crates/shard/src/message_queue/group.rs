@@ -99,10 +99,10 @@ impl Group {
         self.is_awake = false;
     }
 
-    /// Whether it has room for more messages, while the shard's message queues have `totals`.
-    pub(super) fn may_read(&self, totals: &QueueTotals) -> bool {
-        let has_memory =
-            self.window_bytes < limits::GROUP_WINDOW_BYTES_MAX && totals.resident_bytes() < limits::HEADS_BYTES_PLENTY;
+    /// Whether it has room for more messages, while the shard's message queues have `totals` and should stay below
+    /// `plenty_bytes` outside of segments.
+    pub(super) fn may_read(&self, totals: &QueueTotals, plenty_bytes: usize) -> bool {
+        let has_memory = self.window_bytes < limits::GROUP_WINDOW_BYTES_MAX && totals.resident_bytes() < plenty_bytes;
         !self.seats.is_empty()
             && self.waiting.len() < limits::GROUP_WAITING_MAX
             && (has_memory || self.window.is_empty())

@@ -9,6 +9,9 @@ use crate::state_machine::Shard;
 /// A queue that may not drop gets up to so many times what is left of the budget.
 const PROTECTED_TO_FREE: usize = 7;
 
+/// Heads and windows may take one part in so many of the disk budget.
+const HEADS_PARTS: u64 = 32;
+
 /// The room of a shard at one moment.
 #[derive(Clone, Copy)]
 pub(crate) struct Room {
@@ -68,6 +71,13 @@ impl Shard {
         self.queued.segments().bytes() + self.message_queues.totals.segments().bytes()
     }
 
+    /// [`limits::HEADS_BYTES_PLENTY`], or less on a small disk, whichever limit holds: a message that is read from a segment enters the
+    /// next snapshot, while the last one keeps the segment. The tails may always have the size of a segment.
+    pub(crate) fn heads_bytes_plenty(&self) -> usize {
+        let of_budget = self.budget_bytes.map_or(u64::MAX, |bytes| bytes / HEADS_PARTS + limits::SEGMENT_BYTES as u64);
+        of_budget.min(limits::HEADS_BYTES_PLENTY as u64) as usize
+    }
+
     pub(crate) fn set_queue_budget(&mut self, bytes: u64) {
         (self.budget_bytes, self.next_relief_ms) = (Some(bytes), 0);
         if self.needs_relief(0) {
@@ -85,9 +95,14 @@ impl Shard {
         applies.then(|| self.budget_bytes.unwrap_or(limits::SHARD_QUEUE_BYTES_MAX as u64))
     }
 
-    /// Whether the queues are beyond their limit, and some can shrink.
+    /// The disk budget that was set last, also if a setting is the limit.
+    pub fn last_queue_budget(&self) -> Option<u64> {
+        self.budget_bytes
+    }
+
+    /// Whether the queues are beyond the disk budget, and some can shrink.
     pub fn is_over_budget(&self) -> bool {
-        self.needs_relief(0)
+        self.queue_budget().is_some() && self.needs_relief(0)
     }
 
     /// The disk that the queues take.

@@ -71,7 +71,7 @@ impl Session {
 impl Shard {
     /// The size up to which the head of a connected client's queue is filled.
     pub(crate) fn head_bytes_max(&self) -> usize {
-        match self.queued.resident_bytes() < limits::HEADS_BYTES_PLENTY {
+        match self.queued.resident_bytes() < self.heads_bytes_plenty() {
             true => limits::HEAD_BYTES_MAX,
             false => limits::RUN_BYTES_MAX,
         }

@@ -134,6 +134,19 @@ fn a_queue_that_may_not_drop_gets_most_of_the_budget_and_leaves_room_for_others(
 }
 
 #[test]
+fn a_client_that_returns_to_a_small_disk_gets_a_small_head() {
+    let mut replicas = Replicas::new();
+    replicas.say(NODE_A, Command::SetQueueBudget(16 * MIB));
+    replicas.leave_subscribed("c", "t");
+    replicas.publish("t", 0..2_700);
+    let epoch = replicas.connect("c");
+    let usage = replicas.leader.queue_usage();
+    assert!(usage.resident_bytes < 3 * MIB, "{usage:?}");
+    replicas.say(NODE_A, close("c", epoch, CloseCause::Normal));
+    assert_eq!(replicas.drain("c"), Vec::from_iter(0..2_700));
+}
+
+#[test]
 fn publishers_wait_for_a_connected_reader_only_when_the_disk_is_short() {
     let mut replicas = Replicas::new();
     replicas.say(NODE_A, Command::SetQueueBudget(16 * MIB));
