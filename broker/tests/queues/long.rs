@@ -76,12 +76,12 @@ fn in_a_small_store_a_forgotten_session_loses_its_oldest_messages_and_stops_nobo
         others.iter_mut().for_each(|other| other.publish(address, round..round + 1));
         forgotten.publish(address, round * EACH_ROUND..(round + 1) * EACH_ROUND);
     }
-    let log = fs::read_to_string(broker.path("log")).unwrap();
-    assert!(!log.contains("cannot write"), "{log}");
     others.iter().for_each(|other| other.receive(address, 0..ROUNDS));
     let kept = forgotten.receive_newest(address, ROUNDS * EACH_ROUND);
     assert!(kept.start > 0 && kept.len() * LARGE_BYTES > STORE_BYTES / 16, "it has kept {kept:?}");
     assert_eq!(forgotten.repeated(), 0, "its publisher was disconnected");
+    let log = fs::read_to_string(broker.path("log")).unwrap();
+    assert!(!log.contains("cannot write") && !log.contains("replica stopped"), "{log}");
 }
 
 #[test]
