@@ -193,6 +193,11 @@ impl<S: StateMachine> Group<S> {
         self.inner.replica.compact(compaction)
     }
 
+    #[cfg(test)]
+    pub(crate) fn queue_segments(&self) -> Rc<crate::queue_segments::QueueSegments> {
+        self.inner.replica.parts.snapshots.segments.clone()
+    }
+
     /// Reads the state. `read` must not propose or wait.
     pub fn with<T>(&self, read: impl FnOnce(&S) -> T) -> T {
         read(&self.inner.replica.parts.state.borrow())

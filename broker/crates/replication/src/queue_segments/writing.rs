@@ -98,6 +98,10 @@ impl QueueSegments {
                 self.changed.notify_one();
                 continue;
             };
+            // Only the queue and this loop have it: it was consumed meanwhile, and its file removed.
+            if Rc::strong_count(&segment) == 2 {
+                continue;
+            }
             let failures = self.unwritten.failure.take().map_or(0, |(failures, _)| failures);
             if failures == 0 {
                 let (group, number) = (self.log.id(), segment.id().number);

@@ -302,6 +302,25 @@ fn consumed_segments_go_at_once_or_with_an_early_snapshot_of_an_idle_group() {
 }
 
 #[test]
+fn a_segment_that_is_consumed_while_it_is_written_is_no_failure() {
+    simulate(1, async |_| {
+        let (_cluster, node) = Cluster::of(1).await;
+        node.disk.set_delay_max(Duration::from_millis(200));
+        let segments = node.group.queue_segments();
+        let failure = tokio::task::spawn_local(async move {
+            while segments.unwritten_bytes().is_some() {
+                sleep(Duration::from_millis(100)).await;
+            }
+        });
+        for _ in 0..40 {
+            node.push(1).await;
+            node.propose(Command::Pop, 1).await;
+        }
+        assert!(!failure.is_finished());
+    });
+}
+
+#[test]
 fn a_store_that_is_nearly_full_frees_consumed_segments_without_delay() {
     simulate(1, async |_| {
         let (cluster, node) = Cluster::of(1).await;
