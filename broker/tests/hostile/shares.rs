@@ -121,7 +121,8 @@ fn properties_for_many_who_do_not_read_are_in_memory_once() {
 #[test]
 fn queues_that_refuse_what_is_too_much_leave_room_for_those_of_others() {
     for overflow in ["refuse", "drop_newest"] {
-        let brokers = Brokers::one(&format!("replication: {{ shards: 1 }}\nqueues: {{ overflow: {overflow} }}"));
+        let queues = format!("overflow: {overflow}, bytes_max: 67108864, per_shard: {{ queue_bytes_max: 268435456 }}");
+        let brokers = Brokers::one(&format!("replication: {{ shards: 1 }}\nqueues: {{ {queues} }}"));
         let address = brokers.addresses[0];
         for number in 0..5 {
             let mut hostile = connected(address, &Connect::kept(V5, &format!("hostile {number}")));
