@@ -175,6 +175,20 @@ fn expired_messages_of_a_backlog_are_not_delivered() {
 }
 
 #[test]
+fn expired_runs_leave_a_filling_shard_while_their_client_is_away() {
+    let mut replicas = Replicas::new();
+    replicas.say(NODE_A, Command::SetQueueBudget(16 * MIB));
+    replicas.leave_subscribed("c", "t");
+    replicas.publish_with(0..1_500, |number| {
+        Message::new(MessageFields { expires_at_ms: Some(5), ..numbered("t", number).into_fields() })
+    });
+    assert_eq!(replicas.queued("c"), 1_500);
+    replicas.now_ms = 60_000;
+    replicas.say(NODE_A, Command::Tick);
+    assert_eq!((replicas.queued("c"), replicas.leader.queue_usage().bytes), (0, 0));
+}
+
+#[test]
 fn the_backlog_of_a_member_goes_to_others_also_after_its_session_has_ended() {
     for is_deleted in [false, true] {
         let mut replicas = Replicas::new();
