@@ -102,6 +102,7 @@ fn run(shared: &Arc<Shared>, node: SocketAddr) -> Result<()> {
         // A node refuses clients while a leader is elected.
         let Ok(Some(stream)) = client::open(&[node], &returning).map(|mut streams| streams.pop()) else { continue };
         match receive(shared, stream) {
+            Err(error) if error.is::<io::Error>() && shared.away.load(Relaxed) => {}
             Err(error) if error.is::<io::Error>() => eprintln!("the back end was disconnected: {error}"),
             result => result?,
         }

@@ -1,6 +1,8 @@
 //! The messages of the devices, and the exact count of those that arrive: one bit for each.
 
 use anyhow::{Context as _, Result};
+use rand::rngs::SmallRng;
+use rand::{RngCore as _, SeedableRng as _};
 
 /// Size of every payload.
 pub(super) const PAYLOAD_BYTES: usize = 200;
@@ -39,11 +41,13 @@ pub(super) fn topic(device: u32) -> String {
     format!("fleet/{device}")
 }
 
-/// The numbers of the device and of its message, again and again.
+/// The numbers of the device and of its message, and then noise that follows from them, so that no compression flatters the figures.
 pub(super) fn payload(device: u32, message: u32) -> [u8; PAYLOAD_BYTES] {
-    let numbers = (u64::from(device) << 32 | u64::from(message)).to_be_bytes();
+    let numbers = u64::from(device) << 32 | u64::from(message);
     let mut payload = [0; PAYLOAD_BYTES];
-    payload.chunks_exact_mut(numbers.len()).for_each(|part| part.copy_from_slice(&numbers));
+    let (head, noise) = payload.split_at_mut(size_of::<u64>());
+    head.copy_from_slice(&numbers.to_be_bytes());
+    SmallRng::seed_from_u64(numbers).fill_bytes(noise);
     payload
 }
 
