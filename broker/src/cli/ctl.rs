@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use self::table::{Columns, ago, printable, table, time_of_day};
 use super::admin_client::AdminClient;
 use super::mqtt_client::{Brokers, MqttClient};
-use crate::cli::{CtlArguments, Output, Question, Replay};
+use crate::cli::{CtlArguments, Output, Question};
 use crate::limits::LARGEST_PACKET_BYTES;
 
 /// The most items of a page of the API.
@@ -76,16 +76,8 @@ fn run(asked: &CtlArguments) -> Result<()> {
             }
             return client.disconnect();
         }
-        Question::Sub { replay: Replay { queue: Some(queue), since }, count, seconds, .. } => {
-            let wanted = replay::Wanted {
-                queue,
-                since: since.as_deref(),
-                count: *count,
-                lasts: seconds.map(Duration::from_secs),
-            };
-            return replay::follow(&AdminClient::all(&asked.broker)?, &wanted, asked.output);
-        }
-        Question::Sub { filters, count, seconds, to, .. } => {
+        Question::Replay(wanted) => return replay::follow(&AdminClient::all(&asked.broker)?, wanted, asked.output),
+        Question::Sub { filters, count, seconds, to } => {
             let lasts = seconds.map(Duration::from_secs);
             return subscribe(asked, Brokers::of(to, &asked.broker)?.connect()?, filters, *count, lasts);
         }
@@ -146,7 +138,7 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
             format!("{} is written; it has names and addresses of clients\n", file.display())
         }
         // Answered by `run`.
-        Question::Pub { .. } | Question::Sub { .. } | Question::Drill { .. } => String::new(),
+        Question::Pub { .. } | Question::Sub { .. } | Question::Replay(_) | Question::Drill { .. } => String::new(),
         Question::Disconnect { client_id } => {
             broker.ask("DELETE", &format!("/api/v1/clients/{}", encoded(client_id)), &Value::Null)?;
             format!("{} is disconnected; its session continues\n", printable(client_id))

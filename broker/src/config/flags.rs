@@ -4,7 +4,7 @@ mod queue;
 
 use std::path::PathBuf;
 
-use clap::{Args, FromArgMatches as _, Parser, Subcommand};
+use clap::{ArgMatches, Args, FromArgMatches, Parser, Subcommand};
 
 pub use self::queue::{DeclarationFlags, DeclareArguments, QueueQuestion, Replay};
 
@@ -163,17 +163,47 @@ pub struct AdminAccess {
 }
 
 /// The arguments of `mqtt-broker ctl`.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug)]
 pub struct CtlArguments {
     /// What to ask.
-    #[command(subcommand)]
     pub question: Question,
     /// Whom to ask.
-    #[command(flatten)]
     pub broker: AdminAccess,
+    /// Format of the answer.
+    pub output: Output,
+}
+
+/// The same as clap derives them: without [`Question::Replay`], which shares its subcommand with [`Question::Sub`].
+#[derive(Args)]
+struct CtlFlags {
+    #[command(subcommand)]
+    question: Question,
+    #[command(flatten)]
+    broker: AdminAccess,
     /// Format of the answer
     #[arg(short, long, global = true, value_enum, default_value = "table")]
-    pub output: Output,
+    output: Output,
+}
+
+impl Args for CtlArguments {
+    fn augment_args(command: clap::Command) -> clap::Command {
+        CtlFlags::augment_args(command)
+    }
+
+    fn augment_args_for_update(command: clap::Command) -> clap::Command {
+        CtlFlags::augment_args(command)
+    }
+}
+
+impl FromArgMatches for CtlArguments {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<CtlArguments, clap::Error> {
+        let CtlFlags { question, broker, output } = CtlFlags::from_arg_matches(matches)?;
+        Ok(CtlArguments { question: Replay::asked_by(matches).map_or(question, Question::Replay), broker, output })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        CtlArguments::from_arg_matches(matches).map(|arguments| *self = arguments)
+    }
 }
 
 /// What `mqtt-broker ctl` can ask.
@@ -253,13 +283,11 @@ pub enum Question {
         to: MqttAccess,
     },
     /// Subscribe, and print what arrives
+    #[command(args = Replay::flags())]
     Sub {
         /// Topic filters
         #[arg(required_unless_present = "queue")]
         filters: Vec<String>,
-        /// Or a message queue.
-        #[command(flatten)]
-        replay: Replay,
         /// End after so many messages
         #[arg(long, value_name = "N")]
         count: Option<usize>,
@@ -301,6 +329,9 @@ pub enum Question {
     /// Declare, show and change message queues
     #[command(subcommand)]
     Queue(QueueQuestion),
+    /// `sub` with `--queue`.
+    #[command(skip)]
+    Replay(Replay),
 }
 
 /// How to connect as an MQTT client.
@@ -402,6 +433,24 @@ mod tests {
     #[test]
     fn the_command_line_contradicts_itself_nowhere() {
         Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn sub_is_a_replay_only_with_a_queue() {
+        let question = |flags: &str| match Cli::parse_from(format!("mqtt-broker ctl sub {flags}").split(' ')).command {
+            Some(Command::Ctl(asked)) => asked.question,
+            other => panic!("{other:?}"),
+        };
+        // Without `..`: programs name all fields of a released variant.
+        assert!(matches!(
+            question("a/# --count 2"),
+            Question::Sub { filters: _, count: Some(2), seconds: None, to: _ }
+        ));
+        let Question::Replay(replay) = question("--queue jobs --since 1h --count 2 --for 3") else {
+            panic!("no replay")
+        };
+        assert_eq!((&*replay.queue, replay.since.as_deref()), ("jobs", Some("1h")));
+        assert_eq!((replay.count, replay.seconds), (Some(2), Some(3)));
     }
 
     #[test]

@@ -13,22 +13,14 @@ use tokio::time::Instant;
 use super::table::printable;
 use super::{PAGE, encoded, queue, say};
 use crate::cli::admin_client::Refusal;
-use crate::cli::{AdminClient, Output};
+use crate::cli::{AdminClient, Output, Replay};
 
 /// For how long a command goes on without progress.
 pub(super) const OUTAGE_MAX: Duration = Duration::from_secs(120);
 /// Pause after an error, and at the end of the queue.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// What to print, and when to end.
-pub(super) struct Wanted<'w> {
-    pub queue: &'w str,
-    pub since: Option<&'w str>,
-    pub count: Option<usize>,
-    pub lasts: Option<Duration>,
-}
-
-pub(super) fn follow(brokers: &[AdminClient], wanted: &Wanted<'_>, output: Output) -> Result<()> {
+pub(super) fn follow(brokers: &[AdminClient], wanted: &Replay, output: Output) -> Result<()> {
     let read = |broker: usize, path: &str| brokers[broker].read_messages(path);
     poll(wanted, brokers.len(), read, |message| say(&line(message, output)))
 }
@@ -36,16 +28,16 @@ pub(super) fn follow(brokers: &[AdminClient], wanted: &Wanted<'_>, output: Outpu
 /// Reads pages from one of so many brokers, and from the next one after an error.
 #[expect(clippy::disallowed_methods, reason = "this process has nothing else to do")]
 fn poll(
-    wanted: &Wanted<'_>,
+    wanted: &Replay,
     brokers: usize,
     mut read: impl FnMut(usize, &str) -> Result<Value>,
     mut print: impl FnMut(&Value) -> Result<()>,
 ) -> Result<()> {
-    let (path, begin) = (queue::path(wanted.queue)?, Instant::now());
-    let mut position = format!("since={}", encoded(wanted.since.unwrap_or("latest")));
+    let (path, begin) = (queue::path(&wanted.queue)?, Instant::now());
+    let mut position = format!("since={}", encoded(wanted.since.as_deref().unwrap_or("latest")));
     let mut left = wanted.count.unwrap_or(usize::MAX);
     let (mut failures, mut failing_since, mut has_contact) = (0, None, false);
-    let is_over = || wanted.lasts.is_some_and(|lasts| begin.elapsed() >= lasts);
+    let is_over = || wanted.seconds.is_some_and(|seconds| begin.elapsed().as_secs() >= seconds);
     while left > 0 {
         match read(failures % brokers, &format!("{path}/messages?{position}&limit={}", PAGE.min(left))) {
             Ok(page) => {
@@ -132,7 +124,12 @@ mod tests {
             printed.push_str(&line(message, Output::Table));
             Ok(())
         };
-        let result = poll(&Wanted { queue: "q", since, count: Some(3), lasts: None }, 2, read, print);
+        let result = poll(
+            &Replay { queue: "q".into(), since: since.map(String::from), count: Some(3), seconds: None },
+            2,
+            read,
+            print,
+        );
         (requests, printed, result.is_ok())
     }
 

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand};
+use clap::{Arg, ArgMatches, Args, Subcommand};
 
 use super::at_least_one;
 
@@ -114,13 +114,50 @@ pub struct DeclarationFlags {
     pub keep_seconds: Option<u64>,
 }
 
-/// A message queue for `mqtt-broker ctl sub`.
-#[derive(Clone, Debug, Default, Args)]
+/// `mqtt-broker ctl sub --queue`.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Replay {
-    /// Print what this message queue stores, by the admin API instead of a subscription; the messages stay in it
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["filters", "url", "user"])]
-    pub queue: Option<String>,
-    /// First print its history from here: a duration (1h), an RFC 3339 time, the id of a message, or earliest
-    #[arg(long, value_name = "POSITION", requires = "queue", conflicts_with = "filters")]
+    /// Name of the message queue.
+    pub queue: String,
+    /// The position of the first message; the next new one if `None`.
     pub since: Option<String>,
+    /// End after so many messages.
+    pub count: Option<usize>,
+    /// End after so many seconds.
+    pub seconds: Option<u64>,
+}
+
+impl Replay {
+    /// The flags that make a `sub` a replay.
+    pub(super) fn flags() -> [Arg; 2] {
+        let queue =
+            "Print what this message queue stores, by the admin API instead of a subscription; the messages stay in it";
+        let since =
+            "First print its history from here: a duration (1h), an RFC 3339 time, the id of a message, or earliest";
+        [
+            Arg::new("queue")
+                .long("queue")
+                .value_name("NAME")
+                .conflicts_with_all(["filters", "url", "user"])
+                .help(queue),
+            Arg::new("since")
+                .long("since")
+                .value_name("POSITION")
+                .requires("queue")
+                .conflicts_with("filters")
+                .help(since),
+        ]
+    }
+
+    /// The replay that the arguments of `ctl` ask for, if any.
+    pub(super) fn asked_by(ctl: &ArgMatches) -> Option<Replay> {
+        let sub = ctl.subcommand_matches("sub")?;
+        Some(Replay {
+            queue: sub.get_one("queue").cloned()?,
+            since: sub.get_one("since").cloned(),
+            count: sub.get_one("count").copied(),
+            seconds: sub.get_one("seconds").copied(),
+        })
+    }
 }
