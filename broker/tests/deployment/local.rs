@@ -27,7 +27,9 @@ fn a_cluster_with_users_rules_and_websocket_works_when_it_says_ready() {
     shell.start(&format!("mqtt-broker local --data-dir cluster {flags}"));
     shell.until("grep -q '^ready' log");
     for node in 0..3 {
-        assert_eq!(shell.run(&format!("curl -sS --noproxy '*' http://127.0.0.1:{}/readyz", admin + node)), "ready\n");
+        // A second line names the shards that are changing their leader at this moment.
+        let answer = shell.run(&format!("curl -sS --noproxy '*' http://127.0.0.1:{}/readyz", admin + node));
+        assert_eq!(answer.lines().next(), Some("ready"), "{answer}");
     }
     let log = shell.read("log");
     assert!(log.contains(&format!("console: http://127.0.0.1:{admin}/\n")), "{log}");
