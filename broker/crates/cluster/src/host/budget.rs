@@ -16,6 +16,9 @@ use crate::host::replicas::Replicas;
 const SLACK_PARTS: u64 = 8;
 /// The smaller shards together may always grow by one part in so many of what is left.
 const GROWTH_PARTS: u64 = 16;
+/// Other files have *crowded out* the queues if they leave less than one part in so many of the room, and less than so many bytes.
+const CROWDED_PARTS: u64 = 4;
+const CROWDED_BYTES: u64 = 128 << 20;
 /// A level is announced when it has changed by one part in so many.
 const CHANGE_PARTS: u64 = 64;
 
@@ -64,8 +67,12 @@ impl Levels {
 }
 
 /// The highest level at which the queues of these shards fit beside `other_bytes`, if each grows a little. `None` while something else
-/// has taken much of the room that they use: that is no reason to drop messages.
-fn level(room: QueueRoom, other_bytes: u64, usages: &[QueueUsage]) -> Option<u64> {
+/// has taken much of the room that they use: that is no reason to drop messages. Nor is it if they are crowded out, however short they
+/// are: the node then becomes full, and the others go on.
+fn level(mut room: QueueRoom, other_bytes: u64, usages: &[QueueUsage]) -> Option<u64> {
+    if room.now_bytes < CROWDED_BYTES.min(room.alone_bytes / CROWDED_PARTS) {
+        room.now_bytes = room.alone_bytes;
+    }
     let used = other_bytes + usages.iter().map(|usage| usage.bytes).sum::<u64>();
     if used > room.now_bytes && used <= room.alone_bytes - room.alone_bytes / SLACK_PARTS {
         return None;
@@ -116,6 +123,13 @@ mod tests {
     fn the_others_get_what_a_shard_that_cannot_shrink_leaves() {
         assert_eq!(level(ROOM, 0, &[protected(12_000), droppable(3_000)]), Some(2_000));
         assert_eq!(level(ROOM, 0, &[protected(15_000), droppable(0)]), Some(437));
+    }
+
+    #[test]
+    fn k1_a_disk_that_others_have_filled_does_not_shorten_the_queues_of_the_cluster() {
+        let level_with = |now_bytes, alone_bytes| level(QueueRoom { now_bytes, alone_bytes }, 0, &[droppable(0)]);
+        assert_eq!([0, 3_999, 4_000].map(|now| level_with(now, 16_000)), [14_000, 14_000, 3_500].map(Some));
+        assert_eq!(level_with(1 << 30, 1 << 40), Some(7 << 27), "a large disk that is shared has room enough");
     }
 
     #[test]
