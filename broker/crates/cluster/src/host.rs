@@ -339,8 +339,8 @@ impl Shards for ShardHost {
         self.leaders.each(|leader| leader.propose_ends(origins));
     }
 
-    fn version_raised(&self) {
-        self.leaders.each(|leader| leader.propose_version());
+    fn settings_changed(&self) {
+        self.leaders.each(|leader| leader.propose_settings());
     }
 
     fn withdraw_opens(&self) {

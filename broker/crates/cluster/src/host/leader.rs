@@ -142,7 +142,7 @@ impl Leader {
     }
 
     fn start_term(&mut self) {
-        self.propose_version();
+        self.propose_settings();
         self.io.deps.announcer.lead(self.shard, self.term);
         // There may be hundreds of thousands of filters.
         let announce = |leader: &mut Leader, after: Option<Arc<str>>| {
@@ -360,7 +360,7 @@ impl Leader {
 
     /// Proposes every setting in which the shard differs from the cluster. Shards are not ordered against the control log, so an
     /// entry of their own tells all replicas from where on a setting holds.
-    fn propose_settings(&mut self) {
+    pub(super) fn propose_settings(&mut self) {
         self.propose_version();
         let directory = &self.io.deps.directory;
         let (queues, scarce, recoveries) = (directory.queues(), directory.is_memory_scarce(), directory.recoveries());
@@ -390,7 +390,7 @@ impl Leader {
     }
 
     /// Proposes the cluster version, if the shard has an older one.
-    pub(super) fn propose_version(&self) {
+    fn propose_version(&self) {
         let version = self.io.deps.directory.cluster_version();
         if self.read(Shard::version) < version {
             self.submit(Command::SetVersion(version));

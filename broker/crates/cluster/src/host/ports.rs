@@ -122,8 +122,8 @@ pub(crate) trait Shards {
     /// Called whenever there are new ones; [`Directory::ended`] has the full list.
     fn ended(&self, origins: &[NodeIncarnation]);
 
-    /// [`Directory::cluster_version`] has risen: leaders propose it to their shards.
-    fn version_raised(&self);
+    /// The [`Directory`] may have another cluster version, other limits or other message queues: leaders propose them to their shards.
+    fn settings_changed(&self);
 
     /// This node must stop serving: refuses unanswered CONNECTs, and undoes them if they are stored later (K3).
     fn withdraw_opens(&self);

@@ -118,8 +118,10 @@ impl ClusterNode {
         self.to_all_workers(|| ToWorker::Serving(serving));
         // Before the status is published: a client that connects once the node is ready must not be refused.
         self.workers.borrow_mut().flush();
-        if !serving {
-            self.host().withdraw_opens();
+        match serving {
+            // Before any command of a client: a new shard has none of the cluster's settings yet.
+            true => self.host().settings_changed(),
+            false => self.host().withdraw_opens(),
         }
     }
 

@@ -23,7 +23,7 @@ impl ClusterNode {
         let version = self.cluster_version();
         if self.links.require_protocol(version.link_protocol()) {
             tracing::info!(cluster_version = version.number(), "using this cluster version");
-            self.host().version_raised();
+            self.host().settings_changed();
         }
     }
 
