@@ -54,7 +54,7 @@ pub struct Limits {
 impl Default for Limits {
     fn default() -> Self {
         Self {
-            segment_bytes_max: 64 << 20,
+            segment_bytes_max: 16 << 20,
             batch_bytes_max: 4 << 20,
             queue_bytes_max: 32 << 20,
             cache_bytes_max: 16 << 20,

@@ -10,6 +10,9 @@ const SEGMENTS_SPARE: u64 = 16;
 /// Old segments are rewritten when the log is larger than this many times its live entries.
 const WASTE_FACTOR: u64 = 4;
 
+/// The oldest segment is rewritten when less than one part in so many of it is live, since a start reads all of it.
+const SPARSE_PARTS: u64 = 32;
+
 /// The segments, oldest first, numbered without gaps; the last one is written to.
 pub(super) struct Segments(VecDeque<Segment>);
 
@@ -100,13 +103,14 @@ impl Segments {
         }
     }
 
-    /// The oldest segment, if the log is so much larger than its live entries that they should be moved out of it.
+    /// The oldest segment, if it or the log is so much larger than its live entries that they should be moved out of it.
     pub(super) fn wasteful(&self, segment_bytes_max: u64) -> Option<u64> {
         let live = self.live_bytes();
         let long = self.0.len() as u64 > SEGMENTS_SPARE + WASTE_FACTOR * live / segment_bytes_max;
         let large = self.bytes() > WASTE_FACTOR * (live + segment_bytes_max);
         let oldest = self.0.front()?;
-        (self.0.len() > 1 && (long || large)).then_some(oldest.number)
+        let sparse = oldest.live_bytes < u64::from(oldest.length) / SPARSE_PARTS;
+        (self.0.len() > 1 && (long || large || sparse)).then_some(oldest.number)
     }
 
     /// The oldest segment and the bytes of its live entries, if there is a later one.

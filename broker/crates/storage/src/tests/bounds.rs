@@ -36,6 +36,23 @@ fn a_quiet_group_pins_no_segment_for_ever() {
 }
 
 #[test]
+fn a_start_reads_no_segment_that_a_few_old_entries_would_keep() {
+    simulate(async {
+        let disk = SimulatedDisk::new(1, Faults::default());
+        let limits = Limits { segment_bytes_max: 10_000, ..small() };
+        let (log, _) = open_with(disk.clone(), limits).await.unwrap();
+        let (quiet, busy) = (log.group(GroupId(1)), log.group(GroupId(2)));
+        append(&quiet, "still here").await.unwrap();
+        for _ in 0..500 {
+            busy.purge_to(busy.next_index());
+            append(&busy, vec![7; 100]).await.unwrap();
+            assert!(log.usage().segments <= 2, "{:?}", log.usage());
+        }
+        assert_eq!(payloads(&quiet).await, ["still here"]);
+    });
+}
+
+#[test]
 fn restarts_alone_do_not_pile_up_segments() {
     simulate(async {
         let disk = SimulatedDisk::new(1, Faults::default());
