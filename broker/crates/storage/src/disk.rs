@@ -202,10 +202,10 @@ impl FileName {
         }
     }
 
-    /// The length of the file unless it is damaged, if the name tells it.
-    pub(crate) fn length(self) -> Option<u64> {
+    /// The most that the file can have, if the name tells it. Lists give this for its length: there may be too many to ask for each.
+    pub(crate) fn length_max(self) -> Option<u64> {
         match self {
-            FileName::QueueSegment(_, id) => Some(crate::queue_segment::file_bytes(id)),
+            FileName::QueueSegment(_, id) => Some(crate::queue_segment::file_bytes_max(id)),
             _ => None,
         }
     }

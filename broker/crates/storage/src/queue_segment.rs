@@ -1,8 +1,9 @@
 //! The files of queue segments: one each, complete or absent, and never changed.
 //!
-//! A file is written under a temporary name, synced and renamed. It has the content in blocks of [`BLOCK_BYTES`], each followed by a
-//! CRC-32C that also covers the segment's id and the block's number, so that a part can be read and verified alone. The name has the
-//! whole id, so a start reads none of them. Deliberately absent: the decision which files are still needed.
+//! A file is written under a temporary name, synced and renamed. It has the content in compressed [`blocks`]. The name has the whole id,
+//! so a start reads none of them. Deliberately absent: the decision which files are still needed.
+
+mod blocks;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -10,24 +11,22 @@ use std::io;
 use std::ops::{Bound, Range};
 use std::rc::Rc;
 
-use bytes::{BufMut as _, Bytes, BytesMut};
+use bytes::Bytes;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::GroupId;
 use mqtt_model::queue_segment::SegmentId;
+use zstd::bulk::Decompressor;
 
+pub(super) use self::blocks::file_bytes_max;
+use self::blocks::{BLOCK_BYTES, Damaged, Encoder, Table, table_bytes};
 use super::disk::{Disk, Durability, Extent, FileName, Pending, WriteError};
 use super::log::GroupLog;
 use super::writer::Shared;
 
-/// The unit of reading and checking.
-const BLOCK_BYTES: usize = 16 << 10;
-const CHECKSUM_BYTES: usize = size_of::<u32>();
-/// A block with its checksum.
-const FRAME_BYTES: usize = BLOCK_BYTES + CHECKSUM_BYTES;
-/// The content in one buffer of a write.
+/// The content in one buffer of a write. Other tasks run after each is compressed.
 const BUFFER_BYTES: usize = 16 * BLOCK_BYTES;
-/// The content in one write. Most segments need only one, and Redis allocates more than it needs for a string that grows.
-const WRITE_BYTES: usize = 16 * BUFFER_BYTES;
+/// The buffers in one write. Most segments need only one, and Redis allocates more than it needs for a string that grows.
+const WRITE_BUFFERS: usize = 17;
 /// Removals that are issued at once when a group is erased. Other groups write in between.
 const REMOVALS_MAX: usize = 64;
 
@@ -47,14 +46,14 @@ struct GroupFiles {
 impl GroupFiles {
     fn add(&mut self, id: SegmentId, is_durable: bool) {
         self.files.entry(id).or_insert_with(|| {
-            self.bytes += file_bytes(id);
+            self.bytes += file_bytes_max(id);
             is_durable
         });
     }
 
     fn remove(&mut self, id: SegmentId) {
         if self.files.remove(&id).is_some() {
-            self.bytes -= file_bytes(id);
+            self.bytes -= file_bytes_max(id);
         }
     }
 }
@@ -70,7 +69,7 @@ impl SegmentIndex {
         index
     }
 
-    /// Size of all files.
+    /// Size of all files before compression. The budget counts that, since it cannot know how well the next messages compress.
     pub(super) fn bytes(&self) -> u64 {
         self.0.borrow().values().map(|group| group.bytes).sum()
     }
@@ -112,11 +111,12 @@ impl SegmentFiles {
             let message = format!("{} cannot have {} bytes", file.to_file_name(), content.len());
             return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
         }
-        let _room = shared.account.reserve_queue_segment(file_bytes(id)).ok_or(io::ErrorKind::StorageFull)?;
+        let _room = shared.account.reserve_queue_segment(file_bytes_max(id)).ok_or(io::ErrorKind::StorageFull)?;
         let erasures = self.with(|group| group.erasures);
+        let buffers = encode(id, content).await?;
         let partial = FileName::Partial(self.0.id(), shared.snapshots.next_number());
         let mut partial = Partial { disk: &*shared.disk, file: partial, is_renamed: false };
-        partial.write(id, content).await?;
+        partial.write(&buffers).await?;
         if self.with(|group| group.erasures) == erasures {
             self.with(|group| group.add(id, false));
             shared.disk.rename(partial.file, file).await?;
@@ -134,26 +134,31 @@ impl SegmentFiles {
     /// [`io::ErrorKind::InvalidData`] if the file is missing, or damaged in these ranges.
     pub async fn read(&self, id: SegmentId, ranges: &[Range<u32>]) -> io::Result<Vec<Bytes>> {
         let file = self.file(id);
-        let damaged =
-            |what: &str| io::Error::new(io::ErrorKind::InvalidData, format!("{} {what}", file.to_file_name()));
         if let Some(range) = ranges.iter().find(|range| range.start > range.end || range.end > id.bytes) {
             let message = format!("{} has no bytes {range:?}", file.to_file_name());
             return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
         }
         if !self.has(id) {
-            return Err(damaged("is missing"));
+            return Err(damaged(file, "is missing"));
         }
-        let extents = ranges.iter().map(|range| extent(file, id, range)).collect();
-        let read = self.shared().disk.read(extents).await.map_err(|error| match error.kind() {
-            io::ErrorKind::NotFound => damaged("is missing"),
-            io::ErrorKind::UnexpectedEof => damaged("is too short"),
-            _ if error.raw_os_error() == Some(libc::EIO) => damaged(&format!("is unreadable: {error}")),
+        let at_byte = |Damaged(offset)| damaged(file, &format!("is damaged at byte {offset}"));
+        let table = self.read_places(file, std::iter::once(0..table_bytes(id) as u64)).await?.concat();
+        let table = Table::decode(id, &table).map_err(at_byte)?;
+        let read = self.read_places(file, ranges.iter().map(|range| table.place_of(range))).await?;
+        let mut decompressor = Decompressor::new()?;
+        let parts = ranges.iter().zip(read).map(|(range, bytes)| table.content(range, &bytes, &mut decompressor));
+        parts.map(|part| part.map_err(at_byte)).collect()
+    }
+
+    async fn read_places(&self, file: FileName, places: impl Iterator<Item = Range<u64>>) -> io::Result<Vec<Bytes>> {
+        let extent =
+            |place: Range<u64>| Extent { file, offset: place.start, length: (place.end - place.start) as usize };
+        self.shared().disk.read(places.map(extent).collect()).await.map_err(|error| match error.kind() {
+            io::ErrorKind::NotFound => damaged(file, "is missing"),
+            io::ErrorKind::UnexpectedEof => damaged(file, "is too short"),
+            _ if error.raw_os_error() == Some(libc::EIO) => damaged(file, &format!("is unreadable: {error}")),
             _ => error,
-        })?;
-        let parts = ranges.iter().zip(read).map(|(range, frames)| content_of(id, range, &frames));
-        parts
-            .map(|part| part.map_err(|block| damaged(&format!("is damaged at byte {}", block * FRAME_BYTES))))
-            .collect()
+        })
     }
 
     /// Removes files. They count as absent at once, whether or not the result is awaited. A power failure may bring them back.
@@ -207,18 +212,17 @@ struct Partial<'a> {
 }
 
 impl Partial<'_> {
-    async fn write(&self, id: SegmentId, content: &[u8]) -> io::Result<()> {
-        self.disk.reserve(self.file, file_bytes(id));
-        for start in (0..content.len().max(1)).step_by(WRITE_BYTES) {
-            let end = content.len().min(start + WRITE_BYTES);
-            let buffer = |at: usize| frames_of(id, at / BLOCK_BYTES, &content[at..end.min(at + BUFFER_BYTES)]);
-            let buffers = (start..end).step_by(BUFFER_BYTES).map(buffer).collect();
-            let syncs = end == content.len() && !faults::has(Bug::SkipSegmentSync);
+    async fn write(&self, buffers: &[Bytes]) -> io::Result<()> {
+        let length = |buffers: &[Bytes]| buffers.iter().map(|buffer| buffer.len() as u64).sum::<u64>();
+        let (file_bytes, mut end) = (length(buffers), 0);
+        self.disk.reserve(self.file, file_bytes);
+        for buffers in buffers.chunks(WRITE_BUFFERS) {
+            let offset = end;
+            end += length(buffers);
+            let syncs = end == file_bytes && !faults::has(Bug::SkipSegmentSync);
             let durability = if syncs { Durability::Data } else { Durability::None };
-            let written = self.disk.write(self.file, (start / BLOCK_BYTES * FRAME_BYTES) as u64, buffers, durability);
-            written
-                .await
-                .map_err(|(WriteError::Write(error) | WriteError::Open(error) | WriteError::Sync(error))| error)?;
+            let written = self.disk.write(self.file, offset, buffers.to_vec(), durability).await;
+            written.map_err(|(WriteError::Write(error) | WriteError::Open(error) | WriteError::Sync(error))| error)?;
         }
         Ok(())
     }
@@ -232,44 +236,19 @@ impl Drop for Partial<'_> {
     }
 }
 
-/// The size of a segment's file.
-pub(super) fn file_bytes(id: SegmentId) -> u64 {
-    u64::from(id.bytes) + u64::from(id.bytes.div_ceil(BLOCK_BYTES as u32)) * CHECKSUM_BYTES as u64
-}
-
-fn checksum(id: SegmentId, block: usize, content: &[u8]) -> [u8; CHECKSUM_BYTES] {
-    let place = [id.number, id.bytes.into(), id.checksum.into(), block as u64].map(u64::to_le_bytes);
-    crc32c::crc32c_append(crc32c::crc32c(place.as_flattened()), content).to_le_bytes()
-}
-
-/// Content that begins with the block `first`, as it is in the file.
-fn frames_of(id: SegmentId, first: usize, content: &[u8]) -> Bytes {
-    let mut frames = BytesMut::with_capacity(content.len() + content.len().div_ceil(BLOCK_BYTES) * CHECKSUM_BYTES);
-    for (block, content) in (first..).zip(content.chunks(BLOCK_BYTES)) {
-        frames.put_slice(content);
-        frames.put_slice(&checksum(id, block, content));
-    }
-    frames.freeze()
-}
-
-/// The whole blocks that have a range of the content.
-fn extent(file: FileName, id: SegmentId, range: &Range<u32>) -> Extent {
-    let offset = (range.start as usize / BLOCK_BYTES * FRAME_BYTES) as u64;
-    let end = file_bytes(id).min(((range.end as usize).div_ceil(BLOCK_BYTES) * FRAME_BYTES) as u64);
-    Extent { file, offset, length: (end - offset) as usize }
-}
-
-/// A range of the content out of its [`extent`], or the number of a damaged block.
-fn content_of(id: SegmentId, range: &Range<u32>, frames: &[u8]) -> Result<Bytes, usize> {
-    let (start, end) = (range.start as usize, range.end as usize);
-    let mut part = BytesMut::with_capacity(end - start);
-    for (block, frame) in (start / BLOCK_BYTES..).zip(frames.chunks(FRAME_BYTES)) {
-        let (content, found) = frame.split_last_chunk().ok_or(block)?;
-        if *found != checksum(id, block, content) {
-            return Err(block);
+/// The buffers of a segment's file.
+async fn encode(id: SegmentId, content: &[u8]) -> io::Result<Vec<Bytes>> {
+    let (mut encoder, mut buffers) = (Encoder::new(id)?, Vec::new());
+    for part in content.chunks(BUFFER_BYTES) {
+        if !buffers.is_empty() {
+            tokio::task::yield_now().await;
         }
-        let at = block * BLOCK_BYTES;
-        part.put_slice(content.get(start.saturating_sub(at)..content.len().min(end - at)).ok_or(block)?);
+        buffers.push(encoder.blocks(part));
     }
-    Ok(part.freeze())
+    buffers.insert(0, encoder.table());
+    Ok(buffers)
+}
+
+fn damaged(file: FileName, what: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("{} {what}", file.to_file_name()))
 }

@@ -283,9 +283,6 @@ impl Files {
 
     /// `None` if another thread has removed or renamed the file meanwhile.
     fn length(&self, file: FileName) -> io::Result<Option<u64>> {
-        if let Some(length) = file.length() {
-            return Ok(Some(length));
-        }
         // A user may have moved a file of a full disk elsewhere, and left a link.
         match fs::metadata(self.path(file)) {
             Ok(metadata) => Ok(Some(metadata.len())),
@@ -297,7 +294,8 @@ impl Files {
     fn list(&self) -> io::Result<Vec<(FileName, u64)>> {
         let mut list = Vec::new();
         for file in names(&self.path)? {
-            list.extend(self.length(file)?.map(|length| (file, length)));
+            let length = if file.length_max().is_some() { file.length_max() } else { self.length(file)? };
+            list.extend(length.map(|length| (file, length)));
         }
         list.sort_unstable();
         Ok(list)
@@ -375,7 +373,9 @@ impl Files {
     fn space(&self, spilled_bytes: u64) -> io::Result<Space> {
         let (mut named_bytes, files) = lock(&self.inventory).to_measure();
         for file in files {
-            named_bytes += self.length(file)?.unwrap_or(0);
+            let length = self.length(file)?.unwrap_or(0);
+            lock(&self.inventory).measured(file, length);
+            named_bytes += length;
         }
         space::measure(&self.directory, &self.path, named_bytes + spilled_bytes)
     }

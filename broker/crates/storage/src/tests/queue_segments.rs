@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use mqtt_model::identity::GroupId;
 use mqtt_model::queue_segment::SegmentId;
+use rand::rngs::StdRng;
+use rand::{RngCore as _, SeedableRng as _};
 
 use super::files::on_files;
 use super::{open, open_with, simulate, small};
@@ -14,7 +16,19 @@ use crate::{Crash, Demand, Disk, Faults, FileDisk, Log, MemoryDisk, SimulatedDis
 const GROUP: GroupId = GroupId(2);
 
 fn segment(number: u64, bytes: usize) -> (SegmentId, Vec<u8>) {
-    let content: Vec<u8> = (0..bytes).map(|at| (at % 251) as u8 ^ number as u8).collect();
+    let mut content = vec![0; bytes];
+    StdRng::seed_from_u64(number).fill_bytes(&mut content);
+    (SegmentId::of(number, &content), content)
+}
+
+/// A segment in which only every third block does not compress.
+fn mixed_segment(number: u64, bytes: usize) -> (SegmentId, Vec<u8>) {
+    let (_, mut content) = segment(number, bytes);
+    content
+        .iter_mut()
+        .enumerate()
+        .filter(|(at, _)| at / 16_384 % 3 != 1)
+        .for_each(|(at, byte)| *byte = (at % 251) as u8);
     (SegmentId::of(number, &content), content)
 }
 
@@ -25,7 +39,7 @@ fn other_than_log(disk: &SimulatedDisk) -> Vec<FileName> {
 async fn reads_every_part(log: &Log) {
     let files = log.group(GROUP).queue_segments();
     for (number, bytes) in (1..).zip([1, 16_384, 16_385, (4 << 20) + 20_000]) {
-        let (id, content) = segment(number, bytes);
+        let (id, content) = mixed_segment(number, bytes);
         files.write(id, &content).await.unwrap();
         let places = [0, 1, 16_383, 16_384, 16_385, 40_000, id.bytes - 1, id.bytes].map(|at| at.min(id.bytes));
         for range in places.iter().flat_map(|from| places.map(|to| *from..to.max(*from))) {
@@ -57,6 +71,45 @@ fn any_part_of_a_segment_is_read_back_from_memory_and_from_files() {
         let (log, _) = open_with(FileDisk::open(directory.path()).unwrap(), small()).await.unwrap();
         let numbers: Vec<u64> = log.group(GROUP).queue_segments().list().iter().map(|id| id.number).collect();
         assert_eq!(numbers, [1, 3, 4]);
+    });
+}
+
+#[test]
+fn a_file_is_compressed_and_counts_for_the_budget_as_if_it_were_not() {
+    simulate(async {
+        let disk = SimulatedDisk::new(1, Faults::default());
+        let (log, _) = open(&disk).await;
+        let [(plain, plain_content), (mixed, mixed_content)] = [segment(1, 98_304), mixed_segment(2, 98_304)];
+        log.group(GROUP).queue_segments().write(plain, &plain_content).await.unwrap();
+        log.group(GROUP).queue_segments().write(mixed, &mixed_content).await.unwrap();
+        let length =
+            |id| disk.files().iter().find(|(file, _)| *file == FileName::QueueSegment(GROUP, id)).unwrap().1.len();
+        assert_eq!(length(plain), 98_344);
+        assert!((32_768..35_000).contains(&length(mixed)), "{}", length(mixed));
+        assert_eq!(log.plan(Demand::default).await.fill.live_bytes, 2 * 98_344);
+    });
+}
+
+#[test]
+fn k10_a_flipped_bit_anywhere_in_a_compressed_file_is_noticed() {
+    simulate(async {
+        let disk = SimulatedDisk::new(1, Faults::default());
+        let files = open(&disk).await.0.group(GROUP).queue_segments();
+        let content = b"fleet/17 reports 21.5 degrees; ".repeat(1_000);
+        let id = SegmentId::of(1, &content);
+        files.write(id, &content).await.unwrap();
+        let file = FileName::QueueSegment(GROUP, id);
+        let whole = disk.files().into_iter().find(|(name, _)| *name == file).unwrap().1;
+        for at in 0..whole.len() {
+            let mut flipped = whole.clone();
+            flipped[at] ^= 1 << (at % 8);
+            disk.put(file, flipped);
+            assert_eq!(
+                files.read(id, &[0..1, 1..id.bytes]).await.unwrap_err().kind(),
+                ErrorKind::InvalidData,
+                "byte {at}"
+            );
+        }
     });
 }
 
@@ -144,6 +197,6 @@ fn segments_fill_the_store_and_leave_the_log_its_last_bytes() {
         }
         files.remove(&files.list()[1..]).await.unwrap();
         let fill = log.plan(Demand::default).await.fill;
-        assert_eq!((fill.is_full, fill.live_bytes), (false, 100_028));
+        assert_eq!((fill.is_full, fill.live_bytes), (false, 100_046));
     });
 }

@@ -220,8 +220,7 @@ impl Server for Redis {
         };
         let files: Vec<String> = cmd("SMEMBERS").arg(self.keys.files()).query_async(commands).await?;
         for file in files.iter().filter_map(|file| FileName::parse(file)) {
-            let length: u64 = match file.length() {
-                // There may be too many to ask for each.
+            let length: u64 = match file.length_max() {
                 Some(length) => length,
                 None => cmd("STRLEN").arg(self.keys.file(file)).query_async(commands).await?,
             };
