@@ -198,12 +198,13 @@ impl Group {
             *work += 1;
             let leases = self.topics.get(&job.topic).filter(|_| declaration.order == Order::Topic);
             let last = leases.and_then(BTreeMap::last_key_value);
+            let pinned = last.map(|(_, member)| *member);
             // A message that has come back holds its topic until the later ones have, too; then any member can have them in order.
-            if last.is_some_and(|((last, _), _)| *last >= offset) {
+            let has_come_back = last.is_some_and(|((last, _), _)| *last >= offset);
+            if has_come_back || pinned.is_some_and(|member| self.passes_on(member, &job.topic, &free)) {
                 draining.insert(job.topic.clone());
             }
             // If a message has to wait for room, so have the later ones of its topic: nobody gets more room meanwhile.
-            let pinned = last.map(|(_, member)| *member);
             let takes = |member: &MemberKey| match pinned {
                 Some(pinned) => *member == pinned,
                 None => self.seats.get(member).is_some_and(|seat| intersects(&seat.filter, &job.topic)),
@@ -224,6 +225,15 @@ impl Group {
             free.extend(self.seats.get(&member).is_some_and(has_room).then_some(member));
         }
         true
+    }
+
+    /// Whether a member gets no more of one of its topics, because it has others and one of the `free` members is idle. Under a
+    /// backlog its leases of the topic would never all end, and added members would get nothing.
+    fn passes_on(&self, member: MemberKey, topic: &str, free: &VecDeque<MemberKey>) -> bool {
+        let of_topic = self.topics.get(topic).map_or(0, BTreeMap::len);
+        let is_idle = |seat: &Seat| seat.in_flight == 0 && intersects(&seat.filter, topic);
+        self.seats.get(&member).is_some_and(|seat| usize::from(seat.in_flight) > of_topic)
+            && free.iter().filter_map(|other| self.seats.get(other)).any(is_idle)
     }
 
     /// The members with room, beginning after the one whose turn was last.

@@ -181,6 +181,29 @@ fn a_topic_is_at_one_member_and_passes_on_in_order() {
 }
 
 #[test]
+fn members_that_join_under_a_backlog_get_their_share_of_the_topics() {
+    let mut queues = Queues::of(&[jobs(&[group("a")])]);
+    queues.publish(0..600, 5);
+    (1..=3).for_each(|member| queues.join(member, "$share/a/jobs/#", 100));
+    let (mut in_flight, mut done) = (Vec::new(), Vec::<Got>::new());
+    // Each member finishes one message in a round.
+    for _ in 0..100 {
+        in_flight.extend(queues.leases());
+        for member in 1..=3 {
+            let Some(oldest) = in_flight.iter().position(|got| got.member == member) else { continue };
+            done.push(in_flight.remove(oldest));
+            queues.settle(&done[done.len() - 1..], Verdict::Done);
+        }
+    }
+    let counts = [1, 2, 3].map(|member| done.iter().filter(|got| got.member == member).count());
+    assert!(counts.iter().all(|count| *count > 50), "{counts:?}");
+    for topic in 0..5 {
+        let of_topic = numbers(&done).into_iter().filter(|number| number % 5 == topic);
+        assert!(of_topic.enumerate().all(|(index, number)| number == 5 * index + topic), "topic {topic}");
+    }
+}
+
+#[test]
 fn a_topic_leaves_a_member_that_may_not_read_it() {
     let mut queues = Queues::of(&[jobs(&[group("a")])]);
     queues.join(1, "$share/a/jobs/#", 10);
