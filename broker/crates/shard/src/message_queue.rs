@@ -31,6 +31,7 @@ use crate::command::{Effect, Outcome, Refusal};
 use crate::outbox::Requester;
 use crate::queue::stored::{Outline, Stored};
 use crate::queue::{QueueTotals, Queued};
+use crate::queue_policy::Overflow;
 use crate::state_machine::Shard;
 
 pub use address::{LeaseAddress, MessageId, PartitionAddress, PartitionId, QueueId, QueueRoute};
@@ -147,7 +148,7 @@ impl Shard {
     }
 
     /// Stores a message in a partition. One that `is_moved` from another queue has no publisher that could be refused, and takes no more
-    /// room than before.
+    /// room than before; only a dead-letter queue that may drop applies its limits to it.
     pub(crate) fn append(&mut self, id: PartitionId, message: EncodedMessage, is_moved: bool) -> Outcome {
         let (free, recoveries, outline) = (self.unprotected_bytes(), self.recoveries(), Outline::of(&message.view()));
         let MessageQueues { partitions, totals, candidates, .. } = &mut self.message_queues;
@@ -156,7 +157,9 @@ impl Shard {
         let queued =
             Queued { message, qos: QoS::AtLeastOnce, retain: false, received: false, identifiers: Default::default() };
         let bytes = queued.size();
-        match if is_moved { Admission::Store } else { partition.make_room(bytes, free, totals) } {
+        let declared = &partition.queue.declaration;
+        let must_store = is_moved && (!declared.dead_letters || declared.overflow == Overflow::Refuse);
+        match if must_store { Admission::Store } else { partition.make_room(bytes, free, totals) } {
             Admission::Store => partition.push(queued, self.now_ms, recoveries, totals),
             Admission::Drop => return Outcome::Stored(0),
             Admission::Refuse => return Outcome::Refused(Refusal::Quota),

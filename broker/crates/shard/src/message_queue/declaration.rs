@@ -110,6 +110,10 @@ impl Declaration {
         within("partitions", Some(self.partitions.into()), 1..=limits::QUEUE_PARTITIONS_MAX.into())?;
         within("messages_max", self.messages_max, self.partitions.into()..=limits::UNLIMITED)?;
         within("bytes_max", self.bytes_max, 1..=limits::UNLIMITED)?;
+        if self.dead_letters && self.overflow == Overflow::Refuse && self.messages_max.or(self.bytes_max).is_some() {
+            let remedy = "a dead letter cannot be refused; choose drop_oldest or drop_newest, or set no limit";
+            return wrong("overflow", "refuse", remedy);
+        }
         within("keep.seconds", self.keep_seconds, 0..=u32::MAX.into())?;
         within("keep.bytes", self.keep_bytes, 0..=limits::UNLIMITED)?;
         if self.groups.len() > limits::QUEUE_GROUPS_MAX {

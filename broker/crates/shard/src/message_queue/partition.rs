@@ -64,7 +64,8 @@ impl Partition {
     /// Follows a declaration. A new group begins with the oldest message.
     pub(super) fn declare(&mut self, queue: Arc<DeclaredQueue>, totals: &mut QueueTotals) {
         let (declaration, filters) = (&queue.declaration, &mut self.state.filters);
-        filters.retain(|filter| !self.log.is_empty() && !declaration.filters.contains(filter));
+        // Also an empty partition keeps the earlier ones: their dead letters may be redriven.
+        filters.retain(|filter| !declaration.filters.contains(filter));
         filters.extend(declaration.filters.iter().cloned());
         filters.drain(..filters.len().saturating_sub(FILTERS_MAX));
         for (_, mut removed) in self.groups.extract_if(.., |name, _| declaration.group(name).is_none()) {
@@ -113,17 +114,23 @@ impl Partition {
         self.groups.values().map(Group::finished_to).min().unwrap_or_else(without_groups)
     }
 
+    /// The offset below which messages give way to new ones, whatever the policy: groups have acknowledged them.
+    pub(super) fn acknowledged_to(&self) -> u64 {
+        if self.groups.is_empty() { self.log.first() } else { self.finished_to() }
+    }
+
     fn keeps_history(&self) -> bool {
         self.queue.declaration.keep_seconds.is_some() || self.queue.declaration.keep_bytes.is_some()
     }
 
     /// This partition's share of the queue's limits: messages and bytes.
     pub(super) fn limits(&self) -> (u64, u64) {
-        let declaration = &self.queue.declaration;
-        let share = |limit: Option<u64>| {
-            limit.map_or(limits::UNLIMITED, |limit| limit / u64::from(declaration.partitions.max(1)))
-        };
-        (share(declaration.messages_max), share(declaration.bytes_max))
+        let share = |limit| self.share_of(limit).unwrap_or(limits::UNLIMITED);
+        (share(self.queue.declaration.messages_max), share(self.queue.declaration.bytes_max))
+    }
+
+    fn share_of(&self, limit: Option<u64>) -> Option<u64> {
+        Some(limit? / u64::from(self.queue.declaration.partitions.max(1)))
     }
 
     /// Decides about a message of so many bytes while `free` are left in the shard. History gives way to it first.
@@ -137,7 +144,7 @@ impl Partition {
             if is_within_limits && bytes <= protected_room(has.bytes, free + (before - has.bytes)) {
                 break;
             }
-            let is_history = first < self.finished_to();
+            let is_history = first < self.acknowledged_to();
             if !can_fit || self.log.is_empty() || !(is_history || overflow == Overflow::DropOldest) {
                 let is_refused = overflow == Overflow::Refuse;
                 *(if is_refused { &mut self.state.refused } else { &mut self.state.dropped }) += 1;
@@ -195,7 +202,7 @@ impl Partition {
         while let Some((_, below)) = marks.pop_front_if(|(at_ms, _)| *at_ms <= now_ms) {
             self.log.drop_below(below.min(finished_to), totals, Account::NOBODY);
         }
-        if let Some(keep_bytes) = self.queue.declaration.keep_bytes {
+        if let Some(keep_bytes) = self.share_of(self.queue.declaration.keep_bytes) {
             let unfinished = self.log.amount().bytes - self.log.bytes_below(finished_to);
             while self.log.first() < finished_to && self.log.amount().bytes > unfinished + keep_bytes as usize {
                 let (excess, has) = (self.log.amount().bytes - unfinished - keep_bytes as usize, self.log.oldest_run());

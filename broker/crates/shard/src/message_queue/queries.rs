@@ -86,10 +86,10 @@ impl Partition {
         });
         let groups: Vec<_> = groups.collect();
         // History gives way to new messages, so it counts as room.
-        let (finished_to, (messages_max, bytes_max)) = (self.finished_to(), self.limits());
-        let history = log.bytes_below(finished_to);
+        let (acknowledged_to, (messages_max, bytes_max)) = (self.acknowledged_to(), self.limits());
+        let history = log.bytes_below(acknowledged_to);
         let (needed, mean) = (amount.bytes - history, amount.bytes.div_ceil(amount.items.max(1)).max(1) as u64);
-        let of_messages = messages_max.saturating_sub(log.end() - finished_to).saturating_mul(mean);
+        let of_messages = messages_max.saturating_sub(log.end() - acknowledged_to).saturating_mul(mean);
         let of_disk = protected_room(needed, free + history) as u64;
         PartitionStatus {
             partition: self.id,

@@ -278,6 +278,24 @@ fn a_message_that_fails_too_often_is_a_dead_letter_and_is_redriven_to_its_group_
 }
 
 #[test]
+fn dead_letters_obey_the_limit_of_their_queue_and_are_redriven_after_a_change_of_filters() {
+    let (dead_letters, messages_max, overflow) = (true, Some(2), Overflow::DropOldest);
+    let failed = Declaration { dead_letters, partitions: 1, messages_max, overflow, ..Declaration::named("failed") };
+    let declared = jobs(&[GroupDeclaration { dead_letter_queue: Some("failed".into()), ..group("a") }]);
+    let mut queues = Queues::of(&[failed, declared.clone()]);
+    queues.join(1, "$share/a/jobs/#", 10);
+    queues.publish(0..5, 1);
+    let got = queues.leases();
+    queues.settle(&got, Verdict::Rejected);
+    queues.relay();
+    assert_eq!((queues.status("failed").backlog, queues.status("failed").dropped), (2, 3));
+    queues.declare(Declaration { filters: vec!["tasks/#".into()], ..declared });
+    assert_eq!(queues.change("failed", Change::Redrive(5)), Outcome::Stored(2));
+    queues.relay();
+    assert_eq!(numbers(&queues.work()), [3, 4]);
+}
+
+#[test]
 fn a_dead_letter_waits_for_a_shard_that_has_not_heard_of_its_queue() {
     let mut queues = Queues::of(&[]);
     let address = PartitionAddress { partition: PartitionId { queue: QueueId(1), index: 0 }, group: Some(("q", "g")) };
@@ -351,6 +369,26 @@ fn history_stays_within_its_size_and_gives_way_to_new_messages() {
 }
 
 #[test]
+fn a_full_queue_without_groups_refuses_although_it_keeps_a_history() {
+    let mut queues = Queues::of(&[Declaration { keep_seconds: Some(3_600), messages_max: Some(3), ..jobs(&[]) }]);
+    assert_eq!(queues.publish(0..4, 1)[2..], [Outcome::Stored(1), Outcome::Refused(Refusal::Quota)]);
+    assert_eq!((queues.status("jobs").first, queues.status("jobs").room_bytes), (0, 0));
+}
+
+#[test]
+fn the_partitions_share_the_size_of_the_history() {
+    let kept_bytes = |partitions| {
+        let mut queues = Queues::of(&[Declaration { keep_bytes: Some(100_000), partitions, ..jobs(&[group("a")]) }]);
+        queues.join(1, "$share/a/jobs/#", 100);
+        queues.publish(0..100, 1);
+        queues.work();
+        queues.pass(1_000);
+        queues.status("jobs").bytes
+    };
+    assert!((90_000..=100_000).contains(&kept_bytes(1)) && (20_000..=25_000).contains(&kept_bytes(4)));
+}
+
+#[test]
 fn ids_differ_after_a_recovery() {
     let mut queues = Queues::of(&[jobs(&[])]);
     queues.publish(0..1, 1);
@@ -387,6 +425,7 @@ fn a_wrong_declaration_names_its_field_and_changes_nothing() {
         ("name", Declaration { name: "a/b".into(), ..jobs(&[]) }),
         ("filters", Declaration { filters: Vec::new(), ..jobs(&[]) }),
         ("filters[0]", Declaration { filters: vec!["a/#/b".into()], ..jobs(&[]) }),
+        ("overflow", Declaration { dead_letters: true, messages_max: Some(9), ..Declaration::named("failed") }),
         ("partitions", Declaration { partitions: 2, ..jobs(&[]) }),
         ("owner", Declaration { owner: Some("other".into()), ..jobs(&[]) }),
         ("groups", jobs(&vec![group("a"); limits::QUEUE_GROUPS_MAX + 1])),
