@@ -53,6 +53,8 @@ pub(super) struct GroupLeases {
     oldest: Option<(GroupLease, u32)>,
     /// No lease was sent since the last of the session's own messages.
     has_turn: bool,
+    /// The client has acknowledged a lease.
+    has_acknowledged: bool,
     /// Messages of the persistent queue that wait because of leases, in order.
     displaced: VecDeque<Delivery>,
 }
@@ -139,15 +141,23 @@ impl Session {
     pub(crate) fn acknowledge_lease(&mut self, packet_id: u16) -> Option<GroupLease> {
         let leases = self.group_leases()?;
         leases.packet_ids.take(&packet_id)?;
+        leases.has_acknowledged = true;
         // Usually it is the first.
         let at = leases.sent.iter().position(|(sent_as, _)| *sent_as == packet_id)?;
         leases.sent.remove(at).map(|(_, lease)| lease)
     }
 
+    /// Whether the client has acknowledged a lease on this connection.
+    pub(crate) fn has_acknowledged_a_lease(&self) -> bool {
+        self.extras.group_leases.as_ref().is_some_and(|leases| leases.has_acknowledged)
+    }
+
     /// Removes and returns the oldest lease that was sent.
     pub(crate) fn take_oldest_sent_lease(&mut self) -> Option<GroupLease> {
-        let (packet_id, _) = *self.group_leases()?.sent.front()?;
-        self.acknowledge_lease(packet_id)
+        let leases = self.group_leases()?;
+        let (packet_id, lease) = leases.sent.pop_front()?;
+        leases.packet_ids.remove(&packet_id);
+        Some(lease)
     }
 
     /// The oldest lease, sent or not, and the tick of the first call that has returned it.

@@ -52,7 +52,8 @@ impl Core {
             let words = "a session without expiry cannot be given one by DISCONNECT";
             return self.break_off(key.slot, ReasonCode::PROTOCOL_ERROR.with_reason(words));
         }
-        if disconnect.reason.is_error() {
+        // A program that fails on its first message may well disconnect in good order, and MQTT 3.1.1 has no other way.
+        if disconnect.reason.is_error() || !session.has_acknowledged_a_lease() {
             self.fail_oldest_lease(key.slot);
         }
         // [MQTT-3.1.2-10]

@@ -147,8 +147,8 @@ fn a_lease_does_not_fail_while_its_client_is_not_read() {
 
 #[test]
 fn the_oldest_lease_fails_only_if_the_connection_ends_by_the_clients_fault() {
-    let faults = ["socket", "keep alive", "protocol", "error"];
-    for end in faults.into_iter().chain(["normal", "will", "takeover", "drain", "outage"]) {
+    let faults = ["socket", "keep alive", "protocol", "error", "normal", "will"];
+    for end in faults.into_iter().chain(["after some work", "takeover", "drain", "outage"]) {
         run_test(async {
             let node = node_with_queue().await;
             let mut client = node.open(0).await;
@@ -176,6 +176,7 @@ fn the_oldest_lease_fails_only_if_the_connection_ends_by_the_clients_fault() {
                 "error" => client.send_bytes(&[0xe0, 1, 0x83]).await,
                 "normal" => client.send_bytes(&[0xe0, 0]).await,
                 "will" => client.send_bytes(&[0xe0, 1, 0x04]).await,
+                "after some work" => client.send_bytes(&[0x40, 2, high, low, 0xe0, 0]).await,
                 "takeover" => drop(node.connect(0, Version::V5, "member").await),
                 "drain" => node.command(0, ToWorker::Drain { rate: 100 }),
                 _ => {
@@ -185,8 +186,9 @@ fn the_oldest_lease_fails_only_if_the_connection_ends_by_the_clients_fault() {
                 }
             }
             sleep(Duration::from_secs(4)).await;
-            let failed = faults.contains(&end).then(|| settle(1, Verdict::Failed));
-            assert_eq!(commands(&node).await, failed.into_iter().chain([LEAVE]).collect::<Vec<_>>(), "{end}");
+            let done = (end == "after some work").then_some(Verdict::Done);
+            let verdict = faults.contains(&end).then_some(Verdict::Failed).or(done).map(|verdict| settle(1, verdict));
+            assert_eq!(commands(&node).await, verdict.into_iter().chain([LEAVE]).collect::<Vec<_>>(), "{end}");
         });
     }
 }
