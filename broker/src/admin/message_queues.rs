@@ -89,7 +89,7 @@ pub(super) async fn declare(
     let declaration = body.into_declaration(&name, known.map(|known| &known.declaration));
     declaration.check().map_err(CatalogError::Invalid)?;
     if let Some(known) = known.filter(|_| !discard) {
-        check_removed_groups(&access, known, &declaration).await?;
+        check_losses(&access, known, &declaration).await?;
     }
     let queue = access.change_catalog(|answer| QueueRequest::Declare(Box::new(declaration), answer)).await?;
     loop {
@@ -101,10 +101,12 @@ pub(super) async fn declare(
     }
 }
 
-/// Refuses a declaration without a group that has a backlog.
-async fn check_removed_groups(access: &Access<'_>, known: &DeclaredQueue, new: &Declaration) -> Result<(), Failure> {
+/// Refuses a declaration that leaves out a group with a backlog, or `keep` while there is a history.
+async fn check_losses(access: &Access<'_>, known: &DeclaredQueue, new: &Declaration) -> Result<(), Failure> {
     let removed: Vec<_> = known.declaration.groups.iter().filter(|group| new.group(&group.name).is_none()).collect();
-    if removed.is_empty() {
+    let keeps = |declaration: &Declaration| declaration.keep_seconds.or(declaration.keep_bytes).is_some();
+    let ends_history = keeps(&known.declaration) && !keeps(new);
+    if removed.is_empty() && !ends_history {
         return Ok(());
     }
     // Nobody is advised to discard messages for a declaration that would be refused anyway.
@@ -119,6 +121,14 @@ async fn check_removed_groups(access: &Access<'_>, known: &DeclaredQueue, new: &
             );
             return Err(Failure(StatusCode::CONFLICT, what));
         }
+    }
+    let history = messages(&partitions).saturating_sub(partitions.iter().map(|partition| partition.backlog).sum());
+    if ends_history && history > 0 {
+        let what = format!(
+            "keep: it is left out, and {history} messages are kept for replay; repeat it, set its seconds to 0, or give them up with \
+             ?discard=true (ctl: --discard)"
+        );
+        return Err(Failure(StatusCode::CONFLICT, what));
     }
     Ok(())
 }

@@ -104,7 +104,7 @@ paths:
     put:
       summary: >-
         declares or changes it, and waits up to five seconds until it is ready: `{"filters": ["orders/#"], "groups": [{"name": "billing"}]}`.
-        409 if it has another `owner`, if `partitions` or `dead_letters` would change, or if a group with a backlog is left out without `discard=true`
+        409 if it has another `owner`, if `partitions` or `dead_letters` would change, or if `keep` with a history or a group with a backlog is left out without `discard=true`
       parameters: [{ $ref: '#/components/parameters/Discard' }]
       requestBody: { required: true, content: { application/json: { schema: { $ref: '#/components/schemas/Declaration' } } } }
       responses:

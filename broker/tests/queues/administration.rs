@@ -140,6 +140,22 @@ fn a_queue_with_messages_is_deleted_only_on_purpose_and_its_ids_never_return() {
         .until("the member gets a message", || scene.publish("jobs/a", "plain") < 0x80 && !worker.all().is_empty());
 }
 
+#[test]
+fn a_declaration_without_keep_ends_a_history_only_on_request() {
+    let scene = Scene::start();
+    let plain = json!({"filters": ["jobs/#"], "groups": [{"name": "workers"}]});
+    let mut keeping = plain.clone();
+    keeping["keep"] = json!({"seconds": 3600});
+    declare(&scene.broker, "jobs", keeping);
+    assert_eq!(scene.publish("jobs/a", "done"), 0);
+    succeeds(&scene.broker, "POST", "jobs/purge?group=workers", "");
+    let (status, answer) = call(&scene.broker, "PUT", "jobs", &plain.to_string());
+    assert!(status == 409 && answer.to_string().contains("keep: it is left out, and 1 messages"), "{answer}");
+    assert_eq!(peek(&scene.broker, "jobs", "", "payload"), ["done"]);
+    succeeds(&scene.broker, "PUT", "jobs?discard=true", &plain.to_string());
+    scene.broker.until("the history is gone", || peek(&scene.broker, "jobs", "", "payload").is_empty());
+}
+
 fn ctl(broker: &Broker, words: &str) -> Command {
     let mut command = Command::new(broker::program());
     command.arg("ctl").args(words.split(' ')).arg("--config").arg(broker.path("broker.yaml"));

@@ -130,8 +130,8 @@ fn check_kept(partition: PartitionId, offset: u64, page: &MessagePage) -> Result
     let index = partition.index;
     if offset < page.first {
         return Err(Failure::gone(format!(
-            "{} messages have left partition {index} before they were read; begin again without the cursor, and let the queue keep \
-             acknowledged messages for longer (keep.seconds, keep.bytes)",
+            "{} messages have left partition {index} before they were read; declare the queue to keep what its groups have \
+             acknowledged for long enough (keep.seconds, keep.bytes), and begin anew",
             page.first - offset
         )));
     }
