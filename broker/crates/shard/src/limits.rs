@@ -173,6 +173,9 @@ pub const RUN_BYTES_MAX: usize = 256 << 10;
 /// Bytes in the head of a connected client's queue, and so in flight to it, not counting the last run.
 pub const HEAD_BYTES_MAX: usize = 32 << 20;
 
+/// Messages in the head of an absent member's queue, beside those that may have been sent. Other members get messages only from there.
+pub const ABSENT_HEAD_ITEMS_MAX: usize = 1024;
+
 /// While the session queues of a shard have more than this outside of segments, a head gets only [`RUN_BYTES_MAX`]. While its message
 /// queues have, a group reads further only when it has finished all that it has. A small disk budget lowers it.
 pub const HEADS_BYTES_PLENTY: usize = 64 << 20;

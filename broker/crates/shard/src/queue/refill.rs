@@ -63,8 +63,15 @@ impl Session {
     /// Whether the head needs messages: for the client, or for the other members of a shared subscription.
     fn wants_refill(&self, bytes_max: usize) -> bool {
         let queue = &self.durable.queue;
-        let is_wanted = self.holder.is_some() || (queue.backlog.has_addressed() && !queue.has_shared());
-        is_wanted && !queue.backlog.is_empty() && self.has_head_room(bytes_max)
+        if self.holder.is_some() {
+            return !queue.backlog.is_empty() && self.has_head_room(bytes_max);
+        }
+        // What may have been sent may have to stay, and the numbers behind it stay in use.
+        let (head, sent) = (queue.head(), (self.durable.sent_to + 1).saturating_sub(queue.first()) as usize);
+        let has_room = head.items < sent + limits::ABSENT_HEAD_ITEMS_MAX
+            && head.bytes < bytes_max
+            && queue.next() - queue.first() < limits::SESSION_SPAN_MAX;
+        queue.backlog.has_addressed() && has_room
     }
 }
 

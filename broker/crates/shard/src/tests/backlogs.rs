@@ -213,6 +213,23 @@ fn the_backlog_of_a_member_goes_to_others_also_after_its_session_has_ended() {
 }
 
 #[test]
+fn a_message_that_cannot_pass_to_another_member_holds_up_no_backlog() {
+    let mut replicas = Replicas::new();
+    for shared in ["$share/g/t", "$share/alone/u"] {
+        replicas.leave_subscribed("m", shared);
+    }
+    let member = |subscription| Member { subscription, kind: Kind::Offline, client_id: "m" }.text();
+    replicas.publish_with(0..1, |number| numbered("u", number).with_recipient(member("$share/alone/u")));
+    replicas.publish_with(0..3_000, |number| numbered("t", number).with_recipient(member("$share/g/t")));
+    for _ in 0..12 {
+        let found = replicas.leader.unassigned_messages(None, 256).0.into_iter().skip(1);
+        let moves = found.map(|one| Redistribute { from: one.from, number: one.number, to: NewOwner::Nowhere });
+        replicas.say(NODE_A, Command::Redistribute(moves.collect()));
+    }
+    assert_eq!(replicas.queued("m"), 1);
+}
+
+#[test]
 fn deleting_a_session_frees_its_segments() {
     let mut replicas = Replicas::new();
     replicas.leave_subscribed("c", "t");

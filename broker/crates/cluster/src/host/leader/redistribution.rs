@@ -32,7 +32,13 @@ impl Leader {
         if in_flight.is_some() {
             return;
         }
-        let (found, next) = self.group.with(|state| state.unassigned_messages(after.as_ref(), REDISTRIBUTED_MAX));
+        let search =
+            |after: Option<&ClientId>| self.group.with(|state| state.unassigned_messages(after, REDISTRIBUTED_MAX));
+        let (found, next) = match search(after.as_ref()) {
+            // The session at which the last search stopped may have more.
+            (found, None) if found.is_empty() && after.is_some() => search(None),
+            searched => searched,
+        };
         *after = next;
         if !found.is_empty() {
             let token = *in_flight.insert(self.io.keys.next());
