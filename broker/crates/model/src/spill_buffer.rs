@@ -44,6 +44,11 @@ impl Blob {
         self.len() == 0
     }
 
+    /// Whether it stands in more than one place of the queues.
+    pub fn is_in_several_queues(&self) -> bool {
+        self.queues.get() > 1
+    }
+
     /// It stands in one more queue. True if that is the only one.
     pub fn enter_queue(&self) -> bool {
         self.queues.replace(self.queues.get() + 1) == 0

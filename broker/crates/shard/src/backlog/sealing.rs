@@ -17,7 +17,10 @@ use crate::queue::QueueTotals;
 const COMPARED_TAILS_MAX: usize = 4096;
 
 /// A tail is not sealed together with one that is more than so many times larger: a slow queue would keep the segment of a fast one.
-const SIZE_RATIO_MAX: usize = 8;
+const SIZE_RATIO_MAX: usize = 4;
+
+/// A tail of this size is worth a file.
+const OWN_SEGMENT_BYTES_MIN: usize = limits::SEGMENT_BYTES / 4;
 
 /// Sealed messages for each unit of [`limits::APPLY_WORK_MAX`].
 const SEALED_ITEMS_PER_WORK: usize = 4;
@@ -66,6 +69,15 @@ impl<K: Clone + Ord> Candidates<K> {
         }
         let largest = tails.iter().map(|(_, bytes)| *bytes).max().unwrap_or(0);
         tails.into_iter().filter(|(_, bytes)| bytes * SIZE_RATIO_MAX >= largest).map(|(key, _)| key).collect()
+    }
+}
+
+impl Backlog {
+    /// Whether its tail is large, and shares too little with other queues to be sealed together with them.
+    pub(crate) fn deserves_own_segment(&self) -> bool {
+        let shared = self.tail.iter().filter(|(queued, _)| queued.message.kept().is_in_several_queues());
+        self.tail_bytes >= OWN_SEGMENT_BYTES_MIN
+            && shared.map(|(queued, _)| queued.size()).sum::<usize>() < self.tail_bytes / 8
     }
 }
 

@@ -39,7 +39,7 @@ impl QueueLimits {
         let Room { others, bytes_max: shard_max, unprotected } = room;
         let free = self.free(totals, others, shard_max);
         if let Some(unprotected) = unprotected.filter(|_| self.overflow != Overflow::DropOldest) {
-            let own = session.durable.queue.bytes().max(totals.protected_of(session.account()));
+            let own = session.durable.queue.bytes().max(totals.distinct_part(totals.protected_of(session.account())));
             let has_room = totals.distinct_bytes + others < shard_max + relief_bytes(shard_max);
             return has_room && bytes <= protected_room(own, unprotected);
         }

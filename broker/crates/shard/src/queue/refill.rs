@@ -155,12 +155,26 @@ impl Shard {
         }
     }
 
-    fn seal_sessions(&mut self) {
+    /// The sessions for the next segment. It is freed only with its last run, so they should lose their messages at the same time.
+    fn sessions_to_seal(&mut self) -> Vec<ClientId> {
         let tail_bytes = |client_id: &ClientId| {
             self.sessions.get(client_id).map_or(0, |session| session.durable.queue.backlog.tail_bytes())
         };
+        let mut selected = self.backlogs.candidates.select(tail_bytes);
+        let largest = selected.iter().max_by_key(|client_id| tail_bytes(client_id));
+        let Some(largest) = largest.and_then(|client_id| self.sessions.get(client_id)) else { return Vec::new() };
+        if largest.durable.queue.backlog.deserves_own_segment() {
+            return vec![largest.client_id.clone()];
+        }
+        let protected = self.queue_policy.protected();
+        let is_protected = |session: &Session| protected.contains(session.class);
+        selected.retain(|client_id| self.sessions.get(client_id).map(is_protected) == Some(is_protected(largest)));
+        selected
+    }
+
+    fn seal_sessions(&mut self) {
         let mut sealing = Sealing::begin(&self.segment_io);
-        for client_id in self.backlogs.candidates.select(tail_bytes) {
+        for client_id in self.sessions_to_seal() {
             if let Some(session) = self.sessions.get_mut(&client_id) {
                 sealing.add(&mut session.durable.queue.backlog, &mut self.queued);
                 self.work += 1;

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BinaryHeap};
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ClientId;
 
 use crate::command::{Effect, Owner};
@@ -50,14 +51,17 @@ pub(crate) struct Relief {
 }
 
 impl Relief {
-    /// The next queue to shrink, and the bytes that it keeps. A user or a queue shrinks to the size of the next one, or by half.
-    fn next_queue(&mut self) -> Option<(ClientId, usize)> {
+    /// The next queue to shrink, and the bytes that it keeps. A user or a queue shrinks to the size of the next one, and at least by
+    /// half. From version 4 on by an eighth: a segment is freed only when all its queues have shrunk.
+    fn next_queue(&mut self, version: ClusterVersion) -> Option<(ClientId, usize)> {
+        let shrunk = |bytes: usize| if version < ClusterVersion::V4 { bytes / 2 } else { bytes / 8 * 7 };
         if self.user.bytes <= self.user_keeps || self.user.largest_first.is_empty() {
             (_, self.user) = self.others.pop_last()?;
-            self.user_keeps = self.others.last_key_value().map_or(0, |(_, next)| next.bytes).min(self.user.bytes / 2);
+            self.user_keeps =
+                self.others.last_key_value().map_or(0, |(_, next)| next.bytes).min(shrunk(self.user.bytes));
         }
         let (bytes, client_id) = self.user.largest_first.pop()?;
-        let keeps = self.user.largest_first.peek().map_or(0, |(next, _)| *next).min(bytes / 2);
+        let keeps = self.user.largest_first.peek().map_or(0, |(next, _)| *next).min(shrunk(bytes));
         self.user.bytes -= bytes - keeps;
         Some((client_id, keeps))
     }
@@ -131,7 +135,7 @@ impl Shard {
         if self.is_relieved() {
             return;
         }
-        let Some((client_id, keeps)) = relief.next_queue() else {
+        let Some((client_id, keeps)) = relief.next_queue(self.version) else {
             if relief.bytes_before - self.queued.bytes <= relief_bytes(self.room().bytes_max) / 2 {
                 self.next_relief_ms = self.now_ms.saturating_add(limits::RELIEF_PAUSE_MS);
             }

@@ -52,7 +52,12 @@ impl QueueTotals {
 
     /// The part of `distinct_bytes` that protected queues take, by their share of `bytes`.
     pub(crate) fn protected_share(&self) -> usize {
-        match self.protected.bytes {
+        self.distinct_part(self.protected.bytes)
+    }
+
+    /// The part of `distinct_bytes` that so many of `bytes` take.
+    pub(crate) fn distinct_part(&self, bytes: usize) -> usize {
+        match bytes {
             0 => 0,
             bytes => (self.distinct_bytes as u128 * bytes as u128 / self.bytes.max(bytes) as u128) as usize,
         }

@@ -120,6 +120,39 @@ fn at_the_budget_the_largest_queue_gives_way() {
 }
 
 #[test]
+fn making_room_drops_little_more_than_it_frees() {
+    for (sessions, weights) in [(2, [4, 1]), (2, [1, 1]), (20, [1, 1])] {
+        let mut replicas = Replicas::new();
+        replicas.say(NODE_A, Command::SetQueueBudget(24 * MIB));
+        let topics: Vec<String> =
+            (0..sessions).flat_map(|session| vec![session.to_string(); weights[session % 2]]).collect();
+        topics.iter().for_each(|topic| replicas.leave_subscribed(topic, topic));
+        let mut lowest = usize::MAX;
+        for round in 0..40 {
+            replicas.publish_with(round * 200..(round + 1) * 200, |number| {
+                numbered(&topics[number % topics.len()], number)
+            });
+            let totals = replicas.leader.totals();
+            lowest = if totals.dropped_queue_full > 0 { lowest.min(totals.queued_bytes) } else { lowest };
+        }
+        assert!((18 << 20..26 << 20).contains(&lowest), "{sessions} sessions, {weights:?}: {lowest} bytes were left");
+    }
+}
+
+#[test]
+fn a_broadcast_to_queues_of_one_user_that_may_not_drop_counts_once() {
+    let mut replicas = Replicas::new();
+    replicas.say(NODE_A, Command::SetQueues(QueuePolicy { overflow: Overflow::Refuse, ..QueuePolicy::unlimited() }));
+    replicas.say(NODE_A, Command::SetQueueBudget(8 * MIB));
+    for device in (0..50).map(|device| format!("device {device}")) {
+        let owner = Some(Owner::of(Some(&"fleet".into())));
+        replicas.leave_subscribed(&device, "t");
+        replicas.say(NODE_A, Command::Open(Open { owner, session_expiry_seconds: u32::MAX, ..durable(&device, 1) }));
+    }
+    assert_eq!((replicas.publish("t", 0..200), replicas.leader.totals().dropped_queue_full), (0, 0));
+}
+
+#[test]
 fn a_queue_that_may_not_drop_gets_most_of_the_budget_and_leaves_room_for_others() {
     let mut replicas = Replicas::new();
     replicas.say(NODE_A, Command::SetQueues(QueuePolicy { overflow: Overflow::Refuse, ..QueuePolicy::unlimited() }));
