@@ -31,9 +31,9 @@ pub(crate) struct Run {
     pub(super) first_at_ms: u64,
     pub(super) last_at_ms: u64,
     /// When all its messages have expired; `u64::MAX` for never.
-    pub(super) expires_at_ms: u64,
+    pub expires_at_ms: u64,
     /// One of its messages has a recipient.
-    pub(super) has_addressed: bool,
+    pub has_addressed: bool,
 }
 
 /// One message of a run. Place and time are relative to the previous slot, which makes them a byte each.

@@ -106,6 +106,10 @@ impl Shard {
         };
         let account = Account { owner: session.owner.as_ref(), class: session.class };
         let queue = &mut *session.durable.queue;
+        if queue.backlog.oldest_run().is_some_and(|run| run.expires_at_ms <= self.now_ms) {
+            self.dropped_queue_expired += queue.backlog.drop_some(u64::MAX, &mut self.queued, account);
+            return;
+        }
         let taken =
             take_oldest(&mut queue.backlog, &mut self.queued, account, &mut self.segment_io, &self.spill_buffer);
         for queued in taken.into_iter().flatten() {
@@ -141,6 +145,10 @@ impl Shard {
     /// Makes the oldest messages of a deleted session unassigned.
     fn adopt_orphans(&mut self, effects: &mut Vec<Effect>) {
         let Some(backlog) = self.backlogs.orphans.front_mut() else { return };
+        if backlog.oldest_run().is_some_and(|run| !run.has_addressed) {
+            backlog.drop_some(u64::MAX, &mut self.queued, Account::NOBODY);
+            return;
+        }
         let taken = take_oldest(backlog, &mut self.queued, Account::NOBODY, &mut self.segment_io, &self.spill_buffer);
         for queued in taken.into_iter().flatten() {
             self.work += 1;

@@ -54,7 +54,10 @@ impl Shard {
 
     /// The more a sweep has to go through, the rarer it is.
     fn rests_until_ms(&self) -> u64 {
-        let items = (self.queued.items + self.sessions.len()) as u64;
+        let (resident, sealed) = (self.queued.resident_bytes(), self.queued.segments().bytes());
+        // Without segments, this is the number of the messages.
+        let queued = self.queued.items.min(resident / limits::QUEUE_ENTRY_BYTES + sealed / limits::RUN_BYTES_MIN);
+        let items = (queued + self.sessions.len()) as u64;
         self.now_ms.saturating_add(limits::QUEUE_SWEEP_MS + items / limits::SWEPT_ITEMS_PER_MS)
     }
 

@@ -208,6 +208,18 @@ fn expired_messages_of_a_backlog_are_not_delivered() {
 }
 
 #[test]
+fn expired_runs_are_not_read() {
+    let mut replicas = Replicas::new();
+    replicas.leave_subscribed("c", "t");
+    let expiring =
+        |number| Message::new(MessageFields { expires_at_ms: Some(500), ..numbered("t", number).into_fields() });
+    replicas.publish_with(0..1_200, expiring);
+    replicas.now_ms = 500;
+    replicas.connect("c");
+    assert_eq!((replicas.reads, replicas.leader.segments().len()), (0, 0));
+}
+
+#[test]
 fn expired_runs_leave_a_filling_shard_while_their_client_is_away() {
     let mut replicas = Replicas::new();
     replicas.say(NODE_A, Command::SetQueueBudget(16 * MIB));
