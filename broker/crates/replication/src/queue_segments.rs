@@ -128,6 +128,7 @@ impl QueueSegments {
     pub(super) fn restored(&self, state: &impl StateMachine) -> Rc<Pinned> {
         let pinned = self.pin(state.segments().iter().map(|segment| segment.id()).collect());
         self.state_bytes.set(state.segment_bytes());
+        self.files.set_state_bytes(state.segment_bytes());
         self.last_number.set(pinned.ids.last().map_or(0, |id| id.number));
         self.is_known.set(true);
         self.suspect_missing(&pinned);
@@ -145,6 +146,9 @@ impl QueueSegments {
     /// Called after each entry, and each part of one.
     pub(super) fn follow(self: &Rc<Self>, state: &mut impl StateMachine) {
         let mut undiminished = self.state_bytes.replace(state.segment_bytes());
+        if undiminished != self.state_bytes.get() {
+            self.files.set_state_bytes(self.state_bytes.get());
+        }
         for segment in state.take_sealed() {
             undiminished += u64::from(segment.id().bytes);
             self.last_number.set(self.last_number.get().max(segment.id().number));

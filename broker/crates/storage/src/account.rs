@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
-use super::budget::{Budget, Demand};
+use super::budget::{Budget, Demand, QueueBytes};
 use super::disk::{Disk, Space};
 use super::size_limit::SizeLimit;
 
@@ -88,7 +88,7 @@ impl Account {
     }
 
     /// Measures the store, and then makes the budget for `demand`: that of the replicas, and the bytes of queue segments.
-    pub(super) async fn plan(&self, disk: &dyn Disk, demand: impl FnOnce() -> (Demand, u64)) -> Budget {
+    pub(super) async fn plan(&self, disk: &dyn Disk, demand: impl FnOnce() -> (Demand, QueueBytes)) -> Budget {
         let finished = self.unmeasured_bytes.get();
         match disk.space().await {
             Ok(space) => self.space.set(Some(space)),

@@ -23,6 +23,9 @@ const FREE_BYTES_MIN: u64 = 8 << 20;
 /// A full store accepts new data again below this fill level, so that refusals do not come and go with every message.
 const RESUME_PERCENT: u64 = 95;
 
+/// Consumed queue segments may take one part in so many of the capacity before they count as live data.
+const CONSUMED_PARTS: u64 = 8;
+
 /// What a store of unknown size counts as for queues, which need some bound.
 const UNKNOWN_SIZE_BYTES: u64 = 8 << 30;
 
@@ -37,6 +40,14 @@ pub struct Demand {
     pub stale_bytes: u64,
     /// Number of nodes that take from the same free space, if there are several.
     pub sharing_nodes: u64,
+}
+
+/// The size of a node's queue segments.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct QueueBytes {
+    pub all: u64,
+    /// Those that no replica's state has. They are removed after its next snapshot, unless a backup reads them.
+    pub consumed: u64,
 }
 
 /// How full a store is.
@@ -92,21 +103,21 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// The budget of a node on `space`, of which it may take `size_limit`. Its queue segments have `queue_bytes`.
+    /// The budget of a node on `space`, of which it may take `size_limit`. Its queue segments have `queues`.
     pub(super) fn of(
         space: Space,
         size_limit: Option<u64>,
         demand: Demand,
-        queue_bytes: u64,
+        queues: QueueBytes,
         was_full: bool,
     ) -> Budget {
         let size_bytes = size_limit.map_or(space.size_bytes, |limit| limit.min(space.size_bytes));
         let share = space.free_bytes / demand.sharing_nodes.max(1);
         let capacity = space.own_bytes.saturating_add(share).min(size_bytes);
         let free_min = free_min(size_bytes);
-        let live_bytes = demand.live_bytes + queue_bytes;
-        let needed = live_bytes + demand.largest_bytes;
-        let live_percent = percent(needed, live_max(capacity, size_bytes));
+        let needed = demand.live_bytes + queues.all + demand.largest_bytes;
+        let live_bytes = demand.live_bytes + queues.all - queues.consumed.min(capacity / CONSUMED_PARTS);
+        let live_percent = percent(live_bytes + demand.largest_bytes, live_max(capacity, size_bytes));
         let is_full = space.free_bytes <= free_min || live_percent >= if was_full { RESUME_PERCENT } else { 100 };
 
         let segment_bytes = (capacity / SEGMENT_PARTS).max(SEGMENT_BYTES_MIN);
@@ -159,6 +170,7 @@ mod tests {
     use super::*;
 
     const MIB: u64 = 1 << 20;
+    const NO_QUEUES: QueueBytes = QueueBytes { all: 0, consumed: 0 };
 
     fn space(size: u64, own: u64, others: u64) -> Space {
         let free_bytes = (size - own - others) * MIB;
@@ -173,7 +185,7 @@ mod tests {
     fn live_data_the_log_and_a_new_snapshot_fit_into_every_store() {
         for size in [16, 256, 1_024, 100_000] {
             for (all, largest) in (0..size).step_by(size as usize / 16).flat_map(|all| [(all, all), (all, all / 16)]) {
-                let budget = Budget::of(space(size, all, 0), None, live(all, largest), 0, false);
+                let budget = Budget::of(space(size, all, 0), None, live(all, largest), NO_QUEUES, false);
                 if !budget.fill.is_full {
                     let peak = (all + largest) * MIB + budget.log_bytes_max + budget.segment_bytes;
                     assert!(peak < size * MIB, "{all} of {size} MiB: {budget:?}");
@@ -185,8 +197,9 @@ mod tests {
 
     #[test]
     fn a_store_is_full_when_its_largest_group_could_not_be_written_again() {
-        let fill =
-            |all, largest, was_full| Budget::of(space(1_024, all, 0), None, live(all, largest), 0, was_full).fill;
+        let fill = |all, largest, was_full| {
+            Budget::of(space(1_024, all, 0), None, live(all, largest), NO_QUEUES, was_full).fill
+        };
         assert_eq!([0, 192, 384].map(|one| fill(one, one, false).percent), [0, 50, 100]);
         assert_eq!([383, 384].map(|one| fill(one, one, false).is_full), [false, true]);
         assert!(!fill(700, 44, false).is_full, "small groups need little room");
@@ -194,35 +207,53 @@ mod tests {
     }
 
     #[test]
+    fn k14_consumed_segments_fill_a_store_only_if_they_are_many() {
+        let is_full = |all, consumed| {
+            let queues = QueueBytes { all: all * MIB, consumed: consumed * MIB };
+            Budget::of(space(800, all, 0), None, live(0, 0), queues, false).fill.is_full
+        };
+        assert_eq!(
+            [is_full(650, 0), is_full(650, 60), is_full(699, 500), is_full(700, 500)],
+            [true, false, false, true]
+        );
+    }
+
+    #[test]
     fn other_files_and_other_nodes_take_from_the_capacity() {
-        let crowded = Budget::of(space(100_000, 0, 99_000), None, live(10, 1), 0, false);
+        let crowded = Budget::of(space(100_000, 0, 99_000), None, live(10, 1), NO_QUEUES, false);
         assert_eq!((crowded.fill.is_full, crowded.fill.percent, crowded.log_bytes), (false, 99, 250 * MIB));
         assert!(
-            Budget::of(space(1_024, 300, 720), None, live(0, 0), 0, false).fill.is_full,
+            Budget::of(space(1_024, 300, 720), None, live(0, 0), NO_QUEUES, false).fill.is_full,
             "until the log is shorter"
         );
-        let shared = Budget::of(space(240, 0, 0), None, Demand { sharing_nodes: 3, ..Demand::default() }, 0, false);
+        let shared =
+            Budget::of(space(240, 0, 0), None, Demand { sharing_nodes: 3, ..Demand::default() }, NO_QUEUES, false);
         assert_eq!(shared.log_bytes, 20 * MIB);
     }
 
     #[test]
     fn a_configured_size_counts_where_it_is_smaller() {
-        let budget = Budget::of(space(100_000, 2_400, 50_000), Some(1_024 * MIB), live(0, 0), 0, false);
+        let budget = Budget::of(space(100_000, 2_400, 50_000), Some(1_024 * MIB), live(0, 0), NO_QUEUES, false);
         assert_eq!((budget.fill.size_bytes, budget.fill.free_bytes, budget.log_bytes), (1_024 * MIB, 0, 256 * MIB));
         assert!(!budget.fill.is_full && budget.writable_bytes > 1_024 * MIB, "it serves while it shortens its log");
-        assert_eq!(Budget::of(space(256, 0, 0), Some(1_024 * MIB), live(0, 0), 0, false).fill.size_bytes, 256 * MIB);
+        assert_eq!(
+            Budget::of(space(256, 0, 0), Some(1_024 * MIB), live(0, 0), NO_QUEUES, false).fill.size_bytes,
+            256 * MIB
+        );
     }
 
     #[test]
     fn a_store_of_unknown_size_is_never_full_and_its_log_is_bounded() {
-        let budget = Budget::of(Space::unlimited(7), None, live(1, 1), 0, false);
+        let budget = Budget::of(Space::unlimited(7), None, live(1, 1), NO_QUEUES, false);
         assert_eq!(budget.fill, Fill { used_bytes: 7, live_bytes: MIB, ..Fill::default() });
         assert_eq!(budget.log_bytes, LOG_BYTES_MAX);
     }
 
     #[test]
     fn queue_segments_count_once_and_do_not_lengthen_the_log() {
-        let budget = |size, queues| Budget::of(space(size, queues, 0), None, live(8, 4), queues * MIB, false);
+        let budget = |size, queues| {
+            Budget::of(space(size, queues, 0), None, live(8, 4), QueueBytes { all: queues * MIB, consumed: 0 }, false)
+        };
         assert_eq!([755, 756].map(|queues| budget(1_024, queues).fill.is_full), [false, true]);
         assert_eq!(budget(1_024, 756).queue_room.now_bytes, (756 + 8) * MIB);
         let large = budget(100_000, 50_000);
@@ -232,7 +263,7 @@ mod tests {
     #[test]
     fn the_room_for_queues_follows_the_capacity_and_the_size() {
         let room = |space, limit, sharing_nodes| {
-            let room = Budget::of(space, limit, Demand { sharing_nodes, ..live(10, 10) }, 0, false).queue_room;
+            let room = Budget::of(space, limit, Demand { sharing_nodes, ..live(10, 10) }, NO_QUEUES, false).queue_room;
             [room.now_bytes / MIB, room.alone_bytes / MIB]
         };
         assert_eq!(room(space(1_200, 100, 800), None, 1), [290, 890]);

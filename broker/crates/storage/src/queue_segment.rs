@@ -19,6 +19,7 @@ use zstd::bulk::Decompressor;
 
 pub(super) use self::blocks::file_bytes_max;
 use self::blocks::{BLOCK_BYTES, Damaged, Encoder, Table, table_bytes};
+use super::budget::QueueBytes;
 use super::disk::{Disk, Durability, Extent, FileName, Pending, WriteError};
 use super::log::GroupLog;
 use super::writer::Shared;
@@ -39,6 +40,8 @@ struct GroupFiles {
     /// Whether the name of each is durable.
     files: BTreeMap<SegmentId, bool>,
     bytes: u64,
+    /// The size of the segments of the replica's state, once that is known.
+    state_bytes: Option<u64>,
     /// How often the group was erased. A write that began before leaves no file.
     erasures: u64,
 }
@@ -70,8 +73,11 @@ impl SegmentIndex {
     }
 
     /// Size of all files before compression. The budget counts that, since it cannot know how well the next messages compress.
-    pub(super) fn bytes(&self) -> u64 {
-        self.0.borrow().values().map(|group| group.bytes).sum()
+    pub(super) fn bytes(&self) -> QueueBytes {
+        self.0.borrow().values().fold(QueueBytes::default(), |sum, group| QueueBytes {
+            all: sum.all + group.bytes,
+            consumed: sum.consumed + group.state_bytes.map_or(0, |state| group.bytes.saturating_sub(state)),
+        })
     }
 }
 
@@ -83,6 +89,11 @@ impl SegmentFiles {
     /// Whether the segment has a durable file. It may be damaged.
     pub fn has(&self, id: SegmentId) -> bool {
         self.with(|group| group.files.get(&id) == Some(&true))
+    }
+
+    /// Tells the budget the size of the segments that the replica's state has now.
+    pub fn set_state_bytes(&self, bytes: u64) {
+        self.with(|group| group.state_bytes = Some(bytes));
     }
 
     /// The segments that have a file, in order.

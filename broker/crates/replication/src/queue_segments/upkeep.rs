@@ -20,6 +20,8 @@ use crate::replica::Replica;
 const REMOVALS_MAX: usize = 64;
 /// The shortest pause between two sweeps.
 const SWEEP_PAUSE: Duration = Duration::from_millis(100);
+/// The same on a store that is nearly full, where a flood fills what is left sooner than that.
+const TIGHT_SWEEP_PAUSE: Duration = Duration::from_millis(10);
 /// A sweep looks at every segment, so the pause grows by so much for each.
 const SWEEP_PAUSE_PER_SEGMENT: Duration = Duration::from_micros(20);
 /// The pause before an early snapshot is asked for again.
@@ -72,7 +74,8 @@ async fn sweep<S: StateMachine>(replica: Weak<Replica<S>>, segments: &QueueSegme
             }
             segments.changed.notify_one();
         }
-        sleep(SWEEP_PAUSE + SWEEP_PAUSE_PER_SEGMENT * sweep.segments as u32).await;
+        let pause = if segments.is_tight() { TIGHT_SWEEP_PAUSE } else { SWEEP_PAUSE };
+        sleep(pause + SWEEP_PAUSE_PER_SEGMENT * sweep.segments as u32).await;
         match sweep.again {
             Some(again) => drop(timeout_at(again, segments.changed.notified()).await),
             None => segments.changed.notified().await,
@@ -117,8 +120,7 @@ impl<S: StateMachine> Replica<S> {
         let stale_bytes: u64 = stale.map(|id| u64::from(id.bytes)).sum();
         *stale_since = (stale_bytes > self.parts.snapshots.bytes()).then(|| stale_since.unwrap_or(now));
         if let Some(since) = *stale_since {
-            let is_tight = self.parts.log.fill().is_some_and(|fill| fill.percent > FILL_PERCENT_MAX);
-            if stale_bytes >= STALE_SEGMENT_BYTES_MAX || now >= since + STALE_SEGMENTS_KEPT_FOR || is_tight {
+            if stale_bytes >= STALE_SEGMENT_BYTES_MAX || now >= since + STALE_SEGMENTS_KEPT_FOR || segments.is_tight() {
                 self.snapshot_early();
             }
             sweep.again_at(now + SNAPSHOT_PAUSE);
@@ -128,6 +130,10 @@ impl<S: StateMachine> Replica<S> {
 }
 
 impl QueueSegments {
+    fn is_tight(&self) -> bool {
+        self.log.fill().is_some_and(|fill| fill.percent > FILL_PERCENT_MAX)
+    }
+
     fn find_garbage(&self, in_state: &[SegmentId], sweep: &mut Sweep) {
         let (pins, spared_until) = (self.pins(), self.spared_until.get());
         let is_unnamed = |id: &SegmentId| in_state.binary_search(id).is_err() && !pins.iter().any(|pin| pin.has(*id));
