@@ -119,14 +119,14 @@ fn a_replay_mends_the_file_of_an_only_replica() {
 fn k10_a_read_repairs_from_copies_that_are_damaged_elsewhere() {
     simulate(1, async |_| {
         let (cluster, leader) = three_with(3).await;
-        leader.disk.flip(file(1), 5, 1);
+        leader.disk.flip(file(1), 99, 1);
         let read = leader.group.with(Backlog::oldest).unwrap();
         assert!(leader.group.read_segment(&read).await.unwrap().concat() == content(1, SEGMENT_BYTES));
         assert!(leader.is_intact(1).await);
         assert_eq!(cluster.fetched_bytes.get() / 1_000, SEGMENT_PIECE_BYTES as usize / 1_000, "only the damaged piece");
 
         leader.disk.remove(file(1)).await.unwrap();
-        cluster.disk(2).flip(file(1), 5, 1);
+        cluster.disk(2).flip(file(1), 99, 1);
         cluster.disk(3).flip(file(1), 290_000, 1);
         leader.propose(Command::Pop, 1).await;
         for node in [1, 2, 3].map(|node| cluster.node(node)) {

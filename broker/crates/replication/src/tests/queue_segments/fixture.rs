@@ -28,9 +28,11 @@ pub(super) enum Command {
     Pop,
 }
 
+/// Bytes that do not compress, so that a place in them is about the same place in the file.
 pub(super) fn content(number: u64, bytes: u32) -> Bytes {
-    let pattern: Vec<u8> = (0..251).map(|byte| byte ^ number as u8).collect();
-    Bytes::from(pattern.repeat(bytes as usize / 251 + 1)).slice(..bytes as usize)
+    let mut content = vec![0; bytes as usize];
+    fastrand::Rng::with_seed(number).fill(&mut content);
+    content.into()
 }
 
 #[derive(Default)]

@@ -104,7 +104,7 @@ fn a_closing_member_leaves_with_its_connection() {
         expect_lease(&mut client, 1).await;
         unsubscribe(&mut client).await;
         client.send_bytes(&[0xe0, 0]).await;
-        assert_eq!(commands(&node).await, [join(0), LEAVE]);
+        assert_eq!(commands(&node).await, [join(0), settle(1, Verdict::Failed), LEAVE]);
     });
 }
 
