@@ -69,16 +69,35 @@ pub(crate) async fn an_operator_looks_where_it_was_told(cluster: &Cluster) -> Re
     installation.install_operator_with(&[&two]).await?;
     elsewhere.available(1, TRAFFIC_DEADLINE).await?;
     works(cluster).await?;
-    let requests = audit.requests_of(&installation.operator_user().await?)?;
-    // A permission takes effect a moment after it is granted; one that is really missing is refused every time.
-    let granted = |one: &Request, later: &[Request]| {
-        later.iter().any(|other| other.code < 300 && (&other.verb, &other.object) == (&one.verb, &one.object))
-    };
-    let refused = requests.iter().enumerate().filter(|(at, one)| one.code == 403 && !granted(one, &requests[at + 1..]));
-    let refused: Vec<_> = refused.map(|(_, one)| one.to_string()).collect();
+    let user = installation.operator_user().await?;
+    let requests = audit.requests_of(&user)?;
+    let mut refused = Vec::new();
+    for request in requests.iter().filter(|request| request.code == 403) {
+        // A permission takes effect a moment after it is granted; one that is really missing is still missing now.
+        if request.is_refused_owner() || !is_permitted(cluster, &user, request).await {
+            refused.push(format!("{request}: {}", request.message));
+        }
+    }
     ensure!(!requests.is_empty() && refused.is_empty(), "of {} requests were refused: {refused:?}", requests.len());
     ensure!(installation.resource().pod_identities().await? == before, "another operator must not restart a broker");
     installation.uninstall_operator().await
+}
+
+async fn is_permitted(cluster: &Cluster, user: &str, request: &Request) -> bool {
+    let path = request.object.split('?').next().unwrap_or_default();
+    let Some((_, within)) = path.split_once("/namespaces/") else { return false };
+    let (resource, subresource) = request.resource.split_once('/').unwrap_or((&request.resource, ""));
+    let mut parts = within.split('/');
+    let attributes = json!({
+        "verb": request.verb, "group": request.group, "resource": resource, "subresource": subresource,
+        "namespace": parts.next(), "name": parts.nth(1).unwrap_or_default(),
+    });
+    let review = json!({
+        "apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview",
+        "spec": { "user": user, "resourceAttributes": attributes },
+    });
+    let create = cluster.kubectl(["create", "-f", "-", "-o", "jsonpath={.status.allowed}"]);
+    create.input(review.to_string()).output().await.is_ok_and(|allowed| allowed == "true")
 }
 
 /// Waits until the operator has applied a change of the example that restarts nothing.

@@ -10,6 +10,7 @@ use mqtt_e2e::installation::{Installation, NAMESPACE, Pod};
 use mqtt_e2e::ledger::Ledger;
 use mqtt_e2e::progress::Progress;
 use mqtt_e2e::wait::{self, seen};
+use serde_json::json;
 
 use super::{TRAFFIC_DEADLINE, plugin};
 
@@ -66,10 +67,15 @@ pub(crate) async fn a_drained_node_loses_nothing(cluster: &Cluster) -> Result<()
         // The majority stays, even if another node is drained meanwhile.
         let other = Installation::on(cluster).pods().await?.into_iter().find(|one| one.ready && one.node != pod.node);
         let other = other.context("no other node has a broker")?;
-        let refused = cluster.node("drain", &[&other.node, "--timeout=5s"]).await;
-        cluster.node("uncordon", &[&other.node]).await?;
-        let words = format!("{:#}", refused.err().context("a second node was drained, and the majority with it")?);
-        ensure!(words.contains("disruption budget"), "a second node was not drained, but not for its budget: {words}");
+        // The request that `kubectl drain` makes for each pod.
+        let eviction = json!({ "apiVersion": "policy/v1", "kind": "Eviction", "metadata": { "name": other.name } });
+        let path = format!("/api/v1/namespaces/{NAMESPACE}/pods/{}/eviction", other.name);
+        let refused = cluster.kubectl(["create", "--raw", &path, "-f", "-"]).input(eviction.to_string()).output().await;
+        let words = format!("{:#}", refused.err().context("a second broker was evicted, and the majority with it")?);
+        ensure!(
+            words.contains("disruption budget"),
+            "a second broker was not evicted, but not for its budget: {words}"
+        );
         cluster.node("uncordon", &[&pod.node]).await.map(drop)
     })
     .await?;
