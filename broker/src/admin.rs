@@ -3,6 +3,7 @@
 //! It runs on the main thread, and clients' messages never wait for it. It uses the node's status, counters and
 //! heartbeat, and sends a few requests to the other threads.
 
+mod backup;
 mod clients;
 mod cluster;
 mod console;
@@ -171,6 +172,8 @@ fn router(shared: Arc<Shared>) -> Router {
         .route("/message-queues/{name}/groups/{group}/seek", post(message_queues::changes::seek))
         .route("/replication", put(set_factor))
         .route("/recovery", get(recovery::plan).post(recovery::begin))
+        .route("/backup", post(backup::cut))
+        .route("/backup/parts", post(backup::part))
         .route("/drain", post(drain))
         .route("/reload", post(reload).get(last_reload))
         .route("/config/check", post(check_config))
@@ -244,7 +247,7 @@ async fn bound_body(request: Request, next: Next) -> Response {
 /// Logs each request that was to change something, and each that was not allowed, with the address that sent it. Anybody can send
 /// the latter, so they are limited.
 async fn audit(State(shared): State<Arc<Shared>>, request: Request, next: Next) -> Response {
-    let reads = matches!(*request.method(), Method::GET | Method::HEAD);
+    let reads = matches!(*request.method(), Method::GET | Method::HEAD) || request.uri().path() == backup::PARTS;
     let address = request.extensions().get::<RequestAddress>().map(|from| from.0);
     // The router has removed the beginning.
     let (method, path) = (request.method().clone(), format!("/api/v1{}", request.uri().path()));

@@ -77,6 +77,8 @@ pub struct Config {
     pub storage: Place,
     /// The most that this node may store there.
     pub storage_size: StorageSize,
+    /// The backup to restore, if this node founds the cluster.
+    pub restore_from: Option<PathBuf>,
     /// The listeners for clients, at least one.
     pub listeners: Vec<Listen>,
     /// The password file.
@@ -246,6 +248,7 @@ impl Config {
             storage_size: storage::size(run, file.storage.as_ref())?,
             storage: storage::place(run, &node_name, file.data_dir, file.storage.unwrap_or_default())?,
             cluster: file.cluster.map(|cluster| peers(run.advertise.clone(), &node_name, cluster)).transpose()?,
+            restore_from: file.restore_from,
             node_name,
             listeners,
             password_file,
@@ -303,6 +306,13 @@ impl Config {
     /// Checks that a cluster of the initial version can have the limits of queues.
     fn check_initial_queues(&self) -> Result<(), ConfigError> {
         let Some(version) = self.cluster.as_ref().map(|peers| peers.initial_version) else { return Ok(()) };
+        if version < ClusterVersion::V4 && self.restore_from.is_some() {
+            return Err(ConfigError::value(
+                "cluster.initial_version",
+                version,
+                "a restore needs version 4; leave it out",
+            ));
+        }
         self.queues.clone().for_version(version).map(drop).map_err(|error| {
             let remedy = format!("{}, and remove cluster.initial_version", error.remedy);
             ConfigError::value(&error.key, &error.value, &remedy)

@@ -3,6 +3,7 @@
 //! Deliberately absent: everything that continues after the start, except for the end.
 
 mod own_certificate;
+mod restore;
 mod sys;
 mod zone_file;
 
@@ -56,6 +57,8 @@ pub struct Node {
     pub cluster: ClusterHandle,
     /// Ready when the cluster thread has ended, with the reason.
     ended: oneshot::Receiver<Result<()>>,
+    /// Gets the error if a restore fails.
+    restore_failed: oneshot::Receiver<anyhow::Error>,
     /// Dropping this would stop the reloader.
     _reload: mpsc::Sender<ReloadRequest>,
     /// Sends spans, if they are wanted.
@@ -134,6 +137,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let commands = handles.iter().map(|handle| handle.commands.clone()).collect();
     let shared = Shared { memory: memory.clone(), auth: auth.clone(), spans };
     let ended = spawn_cluster(&config, store, shared, clock.clone(), from_workers, commands, cluster_channels)?;
+    let restore_failed = restore::spawn(&config, &cluster).context("cannot start the thread that restores")?;
 
     let listener_states: Vec<Arc<ListenerState>> = listeners.iter().map(|(_, state)| state.clone()).collect();
     for (sockets, state) in listeners {
@@ -182,7 +186,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         limits: Box::new(move || auth.limits()),
     };
     tokio::spawn(admin::serve(admin, state));
-    Ok(Node { cluster, ended, _reload: reload, sending })
+    Ok(Node { cluster, ended, restore_failed, _reload: reload, sending })
 }
 
 /// The sockets of each listener, and its state.
@@ -228,10 +232,11 @@ impl Node {
     /// Runs until `stop` asks the process to end, then drains.
     ///
     /// # Errors
-    /// If the cluster thread ends by itself, because its disk or its peer address has failed.
+    /// If the cluster thread ends by itself, because its disk or its peer address has failed; or if a restore fails.
     pub async fn run(mut self, mut stop: StopSignals) -> Result<()> {
         tokio::select! {
             ended = &mut self.ended => return ended.unwrap_or_else(|_| Err(anyhow::anyhow!("the cluster thread has panicked"))),
+            Ok(error) = &mut self.restore_failed => return Err(error),
             () = stop.received() => {}
         }
         if self.cluster.heartbeat.load(Ordering::Relaxed) == 0 {
@@ -429,7 +434,7 @@ fn cluster_config(config: &Config, store: Store, Shared { memory, auth, spans }:
         listen: peers.map(|peers| peers.listen.clone()),
         peers: peers.map(|peers| peers.peers.clone()).unwrap_or_default(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
-        founding,
+        founding: if config.restore_from.is_some() { Founding::ToRestore(Box::new(founding)) } else { founding },
         founded: Box::new(move || {
             if let Some(marker) = marker.as_ref().filter(|_| named)
                 && let Err(error) = fs::remove_file(marker)

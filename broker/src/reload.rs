@@ -301,6 +301,7 @@ impl Reloader {
             // Of a cluster that is founded; the API changes both later.
             replication_factor: _,
             queues: _,
+            restore_from: _,
             shards,
             repair_after_seconds,
             take_over_after_seconds,

@@ -26,6 +26,20 @@ paths:
         202; this node bootstraps a cluster. 409 if its volume has data of one, or a peer belongs to one. Ask only if there never was a
         cluster of this name
       responses: { '202': { description: it will }, default: { $ref: '#/components/responses/Error' } }
+  /backup:
+    post:
+      summary: finds the cut of a backup. Only for `mqtt-broker ctl backup`, in an internal format
+      requestBody: { content: { application/octet-stream: {} } }
+      responses:
+        '200': { description: the answer, content: { application/octet-stream: {} } }
+        default: { $ref: '#/components/responses/Error' }
+  /backup/parts:
+    post:
+      summary: reads a part of a backup, in the same way
+      requestBody: { content: { application/octet-stream: {} } }
+      responses:
+        '200': { description: the answer, content: { application/octet-stream: {} } }
+        default: { $ref: '#/components/responses/Error' }
   /cluster/finalize:
     post:
       summary: >-

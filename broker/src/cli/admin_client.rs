@@ -81,9 +81,19 @@ impl AdminClient {
         self.exchange(method, path, body, ANSWER_BYTES_MAX)
     }
 
+    /// Posts bytes, and returns those of the answer.
+    pub(crate) fn post_bytes(&self, path: &str, body: &[u8]) -> Result<Vec<u8>> {
+        self.exchange_bytes("POST", path, body, MESSAGES_BYTES_MAX)
+    }
+
     fn exchange(&self, method: &str, path: &str, body: &Value, bytes_max: u64) -> Result<String> {
-        let address = self.address;
         let body = if body.is_null() { String::new() } else { body.to_string() };
+        let answer = self.exchange_bytes(method, path, body.as_bytes(), bytes_max)?;
+        String::from_utf8(answer).with_context(|| format!("the answer of {} is no text", self.address))
+    }
+
+    fn exchange_bytes(&self, method: &str, path: &str, body: &[u8], bytes_max: u64) -> Result<Vec<u8>> {
+        let address = self.address;
         let authorization = match &self.token_file {
             None => String::new(),
             Some(path) => {
@@ -96,26 +106,28 @@ impl AdminClient {
             .with_context(|| format!("no broker answers at {address}"))?;
         stream.set_read_timeout(Some(PATIENCE))?;
         let length = body.len();
-        write!(
-            stream,
-            "{method} {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\ncontent-length: {length}\r\n{authorization}\r\n{body}"
-        )?;
+        let head = format!(
+            "{method} {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\ncontent-length: {length}\r\n{authorization}\r\n"
+        );
+        stream.write_all(&[head.as_bytes(), body].concat())?;
         let mut answer = Vec::new();
         stream.take(bytes_max + 1).read_to_end(&mut answer).with_context(|| format!("no answer from {address}"))?;
         ensure!(
             answer.len() as u64 <= bytes_max,
             "the answer of {address} is larger than the limit of {bytes_max} bytes; check the address, or ask for less"
         );
-        let answer = String::from_utf8(answer).with_context(|| format!("the answer of {address} is no text"))?;
-        let (head, body) = answer.split_once("\r\n\r\n").context("the answer is cut short")?;
+        let head_bytes = answer.windows(4).position(|bytes| bytes == b"\r\n\r\n");
+        let body = answer
+            .split_off(head_bytes.with_context(|| format!("the answer of {address} is cut short, or no HTTP"))? + 4);
+        let head = String::from_utf8_lossy(answer.trim_ascii_end());
         let code = head.split(' ').nth(1).unwrap_or_default();
         if !code.starts_with('2') {
-            let error = serde_json::from_str::<Value>(body).unwrap_or_default();
-            let what = error["error"].as_str().unwrap_or(head).to_owned();
+            let error = serde_json::from_slice::<Value>(&body).unwrap_or_default();
+            let what = error["error"].as_str().unwrap_or(&head).to_owned();
             return Err(Refusal { is_temporary: code.starts_with('5'), what }.into());
         }
         ensure!(!body.is_empty() || method != "GET", "the answer is empty");
-        Ok(body.to_owned())
+        Ok(body)
     }
 }
 

@@ -1,5 +1,6 @@
 //! `mqtt-broker ctl`: what the brokers know, as tables for people or as JSON for programs. One broker answers for all.
 
+mod backup;
 mod drill;
 mod queue;
 mod queue_limits;
@@ -76,6 +77,7 @@ fn run(asked: &CtlArguments) -> Result<()> {
             }
             return client.disconnect();
         }
+        Question::Backup(arguments) => return backup::run(asked, arguments),
         Question::Replay(wanted) => return replay::follow(&AdminClient::all(&asked.broker)?, wanted, asked.output),
         Question::Sub { filters, count, seconds, to } => {
             let lasts = seconds.map(Duration::from_secs);
@@ -138,7 +140,11 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
             format!("{} is written; it has names and addresses of clients\n", file.display())
         }
         // Answered by `run`.
-        Question::Pub { .. } | Question::Sub { .. } | Question::Replay(_) | Question::Drill { .. } => String::new(),
+        Question::Pub { .. }
+        | Question::Sub { .. }
+        | Question::Replay(_)
+        | Question::Backup(_)
+        | Question::Drill { .. } => String::new(),
         Question::Disconnect { client_id } => {
             broker.ask("DELETE", &format!("/api/v1/clients/{}", encoded(client_id)), &Value::Null)?;
             format!("{} is disconnected; its session continues\n", printable(client_id))

@@ -36,6 +36,9 @@ pub struct File {
     pub data_dir: Option<PathBuf>,
     /// Where durable state is stored, if not in `data_dir`.
     pub storage: Option<Storage>,
+    /// A backup that this node restores if it bootstraps the cluster, which serves nobody until then. A cluster that exists ignores it.
+    /// Default: none.
+    pub restore_from: Option<PathBuf>,
     /// Addresses at which clients connect.
     /// Default: one listener, `mqtt://127.0.0.1:1883`.
     pub listeners: Option<Vec<Listener>>,

@@ -1,11 +1,13 @@
 //! The flags and subcommands of the command line, as they were typed.
 
+mod backup;
 mod queue;
 
 use std::path::PathBuf;
 
 use clap::{ArgMatches, Args, FromArgMatches, Parser, Subcommand};
 
+pub use self::backup::{BackupAction, BackupArguments};
 pub use self::queue::{DeclarationFlags, DeclareArguments, QueueQuestion, Replay};
 
 /// A replicated MQTT 3.1.1 and 5.0 broker.
@@ -326,6 +328,8 @@ pub enum Question {
     Drain,
     /// End an upgrade: raise the cluster version, after which the older release cannot run in this cluster
     Finalize,
+    /// Back up the sessions, queues, retained messages and settings of the running cluster, for restore_from
+    Backup(BackupArguments),
     /// Declare, show and change message queues
     #[command(subcommand)]
     Queue(QueueQuestion),

@@ -8,6 +8,7 @@ pub(super) mod placement;
 pub(super) mod reconfiguration;
 pub(super) mod recovery;
 pub(super) mod replica;
+pub mod restore;
 pub(super) mod rpc;
 pub mod state;
 pub mod status;

@@ -10,6 +10,7 @@
 mod admin;
 mod barrier;
 mod budget;
+mod captures;
 mod fanout;
 mod frames;
 mod io;
@@ -30,6 +31,7 @@ use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::{Message, QoS};
 use mqtt_runtime::latency::Latencies;
+use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, RestoreBatch, Restored, ShardPosition};
 use mqtt_shard::bus::{ToCluster, ToWorker};
 use mqtt_shard::message_queue::{Change, PartitionId, PartitionStatus, Query, QueryAnswer, QueueCommand};
 use mqtt_shard::{
@@ -40,6 +42,7 @@ use tokio::sync::oneshot;
 
 use self::admin::{Inspections, Listing, PartitionQueries};
 use self::barrier::{Question, Subject, Target};
+use self::captures::Captures;
 use self::frames::ShardFrame;
 use self::io::{Io, Mail};
 use self::leaders::Leaders;
@@ -72,6 +75,7 @@ pub(super) struct ShardHost {
     receiver: RefCell<Receiver>,
     inspections: RefCell<Inspections>,
     partition_queries: RefCell<PartitionQueries>,
+    captures: RefCell<Captures>,
 }
 
 impl ShardHost {
@@ -81,8 +85,9 @@ impl ShardHost {
         let origin = Rc::new(RefCell::new(Origin::new(io.clone(), replicas.clone())));
         let leaders = Rc::new(Leaders::new(io.clone(), OriginPort::new(&origin), replicas.clone()));
         let receiver = RefCell::new(Receiver::new(io.clone(), OriginPort::new(&origin)));
-        let (inspections, partition_queries) = Default::default();
-        let host = Rc::new(ShardHost { io, replicas, origin, leaders, receiver, inspections, partition_queries });
+        let (inspections, partition_queries, captures) = Default::default();
+        let host =
+            Rc::new(ShardHost { io, replicas, origin, leaders, receiver, inspections, partition_queries, captures });
         let (turns, ticks) = (host.clone(), host.clone());
         host.io.deps.tasks.spawn(async move {
             loop {
@@ -132,6 +137,7 @@ impl ShardHost {
         self.origin().tick();
         self.inspections.borrow_mut().ask(&self.io);
         self.partition_queries.borrow_mut().tick(&self.io);
+        self.captures.borrow_mut().tick();
         self.leaders.shared().levels.measure(&self.io, &self.replicas);
         self.receiver().tick();
         self.leaders.tick();
@@ -437,6 +443,20 @@ impl Shards for ShardHost {
         let mut partitions = Vec::new();
         self.leaders.each(|leader| partitions.extend(leader.partitions()));
         partitions
+    }
+
+    fn position(&self, shard: ShardId, pauses: bool) -> LocalFuture<Option<ShardPosition>> {
+        let position = self.leaders.with(shard, |leader| leader.position(pauses));
+        Box::pin(async move { position?.await })
+    }
+
+    fn capture(&self, backup: u64, request: CaptureRequest) -> LocalFuture<Result<CaptureAnswer, Failure>> {
+        self.captures.borrow_mut().answer(&self.replicas, backup, request)
+    }
+
+    fn restore(&self, shard: ShardId, batch: RestoreBatch, answer: oneshot::Sender<Option<Restored>>) {
+        let restored = |outcome| if let Outcome::Restored(restored) = outcome { Some(restored) } else { None };
+        self.origin().administer(Some(shard), Command::Restore(batch), answer, restored);
     }
 
     fn applied_ms(&self) -> u64 {

@@ -115,6 +115,19 @@ pub const RETAINED_QUESTIONS_MAX: usize = 65_536;
 pub const CATCH_UP_BYTES_PER_SECOND: u64 = 16 << 20;
 
 // Limits that depend on each other.
+/// How long a leader pauses its relays to other shards for the cut of a backup, unless it is told to resume.
+pub const RELAY_PAUSE_MAX: Duration = Duration::from_secs(1);
+/// Backups for which a node keeps captures at one time. More are refused.
+pub const BACKUPS_MAX: usize = 8;
+/// The captures of a backup end when nobody has asked about them for so long.
+pub const CAPTURE_IDLE_MAX: Duration = Duration::from_secs(60);
+/// Timeout of another node's answer about a capture.
+pub const CAPTURE_ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
+/// Bytes of a snapshot or of entries in one such answer, about.
+pub const CAPTURE_PART_BYTES: usize = 256 << 10;
+/// A replica that lacks more entries is not captured.
+pub const CAPTURE_LAG_ENTRIES_MAX: u64 = 1000;
+
 const _: () = {
     assert!(LARGEST_PACKET_BYTES + WILL_MEMBERS_BYTES_MAX < COMMAND_BYTES_MAX, "a command holds any message");
     assert!(COMMAND_BYTES_MAX + ENTRY_BYTES_MAX < FRAME_BYTES_MAX, "a frame holds any entry");

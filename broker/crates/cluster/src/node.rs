@@ -31,7 +31,9 @@ mod rebuild;
 mod replicas;
 
 mod admin;
+mod backup;
 pub mod recovery;
+mod restore;
 mod status;
 mod upgrade;
 

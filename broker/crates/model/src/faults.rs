@@ -88,6 +88,8 @@ bugs! {
     SkipSegmentSync = "skip-segment-sync",
     /// A group of a message queue forgets the messages that were in flight to a member that has gone (K15).
     ForgetGroupLeases = "forget-group-leases",
+    /// A backup takes the shards where it finds them, although messages pass between them (K16).
+    CutAnywhere = "cut-anywhere",
 }
 
 thread_local! {

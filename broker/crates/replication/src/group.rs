@@ -17,6 +17,7 @@ use openraft::{ChangeMembers, ReadPolicy};
 use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
 
+use super::capture::Capture;
 use super::compaction::{Compaction, Footprint, StateSize};
 use super::log::term_of;
 use super::network::{Answer, Request, SNAPSHOT_BYTES_MAX, Transport};
@@ -201,6 +202,16 @@ impl<S: StateMachine> Group<S> {
     /// Reads the state. `read` must not propose or wait.
     pub fn with<T>(&self, read: impl FnOnce(&S) -> T) -> T {
         read(&self.inner.replica.parts.state.borrow())
+    }
+
+    /// The index of the first entry that is not applied to its end.
+    pub fn next_to_apply(&self) -> u64 {
+        self.inner.replica.parts.applied.borrow().next_index()
+    }
+
+    /// Captures the newest snapshot, and the log from there on.
+    pub fn capture(&self) -> Capture {
+        Capture::of(&self.inner.replica.parts)
     }
 
     /// The bytes of each range of a queue segment of the state: from memory, from its file, or after a repair.

@@ -6,6 +6,7 @@
 //! Handles are `!Send`: a group lives on the thread on which it was started.
 
 mod campaign;
+mod capture;
 mod compaction;
 mod group;
 mod handover;
@@ -31,6 +32,7 @@ mod openraft_suite;
 mod tests;
 
 pub use campaign::LOOK;
+pub use capture::Capture;
 pub use compaction::{Compaction, Footprint, StateSize, compactions};
 pub use group::{Arriving, ChangeError, Group, ProposeError};
 pub use handover::{Copy, drop_copy, hand_over, has_handed_over, is_only_voter, keep_copy, marked_copy};

@@ -60,6 +60,13 @@ pub(super) struct Applied {
     log_bytes: u64,
 }
 
+impl Applied {
+    /// The index of the first entry that is not applied.
+    pub(super) fn next_index(&self) -> u64 {
+        self.last.map_or(0, |last| last.index() + 1)
+    }
+}
+
 impl<S: StateMachine> Machine<S> {
     /// Continues with the current state, which contains the entries up to `applied`.
     pub(super) fn new(

@@ -311,6 +311,7 @@ impl Shard {
                 Outcome::Done
             }
             Command::MessageQueues(command) => return self.queue_command((origin, seq), command, effects),
+            Command::Restore(batch) => Outcome::Restored(self.restore_batch(batch, effects)),
         })
     }
 
@@ -362,6 +363,7 @@ impl Shard {
             Command::PublishOnce(publish) => return self.once_again((origin, seq), publish),
             Command::Relay { from, number, .. } => self.relayed_before((*from, false), *number),
             Command::RetainRelayed { from, number, .. } => self.relayed_before((*from, true), *number),
+            Command::Restore(_) => Outcome::Restored(self.restore.answer(None)),
             _ => Outcome::Done,
         })
     }

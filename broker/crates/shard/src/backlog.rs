@@ -60,6 +60,11 @@ impl EmptyValue for Backlog {
 }
 
 impl Backlog {
+    /// An empty backlog whose next message has this offset.
+    pub(crate) fn at(first: u64) -> Backlog {
+        Backlog { first, ..Backlog::default() }
+    }
+
     /// Offset of the oldest message, or of the next one.
     pub(crate) fn first(&self) -> u64 {
         self.first
@@ -123,6 +128,19 @@ impl Backlog {
         Part::Tail(offsets.zip(tail).map(|(offset, (queued, at_ms))| Item::of(offset, queued, *at_ms)).collect())
     }
 
+    /// All messages, in order.
+    pub(crate) fn parts(&self) -> impl Iterator<Item = Part<'_>> {
+        let tail =
+            (self.tail_first()..).zip(&self.tail).map(|(offset, (queued, at_ms))| Item::of(offset, queued, *at_ms));
+        self.runs.iter().map(Part::Run).chain(std::iter::once_with(|| Part::Tail(tail.collect())))
+    }
+
+    /// The time for a message that another cluster has stored at `at_ms`: times never go back, and none is after `now_ms`.
+    pub(crate) fn next_time(&self, at_ms: u64, now_ms: u64) -> u64 {
+        let last_ms = self.tail.back().map(|(_, at_ms)| *at_ms).or(self.runs.back().map(|run| run.last_at_ms));
+        at_ms.min(now_ms).max(last_ms.unwrap_or(0))
+    }
+
     fn run_from(&self, start: Start) -> Option<&Run> {
         self.runs.get(self.runs.partition_point(|run| !start.includes(run.end() - 1, run.last_at_ms)))
     }
@@ -181,7 +199,7 @@ impl Backlog {
     pub(crate) fn drop_below(&mut self, offset: u64, totals: &mut QueueTotals, account: Account<'_>) {
         while self.first < offset && self.drop_some(offset - self.first, totals, account) > 0 {}
         if self.is_empty() && self.runs.capacity() > 0 {
-            *self = Backlog { first: self.first, ..Backlog::default() };
+            *self = Backlog::at(self.first);
         }
     }
 
@@ -222,7 +240,7 @@ impl Backlog {
 
     /// Restores a backlog from a snapshot; `None` if a message is missing.
     pub(crate) fn restored(BacklogRecord { first, runs, tail }: BacklogRecord, messages: &[Stored]) -> Option<Backlog> {
-        let mut backlog = Backlog { first, ..Backlog::default() };
+        let mut backlog = Backlog::at(first);
         for run in &runs {
             backlog.amount += run.amount();
             backlog.addressed += usize::from(run.has_addressed);

@@ -11,6 +11,7 @@ use mqtt_model::identity::{ClientId, ConnectionId, NodeIncarnation, Principal, S
 use mqtt_model::message::{EncodedMessage, Message, QoS, Subscription};
 use serde::{Deserialize, Serialize};
 
+use crate::backup::{RestoreBatch, Restored};
 use crate::message_queue::QueueCommand;
 use crate::policy_record;
 use crate::queue_policy::QueuePolicy;
@@ -204,6 +205,8 @@ pub enum Command {
     SetQueueBudget(u64),
     /// A command for the shard's message queues. From version 4 on.
     MessageQueues(QueueCommand),
+    /// Records of a backup. Answered with [`Outcome::Restored`]. From version 4 on.
+    Restore(RestoreBatch),
 }
 
 /// The connection that published a message from an outbox.
@@ -520,6 +523,8 @@ pub enum Outcome {
     Pending(Option<RetainedPosition>),
     /// The client id has a session of this other user, and no connection. From version 3 on; before, [`Refusal::NotOwner`].
     OwnedBy(Owner),
+    /// How far the shard is restored.
+    Restored(Restored),
 }
 
 /// Why a shard refuses a command.

@@ -6,6 +6,7 @@
 
 mod apply;
 mod backlog;
+pub mod backup;
 pub mod bus;
 mod command;
 mod inspection;

@@ -4,6 +4,7 @@
 //! position in it, and a window of the messages that it has begun and not finished.
 
 mod address;
+mod backup;
 mod catalog;
 mod changes;
 mod command;
@@ -100,6 +101,10 @@ impl MessageQueues {
         }
     }
 
+    pub(crate) fn wake_all(&mut self) {
+        self.partitions.keys().copied().collect::<Vec<_>>().into_iter().for_each(|id| self.wake(id));
+    }
+
     fn declare(&mut self, catalog: Catalog, shard: ShardId, shards: u16, effects: &mut Vec<Effect>) {
         let (old_routes, mut old) = (self.routes(), std::mem::take(&mut self.partitions));
         for queue in catalog.queues.values() {
@@ -112,7 +117,7 @@ impl MessageQueues {
         old.into_values().for_each(|partition| partition.delete(&mut self.totals));
         (self.catalog, self.shards) = (catalog, shards);
         self.seat_members();
-        self.partitions.keys().copied().collect::<Vec<_>>().into_iter().for_each(|id| self.wake(id));
+        self.wake_all();
         // In this order, so that a filter that stays has a route all the time.
         let routes = self.routes();
         effects.extend(routes.difference(&old_routes).cloned().map(Effect::RouteAdded));

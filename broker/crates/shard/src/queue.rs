@@ -281,6 +281,15 @@ impl Queue {
         self.items.push_back(Some(queued));
     }
 
+    /// The same under a number that is not below the next one. Those between are over.
+    pub(crate) fn push_as(&mut self, number: u64, queued: Queued) {
+        if !self.has_items() {
+            self.first = number;
+        }
+        (self.next()..number).for_each(|_| self.items.push_back(None));
+        self.push(queued);
+    }
+
     /// Replaces a message by a smaller form of it.
     pub(crate) fn replace(&mut self, number: u64, queued: Queued) {
         if let Some(Some(old)) = self.place(number).and_then(|place| self.items.get_mut(place)) {

@@ -57,9 +57,14 @@ impl Retained {
         }
         let present = self.messages.get(&topic).map(|kept| (kept.message.author.as_ref(), amount(&kept.message)));
         self.shares.admit(message.author.as_ref(), amount(&message), present, most)?;
-        self.remove(&topic);
-        self.add(message, epoch);
+        self.replace(message, epoch);
         Ok(())
+    }
+
+    /// Replaces the message of its topic, whatever the limits.
+    pub(crate) fn replace(&mut self, message: Message, epoch: u64) {
+        self.remove(&message.topic);
+        self.add(message, epoch);
     }
 
     fn add(&mut self, message: Message, epoch: u64) {

@@ -12,6 +12,7 @@ use mqtt_model::shared_subscription::shared_filter;
 use mqtt_model::spill_buffer::SpillBuffer;
 
 use crate::backlog::segments::SegmentIo;
+use crate::backup::restore::Restore;
 use crate::command::{ClientEpoch, Delivery, Effect, Numbered};
 use crate::limits;
 use crate::message_queue::MessageQueues;
@@ -73,6 +74,7 @@ pub struct Shard {
     pub(crate) budget_bytes: Option<u64>,
     pub(crate) message_queues: MessageQueues,
     pub(crate) segment_io: SegmentIo,
+    pub(crate) restore: Restore,
     pub(crate) session_shares: SessionShares,
     /// The commands of the last entry that are still to be applied.
     pub(crate) unapplied: std::vec::IntoIter<Numbered>,

@@ -44,6 +44,8 @@ pub(crate) enum Rest {
     Command(Numbered),
     /// A change of a partition that waits for a run.
     Change(Requester, PartitionId, Change),
+    /// The restored sessions from this place on begin to expire.
+    BeginExpiry(SessionPlace),
 }
 
 impl Shard {
@@ -76,6 +78,7 @@ impl Shard {
             Rest::Broadcast(broadcast) => return self.broadcast(broadcast, effects),
             Rest::Forget(left) => return self.forget(left, effects),
             Rest::Classify(place) => return self.classify_some(place),
+            Rest::BeginExpiry(place) => return self.begin_expiry(place),
             Rest::EndIncarnation(ended) => return self.resume_ending(ended, effects),
             Rest::Sweep(sweep) => return self.sweep_next(sweep),
             Rest::Survey(survey) => return self.survey(survey),

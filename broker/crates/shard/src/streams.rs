@@ -43,6 +43,10 @@ impl Streams {
         }
     }
 
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = NodeId> {
+        self.nodes.keys().copied()
+    }
+
     /// Advances the stream of `origin` to its next number. Returns the earlier incarnation that this ends, if any.
     pub(crate) fn advance(&mut self, origin: NodeIncarnation, seq: u64) -> Option<NodeIncarnation> {
         match self.nodes.get_mut(&origin.node) {

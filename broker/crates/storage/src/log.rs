@@ -3,11 +3,11 @@
 //! `record` defines the bytes, `state` holds the log in memory, `writer` writes it, and `recovery` reads it back.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::io;
 use std::ops::Range;
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 
 use bytes::Bytes;
 use mqtt_model::identity::GroupId;
@@ -157,10 +157,16 @@ pub struct Log {
     hold: Rc<LogInner>,
 }
 
+/// See [`GroupLog::hold`].
+pub struct PurgeHold {
+    _shared: Rc<()>,
+}
+
 /// Keeps the writer running.
 pub(super) struct LogInner {
     pub shared: Rc<Shared>,
     claims: RefCell<BTreeSet<GroupId>>,
+    purge_holds: RefCell<BTreeMap<GroupId, Weak<()>>>,
     spill_buffer: SpillBuffer,
     spilling: AbortHandle,
     node: u64,
@@ -213,7 +219,15 @@ impl Log {
         let spilling = spill::run(shared.disk.clone(), shared.account.clone(), spill_buffer.clone());
         let spilling = tokio::task::spawn_local(spilling).abort_handle();
         let (claims, node) = (RefCell::default(), options.identity);
-        let hold = Rc::new(LogInner { shared, claims, spill_buffer, spilling, node, identity });
+        let hold = Rc::new(LogInner {
+            shared,
+            claims,
+            purge_holds: RefCell::default(),
+            spill_buffer,
+            spilling,
+            node,
+            identity,
+        });
         Ok((Log { hold }, recovered))
     }
 
@@ -521,9 +535,21 @@ impl GroupLog {
     }
 
     /// Removes the entries up to and including `index`. If `index` is beyond the end, the next entry is `index + 1`. A
-    /// power failure may bring the entries back.
+    /// power failure may bring the entries back. Does nothing during a [hold](GroupLog::hold), unless `index` is beyond the end.
     pub fn purge_to(&self, index: u64) {
+        let is_held = self.hold.purge_holds.borrow().get(&self.id).is_some_and(|hold| hold.strong_count() > 0);
+        if is_held && index < self.next_index() {
+            return;
+        }
         self.shared().accept(|state| state.purge_below(self.id, index + 1), |_| {});
+    }
+
+    /// Keeps the entries from being purged while the result exists. The first purge after that removes them too.
+    pub fn hold(&self) -> PurgeHold {
+        let mut holds = self.hold.purge_holds.borrow_mut();
+        let hold = holds.get(&self.id).and_then(Weak::upgrade).unwrap_or_default();
+        holds.insert(self.id, Rc::downgrade(&hold));
+        PurgeHold { _shared: hold }
     }
 
     /// Removes all entries, values, snapshots, queue segments and any damage: the group starts again at index 0. The value in `keep`

@@ -4,13 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use mqtt_model::cluster_version::ClusterVersion;
-use mqtt_model::identity::{GroupId, NodeId, NodeIncarnation};
+use mqtt_model::identity::{GroupId, NodeId, NodeIncarnation, ShardId};
 use mqtt_replication::{Position, Removal};
+use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, ShardPosition};
 use mqtt_shard::message_queue::{Declaration, QueueId};
 use mqtt_shard::{QueuePolicy, policy_record};
 use serde::{Deserialize, Serialize};
 
 use crate::control::recovery::Survivor;
+use crate::control::restore::RestoreStep;
 use crate::control::state::{ControlAnswer, Joiner};
 use crate::control::status::{Overview, Report};
 use crate::control::time::ClusterTime;
@@ -112,6 +114,14 @@ pub(crate) enum ControlRequest {
     },
     /// Delete a message queue.
     DeleteQueue(QueueId),
+    /// Change the restore of a backup. Sent only from cluster version 4 on.
+    Restore(RestoreStep),
+    /// Asks for the version of the control state, which a majority confirms. This and the next need link protocol 6.
+    ReadVersion,
+    /// To the leader of a shard: where is it? With `true`, it pauses its relays to other shards for a moment; with `false`, it resumes them.
+    Position(ShardId, bool),
+    /// To one node: a request about its captures for the backup with this number.
+    Capture(u64, CaptureRequest),
 }
 
 /// The leader's answer.
@@ -150,4 +160,8 @@ pub(crate) enum ControlResponse {
     Inquired(Option<Bytes>),
     /// The answer to [`ControlRequest::HasHandedOver`]; `None` if the node can't tell.
     HandedOver(Option<bool>),
+    /// The answer to [`ControlRequest::Position`].
+    Position(ShardPosition),
+    /// The answer to [`ControlRequest::Capture`].
+    Capture(Result<CaptureAnswer, Failure>),
 }

@@ -12,6 +12,7 @@ use mqtt_shard::{QueuePolicy, policy_record};
 use serde::{Deserialize, Serialize};
 
 use crate::control::recovery::{Recovery, Survivor};
+use crate::control::restore::{Restore, RestoreStep};
 
 mod machine;
 
@@ -60,6 +61,9 @@ pub struct Control {
     /// The declared message queues. A snapshot has them at its end, from cluster version 4 on.
     #[serde(skip)]
     pub catalog: Catalog,
+    /// The restore that the cluster waits for. A snapshot has it after the catalog.
+    #[serde(skip)]
+    pub restore: Option<Restore>,
 }
 
 /// A member of the cluster.
@@ -211,6 +215,8 @@ pub enum ControlCommand {
     },
     /// Delete a message queue with its messages. From cluster version 4 on.
     DeleteQueue(QueueId),
+    /// Change the restore of a backup. From cluster version 4 on.
+    Restore(RestoreStep),
 }
 
 /// A node that joins.
@@ -298,6 +304,7 @@ impl Control {
             ControlCommand::DeleteQueue(id) => {
                 self.change_catalog(|catalog, recoveries| catalog.delete(*id, recoveries))
             }
+            ControlCommand::Restore(step) => self.step_restore(step),
         };
         match changed {
             Ok(changed) => {

@@ -190,6 +190,8 @@ pub struct Status {
     pub fill: Fill,
     /// Messages lost to full queues.
     pub overflows: Overflows,
+    /// The cluster waits for this node to restore a backup.
+    pub must_restore: bool,
 }
 
 /// The messages that sessions lost to their full queues while this node led their shards. Unlike the counts of the shards, this does

@@ -260,7 +260,7 @@ impl Leader {
         let (mut opened, mut large) = (None, Vec::new());
         for effect in effects {
             match effect {
-                Effect::Reply { origin, seq, outcome: outcome @ Outcome::Codes(_) }
+                Effect::Reply { origin, seq, outcome: outcome @ (Outcome::Codes(_) | Outcome::Restored(_)) }
                     if !faults::has(Bug::SubackBeforeRoutes) =>
                 {
                     self.reply_when_settled(origin, seq, outcome);

@@ -19,6 +19,7 @@ use mqtt_replication::{Settings, Transport};
 use mqtt_runtime::clock::Clock;
 use mqtt_runtime::latency::Latencies;
 use mqtt_runtime::spans::Spans;
+use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, RestoreBatch, Restored, ShardPosition};
 use mqtt_shard::bus::{ToCluster, ToWorker};
 use mqtt_shard::message_queue::{Catalog, Change, PartitionId, PartitionStatus, Query, QueryAnswer};
 use mqtt_shard::{
@@ -192,6 +193,15 @@ pub(crate) trait Shards {
 
     /// The partitions of the shards that this node leads.
     fn partitions(&self) -> Vec<PartitionStatus>;
+
+    /// The position of a shard after everything that it has acknowledged, if this node leads it. Pauses or resumes its relays.
+    fn position(&self, shard: ShardId, pauses: bool) -> LocalFuture<Option<ShardPosition>>;
+
+    /// Answers a request about this node's captures for a backup.
+    fn capture(&self, backup: u64, request: CaptureRequest) -> LocalFuture<Result<CaptureAnswer, Failure>>;
+
+    /// Gives a shard records of a backup. Answered once all nodes have their routes; not if this incarnation ends before.
+    fn restore(&self, shard: ShardId, batch: RestoreBatch, answer: oneshot::Sender<Option<Restored>>);
 
     /// The latest time in the entries that the replicas here have applied, in milliseconds of cluster time.
     fn applied_ms(&self) -> u64;

@@ -58,6 +58,8 @@ impl ClusterNode {
             ClusterRequest::Queues { set, answer } => send(answer, self.queue_policy(set).await),
             ClusterRequest::SetQueues { policy, answer } => send(answer, self.set_queue_policy(policy).await),
             ClusterRequest::MessageQueues(request) => self.queue_request(request).await,
+            ClusterRequest::Backup(request, answer) => send(answer, self.backup_request(request).await),
+            ClusterRequest::Restore(request, answer) => send(answer, self.restore_request(request).await),
             ClusterRequest::Bootstrap { answer } => send(answer, self.permit_bootstrap()),
             ClusterRequest::SetFactor { factor, answer } => send(answer, self.set_factor(factor).await),
             ClusterRequest::Finalize(answer) => send(answer, self.finalize().await),

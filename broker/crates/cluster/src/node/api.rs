@@ -13,6 +13,7 @@ use mqtt_model::message::Message;
 use mqtt_replication::{LocalFuture, Settings};
 use mqtt_runtime::clock::Clock;
 use mqtt_runtime::spans::Spans;
+use mqtt_shard::backup::{BackupAnswer, BackupRequest, Failure, RestoreAnswer, RestoreRequest};
 use mqtt_shard::bus::{ToCluster, ToWorker};
 use mqtt_shard::message_queue::{
     Catalog, CatalogError, Change, Declaration, DeclaredQueue, PartitionId, PartitionStatus, Query, QueryAnswer,
@@ -39,6 +40,8 @@ pub enum Founding {
     Allowed,
     /// The node may bootstrap a cluster as long as this function returns true.
     While(Box<dyn Fn() -> bool>),
+    /// As the inner value says; a cluster that the node bootstraps serves nobody until the node has restored a backup.
+    ToRestore(Box<Founding>),
 }
 
 /// The settings of a node within its cluster.
@@ -155,6 +158,10 @@ pub enum ClusterRequest {
     },
     /// A request about message queues.
     MessageQueues(QueueRequest),
+    /// A request of the program that takes a backup.
+    Backup(BackupRequest, oneshot::Sender<Result<BackupAnswer, Failure>>),
+    /// A request of the task that restores one, while [`Status::must_restore`] is set.
+    Restore(RestoreRequest, oneshot::Sender<Result<RestoreAnswer, Failure>>),
     /// Reads or changes the limits of the session queues.
     Queues {
         /// The new limits; `None` only reads them.

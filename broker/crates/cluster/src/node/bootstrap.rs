@@ -9,6 +9,7 @@ use mqtt_model::identity::NodeId;
 use tokio::time::Instant;
 
 use crate::control::bootstrap::{BootstrapRight, PeerObservations, may_bootstrap};
+use crate::control::restore::RestoreStep;
 use crate::control::rpc::{ControlRequest, ControlResponse};
 use crate::control::state::{ControlAnswer, ControlCommand};
 use crate::node::ClusterNode;
@@ -56,6 +57,7 @@ impl Bootstrap {
     fn right(&self, configured: &Founding) -> BootstrapRight {
         match configured {
             _ if self.permitted => BootstrapRight::Granted,
+            Founding::ToRestore(founding) => self.right(founding),
             Founding::Alone => BootstrapRight::Alone,
             Founding::Allowed => BootstrapRight::Named,
             Founding::While(granted) if granted() => BootstrapRight::Granted,
@@ -177,6 +179,11 @@ impl ClusterNode {
         let (version, checked) = (self.config.initial_version, control.with(|control| control.version));
         if version > ClusterVersion::OLDEST {
             self.apply(ControlCommand::SetVersion { version, checked }).await?;
+        }
+        // An earlier attempt may have had another configuration.
+        let restorer = matches!(self.config.founding, Founding::ToRestore(_)).then(|| self.config.name.clone());
+        if control.with(|control| control.cluster == 0 && (restorer.is_some() || control.restore.is_some())) {
+            self.apply(ControlCommand::Restore(RestoreStep::Expect(restorer))).await?;
         }
         let (queues, founder) = (self.config.queues.clone().for_version(version)?, self.joiner());
         let version = self.apply(ControlCommand::Found { cluster, shards, factor, queues, founder }).await?;

@@ -97,14 +97,14 @@ impl ClusterNode {
         self.clock.hold_lease_until(self.membership.borrow().lease_end_ms(self.is_alone()));
     }
 
-    /// Updates whether this node may serve: it needs a lease, full membership and all routes.
+    /// Updates whether this node may serve: it needs a lease, full membership, all routes, and a cluster that is not being restored.
     pub(super) fn update_serving(&self) {
         let me = self.myself();
         let is_active = self
             .control()
             .is_some_and(|control| control.reachable().any(|member| member.origin == me && member.active));
         self.publish_lease();
-        self.set_serving(self.has_lease() && is_active && self.knows_routes());
+        self.set_serving(self.has_lease() && is_active && self.knows_routes() && self.open_restore().is_none());
     }
 
     pub(super) fn set_serving(&self, serving: bool) {

@@ -1,5 +1,6 @@
 //! The requests of administrators about queues: their limits and declarations go to the control group, the rest to the shard host.
 
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use mqtt_shard::message_queue::{Catalog, CatalogError, Declaration, DeclaredQueu
 use tokio::time::{sleep, timeout};
 
 use crate::control::rpc::ControlRequest;
-use crate::control::state::ControlAnswer;
+use crate::control::state::{Control, ControlAnswer};
 use crate::node::ClusterNode;
 use crate::node::admin::send;
 use crate::node::api::{QueueError, QueueRequest};
@@ -69,18 +70,23 @@ impl ClusterNode {
 
     /// The same, and not before this version of the control state.
     async fn catalog_from(&self, version: u64) -> Result<Catalog, QueueError> {
+        Ok(self.control_from(version).await.ok_or(QueueError::Unavailable)?.catalog.clone())
+    }
+
+    /// The control state, once this node has this version of it.
+    pub(super) async fn control_from(&self, version: u64) -> Option<Rc<Control>> {
         let applied = async {
             loop {
                 match self.current_control().filter(|control| control.version >= version) {
-                    Some(control) => return control.catalog.clone(),
+                    Some(control) => return control,
                     None => sleep(APPLIED_POLL).await,
                 }
             }
         };
-        timeout(APPLIED_TIMEOUT, applied).await.map_err(|_| QueueError::Unavailable)
+        timeout(APPLIED_TIMEOUT, applied).await.ok()
     }
 
-    async fn declare(&self, declaration: Box<Declaration>) -> Result<Arc<DeclaredQueue>, QueueError> {
+    pub(super) async fn declare(&self, declaration: Box<Declaration>) -> Result<Arc<DeclaredQueue>, QueueError> {
         let request = ControlRequest::DeclareQueue {
             declaration: declaration.clone(),
             history: self.random_history(&declaration.name),

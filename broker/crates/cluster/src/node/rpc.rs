@@ -58,7 +58,7 @@ impl ClusterNode {
             return Some(self.reply(ask.clone()).await);
         }
         // An administrator's question may be long, and leases wait for no administrator.
-        let lane = if matches!(ask, ControlRequest::Inquire(_)) { Lane::Usual } else { Lane::Control };
+        let lane = if is_for_administrator(ask) { Lane::Usual } else { Lane::Control };
         let request = Bytes::from(postcard::to_stdvec(ask).ok()?);
         let answer = self.links.call(node, lane, wait, |call| Frame::Ask { call, request }).await.ok()?;
         postcard::from_bytes(&answer).ok()
@@ -67,7 +67,7 @@ impl ClusterNode {
     pub(super) fn receive_request(&self, from: NodeId, call: u64, request: &[u8]) {
         let request = postcard::from_bytes::<ControlRequest>(request);
         // The answer to an administrator may be longer still.
-        let lane = if matches!(request, Ok(ControlRequest::Inquire(_))) { Lane::Bulk } else { Lane::Control };
+        let lane = if request.as_ref().is_ok_and(is_for_administrator) { Lane::Bulk } else { Lane::Control };
         self.spawn(|this| async move {
             let answer = match request {
                 Ok(request) => postcard::to_stdvec(&this.reply(request).await).ok().map(Bytes::from),
@@ -95,6 +95,14 @@ impl ClusterNode {
             ControlRequest::HasHandedOver { group, configuration } => {
                 return ControlResponse::HandedOver(self.has_handed_over(group, configuration).await);
             }
+            ControlRequest::ReadVersion => return self.read_version().await.unwrap_or_else(ControlResponse::NotLeader),
+            ControlRequest::Position(shard, pauses) => {
+                let position = self.host().position(shard, pauses).await;
+                return position.map_or(ControlResponse::NotLeader(None), ControlResponse::Position);
+            }
+            ControlRequest::Capture(backup, request) => {
+                return ControlResponse::Capture(self.host().capture(backup, request).await);
+            }
             ControlRequest::Survey => return ControlResponse::Surveyed(self.log_ends().await),
             ControlRequest::GoOnAlone { number, group, given_up } => {
                 let resumed = self.resume_alone(number, group, &given_up).await;
@@ -112,6 +120,7 @@ impl ClusterNode {
                 ControlCommand::DeclareQueue { declaration, history }
             }
             ControlRequest::DeleteQueue(id) => ControlCommand::DeleteQueue(id),
+            ControlRequest::Restore(step) => ControlCommand::Restore(step),
         };
         if let Err(leader) = self.led_control() {
             return ControlResponse::NotLeader(leader);
@@ -127,4 +136,15 @@ impl ClusterNode {
             answer => answer.map_or(ControlResponse::NotLeader(None), ControlResponse::Control),
         }
     }
+
+    /// Answers [`ControlRequest::ReadVersion`], or names the leader if that is known.
+    async fn read_version(&self) -> Result<ControlResponse, Option<NodeId>> {
+        self.led_control()?;
+        let control = self.confirmation().await.then(|| self.control()).flatten().ok_or(None)?;
+        Ok(ControlResponse::Control(ControlAnswer::Done(control.version)))
+    }
+}
+
+fn is_for_administrator(request: &ControlRequest) -> bool {
+    matches!(request, ControlRequest::Inquire(_) | ControlRequest::Capture(..))
 }

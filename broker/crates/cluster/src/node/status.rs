@@ -50,6 +50,7 @@ impl ClusterNode {
         status.empty = !self.has_belonged();
         status.left = self.membership.borrow().has_left();
         status.serving = self.membership.borrow().serves();
+        status.must_restore = self.must_restore();
         status.draining = self.membership.borrow().is_draining();
         status.linked = self.links.nodes().len();
         status.forwards_dropped = self.forwards.borrow().dropped();
@@ -82,6 +83,8 @@ impl ClusterNode {
             self.describe_outside()
         } else if !self.has_lease() {
             "has no contact with a majority of the cluster".into()
+        } else if let Some(restore) = self.open_restore() {
+            format!("waits until {} has restored the backup that its restore_from names; see its log", restore.restorer)
         } else if status.serving {
             // Shards without a leader do not make this node unready: it can serve the other shards, and no other node
             // could serve these.

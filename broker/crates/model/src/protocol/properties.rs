@@ -132,6 +132,13 @@ impl<'a> Properties<'a> {
         Properties { raw }
     }
 
+    /// Whether these are well-formed properties of a message, and all are [forwarded](Properties::forwarded_into).
+    pub fn are_of_message(raw: &[u8]) -> bool {
+        let mut forwarded = Vec::new();
+        Properties { raw }.forwarded_into(&mut forwarded);
+        forwarded == raw && check(raw, 1 << PacketType::Publish as u16).is_ok()
+    }
+
     /// The encoded properties, without their length.
     pub fn raw(&self) -> &'a [u8] {
         self.raw

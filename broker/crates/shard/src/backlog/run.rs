@@ -54,9 +54,9 @@ pub(crate) struct Item {
     pub offset: u64,
     pub at_ms: u64,
     pub message: EncodedMessage,
-    qos: QoS,
-    retain: bool,
-    identifiers: Vec<u32>,
+    pub qos: QoS,
+    pub retain: bool,
+    pub identifiers: Vec<u32>,
 }
 
 impl Run {
@@ -114,7 +114,7 @@ impl Run {
 }
 
 impl Item {
-    pub(super) fn of(offset: u64, queued: &Queued, at_ms: u64) -> Item {
+    pub(crate) fn of(offset: u64, queued: &Queued, at_ms: u64) -> Item {
         let (message, identifiers) = (queued.message.encoded(), queued.identifiers.to_vec());
         Item { offset, at_ms, message, qos: queued.qos, retain: queued.retain, identifiers }
     }

@@ -1,6 +1,6 @@
 //! A partition: its messages, its limits, and for how long it keeps what all groups have acknowledged.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -41,6 +41,8 @@ pub(super) struct PartitionState {
     pub filters: Vec<Arc<str>>,
     /// From each of these offsets on, the cluster had been recovered so often.
     recoveries: Vec<(u64, u32)>,
+    /// Below each of these offsets, messages were restored, and keep the history that their ids had.
+    restored: Vec<(u64, u64)>,
     /// At each of these times, the messages below an offset have been kept for long enough.
     marks: VecDeque<(u64, u64)>,
     /// When the history is next compared with the groups.
@@ -99,12 +101,36 @@ impl Partition {
     }
 
     pub(super) fn message_ids(&self) -> impl Fn(u64) -> MessageId + 'static {
-        let (history, partition, recoveries) = (self.queue.history, self.id.index, self.state.recoveries.clone());
+        let (history, partition) = (self.queue.history, self.id.index);
+        let (recoveries, restored) = (self.state.recoveries.clone(), self.state.restored.clone());
         move |offset| {
             let recoveries =
                 recoveries.iter().rfind(|(from, _)| *from <= offset).map_or(0, |(_, recoveries)| *recoveries);
-            MessageId { history: history.wrapping_add(recoveries.into()), partition, offset }
+            let earlier = restored.iter().find(|(below, _)| offset < *below).map(|(_, history)| *history);
+            MessageId { history: earlier.unwrap_or(history.wrapping_add(recoveries.into())), partition, offset }
         }
+    }
+
+    /// Below each of these offsets, the ids of the messages have this history.
+    pub(super) fn histories(&self) -> Vec<(u64, u64)> {
+        let (restored, recoveries) = (self.state.restored.iter(), self.state.recoveries.iter());
+        let changes = restored.map(|(below, _)| *below).chain(recoveries.map(|(from, _)| *from));
+        let ends: BTreeSet<u64> = changes.chain([self.log.end()]).filter(|end| *end > self.log.first()).collect();
+        let id = self.message_ids();
+        ends.into_iter().map(|end| (end, id(end - 1).history)).collect()
+    }
+
+    /// Has an empty partition continue one of a backup, whose messages follow.
+    pub(super) fn begin_at(
+        &mut self,
+        first: u64,
+        filters: Vec<Arc<str>>,
+        histories: Vec<(u64, u64)>,
+        totals: &mut QueueTotals,
+    ) {
+        (self.log, self.state.filters, self.state.restored) = (Backlog::at(first), filters, histories);
+        self.groups.values_mut().for_each(|group| group.seek(first, totals));
+        self.declare(self.queue.clone(), totals);
     }
 
     /// The offset below which the messages are only history. Without groups, that is all of them if the queue keeps a history, and

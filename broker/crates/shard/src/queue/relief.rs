@@ -96,6 +96,7 @@ impl Shard {
             && self.queued.has_droppable()
             && self.now_ms >= self.next_relief_ms
             && !self.is_relieved()
+            && !self.restore.is_open
     }
 
     /// Makes room in the next steps, and then resumes `waiting`. After the limit was lowered, once may not be enough.

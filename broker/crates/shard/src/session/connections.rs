@@ -13,7 +13,7 @@ use crate::state_machine::Shard;
 use crate::steps::Rest;
 
 /// Session Expiry Interval of a session that never expires (section 3.1.2.11.2).
-const NEVER: u32 = u32::MAX;
+pub(crate) const NEVER: u32 = u32::MAX;
 
 impl Shard {
     pub(crate) fn open(

@@ -27,6 +27,11 @@ impl SessionShares {
         self.shares.all().items
     }
 
+    /// Their size.
+    pub(crate) fn bytes(&self) -> usize {
+        self.shares.all().bytes
+    }
+
     /// Whether a user may have so much more, of `most` in all.
     pub(crate) fn admit(&self, owner: Option<&Owner>, more: Amount, most: Amount) -> Result<(), Full> {
         let user = owner.and_then(Owner::user);

@@ -40,6 +40,10 @@ impl Strays {
         self.bytes
     }
 
+    pub(crate) fn messages(&self) -> impl Iterator<Item = &Message> {
+        self.messages.values()
+    }
+
     /// Writes one more message to a snapshot, and returns its size in bytes; `None` after the last.
     pub(crate) fn write_next(&self, draft: &mut MapChunks<u64>) -> Option<usize> {
         draft.push_next(&self.messages)

@@ -9,6 +9,7 @@ use serde::Deserialize;
 use super::Messages;
 use crate::backlog::sealing::Candidates;
 use crate::backlog::{Backlog, BacklogRecord};
+use crate::backup::restore::Restore;
 use crate::message_queue::{MessageQueues, PartitionId, PartitionRecord, QueuesRecord};
 use crate::queue::stored::Stored;
 use crate::session::Session;
@@ -24,6 +25,7 @@ pub(super) struct Backlogs {
     candidates: Candidates<ClientId>,
     orphans: Vec<BacklogRecord>,
     queues: QueuesRecord,
+    restore: Restore,
     sessions: Vec<(ClientId, BacklogRecord)>,
     partitions: Vec<PartitionRecord>,
 }
@@ -68,7 +70,7 @@ impl Shard {
             self.queued.segments().ids(),
             &self.backlogs.candidates,
         ));
-        chunks.push(&(orphans.collect::<Vec<_>>(), self.message_queues.record()));
+        chunks.push(&(orphans.collect::<Vec<_>>(), self.message_queues.record(), self.restore));
         for (count, records) in [draft.sessions, draft.partitions] {
             chunks.push(&count);
             chunks.extend(records);
@@ -78,7 +80,9 @@ impl Shard {
 
     /// Adds the backlogs to a shard that has its sessions again; `None` if they refer to something that is missing.
     pub(super) fn restore_backlogs(&mut self, backlogs: Backlogs, messages: &[Stored]) -> Option<()> {
-        let Backlogs { budget_bytes, sealed, segments, candidates, orphans, queues, sessions, partitions } = backlogs;
+        let Backlogs { budget_bytes, sealed, segments, candidates, orphans, queues, restore, sessions, partitions } =
+            backlogs;
+        self.restore = restore;
         (self.budget_bytes, self.segment_io.sealed, self.backlogs.candidates) = (budget_bytes, sealed, candidates);
         segments.into_iter().for_each(|id| self.queued.add_segment(Segment::stored(id), 0));
         for (client_id, record) in sessions {

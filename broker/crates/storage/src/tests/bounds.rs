@@ -53,6 +53,27 @@ fn a_start_reads_no_segment_that_a_few_old_entries_would_keep() {
 }
 
 #[test]
+fn a_hold_puts_purges_off_unless_the_log_is_to_skip_entries() {
+    simulate(async {
+        let group = open(&SimulatedDisk::new(1, Faults::default())).await.0.group(GroupId(1));
+        for payload in ["a", "b", "c"] {
+            append(&group, payload).await.unwrap();
+        }
+        let holds = [group.hold(), group.hold()];
+        for hold in holds {
+            group.purge_to(2);
+            assert_eq!(group.first_index(), 0);
+            drop(hold);
+        }
+        group.purge_to(0);
+        assert_eq!(payloads(&group).await, ["b", "c"]);
+        let _hold = group.hold();
+        group.purge_to(3);
+        assert_eq!((group.first_index(), group.next_index()), (4, 4));
+    });
+}
+
+#[test]
 fn restarts_alone_do_not_pile_up_segments() {
     simulate(async {
         let disk = SimulatedDisk::new(1, Faults::default());

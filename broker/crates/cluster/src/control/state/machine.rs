@@ -56,7 +56,7 @@ impl StateMachine for Control {
         };
         // The state consists of maps of known length and plain values, which postcard can always encode.
         let encoded = match self.cluster_version >= ClusterVersion::V4 {
-            true => postcard::to_extend(&(self, &self.catalog), header),
+            true => postcard::to_extend(&(self, &self.catalog, &self.restore), header),
             false => postcard::to_extend(self, header),
         };
         encoded.unwrap_or_default().into()
@@ -73,11 +73,11 @@ impl StateMachine for Control {
             _ => (ClusterVersion::V2, &bytes[..]),
         };
         let (state, rest) = postcard::take_from_bytes(rest).map_err(|error| invalid(error.to_string()))?;
-        let catalog = match cluster_version >= ClusterVersion::V4 {
+        let (catalog, restore) = match cluster_version >= ClusterVersion::V4 {
             true => postcard::from_bytes(rest).map_err(|error| invalid(error.to_string()))?,
             false => Default::default(),
         };
-        *self = Control { cluster_version, catalog, ..state };
+        *self = Control { cluster_version, catalog, restore, ..state };
         Ok(())
     }
 }

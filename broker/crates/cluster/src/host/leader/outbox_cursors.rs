@@ -7,6 +7,9 @@ use std::collections::BTreeMap;
 use mqtt_model::identity::NodeId;
 use mqtt_model::message::Message;
 use mqtt_shard::{Destination, Shard};
+use tokio::time::Instant;
+
+use crate::limits::RELAY_PAUSE_MAX;
 
 /// Approximate size of the messages sent to one destination at a time.
 const RELAY_BYTES: usize = 256 << 10;
@@ -17,6 +20,8 @@ const RELAYS_AHEAD_MAX: u64 = 4096;
 #[derive(Debug, Default)]
 pub(super) struct Relays {
     cursors: BTreeMap<Destination, Cursor>,
+    /// Until then nothing is sent to other shards, for the cut of a backup.
+    paused_until: Option<Instant>,
 }
 
 #[derive(Debug)]
@@ -28,6 +33,14 @@ struct Cursor {
 }
 
 impl Relays {
+    pub(super) fn set_paused(&mut self, is_paused: bool) {
+        self.paused_until = is_paused.then(|| Instant::now() + RELAY_PAUSE_MAX);
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        self.paused_until.is_some_and(|until| Instant::now() < until)
+    }
+
     /// The messages to send to a destination now.
     pub(super) fn next(&mut self, shard: &Shard, to: Destination) -> Vec<(u64, Message)> {
         let first = shard.first_leaving(to);

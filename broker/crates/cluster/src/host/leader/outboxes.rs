@@ -1,8 +1,13 @@
 //! The way of messages from the outboxes of a shard to the shards and nodes that want them. `outbox_cursors` decides what to send.
 
+use std::time::Duration;
+
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::NodeIncarnation;
+use mqtt_replication::{LocalFuture, StateMachine as _};
+use mqtt_shard::backup::ShardPosition;
 use mqtt_shard::{Command, Destination, Relayed, Sender, Shard};
+use tokio::time::sleep;
 
 use super::Leader;
 use crate::host::frames::ShardFrame;
@@ -14,13 +19,31 @@ impl Leader {
         self.relay(Destination::LeaseHolder(node));
     }
 
+    /// Pauses or resumes the relays to other shards, and finds the position after everything that was committed until now.
+    pub(crate) fn position(&mut self, pauses: bool) -> LocalFuture<Option<ShardPosition>> {
+        self.relays.set_paused(pauses);
+        self.read(Shard::destinations).into_iter().for_each(|to| self.relay(to));
+        let (leader, group, node) = (self.me.clone(), self.group.clone(), self.io.me().node);
+        Box::pin(async move {
+            leader.confirm().await.then_some(())?;
+            while group.with(Shard::is_applying) {
+                sleep(Duration::from_millis(1)).await;
+                leader.with(|_| ())?;
+            }
+            let next_index = group.next_to_apply();
+            leader.with(|_| group.with(|state| state.position(node, next_index)))
+        })
+    }
+
     /// Sends the next messages of the outbox for a destination, if there is room on the way there.
     pub(super) fn relay(&mut self, to: Destination) {
         let must_wait = match to {
             Destination::Node(node) | Destination::LeaseHolder(node) => self.io.deps.mesh.is_crowded(node.node),
             // Until this shard knows of a recovery it has its old numbers, and the other would take a message for one that it has.
             Destination::Shard(other) | Destination::RetainedShard(other) => {
-                self.origin.is_full(other) || self.read(Shard::recoveries) < self.io.deps.directory.recoveries()
+                self.origin.is_full(other)
+                    || self.relays.is_paused()
+                    || self.read(Shard::recoveries) < self.io.deps.directory.recoveries()
             }
         };
         if must_wait {

@@ -1,0 +1,17 @@
+//! Backups: their file, the program's part in taking one, and restoring one. `docs/internals/backups.md` has the format and the reasons.
+//!
+//! A file is compressed `blocks` of JSON `lines`. Deliberately absent: the way to a node, which the caller provides as a function.
+
+mod blocks;
+mod file;
+mod lines;
+mod restore;
+mod spool;
+mod take;
+
+#[cfg(test)]
+mod tests;
+
+pub use file::{Counts, Header, Reader, Summary, Writer, pack, scan, verify};
+pub use restore::{Limits, restore};
+pub use take::take;

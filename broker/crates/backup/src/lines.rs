@@ -1,0 +1,374 @@
+//! The lines of a backup: one JSON object each, whose only key names its kind. Later releases read these, so they only gain optional keys.
+//!
+//! A subscription or a message belongs to the session or the partition before it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use base64::Engine as _;
+use base64::display::Base64Display;
+use base64::prelude::BASE64_STANDARD;
+use bytes::Bytes;
+use mqtt_model::identity::ClientId;
+use mqtt_model::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
+use mqtt_model::protocol::{Properties, parse_filter, valid_topic_name};
+use mqtt_model::shared_subscription::shared_filter;
+use mqtt_shard::Owner;
+use mqtt_shard::backup::{PartitionRecord, QueuedRecord, Record, SessionRecord, StoredRecord};
+use serde::de::{Error, Visitor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::file::{Counts, Header};
+
+/// The largest message that a shard takes, with its names.
+const MESSAGE_BYTES_MAX: usize = 17 << 20;
+/// Subscription identifiers (section 3.8.2.1.2).
+const IDENTIFIERS: std::ops::RangeInclusive<u32> = 1..=268_435_455;
+/// Queue numbers and offsets stay below this, so that they can go on counting.
+const NUMBER_MAX: u64 = 1 << 60;
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub(crate) enum Line {
+    Header(Box<Header>),
+    Session {
+        client_id: ClientId,
+        expiry_seconds: u32,
+        #[serde(default, skip_serializing_if = "is_default")]
+        owner: Option<Owner>,
+        #[serde(default, skip_serializing_if = "is_default")]
+        user: Option<Arc<str>>,
+        #[serde(default, skip_serializing_if = "is_default")]
+        first_number: Option<u64>,
+    },
+    Subscription {
+        filter: Arc<str>,
+        qos: u8,
+        #[serde(default, skip_serializing_if = "is_default")]
+        no_local: bool,
+        #[serde(default, skip_serializing_if = "is_default")]
+        retain_as_published: bool,
+        #[serde(default, skip_serializing_if = "is_default")]
+        retain_handling: u8,
+        #[serde(default, skip_serializing_if = "is_default")]
+        identifier: Option<u32>,
+        #[serde(default, skip_serializing_if = "is_default")]
+        awaits_retained: bool,
+    },
+    Queued {
+        message: Content,
+        qos: u8,
+        #[serde(default, skip_serializing_if = "is_default")]
+        retain: bool,
+        #[serde(default, skip_serializing_if = "is_default")]
+        identifiers: Vec<u32>,
+        #[serde(default)]
+        stored_at_ms: Option<u64>,
+        #[serde(default, skip_serializing_if = "is_default")]
+        shared: Option<Arc<str>>,
+        #[serde(default, skip_serializing_if = "is_default")]
+        number: Option<u64>,
+        #[serde(default, skip_serializing_if = "is_default")]
+        received: bool,
+    },
+    Retained {
+        message: Content,
+    },
+    Unassigned {
+        shared: Arc<str>,
+        message: Content,
+    },
+    Partition {
+        queue: Arc<str>,
+        index: u16,
+        first: u64,
+        filters: Vec<Arc<str>>,
+        /// In hexadecimal, as in an id: not every reader of JSON keeps 64 bits.
+        histories: Vec<(u64, String)>,
+    },
+    Stored {
+        message: Content,
+        stored_at_ms: u64,
+        #[serde(default, skip_serializing_if = "is_default")]
+        failed_in: Option<(Arc<str>, Arc<str>)>,
+        #[serde(default, skip_serializing_if = "is_default")]
+        finished_by: Vec<Arc<str>>,
+        #[serde(default, skip_serializing_if = "is_default")]
+        begun_by: BTreeMap<Arc<str>, u16>,
+    },
+    End {
+        records: u64,
+        #[serde(default)]
+        counts: Option<Counts>,
+    },
+}
+
+/// A message as it was published.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Content {
+    topic: Arc<str>,
+    payload: Base64,
+    qos: u8,
+    #[serde(default, skip_serializing_if = "is_default")]
+    retain: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    properties: Base64,
+    #[serde(default, skip_serializing_if = "is_default")]
+    expires_at_ms: Option<u64>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    publisher: Option<Arc<str>>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    author: Option<Arc<str>>,
+}
+
+#[derive(Default, PartialEq)]
+struct Base64(Bytes);
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+impl Line {
+    /// The line of a record; `None` for one that no backup has.
+    pub(crate) fn of(record: Record) -> Option<Line> {
+        Some(match record {
+            Record::Session(SessionRecord { client_id, expiry_seconds, owner, user, first_number }) => {
+                Line::Session { client_id, expiry_seconds, owner, user, first_number: Some(first_number) }
+            }
+            Record::Subscription { subscription: Subscription { filter, options }, awaits_retained, .. } => {
+                let SubscriptionOptions { qos, no_local, retain_as_published, retain_handling, identifier } = options;
+                let qos = qos as u8;
+                Line::Subscription {
+                    filter,
+                    qos,
+                    no_local,
+                    retain_as_published,
+                    retain_handling,
+                    identifier,
+                    awaits_retained,
+                }
+            }
+            Record::Queued(QueuedRecord {
+                message,
+                qos,
+                retain,
+                identifiers,
+                stored_at_ms,
+                shared,
+                number,
+                received,
+                ..
+            }) => {
+                let (message, qos, stored_at_ms) = (Content::of(message), qos as u8, Some(stored_at_ms));
+                Line::Queued { message, qos, retain, identifiers, stored_at_ms, shared, number, received }
+            }
+            Record::Retained(message) => Line::Retained { message: Content::of(message) },
+            Record::Unassigned { shared, message } => Line::Unassigned { shared, message: Content::of(message) },
+            Record::Partition(PartitionRecord { queue, index, first, filters, histories }) => {
+                let histories = histories.into_iter().map(|(below, history)| (below, format!("{history:016x}")));
+                Line::Partition { queue, index, first, filters, histories: histories.collect() }
+            }
+            Record::Stored(StoredRecord { message, stored_at_ms, failed_in, finished_by, begun_by, .. }) => {
+                let (message, begun_by) = (Content::of(message), begun_by.into_iter().collect());
+                Line::Stored { message, stored_at_ms, failed_in, finished_by, begun_by }
+            }
+            Record::Complete => return None,
+        })
+    }
+}
+
+/// The session or partition that the next lines belong to.
+#[derive(Default)]
+pub(crate) enum Context {
+    #[default]
+    None,
+    Session(ClientId),
+    Partition(Arc<str>, u16),
+}
+
+impl Context {
+    /// Checks the next line of a backup with this header, and returns its record.
+    pub(crate) fn record(&mut self, line: Line, header: &Header) -> Result<Record> {
+        Ok(match (line, &*self) {
+            (Line::Session { client_id, expiry_seconds, owner, user, first_number }, _) => {
+                let first_number = first_number.unwrap_or(1);
+                ensure!(!client_id.is_empty() && !client_id.contains('\0'), "{client_id:?} is no client id");
+                ensure!(expiry_seconds > 0, "expiry_seconds is 0, so the session is not persistent");
+                ensure!((1..NUMBER_MAX).contains(&first_number), "first_number {first_number} is no queue number");
+                *self = Context::Session(client_id.clone());
+                Record::Session(SessionRecord { client_id, expiry_seconds, owner, user, first_number })
+            }
+            (
+                Line::Subscription {
+                    filter,
+                    qos,
+                    no_local,
+                    retain_as_published,
+                    retain_handling,
+                    identifier,
+                    awaits_retained,
+                },
+                Context::Session(client_id),
+            ) => {
+                check_identifiers(identifier.as_slice())?;
+                ensure!(retain_handling <= 2, "retain_handling {retain_handling} is not 0, 1 or 2");
+                let options = SubscriptionOptions {
+                    qos: qos_of(qos)?,
+                    no_local,
+                    retain_as_published,
+                    retain_handling,
+                    identifier,
+                };
+                let subscription = Subscription { filter: checked_filter(filter)?, options };
+                Record::Subscription { client_id: client_id.clone(), subscription, awaits_retained }
+            }
+            (
+                Line::Queued { message, qos, retain, identifiers, stored_at_ms, shared, number, received },
+                Context::Session(client_id),
+            ) => {
+                check_identifiers(&identifiers)?;
+                ensure!(!received || (number.is_some() && qos == 2), "received needs a number, and QoS 2");
+                let (client_id, message, qos) = (client_id.clone(), message.checked()?, qos_of(qos)?);
+                let (stored_at_ms, shared) =
+                    (stored_at_ms.unwrap_or(header.time_ms), shared.map(checked_shared).transpose()?);
+                Record::Queued(QueuedRecord {
+                    client_id,
+                    message,
+                    qos,
+                    retain,
+                    identifiers,
+                    stored_at_ms,
+                    shared,
+                    number,
+                    received,
+                })
+            }
+            (Line::Retained { message }, _) => {
+                ensure!(!message.payload.0.is_empty(), "a retained message has no payload");
+                Record::Retained(Content { retain: true, ..message }.checked()?)
+            }
+            (Line::Unassigned { shared, message }, _) => {
+                Record::Unassigned { shared: checked_shared(shared)?, message: message.checked()? }
+            }
+            (Line::Partition { queue, index, first, filters, histories }, _) => {
+                let is_declared =
+                    header.message_queues.iter().any(|known| known.name == queue && index < known.partitions);
+                ensure!(is_declared, "the header declares no queue {queue:?} with a partition {index}");
+                ensure!(first < NUMBER_MAX, "first {first} is no offset");
+                let history = |(below, digits): (u64, String)| anyhow::Ok((below, u64::from_str_radix(&digits, 16)?));
+                let histories = histories.into_iter().map(history).collect::<Result<_>>().context("histories")?;
+                let filters = filters.into_iter().map(checked_filter).collect::<Result<_>>()?;
+                *self = Context::Partition(queue.clone(), index);
+                Record::Partition(PartitionRecord { queue, index, first, filters, histories })
+            }
+            (
+                Line::Stored { message, stored_at_ms, failed_in, finished_by, begun_by },
+                Context::Partition(queue, index),
+            ) => {
+                let (queue, index, message) = (queue.clone(), *index, message.checked()?);
+                let begun_by = begun_by.into_iter().collect();
+                Record::Stored(StoredRecord { queue, index, message, stored_at_ms, failed_in, finished_by, begun_by })
+            }
+            (Line::Subscription { .. } | Line::Queued { .. }, _) => bail!("it does not follow a session"),
+            (Line::Stored { .. }, _) => bail!("it does not follow a partition"),
+            (Line::Header(_) | Line::End { .. }, _) => bail!("a backup has one header and one end"),
+        })
+    }
+}
+
+impl Content {
+    fn of(message: Message) -> Content {
+        let MessageFields { topic, payload, qos, retain, properties, expires_at_ms, publisher, author, .. } =
+            message.into_fields();
+        let (payload, properties, publisher) = (Base64(payload), Base64(properties), Some(publisher));
+        let publisher = publisher.filter(|publisher| !publisher.is_empty());
+        Content { topic, payload, qos: qos as u8, retain, properties, expires_at_ms, publisher, author }
+    }
+
+    fn checked(self) -> Result<Message> {
+        let Content {
+            topic,
+            payload: Base64(payload),
+            qos,
+            retain,
+            properties: Base64(properties),
+            expires_at_ms,
+            publisher,
+            author,
+        } = self;
+        ensure!(valid_topic_name(&topic) && is_mqtt_text(&topic), "{topic:?} is no topic name");
+        ensure!(Properties::are_of_message(&properties), "the properties are not those of an MQTT 5 message");
+        let (qos, publisher, recipient, serial) = (qos_of(qos)?, publisher.unwrap_or_default(), None, 0);
+        let message = Message::new(MessageFields {
+            topic,
+            payload,
+            qos,
+            retain,
+            properties,
+            expires_at_ms,
+            publisher,
+            author,
+            recipient,
+            serial,
+        });
+        ensure!(
+            message.size() <= MESSAGE_BYTES_MAX,
+            "a message of {} bytes is over the limit of {MESSAGE_BYTES_MAX}",
+            message.size()
+        );
+        Ok(message)
+    }
+}
+
+fn is_mqtt_text(text: &str) -> bool {
+    text.len() <= u16::MAX.into() && !text.contains('\0')
+}
+
+fn qos_of(bits: u8) -> Result<QoS> {
+    QoS::from_bits(bits).with_context(|| format!("qos {bits} is not 0, 1 or 2"))
+}
+
+fn check_identifiers(identifiers: &[u32]) -> Result<()> {
+    ensure!(identifiers.iter().all(|one| IDENTIFIERS.contains(one)), "{identifiers:?} are no subscription identifiers");
+    Ok(())
+}
+
+fn checked_filter(filter: Arc<str>) -> Result<Arc<str>> {
+    ensure!(parse_filter(&filter).is_some() && is_mqtt_text(&filter), "{filter:?} is no topic filter");
+    Ok(filter)
+}
+
+fn checked_shared(filter: Arc<str>) -> Result<Arc<str>> {
+    ensure!(shared_filter(&filter).is_some(), "{filter:?} is no shared subscription");
+    checked_filter(filter)
+}
+
+impl Serialize for Base64 {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(&Base64Display::new(&self.0, &BASE64_STANDARD))
+    }
+}
+
+impl<'de> Deserialize<'de> for Base64 {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Base64, D::Error> {
+        deserializer.deserialize_str(Base64::default())
+    }
+}
+
+impl Visitor<'_> for Base64 {
+    type Value = Base64;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("bytes in base64")
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<Base64, E> {
+        BASE64_STANDARD
+            .decode(text)
+            .map(|bytes| Base64(bytes.into()))
+            .map_err(|error| E::custom(format!("no base64: {error}")))
+    }
+}

@@ -1,0 +1,195 @@
+//! Restores a backup: reads it from its beginning, and gives each shard the records that it does not have yet.
+
+use std::io::Read;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use futures_util::future::join;
+use mqtt_model::identity::ShardId;
+use mqtt_shard::backup::{Failure, Obstacle, Record, RestoreAnswer, RestoreBatch, RestoreRequest};
+use mqtt_shard::message_queue::Catalog;
+use tokio::time::{Instant, sleep};
+
+use crate::file::{Reader, Summary};
+
+/// A batch ends at so many bytes or records.
+const BATCH_BYTES: usize = 512 << 10;
+const BATCH_RECORDS: usize = 2048;
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
+/// Interval of the warnings while a restore stands still.
+const WARNING_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Whose limits of queues and shards the restored cluster has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Limits {
+    /// Those in the backup, if it has any.
+    OfBackup,
+    /// Those that it was bootstrapped with.
+    OfCluster,
+}
+
+/// The records for one shard.
+#[derive(Default)]
+struct Pending {
+    /// How many the shard had when this attempt began.
+    restored: u64,
+    /// How many were read.
+    read: u64,
+    records: Vec<Record>,
+    bytes: usize,
+}
+
+/// Divides the records of a backup into batches.
+struct Batches<R> {
+    reader: Reader<R>,
+    catalog: Catalog,
+    shards: Vec<Pending>,
+}
+
+/// Restores the backup in `input` through the node that answers `ask`. `summary` is from a [scan](crate::scan) of it; `progress` is told
+/// the bytes that are read. It waits for as long as the cluster has no majority or no room, and says so in the log.
+///
+/// # Errors
+/// If the input is invalid, or the cluster has begun with another backup. The cluster goes on waiting then.
+pub async fn restore(
+    ask: &impl AsyncFn(RestoreRequest) -> Result<RestoreAnswer, Failure>,
+    input: impl Read,
+    summary: &Summary,
+    limits: Limits,
+    mut progress: impl FnMut(u64),
+) -> Result<()> {
+    let Summary { header, fingerprint: backup, .. } = summary.clone();
+    let (queues, message_queues) = (header.queues.filter(|_| limits == Limits::OfBackup), header.message_queues);
+    let begun = insist(ask, RestoreRequest::Begin { backup, queues, message_queues }).await?;
+    let RestoreAnswer::Begun(shards, catalog) = begun else { bail!("the node has answered {begun:?}") };
+    let mut batches = Batches { reader: Reader::open(input)?, catalog, shards: Vec::new() };
+    for shard in (0..shards).map(ShardId) {
+        let restored = store(ask, shard, RestoreBatch::default()).await?;
+        batches.shards.push(Pending { restored, ..Pending::default() });
+    }
+    let mut next = batches.next()?;
+    while let Some((shard, batch)) = next {
+        // The next batch is read while this one is stored.
+        let (stored, read) = join(store(ask, shard, batch), async { batches.next() }).await;
+        next = stored.and(read)?;
+        progress(batches.reader.bytes());
+    }
+    ensure!(batches.reader.summary().fingerprint == backup, "it has changed while it was read");
+    for shard in (0..shards).map(ShardId) {
+        batches.add(shard, Record::Complete);
+        store(ask, shard, batches.take(shard)).await?;
+    }
+    insist(ask, RestoreRequest::Complete(backup)).await.map(drop)
+}
+
+impl<R: Read> Batches<R> {
+    /// The next full batch; after the last record the others, and then `None`.
+    fn next(&mut self) -> Result<Option<(ShardId, RestoreBatch)>> {
+        while let Some(record) = self.reader.read()? {
+            let shard = self.shard_of(&record).context("a record belongs to no shard")?;
+            if self.add(shard, record) {
+                return Ok(Some((shard, self.take(shard))));
+            }
+        }
+        let rest = self.shards.iter().position(|pending| !pending.records.is_empty());
+        Ok(rest.map(|shard| ShardId(shard as u16)).map(|shard| (shard, self.take(shard))))
+    }
+
+    fn shard_of(&self, record: &Record) -> Option<ShardId> {
+        let shards = self.shards.len() as u16;
+        let of_partition = |queue: &str, index| Some(self.catalog.queues.get(queue)?.shard(index, shards));
+        match record {
+            Record::Session(session) => Some(ShardId::of_client(&session.client_id, shards)),
+            Record::Subscription { client_id, .. } => Some(ShardId::of_client(client_id, shards)),
+            Record::Queued(queued) => Some(ShardId::of_client(&queued.client_id, shards)),
+            Record::Retained(message) => Some(ShardId::of_topic(&message.topic, shards)),
+            Record::Unassigned { shared, .. } => Some(ShardId::of_topic(shared, shards)),
+            Record::Partition(partition) => of_partition(&partition.queue, partition.index),
+            Record::Stored(stored) => of_partition(&stored.queue, stored.index),
+            Record::Complete => None,
+        }
+    }
+
+    /// Adds a record, unless the shard has it. True if the batch is full.
+    fn add(&mut self, shard: ShardId, record: Record) -> bool {
+        let pending = &mut self.shards[usize::from(shard.0)];
+        pending.read += 1;
+        if pending.read > pending.restored {
+            pending.bytes += record.size();
+            pending.records.push(record);
+        }
+        pending.bytes >= BATCH_BYTES || pending.records.len() >= BATCH_RECORDS
+    }
+
+    fn take(&mut self, shard: ShardId) -> RestoreBatch {
+        let pending = &mut self.shards[usize::from(shard.0)];
+        let records = std::mem::take(&mut pending.records);
+        pending.bytes = 0;
+        RestoreBatch { catalog_revision: self.catalog.revision, first: pending.read - records.len() as u64, records }
+    }
+}
+
+/// Returns when a shard has all records of a batch, with the number of all that it has.
+async fn store(
+    ask: &impl AsyncFn(RestoreRequest) -> Result<RestoreAnswer, Failure>,
+    shard: ShardId,
+    mut batch: RestoreBatch,
+) -> Result<u64> {
+    let mut waiting = Waiting::begin();
+    loop {
+        let answer = insist(ask, RestoreRequest::Store(shard, batch.clone())).await?;
+        let RestoreAnswer::Stored(restored) = answer else { bail!("the node has answered {answer:?}") };
+        let stored = restored.records.checked_sub(batch.first);
+        let stored = stored.with_context(|| format!("shard {} has lost records; start this node again", shard.0))?;
+        if stored >= batch.records.len() as u64 {
+            return Ok(restored.records);
+        }
+        batch.records.drain(..stored as usize);
+        batch.first = restored.records;
+        let why = match restored.obstacle {
+            Some(Obstacle::Sessions) => "is at its limit of sessions; raise queues.per_shard by PUT /api/v1/queues",
+            Some(Obstacle::Retained) => {
+                "is at its limit of retained messages; raise queues.per_shard by PUT /api/v1/queues"
+            }
+            Some(Obstacle::Queues) => {
+                "has no room for more queued messages; enlarge the stores, or raise queues.per_shard.queue_bytes_max"
+            }
+            Some(Obstacle::Settings) | None => "does not have the cluster's settings yet",
+        };
+        waiting.pause(&format!("shard {} {why}", shard.0)).await;
+    }
+}
+
+async fn insist(
+    ask: &impl AsyncFn(RestoreRequest) -> Result<RestoreAnswer, Failure>,
+    request: RestoreRequest,
+) -> Result<RestoreAnswer> {
+    let mut waiting = Waiting::begin();
+    loop {
+        match ask(request.clone()).await {
+            Err(Failure::Temporary(why)) => waiting.pause(&why).await,
+            answer => return Ok(answer?),
+        }
+    }
+}
+
+/// The pauses between the attempts at one request. They grow, since each attempt may add to a log.
+struct Waiting {
+    pause: Duration,
+    warn_at: Instant,
+}
+
+impl Waiting {
+    fn begin() -> Waiting {
+        Waiting { pause: RETRY_PAUSE, warn_at: Instant::now() + WARNING_INTERVAL / 2 }
+    }
+
+    async fn pause(&mut self, why: &str) {
+        if Instant::now() >= self.warn_at {
+            self.warn_at = Instant::now() + WARNING_INTERVAL;
+            tracing::warn!("the restore waits: {why}");
+        }
+        sleep(self.pause).await;
+        self.pause = (self.pause * 2).min(WARNING_INTERVAL / 4);
+    }
+}

@@ -1,0 +1,49 @@
+//! A temporary file without a name, for bytes that are too many for memory.
+
+use std::fs::{self, File};
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use anyhow::{Context as _, Result};
+use bytes::Bytes;
+use memmap2::Mmap;
+
+pub(crate) struct Spool<'f> {
+    folder: &'f Path,
+    file: File,
+    bytes: usize,
+}
+
+impl<'f> Spool<'f> {
+    pub(crate) fn new(folder: &'f Path) -> Result<Spool<'f>> {
+        static MADE: AtomicU64 = AtomicU64::new(0);
+        let path = folder.join(format!(".mqtt-backup-{}-{}", std::process::id(), MADE.fetch_add(1, Ordering::Relaxed)));
+        let file = File::options().read(true).write(true).create_new(true).mode(0o600).open(&path);
+        let file = file.and_then(|file| fs::remove_file(&path).map(|()| file)).with_context(|| unwritable(folder))?;
+        Ok(Spool { folder, file, bytes: 0 })
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(crate) fn append(&mut self, bytes: &[u8]) -> Result<()> {
+        self.bytes += bytes.len();
+        self.file.write_all(bytes).with_context(|| unwritable(self.folder))
+    }
+
+    /// The content, which the kernel reads when it is used.
+    pub(crate) fn finish(self) -> Result<Bytes> {
+        // SAFETY: the file has no name and this is its only descriptor, so nobody changes it.
+        Ok(Bytes::from_owner(unsafe { Mmap::map(&self.file) }.with_context(|| unwritable(self.folder))?))
+    }
+}
+
+fn unwritable(folder: &Path) -> String {
+    format!(
+        "cannot write a temporary file in {}; it needs room for a node's log and one shard's snapshot",
+        folder.display()
+    )
+}

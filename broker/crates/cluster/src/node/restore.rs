@@ -1,0 +1,83 @@
+//! A node's answers to the task that restores a backup: settings go to the control group, and records to the shards.
+
+use mqtt_shard::QueuePolicy;
+use mqtt_shard::backup::{Failure, RestoreAnswer, RestoreRequest};
+use mqtt_shard::message_queue::Declaration;
+use tokio::sync::oneshot;
+
+use crate::control::restore::{Restore, RestoreStep};
+use crate::control::rpc::ControlRequest;
+use crate::control::state::ControlAnswer;
+use crate::node::ClusterNode;
+use crate::node::api::QueueError;
+
+impl ClusterNode {
+    /// The restore that the cluster waits for, as far as this node knows.
+    pub(super) fn open_restore(&self) -> Option<Restore> {
+        self.control()?.restore.clone()
+    }
+
+    /// Whether this node is to restore a backup now.
+    pub(super) fn must_restore(&self) -> bool {
+        let is_own = |restore: &Restore| restore.restorer == self.config.name;
+        self.has_lease() && self.current_control().is_some_and(|control| control.restore.as_ref().is_some_and(is_own))
+    }
+
+    pub(super) async fn restore_request(&self, request: RestoreRequest) -> Result<RestoreAnswer, Failure> {
+        match request {
+            RestoreRequest::Begin { backup, queues, message_queues } => {
+                if self.confirmed_control().await?.restore.as_ref().is_some_and(|restore| restore.backup.is_none()) {
+                    self.restore_settings(queues, message_queues).await.map_err(|error| match error {
+                        QueueError::Unavailable => Failure::Temporary(error.to_string()),
+                        error => Failure::Final(format!("its settings are refused: {error}")),
+                    })?;
+                }
+                self.step_restore(RestoreStep::Begin(backup)).await?;
+                let control = self.confirmed_control().await?;
+                Ok(RestoreAnswer::Begun(control.shards, control.catalog.clone()))
+            }
+            RestoreRequest::Store(..) if !self.must_restore() => {
+                Err(Failure::Temporary("this node has no contact with a majority of the cluster".to_owned()))
+            }
+            RestoreRequest::Store(..) if self.log.is_full() => {
+                Err(Failure::Temporary("this node's store is full; enlarge it".to_owned()))
+            }
+            RestoreRequest::Store(shard, batch) => {
+                let (answer, answered) = oneshot::channel();
+                self.host().restore(shard, batch, answer);
+                let silent = || Failure::Temporary(format!("shard {} does not answer", shard.0));
+                answered.await.ok().flatten().map(RestoreAnswer::Stored).ok_or_else(silent)
+            }
+            RestoreRequest::Complete(backup) => {
+                self.step_restore(RestoreStep::Complete(backup)).await.map(|()| RestoreAnswer::Completed)
+            }
+        }
+    }
+
+    async fn restore_settings(
+        &self,
+        queues: Option<QueuePolicy>,
+        mut declarations: Vec<Declaration>,
+    ) -> Result<(), QueueError> {
+        if let Some(queues) = queues {
+            self.set_queue_policy(queues).await?;
+        }
+        // Dead-letter queues come before those that name them.
+        declarations.sort_by_key(|declaration| !declaration.dead_letters);
+        for declaration in declarations {
+            self.declare(Box::new(declaration)).await?;
+        }
+        Ok(())
+    }
+
+    async fn step_restore(&self, step: RestoreStep) -> Result<(), Failure> {
+        match self.command(ControlRequest::Restore(step)).await {
+            Some(ControlAnswer::Done(_)) => Ok(()),
+            Some(_) => Err(Failure::Final(
+                "the cluster has begun to restore another backup; name that one again, or empty the data of all nodes"
+                    .to_owned(),
+            )),
+            None => Err(Failure::Temporary("no majority of the cluster answers".to_owned())),
+        }
+    }
+}

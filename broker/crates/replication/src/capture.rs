@@ -1,0 +1,87 @@
+//! A capture of a replica: its snapshot with the queue segments of that, and its log from there on. They stay readable while the
+//! replica goes on, so somebody else can compute its state at a later entry. Nothing is copied, and the replica never waits.
+
+use std::cell::{Cell, RefCell};
+use std::io;
+use std::ops::Range;
+use std::rc::Rc;
+
+use bytes::Bytes;
+use mqtt_model::queue_segment::{Segment, SegmentId, SegmentRead};
+use mqtt_storage::{GroupLog, PurgeHold};
+use openraft::EntryPayload;
+
+use crate::StateMachine;
+use crate::log::decode_entry;
+use crate::queue_segments::QueueSegments;
+use crate::replica::Parts;
+use crate::snapshot::Stored;
+use crate::state_machine::Applied;
+
+/// See [`Group::capture`](crate::Group::capture). It takes room on the disk until it is dropped.
+pub struct Capture {
+    snapshot: Option<Stored>,
+    next_index: u64,
+    segments: Rc<QueueSegments>,
+    log: GroupLog,
+    hold: Cell<Option<PurgeHold>>,
+    applied: Rc<RefCell<Applied>>,
+}
+
+impl Capture {
+    pub(super) fn of<S: StateMachine>(parts: &Parts<S>) -> Capture {
+        let (meta, snapshot) = parts.snapshots.newest().unzip();
+        Capture {
+            snapshot,
+            next_index: meta.and_then(|meta| meta.last_log_id).map_or(0, |last| last.index() + 1),
+            segments: parts.snapshots.segments.clone(),
+            log: parts.log.clone(),
+            hold: Cell::new(Some(parts.log.hold())),
+            applied: parts.applied.clone(),
+        }
+    }
+
+    /// The bytes of the snapshot; empty without one.
+    pub fn snapshot(&self) -> Bytes {
+        self.snapshot.as_ref().map(|stored| stored.file.data.clone()).unwrap_or_default()
+    }
+
+    /// The index of the first entry after the snapshot.
+    pub fn next_index(&self) -> u64 {
+        self.next_index
+    }
+
+    /// The commands in the first entries of `range`, about `bytes_max`, and the index after them. Only applied entries are given,
+    /// since others may not be committed; so there may be none yet.
+    ///
+    /// # Errors
+    /// If the replica has stopped, or has lost these entries to a snapshot of its leader.
+    pub async fn entries(&self, range: Range<u64>, bytes_max: usize) -> io::Result<(Vec<Bytes>, u64)> {
+        let end = range.end.min(self.applied.borrow().next_index());
+        let read = if range.start < end { self.log.read(range.start..end, bytes_max).await? } else { Vec::new() };
+        self.segments.check_open()?;
+        if range.start < end && read.first().is_none_or(|(index, _)| *index != range.start) {
+            return Err(io::Error::new(io::ErrorKind::NotFound, format!("entry {} has left the log", range.start)));
+        }
+        let mut commands = Vec::new();
+        for (index, bytes) in &read {
+            if let EntryPayload::Normal(command) = decode_entry(*index, bytes)?.payload {
+                commands.push(command.0);
+            }
+        }
+        Ok((commands, range.start + read.len() as u64))
+    }
+
+    /// The entries are no longer needed.
+    pub fn release_log(&self) {
+        self.hold.take();
+    }
+
+    /// Ranges of a queue segment of the snapshot.
+    ///
+    /// # Errors
+    /// If no member has an intact copy.
+    pub async fn segment(&self, id: SegmentId, ranges: Vec<Range<u32>>) -> io::Result<Vec<Bytes>> {
+        self.segments.read(&SegmentRead { segment: Segment::stored(id), ranges }).await
+    }
+}

@@ -1,0 +1,19 @@
+//! A shard's part in backups and restores. `docs/internals/backups.md` has the reasons.
+//!
+//! A *cut* names a place in the log of each shard. The program that takes the backup applies each log up to there in a shard of its
+//! own, and exports that as [`Record`]s. A restore puts them into the logs of a new cluster. Deliberately absent: the
+//! file of a backup.
+
+mod cut;
+pub(crate) mod export;
+mod protocol;
+mod record;
+pub(crate) mod restore;
+
+pub use cut::{InTransit, OutboxPositions, ShardPosition, in_transit, is_consistent};
+pub use export::Piece;
+pub use protocol::{
+    BackupAnswer, BackupRequest, CaptureAnswer, CaptureRequest, Cut, Failure, RestoreAnswer, RestoreRequest,
+};
+pub use record::{PartitionRecord, QueuedRecord, Record, SessionRecord, StoredRecord};
+pub use restore::{Obstacle, RestoreBatch, Restored};

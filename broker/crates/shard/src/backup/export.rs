@@ -1,0 +1,163 @@
+//! The records of a shard that belongs to no cluster: a copy at a cut, which may be changed at will.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use mqtt_model::identity::{Incarnation, NodeId, NodeIncarnation};
+use mqtt_model::message::{Message, Subscription};
+use mqtt_model::queue_segment::SegmentRead;
+use mqtt_model::shared_subscription::Member;
+
+use super::record::{QueuedRecord, Record, SessionRecord};
+use crate::backlog::run::Item;
+use crate::backlog::segments::SegmentTable;
+use crate::backlog::{Backlog, Part};
+use crate::command::{Command, Entry, Numbered};
+use crate::message_queue::Catalog;
+use crate::session::Session;
+use crate::state_machine::Shard;
+
+/// The origin of the commands of [`Shard::closing_entry`]. No node has this id.
+const EXPORTER: NodeIncarnation = NodeIncarnation { node: NodeId(0), incarnation: Incarnation(0) };
+
+/// Topics of the broker's own retained messages, which are about one cluster.
+const OWN_TOPICS: &str = "$SYS/";
+
+type Finish<'s> = Box<dyn FnOnce(&[Bytes]) -> Option<Vec<Record>> + 's>;
+
+/// Some records, which may still need the bytes of a queue segment.
+pub struct Piece<'s> {
+    read: Option<SegmentRead>,
+    finish: Finish<'s>,
+}
+
+impl<'s> Piece<'s> {
+    pub(crate) fn of(records: Vec<Record>) -> Piece<'s> {
+        Piece { read: None, finish: Box::new(|_| Some(records)) }
+    }
+
+    /// The pieces of a backlog, with the record that `record` makes of each message.
+    pub(crate) fn of_backlog(
+        backlog: &'s Backlog,
+        segments: &'s SegmentTable,
+        record: impl Fn(Item) -> Option<Record> + Copy + 's,
+    ) -> impl Iterator<Item = Piece<'s>> {
+        backlog.parts().map(move |part| match part {
+            Part::Tail(items) => Piece::of(items.into_iter().filter_map(record).collect()),
+            Part::Run(run) => Piece {
+                read: segments.read_of(run),
+                finish: Box::new(move |parts| Some(run.items(parts)?.into_iter().filter_map(record).collect())),
+            },
+        })
+    }
+
+    /// The read whose result [`Piece::finish`] needs, if any.
+    pub fn needs(&self) -> Option<&SegmentRead> {
+        self.read.as_ref()
+    }
+
+    /// The records; `None` if `parts` are not what it needs.
+    pub fn finish(self, parts: &[Bytes]) -> Option<Vec<Record>> {
+        (self.finish)(parts)
+    }
+}
+
+impl Record {
+    /// The record of a message that no queue has, if it is for a member of a shared subscription.
+    pub fn unassigned(mut message: Message) -> Option<Record> {
+        Some(Record::Unassigned { shared: take_shared(&mut message)?, message })
+    }
+}
+
+impl Shard {
+    /// The entry that prepares an export at this time. It has these `commands`, numbered from 1, and then ends every node: so connections
+    /// close and leased messages return by the usual rules.
+    pub fn closing_entry(&self, commands: Vec<Command>, now_ms: u64) -> Entry {
+        let destinations = self.traffic.outboxes.keys().filter_map(|to| Some(to.run()?.node));
+        let nodes: BTreeSet<NodeId> = self.streams.nodes().chain(destinations).collect();
+        let end = |node| Command::NodeGone(NodeIncarnation { node, incarnation: Incarnation(u64::MAX) });
+        let numbered = (1..).zip(commands.into_iter().chain(nodes.into_iter().map(end)));
+        Entry { now_ms, commands: numbered.map(|(seq, command)| Numbered { origin: EXPORTER, seq, command }).collect() }
+    }
+
+    /// All records after the [closing entry](Shard::closing_entry), with the partitions of the queues in `catalog`.
+    pub fn export<'s>(&'s self, catalog: &'s Catalog) -> impl Iterator<Item = Piece<'s>> {
+        let mut sessions: Vec<&Session> = self
+            .sessions
+            .values()
+            .filter(|session| session.expiry_seconds > 0 && !session.has_expired(self.now_ms))
+            .collect();
+        sessions.sort_unstable_by_key(|session| &session.client_id);
+        let retained = self.retained.after(None).map(|(message, _)| message);
+        let retained = retained.filter(|message| !message.topic.starts_with(OWN_TOPICS) && !self.has_expired(message));
+        let retained = retained.map(|message| Record::Retained(message.clone()));
+        let unassigned = self.unassigned.messages().filter_map(|message| Record::unassigned(message.clone()));
+        let orphans = self.backlogs.orphans.iter().flat_map(|backlog| {
+            Piece::of_backlog(backlog, self.queued.segments(), |item| Record::unassigned(item.message.decode()))
+        });
+        sessions
+            .into_iter()
+            .flat_map(|session| self.export_session(session))
+            .chain(retained.chain(unassigned).map(|record| Piece::of(vec![record])))
+            .chain(orphans)
+            .chain(self.message_queues.export(catalog))
+    }
+
+    fn export_session<'s>(&'s self, session: &'s Session) -> impl Iterator<Item = Piece<'s>> {
+        let (client_id, durable) = (&session.client_id, &*session.durable);
+        let mut records = vec![Record::Session(SessionRecord {
+            client_id: client_id.clone(),
+            expiry_seconds: session.expiry_seconds,
+            owner: session.owner.clone(),
+            user: durable.user.clone(),
+            first_number: durable.queue.first(),
+        })];
+        records.extend(durable.subscriptions.iter().map(|(filter, &options)| Record::Subscription {
+            client_id: client_id.clone(),
+            subscription: Subscription { filter: filter.clone(), options },
+            awaits_retained: durable.retained_backlog.place(filter).is_some(),
+        }));
+        // What may have been sent is sent again, though it has expired.
+        let record = move |item: Item, number: Option<u64>, received| {
+            let Item { message, qos, retain, identifiers, at_ms: stored_at_ms, .. } = item;
+            let mut message = message.decode();
+            (number.is_some() || !self.has_expired(&message)).then(|| {
+                let (client_id, shared) = (client_id.clone(), take_shared(&mut message));
+                Record::Queued(QueuedRecord {
+                    client_id,
+                    message,
+                    qos,
+                    retain,
+                    identifiers,
+                    stored_at_ms,
+                    shared,
+                    number,
+                    received,
+                })
+            })
+        };
+        for (queued, number) in durable.queue.items().iter().zip(durable.queue.first()..) {
+            let Some(queued) = queued else { continue };
+            let item = Item::of(number, queued, queued.message.stored_at_ms());
+            records.extend(record(
+                item,
+                (number <= durable.sent_to || queued.received).then_some(number),
+                queued.received,
+            ));
+        }
+        let backlog =
+            Piece::of_backlog(&durable.queue.backlog, self.queued.segments(), move |item| record(item, None, false));
+        std::iter::once(Piece::of(records)).chain(backlog)
+    }
+
+    fn has_expired(&self, message: &Message) -> bool {
+        message.expires_at_ms.is_some_and(|at_ms| at_ms <= self.now_ms)
+    }
+}
+
+/// Removes the recipient of a message, and returns its shared subscription.
+fn take_shared(message: &mut Message) -> Option<Arc<str>> {
+    let recipient = message.fields_mut().recipient.take()?;
+    Member::parse(&recipient).map(|member| member.subscription).filter(|shared| !shared.is_empty()).map(Arc::from)
+}

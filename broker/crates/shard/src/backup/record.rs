@@ -1,0 +1,131 @@
+//! The logical content of a shard. No record names a shard, a node or a segment, so they fit a cluster of any shape.
+
+use std::sync::Arc;
+
+use mqtt_model::identity::ClientId;
+use mqtt_model::message::{Message, QoS, Subscription};
+use serde::{Deserialize, Serialize};
+
+use crate::command::Owner;
+
+/// One item of a backup. A session comes before its subscriptions and messages, and a partition before its messages. Logs hold these
+/// types, so they never change.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Record {
+    /// A persistent session.
+    Session(SessionRecord),
+    /// A subscription of a session.
+    Subscription {
+        /// The session.
+        client_id: ClientId,
+        /// The filter and its options.
+        subscription: Subscription,
+        /// Its retained messages are not all queued yet.
+        awaits_retained: bool,
+    },
+    /// A message in the queue of a session.
+    Queued(QueuedRecord),
+    /// A retained message.
+    Retained(Message),
+    /// A message of a shared subscription that is in no member's queue.
+    Unassigned {
+        /// `$share/NAME/FILTER`.
+        shared: Arc<str>,
+        /// The message.
+        message: Message,
+    },
+    /// A partition of a message queue.
+    Partition(PartitionRecord),
+    /// A message in a partition.
+    Stored(StoredRecord),
+    /// The last record that a restore gives each shard. No backup has it.
+    Complete,
+}
+
+/// A persistent session without its subscriptions and messages.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SessionRecord {
+    /// The client id.
+    pub client_id: ClientId,
+    /// Its Session Expiry Interval, above 0.
+    pub expiry_seconds: u32,
+    /// `None`: any user may take it.
+    pub owner: Option<Owner>,
+    /// The user of its latest connection, if it has no owner.
+    pub user: Option<Arc<str>>,
+    /// The queue number of its first message.
+    pub first_number: u64,
+}
+
+/// A message in the queue of a session.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct QueuedRecord {
+    /// The session.
+    pub client_id: ClientId,
+    /// The message as it was published.
+    pub message: Message,
+    /// The QoS to send it at.
+    pub qos: QoS,
+    /// The RETAIN flag to send.
+    pub retain: bool,
+    /// Subscription identifiers.
+    pub identifiers: Vec<u32>,
+    /// When it was stored, in milliseconds since the Unix epoch.
+    pub stored_at_ms: u64,
+    /// The shared subscription by which it came.
+    pub shared: Option<Arc<str>>,
+    /// Its queue number, if it may have been sent: the client knows it by the packet id of that number.
+    pub number: Option<u64>,
+    /// PUBREC has arrived.
+    pub received: bool,
+}
+
+/// A partition without its messages.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PartitionRecord {
+    /// Name of the queue.
+    pub queue: Arc<str>,
+    /// Index of the partition.
+    pub index: u16,
+    /// Offset of its oldest message.
+    pub first: u64,
+    /// The filters by which its messages may have come.
+    pub filters: Vec<Arc<str>>,
+    /// Below each of these offsets, the ids of its messages have this [history](crate::message_queue::MessageId::history).
+    pub histories: Vec<(u64, u64)>,
+}
+
+/// The next message of a partition. Groups that it does not name have yet to read it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct StoredRecord {
+    /// Name of the queue.
+    pub queue: Arc<str>,
+    /// Index of the partition.
+    pub index: u16,
+    /// The message as it was published.
+    pub message: Message,
+    /// When it was stored, in milliseconds since the Unix epoch.
+    pub stored_at_ms: u64,
+    /// The queue and the group where it has failed, if it is or was a dead letter.
+    pub failed_in: Option<(Arc<str>, Arc<str>)>,
+    /// The groups that have finished it.
+    pub finished_by: Vec<Arc<str>>,
+    /// The groups that have read and not finished it, each with its failed deliveries.
+    pub begun_by: Vec<(Arc<str>, u16)>,
+}
+
+impl Record {
+    /// Size of its message, or of its texts.
+    pub fn size(&self) -> usize {
+        match self {
+            Record::Queued(QueuedRecord { message, .. })
+            | Record::Stored(StoredRecord { message, .. })
+            | Record::Unassigned { message, .. }
+            | Record::Retained(message) => message.size(),
+            Record::Session(session) => session.client_id.len(),
+            Record::Subscription { client_id, subscription, .. } => client_id.len() + subscription.filter.len(),
+            Record::Partition(partition) => partition.filters.iter().map(|filter| filter.len()).sum(),
+            Record::Complete => 0,
+        }
+    }
+}

@@ -1,0 +1,221 @@
+//! Puts the records of a backup into a shard of a new cluster, which serves nobody meanwhile.
+//!
+//! The records of a shard are numbered from 0, and it takes only the next. So a restore resumes after any failure, and a late or
+//! repeated command changes nothing. No record is dropped for want of room: the shard takes no more until it has some.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::identity::{ClientId, Map};
+use mqtt_model::message::{EncodedMessage, Message, QoS, Subscription};
+use mqtt_model::shared_subscription::{Kind, Member, shared_filter};
+use serde::{Deserialize, Serialize};
+
+use super::record::{QueuedRecord, Record, SessionRecord};
+use crate::command::Effect;
+use crate::limits;
+use crate::queue::stored::{Outline, Stored};
+use crate::queue::{Queue, Queued};
+use crate::session::connections::NEVER;
+use crate::session::session_shares::filter_amount;
+use crate::session::subscriptions::{filter_work, set_matching};
+use crate::session::{Session, SessionPlace};
+use crate::state_machine::Shard;
+use crate::steps::Rest;
+
+/// Consecutive records for one shard. Without any, it only asks how far the shard is.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct RestoreBatch {
+    /// The revision of the catalog that has the queues of the backup.
+    pub catalog_revision: u64,
+    /// The number of the first record.
+    pub first: u64,
+    /// The records.
+    pub records: Vec<Record>,
+}
+
+/// How far a shard is restored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Restored {
+    /// The number of records that it has.
+    pub records: u64,
+    /// Why it has not taken the next.
+    pub obstacle: Option<Obstacle>,
+}
+
+/// Why a shard takes no further record now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Obstacle {
+    /// The cluster's version or its catalog has not reached the shard yet.
+    Settings,
+    /// It is at a limit of its sessions.
+    Sessions,
+    /// It is at a limit of its retained messages.
+    Retained,
+    /// Its queues have used up the disk budget, or their limit.
+    Queues,
+}
+
+/// The state of a shard's restore.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Restore {
+    records: u64,
+    /// It has records, and not the last one. Its queues drop nothing meanwhile.
+    pub is_open: bool,
+}
+
+/// The messages of a batch, by their bytes: queues that shared one do so again.
+type Messages = Map<Bytes, Stored>;
+
+impl Restore {
+    pub(crate) fn answer(self, obstacle: Option<Obstacle>) -> Restored {
+        Restored { records: self.records, obstacle }
+    }
+}
+
+impl Shard {
+    pub(crate) fn restore_batch(&mut self, batch: RestoreBatch, effects: &mut Vec<Effect>) -> Restored {
+        if self.version < ClusterVersion::V4 || self.catalog_revision() < batch.catalog_revision {
+            return self.restore.answer(Some(Obstacle::Settings));
+        }
+        let known = self.restore.records.checked_sub(batch.first).map_or(usize::MAX, |known| known as usize);
+        let mut messages = Messages::default();
+        for record in batch.records.into_iter().skip(known) {
+            if let Some(obstacle) = self.obstacle_to(&record) {
+                return self.restore.answer(Some(obstacle));
+            }
+            self.restore = Restore { records: self.restore.records + 1, is_open: record != Record::Complete };
+            self.work += 1;
+            self.restore_record(record, &mut messages, effects);
+        }
+        self.restore.answer(None)
+    }
+
+    fn obstacle_to(&self, record: &Record) -> Option<Obstacle> {
+        let (sessions, retained) = (self.queue_policy.per_shard.sessions(), self.queue_policy.per_shard.retained());
+        match record {
+            Record::Session(_) if self.sessions.len() >= sessions.items => Some(Obstacle::Sessions),
+            Record::Session(_) | Record::Subscription { .. } => {
+                (self.session_shares.bytes() >= sessions.bytes).then_some(Obstacle::Sessions)
+            }
+            Record::Retained(message) => {
+                let is_full =
+                    self.retained.items() >= retained.items || self.retained.bytes() + message.size() > retained.bytes;
+                is_full.then_some(Obstacle::Retained)
+            }
+            _ => (!self.has_room_for(record.size())).then_some(Obstacle::Queues),
+        }
+    }
+
+    fn restore_record(&mut self, record: Record, messages: &mut Messages, effects: &mut Vec<Effect>) {
+        match record {
+            Record::Session(session) => self.restore_session(session),
+            Record::Subscription { client_id, subscription, awaits_retained } => {
+                self.restore_subscription(&client_id, subscription, awaits_retained, effects);
+            }
+            Record::Queued(queued) => self.restore_queued(queued, messages),
+            Record::Retained(message) => self.retained.replace(message, 0),
+            Record::Unassigned { shared, message } => self.unassigned.put(message.with_recipient(member(&shared, ""))),
+            Record::Partition(partition) => self.message_queues.restore_partition(partition),
+            Record::Stored(stored) => self.message_queues.restore_message(stored, &self.spill_buffer, self.now_ms),
+            Record::Complete => {
+                self.message_queues.wake_all();
+                self.defer(Rest::BeginExpiry(SessionPlace::default()));
+            }
+        }
+    }
+
+    fn restore_session(
+        &mut self,
+        SessionRecord { client_id, expiry_seconds, owner, user, first_number }: SessionRecord,
+    ) {
+        if self.sessions.contains_key(&client_id) {
+            return;
+        }
+        let mut session = Session { client_id, expiry_seconds, receive_maximum: 1, ..Session::default() };
+        session.set_user(owner, user);
+        session.classify(&self.queue_policy);
+        if first_number > 1 {
+            *session.durable.queue = Queue::restored(first_number, Vec::new(), 0, 0);
+        }
+        self.session_shares.add(&session);
+        self.sessions.insert(session);
+    }
+
+    fn restore_subscription(
+        &mut self,
+        client_id: &str,
+        Subscription { filter, options }: Subscription,
+        awaits_retained: bool,
+        effects: &mut Vec<Effect>,
+    ) {
+        let is_new = |session: &&mut Session| session.durable.subscriptions.get(&filter).is_none();
+        let Some(session) = self.sessions.get_mut(client_id).filter(is_new) else { return };
+        self.work += filter_work(&filter);
+        self.session_shares.subtract(session);
+        session.durable.filters_bytes += filter_amount(&filter).bytes;
+        self.session_shares.add(session);
+        session.durable.subscriptions.insert(filter.clone(), options);
+        if awaits_retained {
+            session.durable.retained_backlog.begin(filter.clone());
+        }
+        let client_id: &ClientId = &session.client_id;
+        if shared_filter(&filter).is_none() {
+            return set_matching(&mut self.matching, &filter, client_id, Some(options), effects);
+        }
+        self.sharing.insert(client_id.clone());
+        effects.extend((options.qos > QoS::AtMostOnce).then(|| Effect::RouteAdded(member(&filter, client_id))));
+    }
+
+    fn restore_queued(&mut self, record: QueuedRecord, messages: &mut Messages) {
+        let QueuedRecord { client_id, message, qos, retain, identifiers, stored_at_ms, shared, number, received } =
+            record;
+        self.plan_sweep(message.expires_at_ms.unwrap_or(u64::MAX));
+        let Some(session) = self.sessions.get_mut(&client_id) else { return };
+        let message: Message = match shared {
+            Some(shared) => {
+                self.sharing.insert(session.client_id.clone());
+                message.with_recipient(member(&shared, &client_id))
+            }
+            None => message,
+        };
+        let queue = &session.durable.queue;
+        let (encoded, at_ms) = (EncodedMessage::from(&message), queue.backlog.next_time(stored_at_ms, self.now_ms));
+        let message = messages.entry(encoded.bytes().clone()).or_insert_with(|| {
+            let outline = Outline::of(&encoded.view());
+            Stored::of_encoded(&self.spill_buffer, encoded, outline, at_ms)
+        });
+        let numbers = queue.next()..queue.first().saturating_add(limits::SESSION_SPAN_MAX);
+        let number = number.filter(|number| numbers.contains(number) && queue.backlog.is_empty());
+        let queued = Queued { message: message.clone(), qos, retain, received, identifiers: identifiers.into() };
+        self.queued.add(session.account(), &queued);
+        match number {
+            Some(number) => {
+                session.durable.queue.push_as(number, queued);
+                session.durable.sent_to = number;
+            }
+            None => self.backlogs.push(session, queued, at_ms, limits::RUN_BYTES_MAX),
+        }
+    }
+
+    /// Begins the Session Expiry Interval of some sessions. The order differs between replicas; the result does not.
+    pub(crate) fn begin_expiry(&mut self, place: SessionPlace) {
+        self.work += SessionPlace::STEP;
+        let next = self.sessions.change_some(place, SessionPlace::STEP, |session| {
+            if session.holder.is_none() && session.expiry_seconds != NEVER && session.durable.expires_at_ms.is_none() {
+                let at_ms = self.now_ms.saturating_add(u64::from(session.expiry_seconds) * 1000);
+                session.durable.expires_at_ms = Some(at_ms);
+                self.expiries.insert((at_ms, session.client_id.clone()));
+            }
+        });
+        if let Some(next) = next {
+            self.defer(Rest::BeginExpiry(next));
+        }
+    }
+}
+
+/// A member of a shared subscription whose client is away.
+fn member(subscription: &str, client_id: &str) -> Arc<str> {
+    Member { subscription, kind: Kind::Offline, client_id }.text()
+}

@@ -1,0 +1,41 @@
+//! `POST /api/v1/backup` and `/api/v1/backup/parts`: the requests of `mqtt-broker ctl backup`, in postcard.
+
+use std::sync::Arc;
+
+use axum::body::Bytes;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Response};
+use mqtt_cluster::node::api::ClusterRequest;
+use mqtt_model::encoding::encoded;
+use mqtt_shard::backup::{BackupRequest, Failure};
+
+use super::members::ask_cluster;
+use super::{Shared, refuse};
+
+/// The path of the requests for the parts of a backup. They are too many for the log, and follow one that is in it.
+pub(super) const PARTS: &str = "/backup/parts";
+
+pub(super) async fn cut(State(shared): State<Arc<Shared>>, body: Bytes) -> Response {
+    answer(&shared, postcard::from_bytes(&body).ok()).await
+}
+
+pub(super) async fn part(State(shared): State<Arc<Shared>>, body: Bytes) -> Response {
+    let request = postcard::from_bytes(&body).ok();
+    answer(&shared, request.filter(|request| matches!(request, BackupRequest::Capture { .. }))).await
+}
+
+async fn answer(shared: &Shared, request: Option<BackupRequest>) -> Response {
+    let Some(request) = request else {
+        return refuse(
+            StatusCode::BAD_REQUEST,
+            "the body is no request of a backup; take one with `mqtt-broker ctl backup FILE`",
+        );
+    };
+    match ask_cluster(shared, |answer| ClusterRequest::Backup(request, answer)).await {
+        Ok(Ok(answer)) => encoded(&answer).into_response(),
+        Ok(Err(Failure::Temporary(why))) => refuse(StatusCode::SERVICE_UNAVAILABLE, &why),
+        Ok(Err(Failure::Final(why))) => refuse(StatusCode::CONFLICT, &why),
+        Err(refusal) => refusal,
+    }
+}
