@@ -2,6 +2,7 @@
 //!
 //! - [`rolling`]: a cluster of the previous release is upgraded, rolled back and finalized, and snapshots travel between the two.
 //! - [`reopening`]: what a release has stored opens, and its log gives the recorded state.
+//! - [`first_release`]: what release 73a1992 has stored is exported and restored.
 //! - [`shard_snapshots`]: the same commands give the same bytes.
 //! - [`refusals`]: data and peers that this build cannot read.
 //!
@@ -12,6 +13,7 @@
 #![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod first_release;
 mod nodes;
 mod refusals;
 mod releases;

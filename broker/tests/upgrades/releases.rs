@@ -11,7 +11,7 @@ use crate::state;
 
 /// The release from which this build is upgraded.
 pub(crate) const PREVIOUS: &str = "507781e";
-/// The release whose data and peers this build only recognises.
+/// The release whose data this build only recognises and restores from an export.
 pub(crate) const FIRST: &str = "73a1992";
 
 /// The broker of a release; `None`, with a notice, if this checkout has no history.
@@ -42,6 +42,12 @@ pub(crate) fn unpack(release: &str) -> TempDir {
     folder
 }
 
+/// Keeps `data` of a folder for [`unpack`].
+pub(crate) fn pack(release: &str, folder: &Path) {
+    assert!(!kept(release, "tar.gz").exists(), "the data of a release is recorded once");
+    tar(&["--create", "--owner=0", "--group=0", "--numeric-owner"], release, folder);
+}
+
 fn tar(arguments: &[&str], release: &str, folder: &Path) {
     let mut tar = Command::new("tar");
     tar.args(arguments)
@@ -57,9 +63,8 @@ fn tar(arguments: &[&str], release: &str, folder: &Path) {
 #[ignore = "adds the data directory of the release in UPDATE_RELEASE"]
 fn record_a_data_directory() {
     let release = std::env::var("UPDATE_RELEASE").expect("the commit of a release in UPDATE_RELEASE");
-    assert!(!kept(&release, "tar.gz").exists(), "the data of a release is recorded once");
     let alone = Alone::new(FILES);
     let broker = alone.start(&broker(&release).unwrap(), tempfile::tempdir().unwrap());
     state::store(&broker, alone.address);
-    tar(&["--create", "--owner=0", "--group=0", "--numeric-owner"], &release, broker.kill().path());
+    pack(&release, broker.kill().path());
 }

@@ -6,26 +6,26 @@ use mqtt_test_support::broker::Broker;
 use mqtt_test_support::client::Client;
 use mqtt_test_support::wire::*;
 
-const QOS_1: u8 = 2;
-const QOS_2: u8 = 4;
-const RETAIN: u8 = 1;
+pub(crate) const QOS_1: u8 = 2;
+pub(crate) const QOS_2: u8 = 4;
+pub(crate) const RETAIN: u8 = 1;
 const DUP: u8 = 8;
 /// Of the message whose PUBREL is missing.
 const PACKET_ID: u16 = 77;
 
-fn session(version: Version, client_id: &str) -> Connect {
+pub(crate) fn session(version: Version, client_id: &str) -> Connect {
     Connect { clean: false, ..Connect::clean(version, client_id) }.with(&four(SESSION_EXPIRY, u32::MAX))
 }
 
 #[track_caller]
-fn connect(address: SocketAddr, connect: &Connect, is_present: bool) -> Client {
+pub(crate) fn connect(address: SocketAddr, connect: &Connect, is_present: bool) -> Client {
     let mut client = Client::dial(address, connect.version);
     client.send(&connect.bytes());
     assert_eq!(client.accepted(), is_present, "whether the session of {} is present", connect.client_id);
     client
 }
 
-fn properties() -> Vec<u8> {
+pub(crate) fn properties() -> Vec<u8> {
     [string(CONTENT_TYPE, "text/plain"), user("name", "value")].concat()
 }
 
@@ -74,6 +74,18 @@ pub(crate) fn check(address: SocketAddr) {
     assert_eq!(sender.answered(PUBREC, PACKET_ID), 0);
     sender.send(&answer(PUBREL, PACKET_ID));
     assert_eq!(sender.answered(PUBCOMP, PACKET_ID), 0, "the exchange was open");
+    check_messages(address, &mut sender);
+
+    sender.publishes(QOS_1, "kept/will", &[], "before the will");
+    let mut watcher = connect(address, &session(V5, "watcher"), true);
+    watcher.gets("before the will");
+    // The end of its session makes a delayed will due.
+    let _author = connect(address, &Connect::clean(V5, "author"), false);
+    watcher.gets("will");
+}
+
+/// Takes what a backup has of it: all but the will and the open exchange of `sender`.
+pub(crate) fn check_messages(address: SocketAddr, sender: &mut Client) {
     sender.publishes(QOS_2, "kept/queue/a", &[], "new");
     sender.publishes(QOS_1, "kept/shared", &[], "new");
 
@@ -100,11 +112,4 @@ pub(crate) fn check(address: SocketAddr) {
     client.subscribe("kept/retained", 1);
     let retained = client.gets("retained");
     assert_eq!((retained.retain(), retained.property(USER)), (true, Some([text("name"), text("value")].concat())));
-
-    sender.publishes(QOS_1, "kept/will", &[], "before the will");
-    let mut watcher = connect(address, &session(V5, "watcher"), true);
-    watcher.gets("before the will");
-    // The end of its session makes a delayed will due.
-    let _author = connect(address, &Connect::clean(V5, "author"), false);
-    watcher.gets("will");
 }
