@@ -40,7 +40,8 @@ fn is_refused_and_untouched(folder: TempDir, words: &[&str]) {
 
 #[test]
 fn the_data_of_the_first_release_is_named_and_left_untouched() {
-    is_refused_and_untouched(unpack(FIRST), &["written by release 73a1992", "start 73a1992 on it again"]);
+    let words = ["written by release 73a1992", "start 73a1992 on it again", "e2e/releases/export-73a1992 BACKUP_FILE"];
+    is_refused_and_untouched(unpack(FIRST), &words);
 }
 
 /// The data directory of the previous release, with these files changed.

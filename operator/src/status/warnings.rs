@@ -53,7 +53,7 @@ pub(crate) fn warnings(broker: &MqttBroker, observed: &Observed, plan: &Plan, se
         warn(
             "LegacyBrokers",
             "the volumes have data of release 73a1992, which newer brokers can't open: keep the image, or set it back; no claim is \
-             deleted",
+             deleted, and e2e/releases/export-73a1992 turns the data into a backup",
         );
     }
     events

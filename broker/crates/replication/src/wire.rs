@@ -64,8 +64,9 @@ pub fn check_format(stored: &[u8]) -> io::Result<()> {
     match stored.first() {
         Some(&FORMAT_OF_FIRST_RELEASE) => Err(io::Error::new(
             io::ErrorKind::Unsupported,
-            "the log was written by release 73a1992, whose format this release does not read: start 73a1992 on it again, or give \
-             this node an empty data directory",
+            "the log was written by release 73a1992, whose format this release does not read: start 73a1992 on it again, or stop \
+             all nodes, make a backup with `e2e/releases/export-73a1992 BACKUP_FILE DATA_DIR...` of the broker's repository, and start \
+             with `restore_from` and empty data directories",
         )),
         Some(&format) if format > FORMAT => Err(newer_format("the log", format.into(), FORMAT.into())),
         _ => Ok(()),
