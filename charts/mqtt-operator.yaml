@@ -2670,6 +2670,10 @@ spec:
                   resource, together with the address of the broker.
                 nullable: true
                 properties:
+                  hashed:
+                    description: 'The key holds the hash of the password, as a password file has it behind the user name: Mosquitto''s `$6$` or `$7$`, or argon2id.'
+                    nullable: true
+                    type: boolean
                   key:
                     default: password
                     description: Key of the password in the Secret.
@@ -2705,8 +2709,8 @@ spec:
                 nullable: true
                 type: string
                 x-kubernetes-validations:
-                - message: username must begin with a letter or digit and hold only letters, digits, '.', '_' and '-'
-                  rule: self.matches('^[A-Za-z0-9][A-Za-z0-9._-]*$')
+                - message: username must have no colon, no space at either end and no '#' in front
+                  rule: 'self.matches(''^[^#: ]([^:]*[^: ])?$'')'
             required:
             - brokerRef
             type: object

@@ -9,7 +9,10 @@ use aws_lc_rs::{
     digest::{SHA512, SHA512_OUTPUT_LEN, digest},
     hmac, pbkdf2,
 };
-use base64::{Engine as _, engine::general_purpose::STANDARD};
+use base64::{
+    Engine as _,
+    engine::general_purpose::{STANDARD, STANDARD_NO_PAD},
+};
 
 /// A password that the operator generated cannot be guessed, however fast one tries, so a check may be fast.
 const ROUNDS_OF_GENERATED: NonZeroU32 = NonZeroU32::MIN.saturating_add(100);
@@ -17,6 +20,14 @@ const ROUNDS_OF_CHOSEN: NonZeroU32 = NonZeroU32::MIN.saturating_add(99_999);
 const SALT_BYTES: usize = 16;
 /// HMAC-SHA-512 replaces a longer password with its digest (RFC 2104), so no more of it has to be kept.
 const BLOCK_BYTES: usize = 128;
+
+/// The most bytes of a hash that was made elsewhere.
+pub(crate) const GIVEN_HASH_BYTES_MAX: usize = 256;
+/// Its highest costs. Brokers spend them on every wrong password of any user, so that a refusal does not tell who exists.
+const GIVEN_ROUNDS_MAX: u32 = 250_000;
+const GIVEN_MEMORY_KIB_MAX: u32 = 65_536;
+const GIVEN_PASSES_MAX: u32 = 10;
+const GIVEN_LANES_MAX: u32 = 16;
 
 /// A password, with the rounds that its hash needs.
 #[derive(Clone, PartialEq, Eq)]
@@ -76,6 +87,35 @@ impl SaltKey {
     }
 }
 
+/// A hash that was made elsewhere, if brokers take it: one line that they cannot read would make them refuse the file of all users.
+pub(crate) fn given_hash(bytes: &[u8]) -> Option<String> {
+    let hash = str::from_utf8(bytes).ok()?.trim_start_matches('\u{feff}').trim();
+    if hash.len() > GIVEN_HASH_BYTES_MAX {
+        return None;
+    }
+    let number = |text: &str, max: u32| {
+        text.parse().ok().filter(|number: &u32| (1..=max).contains(number) && number.to_string() == text)
+    };
+    let is_sha512 = |salt: &str, hash: &str| {
+        STANDARD.decode(salt).is_ok() && STANDARD.decode(hash).is_ok_and(|hash| hash.len() == SHA512_OUTPUT_LEN)
+    };
+    let is_valid = match hash.split('$').collect::<Vec<_>>()[..] {
+        ["", "6", salt, hash] => is_sha512(salt, hash),
+        ["", "7", rounds, salt, hash] => number(rounds, GIVEN_ROUNDS_MAX).is_some() && is_sha512(salt, hash),
+        ["", "argon2id", "v=19", costs, salt, hash] => {
+            let (memory, rest) = costs.strip_prefix("m=")?.split_once(",t=")?;
+            let (passes, lanes) = rest.split_once(",p=")?;
+            number(passes, GIVEN_PASSES_MAX)?;
+            // The least that RFC 9106 and the PHC string format allow.
+            number(memory, GIVEN_MEMORY_KIB_MAX)? >= 8 * number(lanes, GIVEN_LANES_MAX)?
+                && STANDARD_NO_PAD.decode(salt).ok()?.len() >= 8
+                && STANDARD_NO_PAD.decode(hash).ok()?.len() >= 10
+        }
+        _ => false,
+    };
+    is_valid.then(|| hash.to_owned())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -90,6 +130,29 @@ mod tests {
             assert_eq!(Salt::of_hash(&line), Some(salt));
             let hash = STANDARD.decode(line.rsplit('$').next().unwrap()).unwrap();
             pbkdf2::verify(pbkdf2::PBKDF2_HMAC_SHA512, ROUNDS_OF_GENERATED, &salt.0, &bytes, &hash).unwrap();
+        }
+    }
+
+    #[test]
+    fn a_given_hash_is_one_line_that_brokers_can_read_and_afford() {
+        let (salt, sha512) = (STANDARD.encode([1; 64]), STANDARD.encode([2; 64]));
+        let argon2 = |costs: &str| {
+            format!("$argon2id$v=19${costs}${}${}", STANDARD_NO_PAD.encode([1; 64]), STANDARD_NO_PAD.encode([2; 64]))
+        };
+        let pbkdf2 = |rounds: &str| format!("$7${rounds}${salt}${sha512}");
+        for hash in [format!("$6${salt}${sha512}"), pbkdf2("101"), pbkdf2("250000"), argon2("m=65536,t=10,p=16")] {
+            assert_eq!(given_hash(format!("\u{feff}{hash}\r\n").as_bytes()), Some(hash));
+        }
+        let costs = ["m=65537,t=1,p=1", "m=64,t=11,p=1", "m=999,t=1,p=17", "m=8,t=1,p=2", "m=064,t=1,p=1", "m=64,t=1"];
+        let others = [
+            "secret".to_owned(),
+            format!("ann:{}", pbkdf2("101")),
+            format!("$6$\nmqtt:${sha512}"),
+            format!("$6${salt}${}", &sha512[4..]),
+            format!("$6${}${sha512}", "AAAA".repeat(50)),
+        ];
+        for hash in costs.map(argon2).into_iter().chain(["0", "250001", "x"].map(pbkdf2)).chain(others) {
+            assert_eq!(given_hash(hash.as_bytes()), None, "{hash}");
         }
     }
 

@@ -50,8 +50,8 @@ pub struct MqttUserSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]
     #[x_kube(
-        validation = Rule::new("self.matches('^[A-Za-z0-9][A-Za-z0-9._-]*$')")
-            .message("username must begin with a letter or digit and hold only letters, digits, '.', '_' and '-'")
+        validation = Rule::new("self.matches('^[^#: ]([^:]*[^: ])?$')")
+            .message("username must have no colon, no space at either end and no '#' in front")
     )]
     pub username: Option<String>,
 
@@ -152,6 +152,16 @@ pub struct PasswordSecret {
     #[serde(default = "default_password_key")]
     #[schemars(length(min = 1, max = 253))]
     pub key: String,
+    /// The key holds the hash of the password, as a password file has it behind the user name: Mosquitto's `$6$` or `$7$`, or argon2id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hashed: Option<bool>,
+}
+
+impl PasswordSecret {
+    /// Whether the Secret has the hash instead of the password.
+    pub fn is_hashed(&self) -> bool {
+        self.hashed == Some(true)
+    }
 }
 
 /// What a user may do with some topics.

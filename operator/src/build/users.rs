@@ -4,12 +4,15 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::{ByteString, api::core::v1::Secret};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{BuildInput, secrets::with_the_volumes};
 use crate::{settings::Settings, validate::ValidBroker};
 
 /// Type of a Secret for a client.
 pub(crate) const BINDING_TYPE: &str = "servicebinding.io/mqtt";
+/// What is percent-encoded of a user name in an address.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'_').remove(b'-');
 
 /// The address of the brokers with the first user. Devices need its password for as long as their sessions exist.
 pub(super) fn binding(input: &BuildInput<'_>) -> Option<Secret> {
@@ -47,6 +50,7 @@ pub(crate) fn binding_data(
     if let Some(listener) = listener {
         let port = listener.service_port;
         let (scheme, path) = (listener.listener.type_.scheme(), listener.listener.type_.path());
+        let user = utf8_percent_encode(user, ESCAPED);
         content.push(("uri", format!("{scheme}://{user}:{password}@{host}:{port}{path}")));
         content.push(("port", port.to_string()));
     }

@@ -114,6 +114,8 @@ impl BrokerHashes {
                     };
                     meanwhile(user, account, stored).ok_or(why)
                 }
+                Reading::Hashed(Some(hash)) => Ok(Account { hash, ..account }),
+                Reading::Hashed(None) => Err(Refusal::hash_invalid(&secret.secret_name, &secret.key)),
                 Reading::Found(password) => {
                     let salt = key.salt(&account.name, &password);
                     if let Some(hash) = self.known.get(&salt) {

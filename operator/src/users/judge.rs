@@ -5,10 +5,11 @@ use std::{collections::BTreeSet, sync::Arc};
 use kube::ResourceExt;
 
 use crate::{
-    api::{Access, Auth, MqttUser, MqttUserSpec, UserFrom},
+    api::{Access, Auth, MqttUser, MqttUserSpec, PasswordSecret, UserFrom},
     apply::ApplyError,
     build::USERS_BYTES_MAX,
     names::Names,
+    password_hash::GIVEN_HASH_BYTES_MAX,
     validate::ValidBroker,
 };
 
@@ -17,7 +18,7 @@ pub(super) const USERS_MAX: usize = 10_000;
 /// The most bytes of the rules of one user.
 const RULES_BYTES_MAX: usize = 130_000;
 const NAME_BYTES_MAX: usize = 128;
-/// The most bytes of the hash of a password.
+/// The most bytes of a hash that the operator computes.
 const HASH_BYTES_MAX: usize = 128;
 /// What stands around names, hash and rules in the files.
 const FRAME_BYTES: usize = 16;
@@ -41,7 +42,7 @@ pub(crate) struct Account {
 impl Account {
     /// What the user needs in the files of the brokers, at most.
     pub(crate) fn bytes(&self) -> usize {
-        2 * self.name.len() + HASH_BYTES_MAX + self.rules.len() + FRAME_BYTES
+        2 * self.name.len() + HASH_BYTES_MAX.max(self.hash.len()) + self.rules.len() + FRAME_BYTES
     }
 }
 
@@ -62,6 +63,15 @@ impl Refusal {
     /// The Secret that the user names lacks a password.
     pub(super) fn password_missing(secret: &str, key: &str) -> Self {
         Self::new("PasswordMissing", format!("Secret {secret} has no key {key} with a password: add it"))
+    }
+
+    /// The Secret that the user names has something else than a hash that brokers take.
+    pub(super) fn hash_invalid(secret: &str, key: &str) -> Self {
+        let message = format!(
+            "key {key} of Secret {secret} has no $6$, $7$ or argon2id hash, or one that is too costly: copy it from a password file, \
+             without the user name, or remove password.hashed"
+        );
+        Self::new("HashInvalid", message)
     }
 
     /// The Secret that the user names cannot be read.
@@ -110,7 +120,9 @@ pub(super) fn judge(broker: &ValidBroker, users: &[Arc<MqttUser>]) -> Vec<(Arc<M
     let mut bytes = 0;
     let verdict = |user: &MqttUser| -> Result<Account, Refusal> {
         let account = account(broker, user)?;
-        if names.len() > USERS_MAX || bytes + account.bytes() > USERS_BYTES_MAX {
+        let has_hash = user.spec.password.as_ref().is_some_and(PasswordSecret::is_hashed);
+        let needed = account.bytes() + if has_hash { GIVEN_HASH_BYTES_MAX - HASH_BYTES_MAX } else { 0 };
+        if names.len() > USERS_MAX || bytes + needed > USERS_BYTES_MAX {
             let message =
                 format!("{} has no room for more users: give some of them to another broker", broker.names.broker);
             return Err(Refusal::new("TooManyUsers", message));
@@ -119,7 +131,7 @@ pub(super) fn judge(broker: &ValidBroker, users: &[Arc<MqttUser>]) -> Vec<(Arc<M
             let message = format!("{} has a user {} already: set another username", broker.names.broker, account.name);
             return Err(Refusal::new("UsernameTaken", message));
         }
-        bytes += account.bytes();
+        bytes += needed;
         Ok(account)
     };
     let verdicts: Vec<_> = users.iter().map(|user| &**user).map(verdict).collect();
@@ -160,17 +172,23 @@ fn account(broker: &ValidBroker, user: &MqttUser) -> Result<Account, Refusal> {
         return service_account(broker, user, &namespace, &account.name);
     }
     let username = user.spec.username.clone().unwrap_or_else(|| user.name_any());
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
-    if username.len() > NAME_BYTES_MAX
-        || !username.starts_with(|first: char| first.is_ascii_alphanumeric())
-        || !username.chars().all(is_plain)
-    {
+    if !is_username(&username) {
         let message = format!(
-            "username {username:?} must begin with a letter or digit and hold at most {NAME_BYTES_MAX} letters, digits, '.', '_' and '-'"
+            "username {username:?} must have 1 to {NAME_BYTES_MAX} bytes, no colon, no invisible character, no space at either end and no '#' in front"
         );
         return Err(Refusal::new("Invalid", message));
     }
     Ok(Account { name: username, rules: rules(&user.spec)?, ..Account::default() })
+}
+
+/// Whether brokers read the same name from a line of their files: they trim it, and remove a byte order mark.
+fn is_username(name: &str) -> bool {
+    let is_special =
+        |letter: char| letter.is_control() || ":\u{feff}".contains(letter) || (letter.is_whitespace() && letter != ' ');
+    (1..=NAME_BYTES_MAX).contains(&name.len())
+        && name.trim() == name
+        && !name.starts_with('#')
+        && !name.contains(is_special)
 }
 
 fn takes_certificates(broker: &ValidBroker) -> bool {
@@ -278,11 +296,19 @@ mod tests {
     #[test]
     fn nobody_writes_a_line_of_his_own() {
         let filters = ["#\nuser mqtt", " home", "", "a#", "a/#/b", "+a", "$share/g/a"];
-        let names = ["a:b", "-a", "a b", "a\nb", "ä", ""];
+        let names = ["a:b", "#a", " mqtt", "mqtt\u{a0}", "\u{feff}mqtt", "a\nb", "a\rb", ""];
         let rules =
             filters.iter().flat_map(|filter| [json!({"allow": [{"topic": filter}]}), json!({"deny": [filter]})]);
         for spec in rules.chain(names.iter().map(|name| json!({"username": name}))) {
             assert_eq!(verdicts("{}", &[user("ann", &spec.to_string())]), ["Invalid"], "{spec}");
+        }
+    }
+
+    #[test]
+    fn a_user_may_be_called_as_in_a_password_file() {
+        for name in ["Ann_B", "ann@example.com", "living room", "müller", "-a", "a#/+"] {
+            let judged = judge(&valid("{}"), &[user("ann", &json!({"username": name}).to_string())]);
+            assert_eq!(judged[0].1.as_ref().unwrap().name, name);
         }
     }
 

@@ -1,7 +1,7 @@
 //! The Secrets with the passwords that users have chosen.
 //!
 //! They lack the operator's label, so no cache has them. Each namespace with such users gets a watch of its Secrets, from which only the
-//! named keys are kept. A Secret that a user names after the watch has passed it is read once. Deliberately absent: hashes.
+//! named keys are kept. A Secret that a user names after the watch has passed it is read once. Deliberately absent: computing hashes.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -19,7 +19,12 @@ use kube::{
 use tokio::{sync::Notify, time::sleep};
 
 use super::{Task, wakeups::Wakeup};
-use crate::{api::PasswordSecret, api_error, mutex::lock, password_hash::Password};
+use crate::{
+    api::PasswordSecret,
+    api_error,
+    mutex::lock,
+    password_hash::{Password, given_hash},
+};
 
 /// Secrets in one page of a list. Each may have a mebibyte, and a page is in memory as a whole.
 const PAGE_SIZE: u32 = 25;
@@ -36,14 +41,16 @@ pub(super) enum Reading {
     /// There is no such Secret, or it has no password under the key.
     Missing,
     Found(Password),
+    /// The key is to hold a hash; `None` if brokers would not take what it holds.
+    Hashed(Option<String>),
 }
 
 /// The watches for the users of one broker, by namespace.
 #[derive(Default)]
 pub(super) struct PasswordSecrets(BTreeMap<String, (Arc<Shared>, Task)>);
 
-/// The name of a Secret, and a key in it.
-type Key = (String, String);
+/// The name of a Secret, a key in it, and whether that holds a hash.
+type Key = (String, String, bool);
 
 /// What a watch shares with the reconciles.
 #[derive(Default)]
@@ -127,7 +134,7 @@ impl State {
 
     fn queue_unread(&mut self) {
         let unread = self.readings.iter().filter(|(_, reading)| **reading == Reading::Unread);
-        let names: BTreeSet<&String> = unread.map(|((name, _), _)| name).collect();
+        let names: BTreeSet<&String> = unread.map(|((name, ..), _)| name).collect();
         self.unread = names.into_iter().cloned().collect();
     }
 
@@ -158,10 +165,14 @@ impl State {
     fn store(&mut self, name: &str, secret: Option<&Secret>) -> bool {
         self.failure = None;
         let mut has_changed = false;
-        let from_here = self.readings.range_mut((name.to_owned(), String::new())..);
+        let from_here = self.readings.range_mut((name.to_owned(), String::new(), false)..);
         for (key, reading) in from_here.take_while(|(key, _)| key.0 == name) {
             let value = secret.and_then(|secret| secret.data.as_ref()?.get(&key.1)).filter(|value| !value.0.is_empty());
-            let read = value.map_or(Reading::Missing, |value| Reading::Found(Password::chosen(&value.0)));
+            let read = match value {
+                None => Reading::Missing,
+                Some(value) if key.2 => Reading::Hashed(given_hash(&value.0)),
+                Some(value) => Reading::Found(Password::chosen(&value.0)),
+            };
             has_changed |= *reading != read;
             *reading = read;
             self.unlisted.remove(key);
@@ -226,7 +237,7 @@ fn in_words(error: &watcher::Error) -> String {
 }
 
 fn key(secret: &PasswordSecret) -> Key {
-    (secret.secret_name.clone(), secret.key.clone())
+    (secret.secret_name.clone(), secret.key.clone(), secret.is_hashed())
 }
 
 /// Whether a Secret can have this name. Any other text would change the path of the request.
@@ -249,7 +260,7 @@ mod tests {
     }
 
     fn keys(names: &[&str]) -> BTreeSet<Key> {
-        names.iter().map(|name| ((*name).to_owned(), "password".to_owned())).collect()
+        names.iter().map(|name| ((*name).to_owned(), "password".to_owned(), false)).collect()
     }
 
     /// A letter for each wanted key.
@@ -257,7 +268,7 @@ mod tests {
         let letter = |reading: &Reading| match reading {
             Reading::Unread => '?',
             Reading::Missing => '-',
-            Reading::Found(_) => '+',
+            Reading::Found(_) | Reading::Hashed(_) => '+',
         };
         state.readings.values().map(letter).collect()
     }

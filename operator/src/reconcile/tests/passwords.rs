@@ -119,6 +119,26 @@ fn verifies(hash: &str, password: &str) -> bool {
 }
 
 #[tokio::test]
+async fn a_given_hash_reaches_the_brokers_as_it_is_and_nothing_else_does() {
+    // Of `mosquitto_passwd -b FILE ann secret`.
+    const HASH: &str = "$7$101$yDKYq39lJfQylLTx$kJ5vw9Rw0rXXtZVCOTG/EoCkHEdvDb6wTujwiLMmcmbwq0WAQUPh0sYy476ImCLhIJyu4fJ5ELRnv2Wex0D7uQ==";
+    let given =
+        |key: &str| format!("{{username: {key}@Home, password: {{secretName: chosen, key: {key}, hashed: true}}}}");
+    let mut stage = Stage::settled().await;
+    stage.choose(&[("ann", HASH), ("bob", "secret")]);
+    stage.add_user("ann", &given("ann"));
+    stage.add_user("bob", &given("bob"));
+    stage.follow(|stage| stage.hash("ann@Home").is_some()).await;
+    assert_eq!(stage.hash("ann@Home").unwrap(), HASH);
+    assert!(verifies(HASH, "secret") && stage.text("mqtt-users", "acls").contains("\nuser ann@Home\n"));
+    assert_eq!((stage.reason("bob"), stage.hash("bob@Home")), (json!("HashInvalid"), None));
+
+    stage.forget_hashes();
+    stage.reconcile().await.unwrap();
+    assert_eq!(stage.hash("ann@Home").unwrap(), HASH, "a restart of the operator disconnects nobody");
+}
+
+#[tokio::test]
 async fn a_chosen_password_is_read_and_hashed_once_and_its_change_costs_no_other_user_anything() {
     let mut stage = Stage::settled().await;
     stage.choose(&[("ann", "one"), ("bob", "two")]);
