@@ -187,7 +187,12 @@ fn router(shared: Arc<Shared>) -> Router {
         .route("/refusals", get(refusals::list))
         .route("/sessions", get(sessions::list))
         .route("/sessions/{client_id}", delete(sessions::end))
-        .route("/retained", get(retained::list))
+        .route(
+            "/retained",
+            get(retained::list)
+                .post(retained::store::store)
+                .layer(DefaultBodyLimit::max(limits::RETAINED_BODY_BYTES_MAX as usize)),
+        )
         .route("/retained/{topic}", get(retained::payload).delete(retained::end))
         .method_not_allowed_fallback(wrong_method)
         .fallback(not_found)
@@ -222,22 +227,25 @@ async fn not_found() -> Response {
 async fn wrong_method() -> Response {
     refuse(
         StatusCode::METHOD_NOT_ALLOWED,
-        "this path takes another method; GET reads, PUT /api/v1/queues and /api/v1/replication set, POST .../leave, /api/v1/cluster/bootstrap, /api/v1/drain, /api/v1/recovery, /api/v1/reload and /api/v1/config/check ask, DELETE .../leave takes back, DELETE .../clients/ID disconnects, DELETE .../sessions/ID ends a session, DELETE .../retained/TOPIC a retained message; PUT and DELETE .../message-queues/NAME declare and delete a queue, POST .../purge, .../redrive and .../seek change it",
+        "this path takes another method; GET reads, PUT /api/v1/queues and /api/v1/replication set, POST .../leave, /api/v1/cluster/bootstrap, /api/v1/drain, /api/v1/recovery, /api/v1/reload and /api/v1/config/check ask, DELETE .../leave takes back, DELETE .../clients/ID disconnects, DELETE .../sessions/ID ends a session, DELETE .../retained/TOPIC a retained message, POST /api/v1/retained stores some; PUT and DELETE .../message-queues/NAME declare and delete a queue, POST .../purge, .../redrive and .../seek change it",
     )
 }
 
 /// Refuses a request whose body is too large before doing anything. A chunked one is found out when it is read.
 async fn bound_body(request: Request, next: Next) -> Response {
+    let (bytes_max, remedy) = match (request.method(), request.uri().path()) {
+        (&Method::POST, "/api/v1/retained") => (limits::RETAINED_BODY_BYTES_MAX, "send fewer messages at a time"),
+        _ => (
+            limits::ADMIN_BODY_BYTES_MAX,
+            "send less, or check a larger configuration with `mqtt-broker --check-config`",
+        ),
+    };
     let too_large = |size: &str| {
-        let what = format!(
-            "the body is too large: it has {size} than the limit of {} bytes; send less, or check a larger configuration with \
-             `mqtt-broker --check-config`",
-            limits::ADMIN_BODY_BYTES_MAX
-        );
+        let what = format!("the body is too large: it has {size} than the limit of {bytes_max} bytes; {remedy}");
         refuse(StatusCode::PAYLOAD_TOO_LARGE, &what)
     };
     let bytes = request.body().size_hint().lower();
-    if bytes > limits::ADMIN_BODY_BYTES_MAX {
+    if bytes > bytes_max {
         return too_large(&format!("{bytes} bytes, more"));
     }
     let response = next.run(request).await;

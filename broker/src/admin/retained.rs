@@ -1,5 +1,7 @@
 //! `/api/v1/retained`: lists the retained messages of the whole cluster, returns the payload of one, and deletes it.
 
+pub(super) mod store;
+
 use std::sync::Arc;
 
 use axum::Json;

@@ -341,6 +341,18 @@ fn a_directory_keeps_to_its_configured_size_which_grows_without_a_restart() {
     assert_eq!(space(&broker, "used_bytes") / MIB + space(&broker, "free_bytes") / MIB, 63);
 }
 
+#[test]
+fn a_full_store_takes_no_retained_message_from_an_administrator() {
+    let (folder, address) = (tempfile::tempdir().expect("a folder"), free_address());
+    fs::write(folder.path().join("storage-size"), (16 * MIB).to_string()).expect("a file");
+    let broker = Broker::start(folder, &config(&format!("data_dir: FOLDER/data\n{WITHOUT_BUDGET}"), address));
+    let store = || broker.call("POST /api/v1/retained", r#"{"retained": [{"topic": "a", "payload": "eA=="}]}"#).0;
+    assert_eq!(store(), 204);
+    fill(&broker, address, "away");
+    assert_eq!(store(), 503);
+    assert_eq!(broker.call("DELETE /api/v1/retained/a", "").0, 204);
+}
+
 /// Leaves a long log of delivered messages and a short queue in a store that is large enough for them.
 fn leave_a_long_log(place: &str) -> usize {
     let (broker, address) = start(place);

@@ -22,6 +22,10 @@ impl Origin {
                 group.with(adds).then_some(Refusal::Shortage)
             }),
             Command::Unsubscribe { .. } => of_stream(),
+            // An administrator's message needs room like a client's. The broker's own replace each other.
+            Command::Retain { message, .. } if !message.payload.is_empty() && !message.topic.starts_with("$SYS/") => {
+                (!self.has_room_for(shard, message)).then_some(Refusal::Shortage)
+            }
             _ => None,
         }
     }
