@@ -2,6 +2,7 @@
 
 mod backup;
 mod drill;
+mod import;
 mod queue;
 mod queue_limits;
 mod replay;
@@ -78,6 +79,7 @@ fn run(asked: &CtlArguments) -> Result<()> {
             return client.disconnect();
         }
         Question::Backup(arguments) => return backup::run(asked, arguments),
+        Question::Import(wanted) => return import::run(asked, wanted),
         Question::Replay(wanted) => return replay::follow(&AdminClient::all(&asked.broker)?, wanted, asked.output),
         Question::Sub { filters, count, seconds, to } => {
             let lasts = seconds.map(Duration::from_secs);
@@ -144,6 +146,7 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         | Question::Sub { .. }
         | Question::Replay(_)
         | Question::Backup(_)
+        | Question::Import(_)
         | Question::Drill { .. } => String::new(),
         Question::Disconnect { client_id } => {
             broker.ask("DELETE", &format!("/api/v1/clients/{}", encoded(client_id)), &Value::Null)?;

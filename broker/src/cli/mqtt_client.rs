@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::{ErrorKind, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs as _};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,7 +28,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// How long one read waits.
 const READ: Duration = Duration::from_millis(200);
 
-trait Wire: Read + Write + Send {}
+pub(super) trait Wire: Read + Write + Send {}
 impl<T: Read + Write + Send> Wire for T {}
 
 /// Where to connect, and as whom.
@@ -70,14 +71,7 @@ impl Brokers<'_> {
     /// Those at the given addresses, or at a listener of the configuration.
     pub(super) fn of<'a>(access: &'a MqttAccess, admin: &AdminAccess) -> Result<Brokers<'a>> {
         let urls = if access.url.is_empty() { vec![own_listener(admin)?] } else { access.url.clone() };
-        let password = match &access.password_file {
-            None => access.password.clone(),
-            Some(file) => {
-                let text = bounded_file::read_to_string(file, VALUE_FILE_BYTES_MAX)
-                    .with_context(|| file.display().to_string())?;
-                Some(text.trim_end_matches(['\r', '\n']).to_owned())
-            }
-        };
+        let password = password(access.password.as_deref(), access.password_file.as_deref())?;
         Ok(Brokers { urls, access, password })
     }
 
@@ -95,7 +89,8 @@ impl Brokers<'_> {
         let url = &self.urls[attempt % self.urls.len()];
         let (scheme, host) = url.split_once("://").with_context(|| format!("--url {url}: write mqtt://HOST:PORT"))?;
         let address = attempt / self.urls.len();
-        let wire = dial(scheme, host, address, self.access, session.timeout).with_context(|| url.clone())?;
+        let wire = dial(scheme, host, address, self.access.ca_file.as_deref(), session.timeout)
+            .with_context(|| url.clone())?;
         let now = Instant::now();
         let mut client = MqttClient { wire, received: Vec::new(), timeout: session.timeout, pinged: now, heard: now };
         let properties = PropertiesBuilder::new().int(PropertyId::SessionExpiryInterval, session.expiry_seconds);
@@ -254,16 +249,23 @@ impl MqttClient {
     }
 }
 
-fn success(packet_id: u16) -> Acknowledgement<'static> {
+/// The password in the file, or else the given one.
+pub(super) fn password(given: Option<&str>, file: Option<&Path>) -> Result<Option<String>> {
+    let Some(file) = file else { return Ok(given.map(str::to_owned)) };
+    let text = bounded_file::read_to_string(file, VALUE_FILE_BYTES_MAX).with_context(|| file.display().to_string())?;
+    Ok(Some(text.trim_end_matches(['\r', '\n']).to_owned()))
+}
+
+pub(super) fn success(packet_id: u16) -> Acknowledgement<'static> {
     Acknowledgement { packet_id, reason: ReasonCode::SUCCESS, properties: Properties::default() }
 }
 
-fn ended(reason: ReasonCode, properties: Properties<'_>) -> anyhow::Error {
+pub(super) fn ended(reason: ReasonCode, properties: Properties<'_>) -> anyhow::Error {
     let words = properties.text(PropertyId::ReasonString).unwrap_or_default();
     anyhow::anyhow!("the broker has ended the connection: {reason} {words}")
 }
 
-fn accepted(reason: ReasonCode, properties: Properties<'_>) -> Result<()> {
+pub(super) fn accepted(reason: ReasonCode, properties: Properties<'_>) -> Result<()> {
     let words = properties.text(PropertyId::ReasonString).unwrap_or_default();
     ensure!(!reason.is_error(), "refused: {reason} {words}");
     Ok(())
@@ -279,7 +281,13 @@ fn own_listener(admin: &AdminAccess) -> Result<String> {
 }
 
 /// Connects to one of the host's addresses: the number `address`, counted round and round.
-fn dial(scheme: &str, host: &str, address: usize, access: &MqttAccess, timeout: Duration) -> Result<Box<dyn Wire>> {
+pub(super) fn dial(
+    scheme: &str,
+    host: &str,
+    address: usize,
+    ca_file: Option<&Path>,
+    timeout: Duration,
+) -> Result<Box<dyn Wire>> {
     let addresses: Vec<_> = host.to_socket_addrs().context("write HOST:PORT")?.collect();
     let address = addresses.get(address % addresses.len().max(1)).context("no such host")?;
     let mut stream = TcpStream::connect_timeout(address, timeout)?;
@@ -289,8 +297,7 @@ fn dial(scheme: &str, host: &str, address: usize, access: &MqttAccess, timeout: 
     match scheme {
         "mqtt" => Ok(Box::new(stream)),
         "mqtts" => {
-            let file =
-                access.ca_file.as_ref().context("give --ca-file with the authority of the broker's certificate")?;
+            let file = ca_file.context("give --ca-file with the authority of the broker's certificate")?;
             let roots = pem::authorities(file)?;
             let name = host.rsplit_once(':').map_or(host, |(name, _)| name).trim_matches(['[', ']']).to_owned();
             let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());

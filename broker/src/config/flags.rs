@@ -1,6 +1,7 @@
 //! The flags and subcommands of the command line, as they were typed.
 
 mod backup;
+mod import;
 mod queue;
 
 use std::path::PathBuf;
@@ -8,6 +9,7 @@ use std::path::PathBuf;
 use clap::{ArgMatches, Args, FromArgMatches, Parser, Subcommand};
 
 pub use self::backup::{BackupAction, BackupArguments};
+pub use self::import::{ImportArguments, ImportFiles, ImportSource, MosquittoFiles};
 pub use self::queue::{DeclarationFlags, DeclareArguments, QueueQuestion, Replay};
 
 /// A replicated MQTT 3.1.1 and 5.0 broker.
@@ -336,6 +338,8 @@ pub enum Question {
     /// `sub` with `--queue`.
     #[command(skip)]
     Replay(Replay),
+    /// Copy the retained messages of another broker, or turn Mosquitto's users into resources
+    Import(Box<ImportArguments>),
 }
 
 /// How to connect as an MQTT client.

@@ -21,7 +21,7 @@ use std::sync::Arc;
 pub use acl::{Acl, AclError, AclMode, Client, Grant, Granted};
 pub use authenticate::{AuthResult, Claim, exchange};
 pub use checking::{Checked, PasswordChecker, Verdict};
-pub use lines::Warning;
+pub use lines::{Warning, entries};
 use mqtt_model::identity::Principal;
 use mqtt_model::shared_subscription::Strategy;
 use mqtt_runtime::rate::LimitedUsers;

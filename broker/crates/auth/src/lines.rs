@@ -41,7 +41,7 @@ pub(super) fn lines(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The trimmed lines that are neither empty nor comments, with their numbers.
-pub(super) fn entries(text: &str) -> impl Iterator<Item = (usize, &str)> {
+pub fn entries(text: &str) -> impl Iterator<Item = (usize, &str)> {
     (1..).zip(lines(text).map(str::trim)).filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
 }
 

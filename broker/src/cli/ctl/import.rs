@@ -1,0 +1,18 @@
+//! `mqtt-broker ctl import`: moving in from another broker. `retained` copies what a running one sends to `source`; `mosquitto`
+//! turns files into resources. Deliberately absent: sessions and their queues, which MQTT shows to nobody but their clients.
+
+mod listing;
+mod mosquitto;
+mod retained;
+mod source;
+
+use anyhow::Result;
+
+use crate::cli::{CtlArguments, ImportArguments, ImportFiles};
+
+pub(super) fn run(asked: &CtlArguments, wanted: &ImportArguments) -> Result<()> {
+    match &wanted.files {
+        Some(ImportFiles::Mosquitto(files)) => mosquitto::print(files, asked.output),
+        None => retained::copy(asked, &wanted.source),
+    }
+}

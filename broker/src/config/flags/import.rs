@@ -1,0 +1,86 @@
+//! The arguments of `mqtt-broker ctl import`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+/// What to import: from a running broker, unless there are files.
+#[derive(Clone, Debug, Args)]
+#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+#[non_exhaustive]
+pub struct ImportArguments {
+    /// The files of another broker.
+    #[command(subcommand)]
+    pub files: Option<ImportFiles>,
+    /// A running broker.
+    #[command(flatten)]
+    pub source: ImportSource,
+}
+
+/// A running broker, and what to copy of it.
+#[derive(Clone, Debug, Args)]
+#[non_exhaustive]
+pub struct ImportSource {
+    /// Address of the other broker; mqtts:// for TLS
+    #[arg(required = true, value_name = "mqtt://HOST:PORT")]
+    pub url: Option<String>,
+    /// Copy its retained messages. They replace those of the same topics here, and present subscribers do not get them
+    #[arg(long, required = true)]
+    pub retained: bool,
+    /// Only topics that this filter matches; repeat it for several
+    #[arg(long, default_value = "#")]
+    pub filter: Vec<String>,
+    /// User name at the other broker
+    #[arg(long)]
+    pub user: Option<String>,
+    /// Its password; other users of this machine see it on the command line, but not in the variable
+    #[arg(long, env = "MQTT_PASSWORD", hide_env_values = true)]
+    pub password: Option<String>,
+    /// File with that password
+    #[arg(long, value_name = "FILE", conflicts_with = "password")]
+    pub password_file: Option<PathBuf>,
+    /// Authority of the other broker's certificate, for mqtts:// (PEM)
+    #[arg(long, value_name = "FILE")]
+    pub ca_file: Option<PathBuf>,
+    /// Client id at the other broker [default: a random one]
+    #[arg(long, value_name = "ID")]
+    pub client_id: Option<String>,
+    /// MQTT does not mark the last retained message: it has come when the broker answers pings for so long and sends no other
+    #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=3600))]
+    pub wait: u32,
+}
+
+/// The files that `mqtt-broker ctl import` can read.
+#[derive(Clone, Debug, Subcommand)]
+#[non_exhaustive]
+pub enum ImportFiles {
+    /// Print MqttUsers and their Secrets with the passwords and rules of Mosquitto's files, and name each line that needs a look. It
+    /// needs no broker
+    Mosquitto(MosquittoFiles),
+}
+
+/// The arguments of `mqtt-broker ctl import mosquitto`.
+#[derive(Clone, Debug, Args)]
+#[non_exhaustive]
+pub struct MosquittoFiles {
+    /// The `password_file` of mosquitto.conf
+    #[arg(long, value_name = "FILE")]
+    pub password_file: PathBuf,
+    /// Its `acl_file` [default: every user may use every topic]
+    #[arg(long, value_name = "FILE")]
+    pub acl_file: Option<PathBuf>,
+    /// Name of the MqttBroker
+    #[arg(long, value_name = "NAME", default_value = "mqtt", value_parser = label)]
+    pub broker: String,
+    /// Its namespace, which the resources get too [default: none; kubectl chooses]
+    #[arg(long, value_parser = label)]
+    pub namespace: Option<String>,
+}
+
+fn label(text: &str) -> Result<String, String> {
+    let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '-';
+    match (1..=63).contains(&text.len()) && text.chars().all(is_plain) && text.trim_matches('-') == text {
+        true => Ok(text.to_owned()),
+        false => Err("give at most 63 lower-case letters, digits and inner hyphens".to_owned()),
+    }
+}
