@@ -4,13 +4,14 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::ParseError;
 
 /// Module paths and their public paths. The first match counts.
-const PATHS: [(&str, &str); 12] = [
+const PATHS: [(&str, &str); 13] = [
     ("mqtt_auth::login_server", "mqtt_broker::login_server"),
     ("mqtt_auth", "mqtt_broker::auth"),
     ("mqtt_cluster::host", "mqtt_broker::cluster::shards"),
     ("mqtt_cluster::links::dialer", "mqtt_broker::cluster::transport::links"),
     ("mqtt_cluster::links", "mqtt_broker::cluster::transport"),
     ("mqtt_cluster", "mqtt_broker::cluster"),
+    ("mqtt_backup", "mqtt_broker::backup"),
     ("mqtt_frontend", "mqtt_broker"),
     ("mqtt_model", "mqtt_broker"),
     ("mqtt_replication", "mqtt_broker::replication"),

@@ -3,11 +3,13 @@
 //!
 //! - [`long`]: queues of sessions in segments, and their limits. [`settings`]: classes and the limits of a shard.
 //! - [`groups`] and [`administration`]: message queues, in the [`scene`] that they share.
+//! - [`backup`]: all of it in a backup, and restored.
 
 #![allow(clippy::unwrap_used, missing_docs)]
 #![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
 
 mod administration;
+mod backup;
 mod groups;
 mod long;
 mod scene;

@@ -17,6 +17,11 @@ pub struct Cluster {
 impl Cluster {
     /// Starts the nodes with these additional lines of configuration, and waits until all are ready.
     pub fn start(nodes: usize, more: &str) -> Cluster {
+        Cluster::start_with_shards(nodes, 4, more)
+    }
+
+    /// The same with another number of shards.
+    pub fn start_with_shards(nodes: usize, shards: u16, more: &str) -> Cluster {
         let pki = tempfile::tempdir().unwrap();
         let peers: Vec<SocketAddr> = (0..nodes).map(|_| free_address()).collect();
         let authority = Authority::new(pki.path(), "ca");
@@ -31,7 +36,7 @@ impl Cluster {
                 "node: {{ name: node-{number}, workers: 1 }}\ndata_dir: FOLDER/data\n\
                  listeners: [{{ url: \"mqtt://{address}\", allow_anonymous: true }}]\n\
                  cluster:\n  listen: \"{peer}\"\n  peers: [\"{all}\"]\n  bootstrap: node-0\n  tls: {{ ca_file: {ca}, cert_file: \
-                 {certificate}, key_file: {key} }}\nreplication: {{ shards: 4 }}\n{more}"
+                 {certificate}, key_file: {key} }}\nreplication: {{ shards: {shards} }}\n{more}"
             );
             cluster.brokers.push(Broker::spawn(tempfile::tempdir().unwrap(), &config));
             cluster.addresses.push(address);
