@@ -3,11 +3,11 @@
 //! The cluster is measured *empty*, with the back end connected, and *full*, with all messages queued; both under the same load. In between
 //! one node is killed and another gets a new disk. The third is never disturbed: its writes are counted, and the back end connects to it.
 
-mod back_end;
-mod fleet;
+pub(crate) mod back_end;
+pub(crate) mod fleet;
 mod outcome;
 mod tally;
-mod usage;
+pub(crate) mod usage;
 
 use std::time::{Duration, Instant};
 

@@ -205,7 +205,7 @@ fn mosquitto() -> Result<&'static Path> {
         .context("not installed: apt-get install mosquitto")
 }
 
-fn ensure_on_disk(folder: &Path) -> Result<()> {
+pub(crate) fn ensure_on_disk(folder: &Path) -> Result<()> {
     ensure!(!in_memory(folder)?, "{} is in memory: set TMPDIR to a folder on a disk", folder.display());
     Ok(())
 }

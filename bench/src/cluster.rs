@@ -46,6 +46,21 @@ pub(crate) fn data_dir(folder: &Path, node: usize) -> PathBuf {
     folder.join(format!("data/node-{node}"))
 }
 
+/// Has the nodes of [`ours`], which have not started yet, restore the backup `file`.
+pub(crate) fn restore_from(folder: &Path, file: &Path) -> Result<()> {
+    let quoted = file.display().to_string().replace('\'', "''");
+    for node in 0..usize::from(NODES) {
+        let mut config = std::fs::File::options().append(true).open(data_dir(folder, node).with_extension("yaml"))?;
+        writeln!(config, "restore_from: '{quoted}'")?;
+    }
+    Ok(())
+}
+
+/// The address of the admin server of a node of [`ours`].
+pub(crate) fn admin(node: SocketAddr) -> SocketAddr {
+    SocketAddr::new(node.ip(), node.port() + HTTP)
+}
+
 /// RabbitMQ with quorum queues, and the epmd that its nodes find each other by.
 pub(crate) fn rabbitmq(packages: &Path, folder: &Path, pinned: impl Fn() -> Command) -> Result<Prepared> {
     let port = free_ports()?;
@@ -146,7 +161,7 @@ fn describe(node: SocketAddr) -> Result<String> {
 
 /// The whole answer of a node's admin server to a method and a path.
 pub(crate) fn ask(node: SocketAddr, request: &str, body: &str) -> Result<String> {
-    let admin = SocketAddr::new(node.ip(), node.port() + HTTP);
+    let admin = admin(node);
     let mut stream = TcpStream::connect(admin)?;
     stream.set_read_timeout(Some(HTTP_MAX))?;
     let headers = format!("Host: {admin}\r\nConnection: close\r\nContent-Length: {}", body.len());

@@ -4,12 +4,13 @@
 //! are the four kinds of measurement. [`broker`] starts the brokers, one node or three; [`running`] reads their CPU time and
 //! memory from `/proc`; [`peers`] builds those that Debian does not have, and [`floor`] is the least that a broker can do. [`report`],
 //! [`plot`] and [`bars`] show the results. [`scale`] shows how a cluster grows, and [`failover`] how soon it gets over the loss of a node.
-//! [`backlog`] lets a queue grow on disk and drains it.
+//! [`backlog`] lets a queue grow on disk and drains it; [`backup`] backs up a full cluster under load, and restores it.
 //! [`instructions`] counts what a message costs, for CI. [`wire`] has its own encoder: a load generator must cost less than the
 //! broker, and must not share its bugs. This project's broker runs with its default settings, except for a single
 //! worker on its single core.
 
 pub mod backlog;
+pub mod backup;
 pub mod bars;
 pub mod broker;
 pub mod client;

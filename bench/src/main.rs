@@ -14,7 +14,7 @@ use mqtt_bench::running::Running;
 use mqtt_bench::scale::Growth;
 use mqtt_bench::scenario::{self, Kind, Scenario};
 use mqtt_bench::side_by_side::{self, LOAD_CORE, Plan};
-use mqtt_bench::{backlog, bars, failover, floor, instructions, load, plot, running, scale, trie};
+use mqtt_bench::{backlog, backup, bars, failover, floor, instructions, load, plot, running, scale, trie};
 
 /// The allocator of the broker, since the trie is measured in this process.
 #[global_allocator]
@@ -72,6 +72,8 @@ enum What {
     },
     /// Measure a cluster of three whose back end is away while devices go on publishing
     Backlog(Backlog),
+    /// Measure a backup of a cluster of three under load, and its restore
+    Backup(Backup),
     /// Count the instructions that the broker executes for a message, and compare them with the record
     Instructions(Instructions),
     /// Run the minimal broker
@@ -133,6 +135,43 @@ struct Backlog {
     /// Restarts of a node after each window; the median counts
     #[arg(long, default_value_t = 3)]
     restarts: usize,
+}
+
+#[derive(Args)]
+struct Backup {
+    /// Path of this project's broker [default: beside this program]
+    #[arg(long)]
+    broker: Option<PathBuf>,
+    /// Persistent sessions with a subscription each, whose clients are away
+    #[arg(long, default_value_t = 1_000_000)]
+    sessions: u64,
+    /// Let clients make the sessions, instead of starting from a backup of them; this takes much longer
+    #[arg(long)]
+    connect: bool,
+    /// QoS 1 messages that are published to the sessions
+    #[arg(long, default_value_t = 10_000_000)]
+    messages: u64,
+    /// Put the messages into only so many sessions; long queues go to disk, short ones stay in memory [default: all]
+    #[arg(long)]
+    queues: Option<u64>,
+    /// Incompressible bytes of each message
+    #[arg(long, default_value_t = 200)]
+    payload_bytes: usize,
+    /// Devices of the steady load, each with one message a second for a connected back end
+    #[arg(long, default_value_t = 1000)]
+    devices: u32,
+    /// Seconds of that load before the first calm window
+    #[arg(long, default_value_t = 10)]
+    warm_up: u32,
+    /// Seconds of the calm windows before and after the backup
+    #[arg(long, default_value_t = 10)]
+    seconds: u32,
+    /// Seconds that each phase may take
+    #[arg(long, default_value_t = 900)]
+    deadline: u32,
+    /// Do not measure a tenth of the size first
+    #[arg(long)]
+    no_tenth: bool,
 }
 
 #[derive(Args)]
@@ -239,6 +278,7 @@ fn main() -> Result<()> {
             Ok(())
         }
         What::Backlog(asked) => measure_backlog(asked),
+        What::Backup(asked) => measure_backup(asked),
         What::Instructions(asked) => count_instructions(asked),
         What::Floor { port } => {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -291,6 +331,22 @@ fn measure_backlog(asked: Backlog) -> Result<()> {
     let outcome = backlog::run(&mut Broker::Ours(our_broker(broker)?).start_cluster()?, plan)?;
     print!("{}", outcome.markdown());
     ensure!(outcome.lost() == 0, "{} acknowledged messages were lost", outcome.lost());
+    Ok(())
+}
+
+fn measure_backup(asked: Backup) -> Result<()> {
+    let Backup { sessions, connect, messages, payload_bytes, devices, .. } = asked;
+    let program = our_broker(asked.broker)?;
+    if let Some(why) = Broker::Ours(program.clone()).missing() {
+        bail!("{why}");
+    }
+    let (program, queues) = (program.canonicalize()?, asked.queues.unwrap_or(sessions));
+    let [warm_up, window, phase_max] =
+        [asked.warm_up, asked.seconds, asked.deadline].map(|seconds| Duration::from_secs(seconds.into()));
+    let plan = backup::Plan { sessions, connect, queues, messages, payload_bytes, devices, warm_up, window, phase_max };
+    plan.check()?;
+    let tenth = (!asked.no_tenth).then(|| backup::run(&program, plan.tenth())).transpose()?;
+    print!("{}", backup::markdown(tenth.as_ref(), &backup::run(&program, plan)?));
     Ok(())
 }
 

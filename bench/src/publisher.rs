@@ -1,6 +1,6 @@
 //! A client that publishes at QoS 1 and waits until its messages are acknowledged.
 
-use std::io::{Read as _, Write as _};
+use std::io::{BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
@@ -31,9 +31,10 @@ impl Publisher {
     /// Sends these PUBLISH packets at once, and waits for all their PUBACKs.
     pub(crate) fn store(&mut self, publishes: &[Vec<u8>]) -> Result<()> {
         self.stream.write_all(&publishes.concat())?;
+        let mut answers = BufReader::new(&self.stream);
         for _ in publishes {
             let mut answer = [0; 4];
-            self.stream.read_exact(&mut answer).context("waiting for a PUBACK")?;
+            answers.read_exact(&mut answer).context("waiting for a PUBACK")?;
             ensure!(answer == wire::puback([0, 1]), "answered {answer:02x?} instead of a PUBACK");
         }
         Ok(())

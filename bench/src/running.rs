@@ -36,6 +36,18 @@ impl Running {
         nodes: Vec<SocketAddr>,
         folder: TempDir,
     ) -> Result<Running> {
+        let mut running = Running::spawn(name, commands, nodes, folder)?;
+        running.wait_until_all_accept(name)?;
+        Ok(running)
+    }
+
+    /// The same without waiting.
+    pub(crate) fn spawn(
+        name: &str,
+        commands: Vec<Command>,
+        nodes: Vec<SocketAddr>,
+        folder: TempDir,
+    ) -> Result<Running> {
         let mut running = Running { commands: Vec::new(), processes: Vec::new(), nodes, folder };
         for mut command in commands {
             let process = command
@@ -48,7 +60,6 @@ impl Running {
             running.processes.push(process);
             running.commands.push(command);
         }
-        running.wait_until_all_accept(name)?;
         Ok(running)
     }
 

@@ -95,7 +95,7 @@ pub fn missed(cluster: &mut Running, megabytes: usize) -> Result<Growth> {
 /// Opens so many connections with a subscription each to one node.
 pub fn connections(node: &mut Running, count: usize) -> Result<Growth> {
     let (empty, mut open) = (memory(node)?, Vec::with_capacity(count));
-    let subscriber = |number| Client::subscriber(format!("scale-{number}"), own_topic(number), 0);
+    let subscriber = |number| Client::subscriber(own_id(number), own_topic(number), 0);
     let connect = |numbers: Range<usize>| client::open(&node.nodes, &numbers.map(subscriber).collect::<Vec<_>>());
     Growth::measure("connections", steps(count), |step| {
         cost(node, empty, step, |numbers| in_parallel(numbers, connect).map(|more| open.extend(more)))
@@ -161,14 +161,17 @@ fn killed_and_whole(cluster: &mut Running) -> Result<Duration> {
     Ok(begun.elapsed())
 }
 
-fn own_topic(number: usize) -> String {
+pub(crate) fn own_id(number: usize) -> String {
+    format!("scale-{number}")
+}
+
+pub(crate) fn own_topic(number: usize) -> String {
     format!("scale/{number}")
 }
 
 /// Persistent sessions whose clients are away, each subscribed to the `topic` of its number.
-fn make(nodes: &[SocketAddr], numbers: Range<usize>, topic: fn(usize) -> String) -> Result<()> {
-    let client =
-        |number| Client { persistent: true, ..Client::subscriber(format!("scale-{number}"), topic(number), 1) };
+pub(crate) fn make(nodes: &[SocketAddr], numbers: Range<usize>, topic: fn(usize) -> String) -> Result<()> {
+    let client = |number| Client { persistent: true, ..Client::subscriber(own_id(number), topic(number), 1) };
     in_parallel(numbers, |numbers| {
         let mut streams = client::open(nodes, &numbers.map(client).collect::<Vec<_>>())?;
         for stream in &mut streams {

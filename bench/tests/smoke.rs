@@ -64,6 +64,20 @@ fn a_small_backlog_is_measured_and_loses_nothing() {
 }
 
 #[test]
+fn a_small_backup_is_measured_and_its_restore_compared() {
+    let run = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
+        .args(["backup", "--no-tenth", "--sessions", "50", "--queues", "7", "--messages", "300", "--devices", "30"])
+        .args(["--warm-up", "0", "--seconds", "1", "--deadline", "120", "--broker"])
+        .arg(broker())
+        .env("TMPDIR", env!("CARGO_TARGET_TMPDIR"))
+        .output()
+        .expect("mqtt-bench runs");
+    let (stdout, stderr) = (String::from_utf8_lossy(&run.stdout), String::from_utf8_lossy(&run.stderr));
+    assert!(run.status.success(), "{}: {stderr}", run.status);
+    assert!(stdout.contains("were compared |  | 300 |") && !stdout.contains("NaN"), "{stdout}");
+}
+
+#[test]
 fn a_broker_that_is_not_there_is_an_error_that_says_what_to_do() {
     let run = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
         .args(["run", "--broker", "/nowhere/mqtt-broker"])

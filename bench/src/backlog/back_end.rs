@@ -22,7 +22,7 @@ const POLL: Duration = Duration::from_millis(20);
 const CLOSE_MAX: Duration = Duration::from_secs(5);
 
 /// The running back end; it stops when this is dropped.
-pub(super) struct BackEnd {
+pub(crate) struct BackEnd {
     shared: Arc<Shared>,
     thread: Option<JoinHandle<Result<()>>>,
 }
@@ -34,7 +34,7 @@ struct Shared {
 
 impl BackEnd {
     /// Subscribes at `node`; with a `prefetch`, as the member of a message queue that it declares.
-    pub(super) fn start(node: SocketAddr, devices: u32, prefetch: Option<u16>) -> Result<BackEnd> {
+    pub(crate) fn start(node: SocketAddr, devices: u32, prefetch: Option<u16>) -> Result<BackEnd> {
         let filter = match prefetch {
             None => FILTER.to_owned(),
             Some(prefetch) => {
@@ -57,7 +57,7 @@ impl BackEnd {
     }
 
     /// See [`Tally::arrived`].
-    pub(super) fn arrived(&self) -> u64 {
+    pub(crate) fn arrived(&self) -> u64 {
         self.shared.tally().arrived
     }
 
@@ -71,7 +71,7 @@ impl BackEnd {
     }
 
     /// Fails if it has got a wrong message.
-    pub(super) fn check(&mut self) -> Result<()> {
+    pub(crate) fn check(&mut self) -> Result<()> {
         match self.thread.take_if(|thread| thread.is_finished()).map(JoinHandle::join) {
             None => Ok(()),
             Some(Ok(result)) => result,

@@ -24,7 +24,7 @@ const WAITING_MAX: usize = 64;
 const PUBACK_BYTES: usize = 4;
 
 /// The running devices; they stop when this is dropped.
-pub(super) struct Fleet {
+pub(crate) struct Fleet {
     shared: Arc<Shared>,
     _running: oneshot::Sender<()>,
 }
@@ -55,7 +55,7 @@ struct Device {
 
 impl Fleet {
     /// Connects so many devices to the nodes in turn, each with one message a second.
-    pub(super) fn start(nodes: &[SocketAddr], devices: u32) -> io::Result<Fleet> {
+    pub(crate) fn start(nodes: &[SocketAddr], devices: u32) -> io::Result<Fleet> {
         let acknowledged_by_device = (0..devices).map(|_| AtomicU32::new(0)).collect();
         let shared = Arc::new(Shared { rate: devices.into(), acknowledged_by_device, ..Shared::default() });
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -71,23 +71,23 @@ impl Fleet {
     }
 
     /// Sets the messages a second of all devices. Only a device that waits for no PUBACK sends more than one.
-    pub(super) fn set_rate(&self, rate: u32) {
+    pub(crate) fn set_rate(&self, rate: u32) {
         self.shared.rate.store(rate, Relaxed);
     }
 
-    pub(super) fn connected(&self) -> u64 {
+    pub(crate) fn connected(&self) -> u64 {
         self.shared.connected.load(Relaxed)
     }
 
-    pub(super) fn disconnects(&self) -> u64 {
+    pub(crate) fn disconnects(&self) -> u64 {
         self.shared.disconnects.load(Relaxed)
     }
 
-    pub(super) fn acknowledged(&self) -> u64 {
+    pub(crate) fn acknowledged(&self) -> u64 {
         self.shared.acknowledged.load(Relaxed)
     }
 
-    pub(super) fn unacknowledged(&self) -> u64 {
+    pub(crate) fn unacknowledged(&self) -> u64 {
         self.shared.made.load(Relaxed).saturating_sub(self.acknowledged())
     }
 
@@ -95,12 +95,12 @@ impl Fleet {
         self.shared.acknowledged_by_device.iter().map(|count| count.load(Relaxed)).collect()
     }
 
-    pub(super) fn begin_timing(&self) {
+    pub(crate) fn begin_timing(&self) {
         *self.shared.waits_ns() = Some(Vec::new());
     }
 
     /// The waits for the PUBACKs since [`Fleet::begin_timing`], sorted.
-    pub(super) fn end_timing(&self) -> Vec<u64> {
+    pub(crate) fn end_timing(&self) -> Vec<u64> {
         let mut waits_ns = self.shared.waits_ns().take().unwrap_or_default();
         waits_ns.sort_unstable();
         waits_ns

@@ -8,10 +8,10 @@ use anyhow::{Context as _, Result};
 
 /// Resident memory in bytes.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Memory {
-    pub(super) anonymous: u64,
+pub(crate) struct Memory {
+    pub(crate) anonymous: u64,
     /// With the program and other mapped files.
-    pub(super) total: u64,
+    pub(crate) total: u64,
 }
 
 /// Bytes that a process has written.
@@ -24,12 +24,12 @@ pub(super) struct Written {
 }
 
 impl Memory {
-    pub(super) fn of(process: u32) -> Result<Memory> {
+    pub(crate) fn of(process: u32) -> Result<Memory> {
         let status = fs::read_to_string(format!("/proc/{process}/status"))?;
         Ok(Memory { anonymous: field(&status, "RssAnon:")? << 10, total: field(&status, "VmRSS:")? << 10 })
     }
 
-    pub(super) fn max(self, other: Memory) -> Memory {
+    pub(crate) fn max(self, other: Memory) -> Memory {
         Memory { anonymous: self.anonymous.max(other.anonymous), total: self.total.max(other.total) }
     }
 }
@@ -58,6 +58,11 @@ impl Written {
             to_device: self.to_device.saturating_sub(before.to_device),
         }
     }
+}
+
+/// The bytes of memory that the machine could still give to processes.
+pub(crate) fn available_memory() -> Result<u64> {
+    Ok(field(&fs::read_to_string("/proc/meminfo")?, "MemAvailable:")? << 10)
 }
 
 /// The space of all files below `folder`, which may come and go meanwhile.
