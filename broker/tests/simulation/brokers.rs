@@ -48,7 +48,9 @@ pub(crate) struct Brokers {
     unfounded: Cell<bool>,
     /// The founder may found whenever no peer has data; otherwise only once.
     named: bool,
-    shards: u16,
+    pub shards: Cell<u16>,
+    /// The cluster is founded for the restore of a backup.
+    pub awaits_restore: Cell<bool>,
     /// A shard makes a snapshot after so many entries.
     pub snapshot_entries: Cell<u64>,
     spoil: Spoil,
@@ -77,7 +79,8 @@ impl Brokers {
             running: RefCell::default(),
             unfounded: Cell::new(true),
             named,
-            shards: world.draw(1..1 + SHARDS_MAX) as u16,
+            shards: Cell::new(world.draw(1..1 + SHARDS_MAX) as u16),
+            awaits_restore: Cell::new(false),
             snapshot_entries: Cell::new(world.draw(50..500)),
             spoil,
             damaged: Cell::new(0),
@@ -132,6 +135,11 @@ impl Brokers {
         self.statuses().first().map(|status| status.cluster)
     }
 
+    /// What a host says of itself, if it runs.
+    pub(crate) fn status(&self, host: &str) -> Option<Status> {
+        self.running.borrow().get(host).map(|running| running.cluster.status.borrow().clone())
+    }
+
     fn statuses(&self) -> Vec<Status> {
         self.running.borrow().values().map(|running| running.cluster.status.borrow().clone()).collect()
     }
@@ -149,7 +157,7 @@ impl Brokers {
     /// Waits until a host takes clients, whatever others do.
     pub(crate) async fn until_serving(&self, host: &str) {
         let deadline = Instant::now() + WHOLE_WITHIN;
-        let status = || self.running.borrow().get(host).map(|running| running.cluster.status.borrow().clone());
+        let status = || self.status(host);
         while !status().is_some_and(|status| status.serving) {
             assert!(
                 Instant::now() < deadline,
@@ -204,6 +212,18 @@ impl Brokers {
         }
     }
 
+    /// Asks one host, once. `None` if it does not run, or ends before it answers.
+    pub(crate) async fn ask_host<T>(
+        &self,
+        host: &str,
+        request: impl FnOnce(oneshot::Sender<T>) -> ClusterRequest,
+    ) -> Option<T> {
+        let requests = self.running.borrow().get(host)?.cluster.requests.clone();
+        let (answer, answered) = oneshot::channel();
+        requests.send(request(answer)).await.ok()?;
+        answered.await.ok()
+    }
+
     /// Sets the replication factor.
     pub(crate) async fn set_factor(&self, factor: Option<u8>) {
         self.ask("setting the factor", |answer| ClusterRequest::SetFactor { factor, answer }).await;
@@ -215,7 +235,7 @@ impl Brokers {
         let queue = self.ask("declaring a queue", declare).await;
         let requests = self.running.borrow()[HOSTS[0]].cluster.requests.clone();
         let deadline = Instant::now() + WHOLE_WITHIN;
-        for (partition, _) in queue.partitions(self.shards) {
+        for (partition, _) in queue.partitions(self.shards.get()) {
             loop {
                 let (answer, answered) = oneshot::channel();
                 let query = QueueRequest::Query(partition, Query::Status, answer);
@@ -275,6 +295,11 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
     brokers.running.borrow_mut().insert(place.host.clone(), Running { accepted, next: 0, cluster });
 
     let (may_found, has_founded, starts) = (brokers.clone(), brokers.clone(), place.starts.clone());
+    let founding = match place.host == HOSTS[0] {
+        true if brokers.named => Founding::Allowed,
+        true => Founding::While(Box::new(move || may_found.unfounded.get())),
+        false => Founding::Never,
+    };
     let config = ClusterConfig {
         name: place.host.clone(),
         zone: String::new(),
@@ -282,11 +307,7 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         listen: Some(format!("{}:7000", place.host)),
         peers: HOSTS.iter().filter(|host| **host != place.host).map(|host| format!("{host}:7000")).collect(),
         version: "simulated".to_string(),
-        founding: match place.host == HOSTS[0] {
-            true if brokers.named => Founding::Allowed,
-            true => Founding::While(Box::new(move || may_found.unfounded.get())),
-            false => Founding::Never,
-        },
+        founding: if brokers.awaits_restore.get() { Founding::ToRestore(Box::new(founding)) } else { founding },
         founded: Box::new(move || has_founded.unfounded.set(false)),
         // As the data directory does it: the next start counts from this one.
         outlived: Box::new(move |start| starts.set(start)),
@@ -299,7 +320,7 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
             let begun = tokio::time::Instant::now();
             Box::new(move || Some(begun.elapsed()))
         },
-        shards: brokers.shards,
+        shards: brokers.shards.get(),
         factor: None,
         queues: QueuePolicy::unlimited(),
         repair_after: Duration::from_secs(300),

@@ -16,10 +16,10 @@ use crate::seeds::{seeds, try_all};
 use crate::world::{World, simulate};
 use crate::{SETTLE_TIMEOUT, assert_kept_among, spoilt};
 
-const BACKLOG: Backlog = Backlog { payload_bytes: 24 << 10, pace: Duration::from_millis(60), absence: 250 };
+pub(crate) const BACKLOG: Backlog = Backlog { payload_bytes: 24 << 10, pace: Duration::from_millis(60), absence: 250 };
 const FAULTS: u32 = 4;
 /// A shard makes a snapshot after so many entries, where a scenario needs one soon.
-const SNAPSHOT_ENTRIES: u64 = 40;
+pub(crate) const SNAPSHOT_ENTRIES: u64 = 40;
 
 /// Declares the queue, starts the load, and waits until every host has a queue segment.
 async fn fill(world: &World, brokers: &Rc<Brokers>, backlog: Backlog, seed: u64) -> Load {
@@ -37,7 +37,7 @@ async fn fill(world: &World, brokers: &Rc<Brokers>, backlog: Backlog, seed: u64)
 }
 
 /// The queue segments of a host, and their sizes.
-fn segments(world: &World, host: &str) -> Vec<(FileName, usize)> {
+pub(crate) fn segments(world: &World, host: &str) -> Vec<(FileName, usize)> {
     let files = world.disk(host).expect("a host of the world").files().into_iter();
     files
         .filter(|(file, _)| matches!(file, FileName::QueueSegment(..)))

@@ -136,6 +136,11 @@ impl Load {
         self.shared.acknowledged_count()
     }
 
+    /// A copy of the ledger as it is now.
+    pub fn history(&self) -> History {
+        self.shared.history.borrow().clone()
+    }
+
     /// Tells the ledger that a node stood still.
     pub fn stood_still(&self, from: Instant, to: Instant) {
         let [from, to] = [from, to].map(|at| at.saturating_duration_since(self.shared.start));
@@ -257,11 +262,13 @@ impl Shared {
     }
 }
 
-fn payload(message: MessageId, bytes: usize) -> Vec<u8> {
+/// The payload of a message, of about so many bytes.
+pub fn payload(message: MessageId, bytes: usize) -> Vec<u8> {
     format!("{:<ID_BYTES$}", message.to_string()).repeat(bytes / ID_BYTES).into_bytes()
 }
 
-fn message_id(payload: &[u8]) -> Result<MessageId> {
+/// The message that has this payload.
+pub fn message_id(payload: &[u8]) -> Result<MessageId> {
     let (id, rest) = payload.split_at_checked(ID_BYTES).context("a payload that is too short")?;
     ensure!(payload.starts_with(rest), "a payload that has changed");
     let text = std::str::from_utf8(id)?.trim_end();

@@ -1,0 +1,100 @@
+//! K16: a backup is one consistent cut, and a restored cluster serves nobody before it has all of it.
+//!
+//! Backups are taken under load and faults. The ledger judges the records of each, and what its `readers` get from a cluster of
+//! another shape into which it is `restored`.
+
+mod backup;
+mod readers;
+mod restored;
+mod source;
+
+use std::time::Duration;
+
+use self::backup::Backup;
+use self::source::Source;
+use crate::fault::{Fault, inflict};
+use crate::seeds::try_all;
+use crate::world::{World, simulate};
+
+/// Faults of one run with small messages.
+const FAULTS: u32 = 2;
+/// Backups of a run that only looks at cuts.
+const CUTS: u32 = 12;
+
+/// Takes a backup during a fault, which may make it fail.
+async fn during_a_fault(world: &World, source: &Source) -> Option<Backup> {
+    let take = async {
+        world.wait_ms(0..1_000).await;
+        source.take().await
+    };
+    let ((), taken) = tokio::join!(inflict(world, &source.brokers, Fault::draw(world)), take);
+    taken.inspect_err(|error| println!("a backup has failed during a fault: {error:#}")).ok()
+}
+
+/// Takes backups while lost packets delay some leaders, so that they tell their positions at different times. None may fail.
+async fn with_late_leaders(world: &World, source: &Source, count: u32) -> Vec<Backup> {
+    source.brokers.until_whole().await;
+    let mut backups = Vec::new();
+    for _ in 0..count {
+        world.set_loss_percent(world.draw(2..8) as u8);
+        backups.push(source.take().await.expect("a backup of a cluster that is whole"));
+        world.set_loss_percent(0);
+        world.wait_ms(50..200).await;
+    }
+    backups
+}
+
+fn restore_each(seed: u64, backups: &[Backup]) {
+    for (number, backup) in (0..).zip(backups) {
+        backup.assert_is_a_cut("its records", &backup.records());
+        backup.assert_is_a_cut("the restored cluster", &restored::content(seed.wrapping_mul(8) | number, backup));
+    }
+}
+
+#[test]
+fn backups_under_faults_of_every_kind_are_restored() {
+    try_all("k16::backups_under_faults_of_every_kind_are_restored", 2, |seed| {
+        let (backups, _) = simulate(seed, async |world| {
+            let source = Source::busy(&world, Duration::from_millis(60), seed).await;
+            let mut backups = Vec::new();
+            for _ in 0..FAULTS {
+                backups.extend(during_a_fault(&world, &source).await);
+            }
+            backups.extend(with_late_leaders(&world, &source, 1).await);
+            source.finish().await;
+            backups
+        });
+        restore_each(seed, &backups);
+    });
+}
+
+#[test]
+fn backups_of_queues_in_segments_are_restored() {
+    try_all("k16::backups_of_queues_in_segments_are_restored", 1, |seed| {
+        let (backups, _) = simulate(seed, async |world| {
+            let source = Source::with_segments(&world, seed).await;
+            let backups = match during_a_fault(&world, &source).await {
+                Some(backup) => vec![backup],
+                None => with_late_leaders(&world, &source, 1).await,
+            };
+            source.finish().await;
+            backups
+        });
+        restore_each(seed, &backups);
+    });
+}
+
+/// Many messages are between shards at each cut.
+pub(crate) fn cuts_between_busy_shards(seed: u64) {
+    simulate(seed, async |world| {
+        let source = Source::busy(&world, Duration::from_millis(30), seed).await;
+        for backup in with_late_leaders(&world, &source, CUTS).await {
+            backup.assert_is_a_cut("its records", &backup.records());
+        }
+    });
+}
+
+#[test]
+fn a_message_between_shards_is_in_a_backup_once() {
+    try_all("k16::a_message_between_shards_is_in_a_backup_once", 1, cuts_between_busy_shards);
+}
