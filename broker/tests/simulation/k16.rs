@@ -8,11 +8,19 @@ mod readers;
 mod restored;
 mod source;
 
+use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::json;
+
 use self::backup::Backup;
+use self::readers::{Kind, Reader};
 use self::source::Source;
 use crate::fault::{Fault, inflict};
+use crate::history::MessageId;
+use crate::load::payload;
 use crate::seeds::try_all;
 use crate::world::{World, simulate};
 
@@ -97,4 +105,31 @@ pub(crate) fn cuts_between_busy_shards(seed: u64) {
 #[test]
 fn a_message_between_shards_is_in_a_backup_once() {
     try_all("k16::a_message_between_shards_is_in_a_backup_once", 1, cuts_between_busy_shards);
+}
+
+/// A shard may get a message of a shared subscription before another one gets the member for it.
+#[test]
+fn unassigned_messages_wait_until_their_members_are_restored() {
+    let message = MessageId { publisher: 1, sequence: 1 };
+    let readers: Vec<_> =
+        (0..8).map(|number| Reader::new(Kind::Member, &format!("member-{number}"), "load/#")).collect();
+    let mut lines = vec![json!({"header": {"release": "simulated", "time_ms": 1, "shards": 1}})];
+    for reader in &readers {
+        lines.push(json!({"session": {"client_id": reader.name, "expiry_seconds": 3600}}));
+        lines.push(json!({"subscription": {"filter": reader.subscription(), "qos": 1}}));
+    }
+    for reader in &readers {
+        let message = json!({"topic": "load/1/a", "payload": STANDARD.encode(payload(message, 64)), "qos": 1});
+        lines.push(json!({"unassigned": {"shared": reader.subscription(), "message": message}}));
+    }
+    lines.push(json!({"end": {"records": lines.len() - 1}}));
+    let (lines, mut file) = (lines.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"), Vec::new());
+    let summary = mqtt_backup::pack(lines.as_bytes(), &mut file).expect("a backup");
+    let (acknowledged, ledger, retained) = Default::default();
+    let backup = AssertUnwindSafe(Backup { file, summary, root: "load", readers, acknowledged, ledger, retained });
+    try_all("k16::unassigned_messages_wait_until_their_members_are_restored", 2, |seed| {
+        for (member, messages) in restored::content(seed, &backup).messages {
+            assert_eq!(messages, [message], "{member}");
+        }
+    });
 }

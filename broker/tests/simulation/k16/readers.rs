@@ -77,7 +77,7 @@ impl Reader {
         received.into_iter().map(|(_, message)| message).collect()
     }
 
-    fn subscription(&self) -> String {
+    pub(super) fn subscription(&self) -> String {
         match self.kind {
             Kind::Session => self.filter.clone(),
             Kind::Member | Kind::Group => format!("$share/{}/{}", self.name, self.filter),
