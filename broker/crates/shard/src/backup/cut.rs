@@ -38,7 +38,7 @@ pub struct OutboxPositions {
     taken: BTreeMap<Source, u64>,
 }
 
-/// The messages of an outbox that have not arrived at a cut.
+/// The messages that are in an outbox at a cut.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InTransit {
     /// The shard with the outbox.
@@ -63,7 +63,7 @@ fn outboxes(cut: &[ShardPosition]) -> impl Iterator<Item = (InTransit, Range<u64
     known.filter_map(move |(from, to, is_retained)| {
         let (source, taken) = (of(from)?, of(to)?.taken.get(&(from, is_retained)).copied().unwrap_or(0));
         let leaving = source.leaving.get(&(to, is_retained)).cloned().unwrap_or(source.unused..source.unused);
-        Some((InTransit { from, to, is_retained, first: leaving.start.max(taken + 1) }, leaving, taken))
+        Some((InTransit { from, to, is_retained, first: leaving.start }, leaving, taken))
     })
 }
 
@@ -73,9 +73,10 @@ pub fn is_consistent(cut: &[ShardPosition]) -> bool {
         .all(|(_, leaving, taken)| taken < leaving.end && (taken + 1 >= leaving.start || begins_anew(leaving.start)))
 }
 
-/// The outboxes with messages that have not arrived at a cut.
+/// The outboxes with messages at a cut. Those that the destination has taken count too: it may have refused them, and then the outbox
+/// has the only copy. It knows them by their numbers, and answers as it did before.
 pub fn in_transit(cut: &[ShardPosition]) -> Vec<InTransit> {
-    outboxes(cut).filter(|(transit, leaving, _)| transit.first < leaving.end).map(|(transit, ..)| transit).collect()
+    outboxes(cut).filter(|(_, leaving, _)| !leaving.is_empty()).map(|(transit, ..)| transit).collect()
 }
 
 impl Shard {
@@ -130,9 +131,10 @@ mod tests {
     }
 
     #[test]
-    fn messages_are_in_transit_from_the_first_that_was_not_taken() {
+    fn messages_are_in_transit_until_their_source_has_the_answer() {
         let first = |leaving, taken| in_transit(&cut(Some(leaving), taken)).pop().map(|transit| transit.first);
-        assert_eq!([4, 6, 7].map(|taken| first(5..8, taken)), [Some(5), Some(7), None]);
+        assert_eq!([4, 6, 7].map(|taken| first(5..8, taken)), [Some(5); 3]);
+        assert_eq!(first(8..8, 7), None);
         let anew = before_first(1) + 1;
         assert!(is_consistent(&cut(Some(anew..anew + 1), 9)), "after a recovery the numbers begin anew");
         assert_eq!(first(anew..anew + 1, 9), Some(anew));
