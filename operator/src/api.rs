@@ -5,6 +5,7 @@
 
 mod access;
 mod availability;
+mod backup;
 mod behaviour;
 mod definitions;
 pub(crate) mod deprecated;
@@ -24,6 +25,11 @@ mod user;
 
 pub use access::{AclMode, AclsSecret, Auth, PasswordsSecret, ServiceAccounts};
 pub use availability::DisruptionBudget;
+pub use backup::{
+    BackupPhase, BackupStorage, CONSENT_LABEL, FILE_ANNOTATION, LocalBrokerRef, MqttBackup, MqttBackupSchedule,
+    MqttBackupScheduleSpec, MqttBackupScheduleStatus, MqttBackupSpec, MqttBackupStatus, RestoreFrom, S3Storage,
+    SCHEDULE_LABEL, VolumeStorage,
+};
 pub use behaviour::{
     Limits, Log, LogFormat, Overflow, QueueClass, Queues, ShardLimits, SharedSubscriptions, Strategy, UNLIMITED,
 };
@@ -227,6 +233,11 @@ pub struct MqttBrokerSpec {
     /// Database that keeps the state of the brokers instead of volumes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage: Option<Storage>,
+
+    /// A backup that a new cluster restores before it serves anybody; the condition `Restored` says how far it is. A cluster that exists
+    /// ignores it. Removing it afterwards restarts no broker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore_from: Option<RestoreFrom>,
 
     /// CPU and memory of each broker. Unset, a new cluster requests 100m CPU and 256Mi and is limited to 1Gi of memory. Without a CPU
     /// limit, a broker has one worker thread for each requested core, and at least two.

@@ -221,6 +221,9 @@ pub struct Node {
     /// Why it is not ready, in its own words; empty when it is.
     #[serde(default)]
     pub not_ready: String,
+    /// Whether its cluster awaits or receives a backup, and serves nobody until it has it.
+    #[serde(default)]
+    pub restoring: bool,
     /// Where it has its state; an older version doesn't say.
     #[serde(default)]
     pub engine: Engine,

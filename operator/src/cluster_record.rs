@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use k8s_openapi::{ByteString, api::core::v1::Secret};
 use serde_json::json;
 
-use crate::{api::Storage, legacy::LegacyPods, pod_ids::PodIds};
+use crate::{api::Storage, backups::restore::Stage, legacy::LegacyPods, pod_ids::PodIds};
 
 /// The record.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -41,6 +41,8 @@ pub(crate) struct ClusterRecord {
     pub stays_open: bool,
     /// Its pods of release 73a1992, for as long as its volumes may have data of that release.
     pub legacy_pods: Option<LegacyPods>,
+    /// How far its restore is, if it was founded for one.
+    pub restore: Option<Stage>,
 }
 
 const TOKEN: &str = "token";
@@ -57,6 +59,7 @@ const DEFAULT_RESOURCES: &str = "default-resources";
 const UNLIMITED_QUEUES: &str = "unlimited-queues";
 const STAYS_OPEN: &str = "stays-open";
 const LEGACY_PODS: &str = "legacy-pods";
+const RESTORE: &str = "restore";
 
 impl ClusterRecord {
     /// Reads a Secret; one without a token is no record.
@@ -84,6 +87,7 @@ impl ClusterRecord {
             unlimited_queues: text(UNLIMITED_QUEUES).is_some(),
             stays_open: text(STAYS_OPEN).is_some(),
             legacy_pods: text(LEGACY_PODS).and_then(|pods| serde_json::from_str(&pods).ok()),
+            restore: text(RESTORE).and_then(|stage| serde_json::from_str(&stage).ok()),
         })
     }
 
@@ -105,6 +109,7 @@ impl ClusterRecord {
             unlimited_queues,
             stays_open,
             legacy_pods,
+            restore,
         } = self;
         let ordinals: Vec<String> = in_database.iter().map(i32::to_string).collect();
         [
@@ -122,6 +127,7 @@ impl ClusterRecord {
             (UNLIMITED_QUEUES, unlimited_queues.then(|| "true".to_owned())),
             (STAYS_OPEN, stays_open.then(|| "true".to_owned())),
             (LEGACY_PODS, legacy_pods.as_ref().map(|pods| json!(pods).to_string())),
+            (RESTORE, restore.map(|stage| json!(stage).to_string())),
         ]
         .into_iter()
         .filter_map(|(key, value)| Some((key.to_owned(), ByteString(value?.into_bytes()))))

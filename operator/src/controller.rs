@@ -1,5 +1,5 @@
 //! Watches the resource and all objects that belong to it, fills the caches, and starts a reconcile after a change.
-//! Nothing polls the API server. Deliberately absent: the reconcile itself.
+//! Only the Jobs of `backups` are polled for. Deliberately absent: the reconcile itself.
 
 use std::{collections::BTreeMap, fmt::Debug, sync::Arc, sync::Mutex, time::Duration};
 
@@ -30,6 +30,7 @@ use tokio::sync::{Notify, watch};
 
 use crate::{
     apply::{AppliedVersions, OwnerRefusals},
+    backups,
     broker_client::BrokerClient,
     certificate::Certificate,
     event::Recorder,
@@ -175,6 +176,8 @@ async fn run_one(
         async move { caches_filled(&caches).await }.boxed().shared()
     };
 
+    let backups = Box::pin(backups::run(&watches, filled.clone(), context.clone()));
+
     let controller = Controller::for_stream(resource_changes, resources)
         .with_config(controller::Config::default().concurrency(CONCURRENCY).debounce(DEBOUNCE))
         .owns_stream(stateful_set_changes)
@@ -232,6 +235,7 @@ async fn run_one(
         // `biased` makes the order deterministic, for the simulation.
         biased;
         () = controller => {}
+        () = backups => {}
         () = users::write_connections(told_context) => {}
         () = zones::follow(&pods_changed, may_read_nodes, told_context) => {}
     }
@@ -327,7 +331,7 @@ impl Failures {
 }
 
 /// The watches in one scope.
-struct Watches {
+pub(crate) struct Watches {
     client: Client,
     namespace: Option<String>,
 }
@@ -341,7 +345,7 @@ impl Watches {
         reflect(watcher(self.api::<K>(), labelled()).default_backoff())
     }
 
-    fn api<K>(&self) -> Api<K>
+    pub(crate) fn api<K>(&self) -> Api<K>
     where
         K: Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>,
     {

@@ -95,6 +95,11 @@ impl Recorder {
         }
     }
 
+    /// Forgets a resource of which nothing more will be told.
+    pub(crate) fn forget(&self, about: &ObjectReference) {
+        lock(&self.last).retain(|(uid, _), _| Some(uid) != about.uid.as_ref());
+    }
+
     fn is_news(&self, about: &ObjectReference, event: &Event) -> bool {
         let key = (about.uid.clone().unwrap_or_default(), subject(event.reason));
         let told = (event.reason, event.note.clone());

@@ -135,6 +135,7 @@ pub(crate) fn nothing() -> Observed {
         warnings: BTreeMap::new(),
         since: Since::default(),
         users_wait: false,
+        restore: None,
         other_release: None,
         pods: Vec::new(),
         taken: Vec::new(),

@@ -2,7 +2,7 @@
 //!
 //! A reconcile has five steps, and the modules are in that order. `validate`, `plan` and `build` are pure. Requests to
 //! the API server and the brokers happen in `observe`, `apply` and `status`, and in `reconcile` with its helpers `users`,
-//! `message_queues`, `queue_limits`, `mounted`, `pod_ids`, `legacy` and `rival`.
+//! `message_queues`, `queue_limits`, `mounted`, `pod_ids`, `legacy`, `rival` and `backups`.
 //!
 //! Deliberately absent: the broker crate. The operator uses only the brokers' admin API, so that both can be upgraded
 //! independently.
@@ -35,6 +35,7 @@ mod users;
 pub mod validate;
 mod watched;
 
+mod backups;
 pub mod broker_client;
 pub mod controller;
 mod event;

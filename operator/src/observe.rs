@@ -29,6 +29,7 @@ use serde::de::DeserializeOwned;
 
 use crate::{
     api::{Listener, MqttBroker, MqttQueue, MqttUser, URL_KEY},
+    backups::Verdict,
     broker_client::{BrokerClient, BrokerError, Cluster, Node, Reload, StorageState},
     certificate::Certificate,
     kind::Kind,
@@ -144,6 +145,8 @@ pub(crate) struct Observed {
     pub other_release: Option<String>,
     /// Whether brokers still have to read of a user.
     pub users_wait: bool,
+    /// What there is to say of a restore; see `backups::restore`.
+    pub restore: Option<Verdict>,
     /// The cluster, or in words why it can't be asked. Brokers that are not ready may say what was true long ago; what has to be
     /// true now is in [`Observed::known_cluster`].
     pub cluster: Result<Cluster, String>,
@@ -256,6 +259,7 @@ pub(crate) async fn observe(broker: &MqttBroker, caches: &Caches, client: &Broke
         warnings: BTreeMap::new(),
         since: Since::default(),
         users_wait: false,
+        restore: None,
         other_release: None,
         cluster: Err("no broker is running".to_owned()),
     };

@@ -22,6 +22,7 @@ use crate::{
     api::{MqttBroker, MqttBrokerStatus, condition},
     api_error,
     apply::{AppliedVersions, Applier, ApplyError, Owned, OwnerRefusals},
+    backups,
     broker_client::{BrokerClient, Engine, Node},
     build::{
         BuildInput, Prepared, Resources, build, config_sha256, config_text, names_in_database, nodes_in_database,
@@ -263,6 +264,7 @@ async fn carry_out(
     let salt_key = record.and_then(|record| record.salt_key).map_or_else(new_token, Ok)?;
     let (record, founding) = foundation(valid, observed, context).await?;
     let unlimited_queues = queue_limits::unset_is_unlimited(&valid.spec.queues, &record, observed);
+    let restore = backups::restore::stage(valid.spec.restore_from.is_some(), &record, observed);
     let legacy_pods = record.legacy_pods.or_else(|| LegacyPods::find(valid, observed));
     let pod_ids =
         pod_ids::find(valid, observed, &context.client).await.map_err(|error| Error::Observe(Box::new(error)))?;
@@ -272,6 +274,7 @@ async fn carry_out(
         stays_open,
         legacy_pods,
         salt_key: Some(salt_key.clone()),
+        restore,
         ..record
     };
     let foundation = (record, founding);
@@ -322,6 +325,7 @@ async fn carry_out(
         context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
     }
 
+    observed.restore = backups::restore::look_after(broker, plan.record.restore, observed, context).await;
     let step_failure = take_step(&plan, valid, broker, observed, &credentials, context).await.err();
     let queues_failure =
         queue_limits::keep(broker, &plan.record, observed, &credentials.admin_token, context).await.err();

@@ -16,7 +16,11 @@ use prometheus_client::{
 };
 use tracing_subscriber::EnvFilter;
 
-use crate::{api::REPLICAS_MAX, mutex::lock, stored::Stored};
+use crate::{
+    api::{MqttBackupSchedule, REPLICAS_MAX},
+    mutex::lock,
+    stored::Stored,
+};
 
 /// Format of log lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -39,6 +43,16 @@ pub struct Metrics {
     replicas: Family<ReplicaLabels, Gauge>,
     /// The caches of the `MqttBroker`s. Their gauges are made anew for each scrape, so none outlives its resource.
     resources: Arc<Mutex<Vec<Store<Stored>>>>,
+    last_backups: Family<ScheduleLabels, Gauge>,
+    due_backups: Family<ScheduleLabels, Gauge>,
+    /// The same of the `MqttBackupSchedule`s.
+    schedules: Arc<Mutex<Vec<Store<MqttBackupSchedule>>>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ScheduleLabels {
+    namespace: String,
+    name: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -81,8 +95,24 @@ impl Default for Metrics {
         registry.register("broker_condition", "1 for the status that a condition has, else 0", conditions.clone());
         let replicas = Family::default();
         registry.register("broker_replicas", "Brokers of an MqttBroker, desired and ready", replicas.clone());
-        let (registry, resources) = (Arc::new(registry), Arc::default());
-        Self { registry, writes, failures, reconcile_seconds, leading, conditions, replicas, resources }
+        let (last_backups, due_backups) = (Family::default(), Family::default());
+        let help = "Time of the last verified backup of a schedule";
+        registry.register("backup_last_success_timestamp_seconds", help, last_backups.clone());
+        registry.register("backup_due_timestamp_seconds", "When the backup after it is due", due_backups.clone());
+        let (registry, resources, schedules) = (Arc::new(registry), Arc::default(), Arc::default());
+        Self {
+            registry,
+            writes,
+            failures,
+            reconcile_seconds,
+            leading,
+            conditions,
+            replicas,
+            resources,
+            last_backups,
+            due_backups,
+            schedules,
+        }
     }
 }
 
@@ -117,6 +147,11 @@ impl Metrics {
         lock(&self.resources).push(resources);
     }
 
+    /// The same for schedules of backups.
+    pub(crate) fn export_schedules(&self, schedules: Store<MqttBackupSchedule>) {
+        lock(&self.schedules).push(schedules);
+    }
+
     /// The metrics in the text format of Prometheus.
     pub fn text(&self) -> String {
         // Locked to the end, so that another scrape does not empty the gauges meanwhile.
@@ -126,10 +161,28 @@ impl Metrics {
         for resource in resources.iter().flat_map(Store::state) {
             self.set_gauges(&resource);
         }
+        self.set_backup_gauges();
         let mut text = String::new();
         match encode(&mut text, &self.registry) {
             Ok(()) => text,
             Err(std::fmt::Error) => String::new(),
+        }
+    }
+
+    fn set_backup_gauges(&self) {
+        self.last_backups.clear();
+        self.due_backups.clear();
+        for schedule in lock(&self.schedules).iter().flat_map(Store::state) {
+            let Some(status) = &schedule.status else { continue };
+            let labels =
+                ScheduleLabels { namespace: schedule.namespace().unwrap_or_default(), name: schedule.name_any() };
+            for (gauges, time) in
+                [(&self.last_backups, &status.last_backup_time), (&self.due_backups, &status.due_time)]
+            {
+                if let Some(time) = time {
+                    gauges.get_or_create(&labels).set(time.0.as_second());
+                }
+            }
         }
     }
 
@@ -230,5 +283,24 @@ mod tests {
         ];
         assert_eq!(after(Event::Apply(resource(0, "False"))), down.join("\n"));
         assert_eq!(after(Event::Delete(resource(0, "False"))), "");
+    }
+
+    #[test]
+    fn the_gauges_of_a_schedule_follow_its_status_and_go_with_it() {
+        let schedule: MqttBackupSchedule = serde_json::from_value(json!({
+            "metadata": {"name": "nightly", "namespace": "ns"},
+            "spec": {"brokerRef": {"name": "mqtt"}, "destination": {}, "schedule": "@daily"},
+            "status": {"lastBackupTime": "1970-01-01T00:00:07Z", "dueTime": "1970-01-02T00:00:00Z"},
+        }))
+        .unwrap();
+        let (metrics, mut cache) = (Metrics::default(), Writer::new(()));
+        metrics.export_schedules(cache.as_reader());
+        cache.apply_watcher_event(&Event::Apply(schedule.clone()));
+        for (gauge, value) in [("last_success", 7), ("due", 86400)] {
+            let line = format!("_backup_{gauge}_timestamp_seconds{{namespace=\"ns\",name=\"nightly\"}} {value}\n");
+            assert!(metrics.text().contains(&line), "{line}");
+        }
+        cache.apply_watcher_event(&Event::Delete(schedule));
+        assert!(!metrics.text().contains("nightly"));
     }
 }

@@ -1643,6 +1643,105 @@ spec:
                     description: Resource requests of the broker container.
                     type: object
                 type: object
+              restoreFrom:
+                description: |-
+                  A backup that a new cluster restores before it serves anybody; the condition `Restored` says how far it is. A cluster that exists
+                  ignores it. Removing it afterwards restarts no broker.
+                nullable: true
+                properties:
+                  file:
+                    description: Name of its file there, as in `status.file` of its `MqttBackup`.
+                    maxLength: 255
+                    pattern: ^[A-Za-z0-9_][A-Za-z0-9_.:-]*$
+                    type: string
+                  source:
+                    description: 'Where the backup is: the `destination` that it was written to.'
+                    maxProperties: 1
+                    minProperties: 1
+                    properties:
+                      s3:
+                        description: A bucket of S3 or a compatible service.
+                        nullable: true
+                        properties:
+                          bucket:
+                            description: Name of the bucket.
+                            maxLength: 255
+                            pattern: ^[A-Za-z0-9][A-Za-z0-9_.-]*$
+                            type: string
+                          caSecret:
+                            description: Secret with the certificate authority of `endpoint`. The key defaults to `ca.crt`.
+                            nullable: true
+                            properties:
+                              key:
+                                description: Key in the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                nullable: true
+                                type: string
+                              name:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - name
+                            type: object
+                          endpoint:
+                            description: URL of the service, if it is not Amazon's.
+                            maxLength: 512
+                            nullable: true
+                            pattern: ^https?://[^\s]+$
+                            type: string
+                          prefix:
+                            description: Folder in the bucket, such as `mqtt/production`.
+                            maxLength: 512
+                            nullable: true
+                            pattern: ^([A-Za-z0-9_][A-Za-z0-9_.=-]*(/|$))*$
+                            type: string
+                          region:
+                            description: Region of the bucket.
+                            maxLength: 64
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          secretName:
+                            description: Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          serviceAccountName:
+                            description: 'ServiceAccount of the Job, for a web identity instead of keys. It needs the label `mqttbroker.dev/backups: "true"`.'
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                        required:
+                        - bucket
+                        type: object
+                      volume:
+                        description: A volume. It must outlive the namespace to be of use after its loss.
+                        nullable: true
+                        properties:
+                          claimName:
+                            description: 'Name of the volume claim. It needs the label `mqttbroker.dev/backups: "true"`.'
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          folder:
+                            description: Folder on the volume, such as `mqtt/production`. It is made if it is missing.
+                            maxLength: 512
+                            nullable: true
+                            pattern: ^([A-Za-z0-9_][A-Za-z0-9_.=-]*(/|$))*$
+                            type: string
+                        required:
+                        - claimName
+                        type: object
+                    type: object
+                required:
+                - file
+                - source
+                type: object
               service:
                 default:
                   type: ClusterIP
@@ -1979,7 +2078,7 @@ spec:
                 default: []
                 description: |-
                   The conditions `Ready`, `Available`, `Progressing`, `Degraded`, `FailoverReady`, `ConfigApplied` and `Paused`; and while they are
-                  true, `Exposed`, `Reconciling` and `Stalled`.
+                  true, `Exposed`, `Reconciling` and `Stalled`. With `restoreFrom`, also `Restored`.
                 items:
                   properties:
                     lastTransitionTime:

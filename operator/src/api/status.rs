@@ -27,6 +27,8 @@ pub mod condition {
     pub const RECONCILING: &str = "Reconciling";
     /// Nothing goes on until the user acts, so Helm and Flux need not wait (kstatus). Listed only while it is true.
     pub const STALLED: &str = "Stalled";
+    /// The cluster has begun with the backup of `spec.restoreFrom`. Listed only with that field, or while a backup is awaited.
+    pub const RESTORED: &str = "Restored";
 
     /// The types that the status always lists, in their order.
     pub const ALL: [&str; 7] = [READY, AVAILABLE, PROGRESSING, DEGRADED, FAILOVER_READY, CONFIG_APPLIED, PAUSED];
@@ -37,7 +39,7 @@ pub mod condition {
 #[serde(rename_all = "camelCase")]
 pub struct MqttBrokerStatus {
     /// The conditions `Ready`, `Available`, `Progressing`, `Degraded`, `FailoverReady`, `ConfigApplied` and `Paused`; and while they are
-    /// true, `Exposed`, `Reconciling` and `Stalled`.
+    /// true, `Exposed`, `Reconciling` and `Stalled`. With `restoreFrom`, also `Restored`.
     #[serde(default)]
     #[schemars(schema_with = "conditions")]
     pub conditions: Vec<Condition>,

@@ -17,6 +17,7 @@ use super::{
 use crate::api::{
     CA_KEY, ClientCertificates, Database, ListenerTls, LogFormat, MqttBrokerSpec, Served, TlsVersion, UserFrom,
 };
+use crate::backups::restore::Stage;
 use crate::broker_client::QueueLimits;
 use crate::cluster_record::ClusterRecord;
 use crate::names::{ADMIN_PORT, Names, PEER_PORT, PROBE_PORT, READ_TOKEN_KEY};
@@ -132,6 +133,9 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
     });
     if spec.monitoring.has_api_readers() {
         admin["read_token_file"] = json!(format!("{ADMIN_DIR}/{READ_TOKEN_KEY}"));
+    }
+    if matches!(input.plan.record.restore, Some(Stage::Wanted | Stage::Begun)) {
+        content.insert("awaits_restore".to_owned(), json!(true));
     }
     content.insert("admin".to_owned(), admin);
     content.insert("cluster".to_owned(), cluster);

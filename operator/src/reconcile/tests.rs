@@ -1,5 +1,6 @@
 //! Complete reconciles with a simulated API server and simulated brokers that count requests.
 
+mod backups;
 mod database;
 mod maintenance;
 mod many_users;

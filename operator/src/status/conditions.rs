@@ -13,6 +13,7 @@ use super::{
 };
 use crate::{
     api::{Listener, MqttBroker, MqttBrokerStatus, PAUSED_ANNOTATION, REPLICAS_MAX, ServiceType, condition},
+    backups::restore::{self, Stage},
     broker_client::{Cluster, MemberState, Node, Reload},
     event::Event,
     names::{Names, RESTART_HASH_ANNOTATION},
@@ -101,7 +102,18 @@ pub(super) fn conditions(
                 last_transition_time: since.unwrap_or_else(|| Time(whole_seconds(now))),
             }
         })
+        .chain(restored(broker, observed, outcome, now))
         .collect()
+}
+
+/// It stays as it was while the operator does not get as far as the restore.
+fn restored(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Timestamp) -> Option<Condition> {
+    let before = broker.status.as_ref();
+    if !matches!(outcome, Outcome::Applied { .. }) {
+        return before?.condition(condition::RESTORED).cloned();
+    }
+    let before = before.map_or(&[][..], |status| &status.conditions);
+    Some(observed.restore.as_ref()?.condition(condition::RESTORED, before, broker.metadata.generation, now))
 }
 
 /// Tells a cluster that was stopped on purpose from one whose brokers have failed.
@@ -206,9 +218,12 @@ fn progressing(observed: &Observed, outcome: &Outcome, degraded: &ConditionState
         Outcome::Paused => ConditionState::no("Paused", "the resource is paused, nothing is being done"),
         Outcome::Failed { reason, message } => ConditionState::yes(reason, message.clone()),
         Outcome::Applied { step_failure: Some(failure), .. } => ConditionState::yes("Retrying", failure.clone()),
-        Outcome::Applied { plan, .. } => match &plan.waiting {
-            Some(waiting) => ConditionState::yes(waiting.reason, with_words(&waiting.message, observed)),
-            None => settled_unless_resizing(observed, degraded),
+        Outcome::Applied { plan, .. } => match (&observed.restore, &plan.waiting) {
+            (Some(restore), _) if plan.record.restore == Some(Stage::Begun) && plan.replicas > 0 => {
+                ConditionState::yes(restore.reason, restore.message.clone())
+            }
+            (_, Some(waiting)) => ConditionState::yes(waiting.reason, with_words(&waiting.message, observed)),
+            (_, None) => settled_unless_resizing(observed, degraded),
         },
     }
 }
@@ -240,6 +255,9 @@ fn degraded(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Ti
             }
         }
         Outcome::Paused => {}
+    }
+    if let Some(failed) = observed.restore.as_ref().filter(|verdict| verdict.reason == restore::FAILED) {
+        return ConditionState::yes(failed.reason, failed.message.clone());
     }
     if !observed.missing_secrets.is_empty() {
         return ConditionState::yes("SecretMissing", observed.missing_secrets.join("; "));

@@ -188,7 +188,7 @@ pub(super) fn of_unready(pod: &Pod, observed: &Observed, now: Timestamp) -> Opti
         let message = format!("{name} runs, but the operator can't ask it: {}", with_access_remedy(&one_line(error)));
         return Some(Diagnosis { reason: "BrokersSilent", message });
     }
-    let said = why_not_ready(observed.nodes.get(&name)?)?;
+    let said = why_not_ready(observed.nodes.get(&name).filter(|node| !node.restoring)?)?;
     Some(Diagnosis { reason: "NotReady", message: format!("{name} runs, but is not ready: {said}") })
 }
 

@@ -1,0 +1,118 @@
+//! Backups and restores. Jobs with the brokers' image do the work, so that brokers hold no credentials of the storage.
+//!
+//! `MqttBackup`s and `MqttBackupSchedule`s have controllers of their own, which hold up no broker where their kinds or rights are missing.
+//! A restore is part of its broker's reconcile. Jobs have no cache: one is asked for while somebody waits for it. Deliberately absent:
+//! finalizers, so that deleting a resource or a namespace never deletes a file.
+
+mod backup;
+mod cron;
+mod job;
+mod pod;
+pub(crate) mod restore;
+mod schedule;
+mod verdict;
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::{
+    StreamExt,
+    future::{BoxFuture, Shared, join, ready},
+};
+use kube::{
+    Api, ResourceExt,
+    api::{Patch, PatchParams},
+    runtime::{
+        Controller,
+        controller::{self, Action},
+        reflector::ObjectRef,
+        watcher,
+    },
+};
+use serde::Serialize;
+use serde_json::json;
+
+pub(crate) use self::verdict::Verdict;
+#[cfg(test)]
+pub(crate) use self::{backup::reconcile as reconcile_backup, schedule::reconcile as reconcile_schedule};
+use crate::{
+    api::{MqttBackup, MqttBackupSchedule, SCHEDULE_LABEL},
+    api_error,
+    controller::{Child, Watches, changes_in_cache, reflect},
+    kind::Kind,
+    names::OPERATOR,
+    reconcile::Context,
+};
+
+/// Time between two looks at a Job that runs.
+const JOB_INTERVAL: Duration = Duration::from_secs(2);
+/// Wait for something that a person may have to mend, and after a failed request.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+/// Number of resources of each kind that are reconciled at the same time.
+const CONCURRENCY: u16 = 4;
+
+/// Runs both controllers for ever. `filled` ends when the caches of `context` are complete.
+pub(crate) async fn run(watches: &Watches, filled: Shared<BoxFuture<'static, bool>>, context: Arc<Context>) {
+    let watch_backups = |config| Kind::optional("MqttBackup").watch(watches.api::<MqttBackup>(), config);
+    let (backups, backup_changes) = reflect(watch_backups(watcher::Config::default()));
+    let watch_schedules = Kind::optional("MqttBackupSchedule");
+    let (schedules, schedule_changes) =
+        reflect(watch_schedules.watch(watches.api::<MqttBackupSchedule>(), watcher::Config::default()));
+    context.metrics.export_schedules(schedules.clone());
+    filled.await;
+
+    let config = controller::Config::default().concurrency(CONCURRENCY);
+    let of_backups = Controller::for_stream(backup_changes, backups)
+        .with_config(config.clone())
+        .run(|one, context| async move { backup::reconcile(&one, &context).await }, error_policy, context.clone())
+        .for_each(|_| ready(()));
+    let of_schedules = Controller::for_stream(schedule_changes, schedules)
+        .with_config(config)
+        .watches_stream(changes_in_cache(watch_backups(watcher::Config::default())), |backup: MqttBackup| {
+            Some(ObjectRef::new(backup.labels().get(SCHEDULE_LABEL)?).within(&backup.namespace()?))
+        })
+        .run(|one, context| async move { schedule::reconcile(&one, &context).await }, error_policy, context)
+        .for_each(|_| ready(()));
+    join(of_backups, of_schedules).await;
+}
+
+fn error_policy<K: Child>(resource: Arc<K>, error: &kube::Error, context: Arc<Context>) -> Action {
+    if is_outdated(error) {
+        return Action::requeue(JOB_INTERVAL);
+    }
+    context.metrics.failed("BackupRequestFailed");
+    let (kind, name, namespace) = (K::kind(&()), resource.name_any(), resource.namespace());
+    tracing::warn!(%kind, name, namespace, error = api_error::in_words(error), "reconcile failed");
+    Action::requeue(RETRY_INTERVAL)
+}
+
+/// Whether the object of a request has come, gone or changed meanwhile.
+fn is_outdated(error: &kube::Error) -> bool {
+    matches!(error, kube::Error::Api(status) if [404, 409].contains(&status.code))
+}
+
+/// The resources of a kind in the namespace of another.
+fn beside<K: Child>(resource: &impl ResourceExt, context: &Context) -> Api<K> {
+    Api::namespaced(context.client.clone(), &resource.namespace().unwrap_or_default())
+}
+
+/// Counts a write. One that somebody else has made needless is no error.
+fn count_write<T>(kind: &str, result: Result<T, kube::Error>, context: &Context) -> Result<(), kube::Error> {
+    match result {
+        Ok(_) => context.metrics.wrote(kind),
+        Err(error) if is_outdated(&error) => {}
+        Err(error) => return Err(error),
+    }
+    Ok(())
+}
+
+/// Writes a status, unless the resource has changed since it was read.
+async fn write_status<K: Child>(resource: &K, status: &impl Serialize, context: &Context) -> Result<(), kube::Error> {
+    let patch = json!({
+        "apiVersion": K::api_version(&()), "kind": K::kind(&()),
+        "metadata": { "resourceVersion": resource.resource_version() }, "status": status,
+    });
+    let (name, parameters) = (resource.name_any(), PatchParams::apply(OPERATOR).force());
+    beside::<K>(resource, context).patch_status(&name, &parameters, &Patch::Apply(patch)).await?;
+    context.metrics.wrote(&K::kind(&()));
+    Ok(())
+}

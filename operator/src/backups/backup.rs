@@ -1,0 +1,180 @@
+//! An `MqttBackup`: one Job, at most once, to a file of its own.
+//!
+//! The name of the file follows from the resource's uid, so no resource writes or deletes that of another. It is put into an annotation
+//! before the Job is made, by which a saved copy of the resource is known.
+
+use jiff::Timestamp;
+use k8s_openapi::{api::batch::v1::Job, apimachinery::pkg::apis::meta::v1::Time};
+use kube::{
+    Resource, ResourceExt,
+    api::{Patch, PatchParams},
+    runtime::controller::Action,
+};
+use serde::Deserialize;
+use serde_json::json;
+
+use super::{
+    JOB_INTERVAL, RETRY_INTERVAL, Verdict, beside,
+    job::{self, State},
+    pod::{Task, Verb, location},
+    write_status,
+};
+use crate::{
+    api::{BackupPhase, FILE_ANNOTATION, MqttBackup, MqttBackupStatus, condition},
+    content_hash,
+    event::Event,
+    names::Names,
+    reconcile::Context,
+    status::whole_seconds,
+};
+
+/// So much of a resource's name is in that of its file, which file systems limit.
+const NAME_CHARS_MAX: usize = 128;
+
+/// What `ctl backup --verify --summary` writes.
+#[derive(Deserialize)]
+struct Summary {
+    time: Timestamp,
+    bytes: i64,
+    #[serde(default)]
+    verified: bool,
+}
+
+/// How far a backup is now.
+struct Progress {
+    phase: BackupPhase,
+    verdict: Verdict,
+    summary: Option<Summary>,
+}
+
+impl Progress {
+    fn new(phase: BackupPhase, reason: &'static str, message: impl Into<String>) -> Self {
+        Self { phase, verdict: Verdict::no(reason, message), summary: None }
+    }
+}
+
+pub(crate) async fn reconcile(cached: &MqttBackup, context: &Context) -> Result<Action, kube::Error> {
+    let is_over = |backup: &MqttBackup| phase(backup).is_final() || backup.metadata.deletion_timestamp.is_some();
+    if is_over(cached) {
+        return Ok(Action::await_change());
+    }
+    // A cache that lags may show the time before a Job that is gone again.
+    let present = beside::<MqttBackup>(cached, context).get_opt(&cached.name_any()).await?;
+    let Some(mut backup) = present.filter(|backup| !is_over(backup)) else { return Ok(Action::await_change()) };
+    let job = job::find(&backup, Verb::Backup, context).await?;
+    let progress = advance(&mut backup, job.as_ref(), context).await?;
+    let status = status(&backup, &progress, (context.now)());
+    if backup.status.as_ref() != Some(&status) {
+        write_status(&backup, &status, context).await?;
+    }
+    let event = match progress.phase {
+        BackupPhase::Pending => return Ok(Action::requeue(RETRY_INTERVAL)),
+        BackupPhase::Running => return Ok(Action::requeue(JOB_INTERVAL)),
+        BackupPhase::Copied => return Ok(Action::await_change()),
+        BackupPhase::Completed => Event::normal("BackupCompleted", progress.verdict.message),
+        BackupPhase::Failed => Event::warning("BackupFailed", progress.verdict.message),
+    };
+    // The recorder remembers each resource that it tells of, and backups are many.
+    let about = backup.object_ref(&());
+    context.recorder.tell(&about, event, &context.metrics, (context.now)()).await;
+    context.recorder.forget(&about);
+    // That of a failed one stays for its log.
+    if let Some(job) = job.filter(|_| progress.phase == BackupPhase::Completed) {
+        job::delete(&job, context).await?;
+    }
+    Ok(Action::await_change())
+}
+
+pub(super) fn phase(backup: &MqttBackup) -> BackupPhase {
+    backup.status.as_ref().map(|status| status.phase).unwrap_or_default()
+}
+
+/// The name of the file that this resource writes.
+pub(super) fn file(backup: &MqttBackup) -> String {
+    let name: String = backup.name_any().chars().take(NAME_CHARS_MAX).collect();
+    format!("{name}-{}.backup", content_hash::of(&json!(backup.uid())))
+}
+
+pub(super) fn broker(backup: &MqttBackup) -> Names {
+    Names { broker: backup.spec.broker_ref.name.clone(), namespace: backup.namespace().unwrap_or_default() }
+}
+
+async fn advance(backup: &mut MqttBackup, job: Option<&Job>, context: &Context) -> Result<Progress, kube::Error> {
+    if backup.annotations().get(FILE_ANNOTATION).is_some_and(|named| *named != file(backup)) {
+        let message = format!(
+            "this is a copy of a resource that had begun, so it takes no backup, and no schedule deletes its file: to take one, make it \
+             without the annotation {FILE_ANNOTATION}"
+        );
+        return Ok(Progress::new(BackupPhase::Copied, "Copied", message));
+    }
+    let Some(job) = job else {
+        if phase(backup) == BackupPhase::Running {
+            let message = "its Job was deleted before the result was known: make a new MqttBackup";
+            return Ok(Progress::new(BackupPhase::Failed, "JobLost", message));
+        }
+        return begin(backup, context).await;
+    };
+    Ok(match job::state(job, context).await? {
+        State::Running(message) => Progress::new(BackupPhase::Running, "Running", message),
+        State::Failed(message) => Progress::new(BackupPhase::Failed, "JobFailed", message),
+        State::Succeeded(said) => match serde_json::from_str::<Summary>(&said) {
+            Ok(summary) if summary.verified => {
+                let verdict = Verdict::yes("Verified", "the backup is written and verified");
+                Progress { phase: BackupPhase::Completed, verdict, summary: Some(summary) }
+            }
+            _ => {
+                let message = format!(
+                    "Job {} has ended without word of a verified backup ({said:?}): check the file with `mqtt-broker ctl backup verify`",
+                    job.name_any()
+                );
+                Progress::new(BackupPhase::Failed, "NotVerified", message)
+            }
+        },
+    })
+}
+
+async fn begin(backup: &mut MqttBackup, context: &Context) -> Result<Progress, kube::Error> {
+    let waiting = |message: String| Progress::new(BackupPhase::Pending, "Waiting", message);
+    let (broker, file) = (broker(backup), file(backup));
+    let task = Task { verb: Verb::Backup, broker: &broker, storage: &backup.spec.destination, file: &file };
+    let job = match job::prepare(&*backup, task, Some(backup.spec.timeout_seconds), context).await {
+        Ok(job) => job,
+        Err(message) => return Ok(waiting(message)),
+    };
+    if !backup.annotations().contains_key(FILE_ANNOTATION) {
+        let metadata =
+            json!({ "resourceVersion": backup.resource_version(), "annotations": { FILE_ANNOTATION: file } });
+        let (api, patch) = (beside::<MqttBackup>(&*backup, context), Patch::Merge(json!({ "metadata": metadata })));
+        *backup = api.patch(&backup.name_any(), &PatchParams::default(), &patch).await?;
+        context.metrics.wrote("MqttBackup");
+    }
+    Ok(match job::start(&job, &broker, context).await {
+        Ok(()) => Progress::new(BackupPhase::Running, "Running", format!("Job {} runs", job.name_any())),
+        Err(message) => waiting(message),
+    })
+}
+
+fn status(backup: &MqttBackup, Progress { phase, verdict, summary }: &Progress, now: Timestamp) -> MqttBackupStatus {
+    let before = backup.status.as_ref().map_or(&[][..], |status| &status.conditions);
+    let file = backup.annotations().get(FILE_ANNOTATION).cloned();
+    MqttBackupStatus {
+        conditions: vec![verdict.condition(condition::READY, before, backup.metadata.generation, now)],
+        observed_generation: backup.metadata.generation,
+        phase: *phase,
+        location: file.as_ref().map(|file| location(&backup.spec.destination, file)),
+        file,
+        time: summary.as_ref().map(|summary| Time(whole_seconds(summary.time))),
+        bytes: summary.as_ref().map(|summary| summary.bytes),
+        size: summary.as_ref().map(|summary| size(summary.bytes)),
+        verified: summary.is_some(),
+    }
+}
+
+/// As Kubernetes writes quantities.
+fn size(bytes: i64) -> String {
+    let units = [(40, "Ti"), (30, "Gi"), (20, "Mi"), (10, "Ki")];
+    match units.into_iter().find(|(shift, _)| bytes >> shift > 0) {
+        Some((shift, unit)) => format!("{:.1}{unit}", bytes as f64 / (1_i64 << shift) as f64),
+        None => bytes.to_string(),
+    }
+}
