@@ -10,6 +10,515 @@ metadata:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  name: mqttbackups.mqttbroker.dev
+spec:
+  group: mqttbroker.dev
+  names:
+    categories:
+    - mqtt
+    kind: MqttBackup
+    plural: mqttbackups
+    singular: mqttbackup
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.brokerRef.name
+      name: Broker
+      type: string
+    - jsonPath: .status.phase
+      name: Phase
+      type: string
+    - jsonPath: .status.time
+      name: Time
+      type: string
+    - jsonPath: .status.size
+      name: Size
+      type: string
+    - jsonPath: .status.verified
+      name: Verified
+      type: boolean
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .status.location
+      name: Location
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: One backup of an MQTT broker
+        properties:
+          spec:
+            description: One backup of an MQTT broker.
+            properties:
+              brokerRef:
+                description: The broker to back up.
+                properties:
+                  name:
+                    description: Name of the `MqttBroker`, in the same namespace.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              destination:
+                description: 'Where the backup is written: exactly one of `s3` and `volume`. Deleting the resource leaves the file there.'
+                maxProperties: 1
+                minProperties: 1
+                properties:
+                  s3:
+                    description: A bucket of S3 or a compatible service.
+                    nullable: true
+                    properties:
+                      bucket:
+                        description: Name of the bucket.
+                        maxLength: 255
+                        pattern: ^[A-Za-z0-9][A-Za-z0-9_.-]*$
+                        type: string
+                      caSecret:
+                        description: Secret with the certificate authority of `endpoint`. The key defaults to `ca.crt`.
+                        nullable: true
+                        properties:
+                          key:
+                            description: Key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      endpoint:
+                        description: URL of the service, if it is not Amazon's.
+                        maxLength: 512
+                        nullable: true
+                        pattern: ^https?://[^\s]+$
+                        type: string
+                      prefix:
+                        description: Folder in the bucket, such as `mqtt/production`.
+                        maxLength: 512
+                        nullable: true
+                        pattern: ^([A-Za-z0-9_][A-Za-z0-9_.=-]*(/|$))*$
+                        type: string
+                      region:
+                        description: Region of the bucket.
+                        maxLength: 64
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      secretName:
+                        description: Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      serviceAccountName:
+                        description: 'ServiceAccount of the Job, for a web identity instead of keys. It needs the label `mqttbroker.dev/backups: "true"`.'
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                    required:
+                    - bucket
+                    type: object
+                  volume:
+                    description: A volume. It must outlive the namespace to be of use after its loss.
+                    nullable: true
+                    properties:
+                      claimName:
+                        description: 'Name of the volume claim. It needs the label `mqttbroker.dev/backups: "true"`.'
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      folder:
+                        description: Folder on the volume, such as `mqtt/production`. It is made if it is missing.
+                        maxLength: 512
+                        nullable: true
+                        pattern: ^([A-Za-z0-9_][A-Za-z0-9_.=-]*(/|$))*$
+                        type: string
+                    required:
+                    - claimName
+                    type: object
+                type: object
+              timeoutSeconds:
+                default: 21600
+                description: Time after which a backup that is still being taken fails.
+                format: int32
+                maximum: 604800.0
+                minimum: 1.0
+                type: integer
+            required:
+            - brokerRef
+            - destination
+            type: object
+          status:
+            default:
+              observedGeneration: -1
+            description: Observed state of a backup.
+            nullable: true
+            properties:
+              bytes:
+                description: Size of the file.
+                format: int64
+                nullable: true
+                type: integer
+              conditions:
+                default: []
+                description: 'The condition `Ready`: the backup is complete and verified. Its message says what it waits for, or has the error.'
+                items:
+                  properties:
+                    lastTransitionTime:
+                      format: date-time
+                      type: string
+                    message:
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    reason:
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    status:
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      maxLength: 316
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              file:
+                description: Name of the file, for `restoreFrom`. No other resource writes to it.
+                nullable: true
+                type: string
+              location:
+                description: 'Where the file is: `s3://BUCKET/KEY` or `CLAIM:PATH`.'
+                nullable: true
+                type: string
+              observedGeneration:
+                description: Generation of the resource that this status describes; -1 until an operator has seen it.
+                format: int64
+                nullable: true
+                type: integer
+              phase:
+                default: Pending
+                description: '`Pending`, `Running`, `Completed` or `Failed`; or `Copied` for a saved copy of a resource, which takes no backup.'
+                enum:
+                - Pending
+                - Running
+                - Completed
+                - Failed
+                - Copied
+                type: string
+              size:
+                description: The same for people.
+                nullable: true
+                type: string
+              time:
+                description: The time whose state the backup holds.
+                format: date-time
+                type: string
+              verified:
+                default: false
+                description: Whether the file was read back and found whole.
+                type: boolean
+            type: object
+        required:
+        - spec
+        title: MqttBackup
+        type: object
+        x-kubernetes-validations:
+        - message: 'spec can''t change: make a new MqttBackup'
+          rule: self.spec == oldSelf.spec
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+# Generated by `mqtt-operator crd`; a test fails when it is stale.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: mqttbackupschedules.mqttbroker.dev
+spec:
+  group: mqttbroker.dev
+  names:
+    categories:
+    - mqtt
+    kind: MqttBackupSchedule
+    plural: mqttbackupschedules
+    singular: mqttbackupschedule
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.brokerRef.name
+      name: Broker
+      type: string
+    - jsonPath: .spec.schedule
+      name: Schedule
+      type: string
+    - jsonPath: .spec.suspend
+      name: Suspend
+      type: boolean
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - description: age of the last verified backup
+      jsonPath: .status.lastBackupTime
+      name: Last-Backup
+      type: date
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: Backups of an MQTT broker at regular times
+        properties:
+          spec:
+            description: Backups of an MQTT broker at regular times.
+            properties:
+              brokerRef:
+                description: The broker to back up.
+                properties:
+                  name:
+                    description: Name of the `MqttBroker`, in the same namespace.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              destination:
+                description: 'Where backups are written: exactly one of `s3` and `volume`. Deleting the schedule leaves them there.'
+                maxProperties: 1
+                minProperties: 1
+                properties:
+                  s3:
+                    description: A bucket of S3 or a compatible service.
+                    nullable: true
+                    properties:
+                      bucket:
+                        description: Name of the bucket.
+                        maxLength: 255
+                        pattern: ^[A-Za-z0-9][A-Za-z0-9_.-]*$
+                        type: string
+                      caSecret:
+                        description: Secret with the certificate authority of `endpoint`. The key defaults to `ca.crt`.
+                        nullable: true
+                        properties:
+                          key:
+                            description: Key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      endpoint:
+                        description: URL of the service, if it is not Amazon's.
+                        maxLength: 512
+                        nullable: true
+                        pattern: ^https?://[^\s]+$
+                        type: string
+                      prefix:
+                        description: Folder in the bucket, such as `mqtt/production`.
+                        maxLength: 512
+                        nullable: true
+                        pattern: ^([A-Za-z0-9_][A-Za-z0-9_.=-]*(/|$))*$
+                        type: string
+                      region:
+                        description: Region of the bucket.
+                        maxLength: 64
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      secretName:
+                        description: Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      serviceAccountName:
+                        description: 'ServiceAccount of the Job, for a web identity instead of keys. It needs the label `mqttbroker.dev/backups: "true"`.'
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                    required:
+                    - bucket
+                    type: object
+                  volume:
+                    description: A volume. It must outlive the namespace to be of use after its loss.
+                    nullable: true
+                    properties:
+                      claimName:
+                        description: 'Name of the volume claim. It needs the label `mqttbroker.dev/backups: "true"`.'
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      folder:
+                        description: Folder on the volume, such as `mqtt/production`. It is made if it is missing.
+                        maxLength: 512
+                        nullable: true
+                        pattern: ^([A-Za-z0-9_][A-Za-z0-9_.=-]*(/|$))*$
+                        type: string
+                    required:
+                    - claimName
+                    type: object
+                type: object
+              keep:
+                default: 7
+                description: How many verified backups are kept. Older ones are deleted with their files. Of failed ones, the newest three are kept.
+                format: int32
+                maximum: 1000.0
+                minimum: 1.0
+                type: integer
+              schedule:
+                description: |-
+                  When, in cron format, such as `0 3 * * *` or `@hourly`. Of six fields, the first is the second. No backup begins while another
+                  is unfinished, and one makes up for all times that were missed.
+                maxLength: 256
+                minLength: 1
+                type: string
+              suspend:
+                default: false
+                description: Begin no further backups.
+                type: boolean
+              timeZone:
+                description: Time zone of `schedule`, such as `Europe/Berlin`. Defaults to UTC.
+                maxLength: 64
+                minLength: 1
+                nullable: true
+                type: string
+              timeoutSeconds:
+                default: 21600
+                description: Time after which a backup that is still being taken fails.
+                format: int32
+                maximum: 604800.0
+                minimum: 1.0
+                type: integer
+            required:
+            - brokerRef
+            - destination
+            - schedule
+            type: object
+          status:
+            default:
+              observedGeneration: -1
+            description: Observed state of a schedule.
+            nullable: true
+            properties:
+              conditions:
+                default: []
+                description: 'The condition `Ready`: the schedule is valid, its last backup has not failed, and old ones can be deleted.'
+                items:
+                  properties:
+                    lastTransitionTime:
+                      format: date-time
+                      type: string
+                    message:
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    reason:
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    status:
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      maxLength: 316
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              dueTime:
+                description: When the first backup after that one is due, or was. Unset while the schedule is suspended.
+                format: date-time
+                type: string
+              lastBackupTime:
+                description: Time of the last verified backup.
+                format: date-time
+                type: string
+              lastScheduleTime:
+                description: The last scheduled time for which an `MqttBackup` was made.
+                format: date-time
+                type: string
+              observedGeneration:
+                description: Generation of the resource that this status describes; -1 until an operator has seen it.
+                format: int64
+                nullable: true
+                type: integer
+            type: object
+        required:
+        - spec
+        title: MqttBackupSchedule
+        type: object
+        x-kubernetes-validations:
+        - message: 'metadata.name has more than 63 characters: choose a shorter name, backups have it as a label'
+          rule: size(self.metadata.name) <= 63
+        - message: 'brokerRef can''t change: make a new MqttBackupSchedule for another broker'
+          rule: self.spec.brokerRef == oldSelf.spec.brokerRef
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+# Generated by `mqtt-operator crd`; a test fails when it is stale.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
   name: mqttbrokers.mqttbroker.dev
 spec:
   group: mqttbroker.dev
@@ -1651,6 +2160,105 @@ spec:
                     description: Resource requests of the broker container.
                     type: object
                 type: object
+              restoreFrom:
+                description: |-
+                  A backup that a new cluster restores before it serves anybody; the condition `Restored` says how far it is. A cluster that exists
+                  ignores it. Removing it afterwards restarts no broker.
+                nullable: true
+                properties:
+                  file:
+                    description: Name of its file there, as in `status.file` of its `MqttBackup`.
+                    maxLength: 255
+                    pattern: ^[A-Za-z0-9_][A-Za-z0-9_.:-]*$
+                    type: string
+                  source:
+                    description: 'Where the backup is: the `destination` that it was written to.'
+                    maxProperties: 1
+                    minProperties: 1
+                    properties:
+                      s3:
+                        description: A bucket of S3 or a compatible service.
+                        nullable: true
+                        properties:
+                          bucket:
+                            description: Name of the bucket.
+                            maxLength: 255
+                            pattern: ^[A-Za-z0-9][A-Za-z0-9_.-]*$
+                            type: string
+                          caSecret:
+                            description: Secret with the certificate authority of `endpoint`. The key defaults to `ca.crt`.
+                            nullable: true
+                            properties:
+                              key:
+                                description: Key in the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                nullable: true
+                                type: string
+                              name:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - name
+                            type: object
+                          endpoint:
+                            description: URL of the service, if it is not Amazon's.
+                            maxLength: 512
+                            nullable: true
+                            pattern: ^https?://[^\s]+$
+                            type: string
+                          prefix:
+                            description: Folder in the bucket, such as `mqtt/production`.
+                            maxLength: 512
+                            nullable: true
+                            pattern: ^([A-Za-z0-9_][A-Za-z0-9_.=-]*(/|$))*$
+                            type: string
+                          region:
+                            description: Region of the bucket.
+                            maxLength: 64
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          secretName:
+                            description: Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          serviceAccountName:
+                            description: 'ServiceAccount of the Job, for a web identity instead of keys. It needs the label `mqttbroker.dev/backups: "true"`.'
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                        required:
+                        - bucket
+                        type: object
+                      volume:
+                        description: A volume. It must outlive the namespace to be of use after its loss.
+                        nullable: true
+                        properties:
+                          claimName:
+                            description: 'Name of the volume claim. It needs the label `mqttbroker.dev/backups: "true"`.'
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          folder:
+                            description: Folder on the volume, such as `mqtt/production`. It is made if it is missing.
+                            maxLength: 512
+                            nullable: true
+                            pattern: ^([A-Za-z0-9_][A-Za-z0-9_.=-]*(/|$))*$
+                            type: string
+                        required:
+                        - claimName
+                        type: object
+                    type: object
+                required:
+                - file
+                - source
+                type: object
               service:
                 default:
                   type: ClusterIP
@@ -1987,7 +2595,7 @@ spec:
                 default: []
                 description: |-
                   The conditions `Ready`, `Available`, `Progressing`, `Degraded`, `FailoverReady`, `ConfigApplied` and `Paused`; and while they are
-                  true, `Exposed`, `Reconciling` and `Stalled`.
+                  true, `Exposed`, `Reconciling` and `Stalled`. With `restoreFrom`, also `Restored`.
                 items:
                   properties:
                     lastTransitionTime:
@@ -2830,6 +3438,20 @@ rules:
   - apiGroups: ["mqttbroker.dev"]
     resources: ["mqttqueues"]
     verbs: ["patch"]
+  # Backups: a schedule makes and deletes them. Each is read past the cache and marked before its Job is made.
+  - apiGroups: ["mqttbroker.dev"]
+    resources: ["mqttbackups"]
+    verbs: ["get", "list", "watch", "create", "patch", "delete"]
+  - apiGroups: ["mqttbroker.dev"]
+    resources: ["mqttbackupschedules"]
+    verbs: ["list", "watch"]
+  - apiGroups: ["mqttbroker.dev"]
+    resources: ["mqttbackups/status", "mqttbackupschedules/status"]
+    verbs: ["patch"]
+  # Jobs take, delete and restore backups.
+  - apiGroups: ["batch"]
+    resources: ["jobs"]
+    verbs: ["get", "create", "delete"]
   # Children carry an owner reference that blocks the owner's deletion, which the API server allows only with this.
   - apiGroups: ["mqttbroker.dev"]
     resources: ["mqttbrokers/finalizers"]
@@ -2916,10 +3538,13 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: ["mqttbroker.dev"]
-    resources: ["mqttbrokers", "mqttqueues", "mqttusers"]
+    resources: ["mqttbackups", "mqttbackupschedules", "mqttbrokers", "mqttqueues", "mqttusers"]
     verbs: ["get", "list", "watch"]
   - apiGroups: ["mqttbroker.dev"]
     resources: ["mqttbrokers/scale", "mqttbrokers/status", "mqttqueues/status", "mqttusers/status"]
+    verbs: ["get"]
+  - apiGroups: ["mqttbroker.dev"]
+    resources: ["mqttbackups/status", "mqttbackupschedules/status"]
     verbs: ["get"]
 ---
 # Adds to edit and admin, which can already run pods and read Secrets in their namespace. Only the operator writes the status.
@@ -2944,6 +3569,10 @@ rules:
   - apiGroups: ["mqttbroker.dev"]
     resources: ["mqttbrokers/scale"]
     verbs: ["update", "patch"]
+  # Their Jobs have the privileges of the brokers' pods.
+  - apiGroups: ["mqttbroker.dev"]
+    resources: ["mqttbackups", "mqttbackupschedules"]
+    verbs: ["create", "update", "patch", "delete", "deletecollection"]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

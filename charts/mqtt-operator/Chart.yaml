@@ -30,6 +30,16 @@ annotations:
       name: mqttqueues.mqttbroker.dev
       displayName: MQTT message queue
       description: A message queue of an MQTT broker
+    - kind: MqttBackup
+      version: v1alpha1
+      name: mqttbackups.mqttbroker.dev
+      displayName: MQTT backup
+      description: One backup of an MQTT broker
+    - kind: MqttBackupSchedule
+      version: v1alpha1
+      name: mqttbackupschedules.mqttbroker.dev
+      displayName: MQTT backup schedule
+      description: Backups of an MQTT broker at regular times
   artifacthub.io/crdsExamples: |
     - apiVersion: mqttbroker.dev/v1alpha1
       kind: MqttBroker

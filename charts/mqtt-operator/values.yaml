@@ -91,8 +91,8 @@ serviceAccount:
 rbac:
   # Creates roles and their bindings.
   create: true
-  # Lets Kubernetes' role view read MqttBrokers, MqttQueues and MqttUsers, and edit and admin write them. Unset: yes, but not with
-  # watchNamespaces, since it takes ClusterRoles; and with unrestrictedPodTemplate, MqttBrokers are only read.
+  # Lets Kubernetes' role view read the resources of mqttbroker.dev, and edit and admin write them. Unset: yes, but not with
+  # watchNamespaces, since it takes ClusterRoles; and with unrestrictedPodTemplate, MqttBrokers and backups are only read.
   aggregate: null
 
 # A Grafana dashboard, as a ConfigMap with the label that Grafana's sidecar looks for.

@@ -153,3 +153,14 @@ tests:
       - expr: *firing
         eval_time: 20m
         exp_samples: [*filling, { labels: '{alertname="MqttMessageQueueFull", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }]
+
+  - name: a backup is due after an hour and comes after four, beside a schedule that keeps up
+    interval: 1m
+    input_series:
+      - { series: 'mqtt_operator_leading{namespace="operator", pod="o-1"}', values: 1x250 }
+      - { series: 'mqtt_operator_backup_due_timestamp_seconds{namespace="operator", exported_namespace="a", name="nightly"}', values: 3600x239 90000x10 }
+      - { series: 'mqtt_operator_backup_due_timestamp_seconds{namespace="b", name="nightly"}', values: 0+60x250 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 180m, exp_samples: [] }
+      - { expr: *firing, eval_time: 190m, exp_samples: [{ labels: '{alertname="MqttBackupTooOld", namespace="a"}', value: 1 }] }
+      - { expr: *firing, eval_time: 248m, exp_samples: [] }

@@ -148,6 +148,18 @@ groups:
           summary: "{{ $labels.pod }} drops {{ $value }} messages a second: {{ $labels.reason }}"
           description: "A client does not keep up, or messages expire before they are delivered."
           runbook_url: "$DOCS/operating/monitoring.html#mqttmessagesdropped"
+      # The gauge is the first scheduled time after the last verified backup, or after the schedule was made.
+      - alert: MqttBackupTooOld
+        expr: |
+          max by (namespace, name) (label_replace(
+            time() - mqtt_operator_backup_due_timestamp_seconds > 2 * 3600,
+            "namespace", "$1", "exported_namespace", "(.+)"))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "a backup of the schedule {{ $labels.namespace }}/{{ $labels.name }} is overdue by {{ $value | humanizeDuration }}"
+          description: "None has been verified since it was due. `kubectl get mqttbackupschedules,mqttbackups -o wide` says why."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttbackuptooold"
       # The status of a busy MqttQueue follows its backlog.
       - alert: MqttOperatorWritesForEver
         expr: sum by (kind) (rate(mqtt_operator_writes_total{kind!="MqttQueue"}[30m])) > 0.5

@@ -69,6 +69,20 @@ annotations:
 - apiGroups: ["mqttbroker.dev"]
   resources: ["mqttqueues"]
   verbs: ["patch"]
+# Backups: a schedule makes and deletes them. Each is read past the cache and marked before its Job is made.
+- apiGroups: ["mqttbroker.dev"]
+  resources: ["mqttbackups"]
+  verbs: ["get", "list", "watch", "create", "patch", "delete"]
+- apiGroups: ["mqttbroker.dev"]
+  resources: ["mqttbackupschedules"]
+  verbs: ["list", "watch"]
+- apiGroups: ["mqttbroker.dev"]
+  resources: ["mqttbackups/status", "mqttbackupschedules/status"]
+  verbs: ["patch"]
+# Jobs take, delete and restore backups.
+- apiGroups: ["batch"]
+  resources: ["jobs"]
+  verbs: ["get", "create", "delete"]
 # Children carry an owner reference that blocks the owner's deletion, which the API server allows only with this.
 - apiGroups: ["mqttbroker.dev"]
   resources: ["mqttbrokers/finalizers"]

@@ -12,10 +12,13 @@ metadata:
   {{- include "mqtt-operator.metadata" (dict "root" . "labels" (merge $view $edit)) | nindent 2 }}
 rules:
   - apiGroups: ["mqttbroker.dev"]
-    resources: ["mqttbrokers", "mqttqueues", "mqttusers"]
+    resources: ["mqttbackups", "mqttbackupschedules", "mqttbrokers", "mqttqueues", "mqttusers"]
     verbs: ["get", "list", "watch"]
   - apiGroups: ["mqttbroker.dev"]
     resources: ["mqttbrokers/scale", "mqttbrokers/status", "mqttqueues/status", "mqttusers/status"]
+    verbs: ["get"]
+  - apiGroups: ["mqttbroker.dev"]
+    resources: ["mqttbackups/status", "mqttbackupschedules/status"]
     verbs: ["get"]
 ---
 # Adds to edit and admin, which can already run pods and read Secrets in their namespace. Only the operator writes the status.
@@ -36,5 +39,9 @@ rules:
   - apiGroups: ["mqttbroker.dev"]
     resources: ["mqttbrokers/scale"]
     verbs: ["update", "patch"]
+  # Their Jobs have the privileges of the brokers' pods.
+  - apiGroups: ["mqttbroker.dev"]
+    resources: ["mqttbackups", "mqttbackupschedules"]
+    verbs: ["create", "update", "patch", "delete", "deletecollection"]
   {{- end }}
 {{- end }}
