@@ -7,6 +7,7 @@
 //! failure, because the next test relies on the state of the cluster.
 
 mod access;
+mod backups;
 mod bulk;
 mod changes;
 mod database;
@@ -61,7 +62,7 @@ use On::{Any, Local};
 
 /// In the order in which they run. The first one starts the cluster and has an hour, since it may have to build
 /// Kubernetes.
-const TESTS: [Test; 41] = [
+const TESTS: [Test; 42] = [
     Test("the_demo_balances", 3600, Any, |cluster| Box::pin(story::the_demo_balances(cluster))),
     Test("kubectl_tells_the_truth_about_the_example", 120, Any, |cluster| {
         Box::pin(reading::kubectl_tells_the_truth(cluster))
@@ -110,6 +111,9 @@ const TESTS: [Test; 41] = [
     }),
     Test("jobs_wait_for_workers_that_follow_the_backlog", 600, Local, |cluster| {
         Box::pin(queues::jobs_wait_for_workers_that_follow_the_backlog(cluster))
+    }),
+    Test("a_deleted_namespace_is_restored_from_a_scheduled_backup", 360, Local, |cluster| {
+        Box::pin(backups::a_deleted_namespace_is_restored(cluster))
     }),
     Test("clients_and_brokers_find_their_way_by_ipv6_alone", 600, Local, |cluster| {
         Box::pin(ipv6::clients_and_brokers_find_their_way_by_ipv6_alone(cluster))

@@ -90,9 +90,9 @@ async fn install_previous(cluster: &Cluster, image: &str) -> Result<()> {
     installation.delete().await?;
     let uninstall = ["uninstall", "mqtt-operator", "--namespace", OPERATOR_NAMESPACE, "--wait"];
     cluster.helm(uninstall).deadline(ROLL_DEADLINE).output().await?;
-    let definitions =
-        ["delete", "crd", "mqttbrokers.mqttbroker.dev", "mqttqueues.mqttbroker.dev", "mqttusers.mqttbroker.dev"];
-    cluster.kubectl(definitions).deadline(TRAFFIC_DEADLINE).output().await?;
+    let definitions = ["mqttbackups", "mqttbackupschedules", "mqttbrokers", "mqttqueues", "mqttusers"];
+    let definitions = definitions.map(|plural| format!("{plural}.mqttbroker.dev"));
+    cluster.kubectl(["delete", "crd"]).args(definitions).deadline(TRAFFIC_DEADLINE).output().await?;
 
     let archives = cluster.state().await?.with_file_name("images").join(PREVIOUS);
     for archive in ["mqtt-broker.tar", "mqtt-operator.tar"].map(|name| archives.join(name).display().to_string()) {
