@@ -246,7 +246,7 @@ const NO_REASONS: [&str; 31] = [
 /// Every reason of a condition or an Event in the operator's sources.
 fn reasons() -> BTreeSet<String> {
     let mut reasons = BTreeSet::new();
-    let mut files: Vec<PathBuf> = ["plan.rs", "reconcile.rs", "apply.rs", "queue_limits.rs"]
+    let mut files: Vec<PathBuf> = ["plan.rs", "reconcile.rs", "apply.rs", "queue_limits.rs", "backups/restore.rs"]
         .into_iter()
         .map(|name| root().join("operator/src").join(name))
         .collect();
@@ -341,8 +341,15 @@ fn the_reference_of_each_resource_is_generated_from_its_definition() {
     let of_queue = "`charts/mqtt-operator/examples/queue.yaml` is an example. The API server enforces every rule below.\n\n\
         In the namespace of its broker, the annotation `mqttbroker.dev/owner` makes the resource manage an existing queue with that\n\
         owner, as after a restore into another namespace. An empty value stands for a queue without an owner.\n";
-    let pages =
-        [("mqttbrokers", "resource", of_broker), ("mqttusers", "user", of_user), ("mqttqueues", "queue", of_queue)];
+    let of_backup =
+        "[Backups on Kubernetes](../operating/backups.md) has an example. The API server enforces every rule below.\n";
+    let pages = [
+        ("mqttbrokers", "resource", of_broker),
+        ("mqttusers", "user", of_user),
+        ("mqttqueues", "queue", of_queue),
+        ("mqttbackups", "backup", of_backup),
+        ("mqttbackupschedules", "backup-schedule", of_backup),
+    ];
     for (plural, page, words) in pages {
         let written = reference(plural, words);
         let path = root().join(format!("docs/src/reference/{page}.md"));
