@@ -16,6 +16,7 @@ mod openapi;
 mod probe;
 mod recovery;
 mod refusals;
+mod restore;
 mod retained;
 mod server;
 mod sessions;
@@ -174,6 +175,7 @@ fn router(shared: Arc<Shared>) -> Router {
         .route("/recovery", get(recovery::plan).post(recovery::begin))
         .route("/backup", post(backup::cut))
         .route("/backup/parts", post(backup::part))
+        .route("/restore", post(restore::receive).layer(DefaultBodyLimit::max(limits::RESTORE_BODY_BYTES_MAX as usize)))
         .route("/drain", post(drain))
         .route("/reload", post(reload).get(last_reload))
         .route("/config/check", post(check_config))
@@ -235,6 +237,7 @@ async fn wrong_method() -> Response {
 async fn bound_body(request: Request, next: Next) -> Response {
     let (bytes_max, remedy) = match (request.method(), request.uri().path()) {
         (&Method::POST, "/api/v1/retained") => (limits::RETAINED_BODY_BYTES_MAX, "send fewer messages at a time"),
+        (&Method::POST, "/api/v1/restore") => (limits::RESTORE_BODY_BYTES_MAX, "use `mqtt-broker ctl backup restore`"),
         _ => (
             limits::ADMIN_BODY_BYTES_MAX,
             "send less, or check a larger configuration with `mqtt-broker --check-config`",
@@ -266,7 +269,7 @@ async fn audit(State(shared): State<Arc<Shared>>, request: Request, next: Next) 
     let is_denied = matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);
     let left_out = match is_denied {
         true => lock(&shared.denied).admit(Instant::now()),
-        false => (!reads).then_some(0),
+        false => (!reads && response.extensions().get::<restore::Unlogged>().is_none()).then_some(0),
     };
     if let Some(left_out) = left_out {
         let (address, status) = (address.map(tracing::field::display), status.as_u16());

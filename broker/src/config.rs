@@ -79,6 +79,8 @@ pub struct Config {
     pub storage_size: StorageSize,
     /// The backup to restore, if this node founds the cluster.
     pub restore_from: Option<PathBuf>,
+    /// A cluster that this node founds waits for a backup from the admin API.
+    pub awaits_restore: bool,
     /// The listeners for clients, at least one.
     pub listeners: Vec<Listen>,
     /// The password file.
@@ -249,6 +251,7 @@ impl Config {
             storage: storage::place(run, &node_name, file.data_dir, file.storage.unwrap_or_default())?,
             cluster: file.cluster.map(|cluster| peers(run.advertise.clone(), &node_name, cluster)).transpose()?,
             restore_from: file.restore_from,
+            awaits_restore: file.awaits_restore.unwrap_or(false),
             node_name,
             listeners,
             password_file,
@@ -299,14 +302,29 @@ impl Config {
             limits: limits.resolve()?,
             shared_subscriptions: strategy(file.shared_subscriptions.and_then(|shared| shared.strategy))?,
         };
+        config.check_restore()?;
         config.check_initial_queues()?;
         Ok(config)
+    }
+
+    fn check_restore(&self) -> Result<(), ConfigError> {
+        match self.restore_from.as_ref().map(|file| file.to_string_lossy()) {
+            Some(file) if file.contains("://") => {
+                let remedy =
+                    "name a file, or set `awaits_restore: true` instead and run `mqtt-broker ctl backup restore`";
+                Err(ConfigError::value("restore_from", file, remedy))
+            }
+            Some(_) if self.awaits_restore => {
+                Err(ConfigError::value("awaits_restore", true, "set either this or restore_from"))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Checks that a cluster of the initial version can have the limits of queues.
     fn check_initial_queues(&self) -> Result<(), ConfigError> {
         let Some(version) = self.cluster.as_ref().map(|peers| peers.initial_version) else { return Ok(()) };
-        if version < ClusterVersion::V4 && self.restore_from.is_some() {
+        if version < ClusterVersion::V4 && (self.restore_from.is_some() || self.awaits_restore) {
             return Err(ConfigError::value(
                 "cluster.initial_version",
                 version,

@@ -68,6 +68,8 @@ pub const MEMBER_ANSWER_BYTES_MAX: usize = 512 << 10;
 pub const ADMIN_BODY_BYTES_MAX: u64 = 64 << 10;
 /// Bytes of the body of `POST /api/v1/retained`, which holds the largest message in base64; same policy.
 pub const RETAINED_BODY_BYTES_MAX: u64 = 24 << 20;
+/// Bytes of the body of `POST /api/v1/restore`, whose batch may end with the largest message; same policy.
+pub const RESTORE_BODY_BYTES_MAX: u64 = 24 << 20;
 /// Connections to the admin server from one address. At the limit, a new one replaces its oldest idle one, or its oldest.
 pub const ADMIN_CONNECTIONS_PER_ADDRESS_MAX: usize = 32;
 /// After so long without the head of a request, an admin connection is idle.
@@ -112,6 +114,7 @@ const _: () = {
     assert!(MEMBER_ANSWER_WAIT.as_millis() < ADMIN_REQUEST_WAIT.as_millis(), "a silent member must not fail a request");
     assert!(ADMIN_CONNECTIONS_PER_ADDRESS_MAX < ADMIN_CONNECTIONS_MAX, "one address must leave room for others");
     assert!(LARGEST_PACKET_BYTES as u64 / 3 * 4 + (2 << 20) < RETAINED_BODY_BYTES_MAX, "any message can be imported");
+    assert!(LARGEST_PACKET_BYTES as u64 + (4 << 20) < RESTORE_BODY_BYTES_MAX, "any message can be restored");
     assert!(MEMBER_ANSWER_BYTES_MAX < FRAME_BYTES_MAX, "an answer is one frame");
     assert!(SLOW_READER_RECEIPTS_BYTES_MAX < PUBLISHES_BYTES_MAX, "one waiting publisher must not block a node");
     assert!(MEMBER_LEASES_ITEMS_MAX < WAITING_ITEMS_DEFAULT, "the leases of one shard must fit into a backlog");

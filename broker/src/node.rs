@@ -434,7 +434,11 @@ fn cluster_config(config: &Config, store: Store, Shared { memory, auth, spans }:
         listen: peers.map(|peers| peers.listen.clone()),
         peers: peers.map(|peers| peers.peers.clone()).unwrap_or_default(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
-        founding: if config.restore_from.is_some() { Founding::ToRestore(Box::new(founding)) } else { founding },
+        founding: match (&config.restore_from, config.awaits_restore) {
+            (Some(_), _) => Founding::ToRestore(Box::new(founding)),
+            (None, true) => Founding::ToReceive(Box::new(founding)),
+            (None, false) => founding,
+        },
         founded: Box::new(move || {
             if let Some(marker) = marker.as_ref().filter(|_| named)
                 && let Err(error) = fs::remove_file(marker)

@@ -302,6 +302,7 @@ impl Reloader {
             replication_factor: _,
             queues: _,
             restore_from: _,
+            awaits_restore: _,
             shards,
             repair_after_seconds,
             take_over_after_seconds,

@@ -9,6 +9,7 @@ use axum::response::{IntoResponse as _, Response};
 use mqtt_cluster::node::api::ClusterRequest;
 use mqtt_model::encoding::encoded;
 use mqtt_shard::backup::{BackupRequest, Failure};
+use serde::Serialize;
 
 use super::members::ask_cluster;
 use super::{Shared, refuse};
@@ -32,7 +33,12 @@ async fn answer(shared: &Shared, request: Option<BackupRequest>) -> Response {
             "the body is no request of a backup; take one with `mqtt-broker ctl backup FILE`",
         );
     };
-    match ask_cluster(shared, |answer| ClusterRequest::Backup(request, answer)).await {
+    respond(ask_cluster(shared, |answer| ClusterRequest::Backup(request, answer)).await)
+}
+
+/// The response for an answer of the cluster thread. Its status tells whether the request may succeed later.
+pub(super) fn respond(answer: Result<Result<impl Serialize, Failure>, Response>) -> Response {
+    match answer {
         Ok(Ok(answer)) => encoded(&answer).into_response(),
         Ok(Err(Failure::Temporary(why))) => refuse(StatusCode::SERVICE_UNAVAILABLE, &why),
         Ok(Err(Failure::Final(why))) => refuse(StatusCode::CONFLICT, &why),

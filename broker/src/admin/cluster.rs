@@ -21,6 +21,9 @@ pub(super) struct Cluster {
     initialised: bool,
     /// Whether the node that answers has contact with a majority, so that all this was true a moment ago.
     by_majority: bool,
+    /// Whether the cluster awaits or receives a restore.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    restoring: bool,
     version: &'static str,
     cluster_version: u8,
     /// The newest cluster version that the answering node supports.
@@ -205,6 +208,7 @@ impl Cluster {
             cluster_version: status.cluster_version.number(),
             cluster_version_max: ClusterVersion::NEWEST.number(),
             by_majority: not_ready.is_none(),
+            restoring: status.restoring,
             failover_ready: failover_reason.is_empty(),
             failover_reason,
             survives: Survives { nodes: status.survives.nodes, zones: status.survives.zones },

@@ -29,6 +29,9 @@ pub(super) struct Node {
     empty: bool,
     /// Whether it has left its cluster for good.
     left: bool,
+    /// Whether the cluster awaits or receives a restore.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    restoring: bool,
     /// Where it stores its state: `files`, `postgres`, `redis` or `memory`.
     engine: &'static str,
     storage: Storage,
@@ -192,6 +195,7 @@ pub(super) async fn describe(State(shared): State<Arc<Shared>>) -> Json<Node> {
         cluster_id: Some(status.cluster).filter(|id| *id != 0).map(|id| format!("{id:016x}")).unwrap_or_default(),
         empty: status.empty,
         left: status.left,
+        restoring: status.restoring,
         engine: shared.node.engine,
         storage: Storage::of(&status.storage),
         shortages: Shortages::of(&shared, &status),

@@ -40,6 +40,13 @@ paths:
       responses:
         '200': { description: the answer, content: { application/octet-stream: {} } }
         default: { $ref: '#/components/responses/Error' }
+  /restore:
+    post:
+      summary: takes a part of a backup in a new cluster with `awaits_restore`. Only for `mqtt-broker ctl backup restore`, in an internal format
+      requestBody: { content: { application/octet-stream: {} } }
+      responses:
+        '200': { description: the answer, content: { application/octet-stream: {} } }
+        default: { $ref: '#/components/responses/Error' }
   /cluster/finalize:
     post:
       summary: >-
@@ -425,6 +432,7 @@ components:
         cluster_id: { type: string }
         initialised: { type: boolean }
         by_majority: { type: boolean, description: The node has contact with a majority. }
+        restoring: { type: boolean, description: The cluster awaits or receives a restore. Left out otherwise. }
         version: { type: string }
         cluster_version: { type: integer, description: The formats and rules that the cluster uses. Meaningless unless `initialised`. }
         cluster_version_max: { type: integer, description: The newest cluster version that this node supports. }
@@ -484,6 +492,7 @@ components:
         version: { type: string }
         ready: { type: boolean }
         not_ready: { type: string, description: Why not. }
+        restoring: { type: boolean, description: The cluster awaits or receives a restore. Left out otherwise. }
         cluster_id: { type: string }
         empty: { type: boolean }
         left: { type: boolean }

@@ -395,6 +395,14 @@ fn status(cluster: &Value, queue_limits: &str) -> String {
         "" => "a node may fail: yes".to_owned(),
         why => format!("a node may fail: no ({why})"),
     };
+    if cluster["restoring"] == true {
+        return format!(
+            "the cluster awaits or receives a restore, and serves nobody until it is complete: `GET /readyz` says more\n{}\n{}{}",
+            cluster_version(cluster),
+            table(LAST_KNOWN_MEMBER, &cluster["members"]),
+            stores(&cluster["members"])
+        );
+    }
     if cluster["by_majority"] == false {
         return format!(
             "this node is not ready, so the state of members and shards is unknown: `GET /readyz` says why\n{ready}\n{}\n{}{}",

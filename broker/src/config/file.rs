@@ -39,6 +39,10 @@ pub struct File {
     /// A backup that this node restores if it bootstraps the cluster, which serves nobody until then. A cluster that exists ignores it.
     /// Default: none.
     pub restore_from: Option<PathBuf>,
+    /// A cluster that this node bootstraps serves nobody until `mqtt-broker ctl backup restore` has sent it a backup. A cluster that
+    /// exists ignores it.
+    /// Default: `false`.
+    pub awaits_restore: Option<bool>,
     /// Addresses at which clients connect.
     /// Default: one listener, `mqtt://127.0.0.1:1883`.
     pub listeners: Option<Vec<Listener>>,

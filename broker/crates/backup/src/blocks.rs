@@ -122,6 +122,14 @@ impl Block {
     }
 }
 
+/// Whether the input begins like a backup, of any format.
+///
+/// # Errors
+/// If it cannot be read.
+pub fn begins_like_backup(input: impl Read) -> Result<bool> {
+    Ok(BlockReader::new(input).take(MAGIC.len())? == MAGIC)
+}
+
 /// The error for a file that ends too early.
 pub(crate) fn cut_short(at: u64) -> String {
     format!("it is cut short at byte {at}; use a complete copy")

@@ -4,7 +4,7 @@ use std::io::{BufRead, Read, Write};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use mqtt_shard::QueuePolicy;
-use mqtt_shard::backup::Record;
+use mqtt_shard::backup::{PartitionRecord, Record};
 use mqtt_shard::message_queue::{Catalog, Declaration};
 use serde::{Deserialize, Serialize};
 
@@ -178,6 +178,11 @@ impl Records {
             }
             line => {
                 let record = self.context.record(line, &self.header)?;
+                if let Record::Partition(PartitionRecord { queue, index, .. }) = &record {
+                    let declares = |known: &Declaration| known.name == *queue && *index < known.partitions;
+                    let is_declared = self.header.message_queues.iter().any(declares);
+                    ensure!(is_declared, "the header declares no queue {queue:?} with a partition {index}");
+                }
                 self.counts.add(&record);
                 Ok(Some(record))
             }

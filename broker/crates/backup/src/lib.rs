@@ -12,6 +12,8 @@ mod take;
 #[cfg(test)]
 mod tests;
 
+pub use blocks::begins_like_backup;
 pub use file::{Counts, Header, Reader, Summary, Writer, pack, scan, verify};
-pub use restore::{Limits, restore};
+pub use lines::checked;
+pub use restore::{Limits, insist, restore};
 pub use take::take;

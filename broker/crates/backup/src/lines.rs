@@ -189,6 +189,21 @@ pub(crate) enum Context {
     Partition(Arc<str>, u16),
 }
 
+/// Checks a record that was not read from a backup, by the rules for those that are.
+///
+/// # Errors
+/// If no backup could have it.
+pub fn checked(record: Record) -> Result<Record> {
+    let mut context = match &record {
+        Record::Subscription { client_id, .. } | Record::Queued(QueuedRecord { client_id, .. }) => {
+            Context::Session(client_id.clone())
+        }
+        Record::Stored(stored) => Context::Partition(stored.queue.clone(), stored.index),
+        _ => Context::None,
+    };
+    Line::of(record).map_or(Ok(Record::Complete), |line| context.record(line, &Header::default()))
+}
+
 impl Context {
     /// Checks the next line of a backup with this header, and returns its record.
     pub(crate) fn record(&mut self, line: Line, header: &Header) -> Result<Record> {
@@ -254,9 +269,6 @@ impl Context {
                 Record::Unassigned { shared: checked_shared(shared)?, message: message.checked()? }
             }
             (Line::Partition { queue, index, first, filters, histories }, _) => {
-                let is_declared =
-                    header.message_queues.iter().any(|known| known.name == queue && index < known.partitions);
-                ensure!(is_declared, "the header declares no queue {queue:?} with a partition {index}");
                 ensure!(first < NUMBER_MAX, "first {first} is no offset");
                 let history = |(below, digits): (u64, String)| anyhow::Ok((below, u64::from_str_radix(&digits, 16)?));
                 let histories = histories.into_iter().map(history).collect::<Result<_>>().context("histories")?;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use futures_util::future::join;
+use mqtt_model::encoding::encoded;
 use mqtt_model::identity::ShardId;
 use mqtt_shard::backup::{Failure, Obstacle, Record, RestoreAnswer, RestoreBatch, RestoreRequest};
 use mqtt_shard::message_queue::Catalog;
@@ -115,7 +116,7 @@ impl<R: Read> Batches<R> {
         let pending = &mut self.shards[usize::from(shard.0)];
         pending.read += 1;
         if pending.read > pending.restored {
-            pending.bytes += record.size();
+            pending.bytes += encoded(&record).len();
             pending.records.push(record);
         }
         pending.bytes >= BATCH_BYTES || pending.records.len() >= BATCH_RECORDS
@@ -140,7 +141,7 @@ async fn store(
         let answer = insist(ask, RestoreRequest::Store(shard, batch.clone())).await?;
         let RestoreAnswer::Stored(restored) = answer else { bail!("the node has answered {answer:?}") };
         let stored = restored.records.checked_sub(batch.first);
-        let stored = stored.with_context(|| format!("shard {} has lost records; start this node again", shard.0))?;
+        let stored = stored.with_context(|| format!("shard {} has lost records; start the restore again", shard.0))?;
         if stored >= batch.records.len() as u64 {
             return Ok(restored.records);
         }
@@ -160,7 +161,11 @@ async fn store(
     }
 }
 
-async fn insist(
+/// Repeats a request until it is carried out, and says in the log why it waits.
+///
+/// # Errors
+/// If it fails for good.
+pub async fn insist(
     ask: &impl AsyncFn(RestoreRequest) -> Result<RestoreAnswer, Failure>,
     request: RestoreRequest,
 ) -> Result<RestoreAnswer> {

@@ -5,19 +5,21 @@ use serde::{Deserialize, Serialize};
 
 use crate::control::state::{Control, ControlAnswer};
 
-/// A restore that is not complete.
+/// The restore that a cluster was bootstrapped for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restore {
-    /// Name of the node that has the backup.
+    /// Name of the node that has the backup; empty if it is sent through the admin API.
     pub restorer: String,
     /// The fingerprint of the backup, from before its first record is stored.
     pub backup: Option<u64>,
+    /// All shards have all of it.
+    pub is_complete: bool,
 }
 
 /// A change of the restore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RestoreStep {
-    /// The cluster will be restored by the node of this name, or not at all. Only before it is bootstrapped, so never over data.
+    /// The cluster will be restored by this [`Restore::restorer`], or not at all. Only before it is bootstrapped, so never over data.
     Expect(Option<String>),
     /// The backup with this fingerprint is restored, and no other.
     Begin(u64),
@@ -25,22 +27,34 @@ pub enum RestoreStep {
     Complete(u64),
 }
 
+impl Restore {
+    /// Whether the backup is sent through the admin API.
+    pub(crate) fn is_sent(&self) -> bool {
+        self.restorer.is_empty()
+    }
+}
+
 impl Control {
+    /// The restore that the cluster waits for.
+    pub(crate) fn open_restore(&self) -> Option<&Restore> {
+        self.restore.as_ref().filter(|restore| !restore.is_complete)
+    }
+
     pub(super) fn step_restore(&mut self, step: &RestoreStep) -> Result<bool, ControlAnswer> {
         let before = self.restore.clone();
         match (step, &mut self.restore) {
             (RestoreStep::Expect(restorer), restore)
                 if self.cluster == 0 && self.cluster_version >= ClusterVersion::V4 =>
             {
-                *restore = restorer.clone().map(|restorer| Restore { restorer, backup: None });
+                *restore = restorer.clone().map(|restorer| Restore { restorer, backup: None, is_complete: false });
             }
-            (RestoreStep::Begin(backup), Some(restore)) if restore.backup.is_none_or(|begun| begun == *backup) => {
+            (RestoreStep::Begin(backup), Some(restore))
+                if !restore.is_complete && restore.backup.is_none_or(|begun| begun == *backup) =>
+            {
                 restore.backup = Some(*backup);
             }
-            (RestoreStep::Complete(backup), restore)
-                if restore.as_ref().is_none_or(|open| open.backup == Some(*backup)) =>
-            {
-                *restore = None;
+            (RestoreStep::Complete(backup), Some(restore)) if restore.backup == Some(*backup) => {
+                restore.is_complete = true;
             }
             _ => return Err(ControlAnswer::Refused),
         }
@@ -68,6 +82,7 @@ mod tests {
             (Complete(2), refused),
             (Complete(1), Ok(true)),
             (Complete(1), Ok(false)),
+            (Complete(2), refused),
             (Begin(1), refused),
             (Expect(Some("a".into())), refused),
         ] {

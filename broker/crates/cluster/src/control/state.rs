@@ -61,7 +61,7 @@ pub struct Control {
     /// The declared message queues. A snapshot has them at its end, from cluster version 4 on.
     #[serde(skip)]
     pub catalog: Catalog,
-    /// The restore that the cluster waits for. A snapshot has it after the catalog.
+    /// The restore that the cluster was bootstrapped for. A snapshot has it after the catalog.
     #[serde(skip)]
     pub restore: Option<Restore>,
 }

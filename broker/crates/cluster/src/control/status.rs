@@ -192,6 +192,8 @@ pub struct Status {
     pub overflows: Overflows,
     /// The cluster waits for this node to restore a backup.
     pub must_restore: bool,
+    /// The cluster awaits or receives a restore.
+    pub restoring: bool,
 }
 
 /// The messages that sessions lost to their full queues while this node led their shards. Unlike the counts of the shards, this does

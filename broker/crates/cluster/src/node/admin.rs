@@ -60,6 +60,7 @@ impl ClusterNode {
             ClusterRequest::MessageQueues(request) => self.queue_request(request).await,
             ClusterRequest::Backup(request, answer) => send(answer, self.backup_request(request).await),
             ClusterRequest::Restore(request, answer) => send(answer, self.restore_request(request).await),
+            ClusterRequest::SentRestore(request, answer) => send(answer, self.sent_restore_request(request).await),
             ClusterRequest::Bootstrap { answer } => send(answer, self.permit_bootstrap()),
             ClusterRequest::SetFactor { factor, answer } => send(answer, self.set_factor(factor).await),
             ClusterRequest::Finalize(answer) => send(answer, self.finalize().await),

@@ -42,6 +42,8 @@ pub enum Founding {
     While(Box<dyn Fn() -> bool>),
     /// As the inner value says; a cluster that the node bootstraps serves nobody until the node has restored a backup.
     ToRestore(Box<Founding>),
+    /// The same until a backup has been sent through the admin API of any node.
+    ToReceive(Box<Founding>),
 }
 
 /// The settings of a node within its cluster.
@@ -162,6 +164,8 @@ pub enum ClusterRequest {
     Backup(BackupRequest, oneshot::Sender<Result<BackupAnswer, Failure>>),
     /// A request of the task that restores one, while [`Status::must_restore`] is set.
     Restore(RestoreRequest, oneshot::Sender<Result<RestoreAnswer, Failure>>),
+    /// The same from the admin API, with records that have been checked.
+    SentRestore(RestoreRequest, oneshot::Sender<Result<RestoreAnswer, Failure>>),
     /// Reads or changes the limits of the session queues.
     Queues {
         /// The new limits; `None` only reads them.

@@ -49,7 +49,7 @@ impl ClusterNode {
 
     async fn control_to_back_up(&self) -> Result<Rc<Control>, Failure> {
         let control = self.confirmed_control().await?;
-        match control.restore {
+        match control.open_restore() {
             None => Ok(control),
             Some(_) => Err(Failure::Final("the cluster is being restored; wait until it is ready".to_owned())),
         }

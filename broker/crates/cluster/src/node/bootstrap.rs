@@ -57,7 +57,7 @@ impl Bootstrap {
     fn right(&self, configured: &Founding) -> BootstrapRight {
         match configured {
             _ if self.permitted => BootstrapRight::Granted,
-            Founding::ToRestore(founding) => self.right(founding),
+            Founding::ToRestore(founding) | Founding::ToReceive(founding) => self.right(founding),
             Founding::Alone => BootstrapRight::Alone,
             Founding::Allowed => BootstrapRight::Named,
             Founding::While(granted) if granted() => BootstrapRight::Granted,
@@ -181,7 +181,11 @@ impl ClusterNode {
             self.apply(ControlCommand::SetVersion { version, checked }).await?;
         }
         // An earlier attempt may have had another configuration.
-        let restorer = matches!(self.config.founding, Founding::ToRestore(_)).then(|| self.config.name.clone());
+        let restorer = match self.config.founding {
+            Founding::ToRestore(_) => Some(self.config.name.clone()),
+            Founding::ToReceive(_) => Some(String::new()),
+            _ => None,
+        };
         if control.with(|control| control.cluster == 0 && (restorer.is_some() || control.restore.is_some())) {
             self.apply(ControlCommand::Restore(RestoreStep::Expect(restorer))).await?;
         }

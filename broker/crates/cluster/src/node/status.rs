@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use crate::control::status::{DamagedReplica, Stage, Status};
 use crate::node::ClusterNode;
+use crate::node::restore::describe_restore;
 
 /// After a write failed for want of space, the disk counts as full for this long, even if smaller writes succeed. A
 /// replica that a full disk has stopped tries again within five seconds, so the report stays until the disk has space.
@@ -51,6 +52,7 @@ impl ClusterNode {
         status.left = self.membership.borrow().has_left();
         status.serving = self.membership.borrow().serves();
         status.must_restore = self.must_restore();
+        status.restoring = self.open_restore().is_some();
         status.draining = self.membership.borrow().is_draining();
         status.linked = self.links.nodes().len();
         status.forwards_dropped = self.forwards.borrow().dropped();
@@ -84,7 +86,7 @@ impl ClusterNode {
         } else if !self.has_lease() {
             "has no contact with a majority of the cluster".into()
         } else if let Some(restore) = self.open_restore() {
-            format!("waits until {} has restored the backup that its restore_from names; see its log", restore.restorer)
+            describe_restore(&restore)
         } else if status.serving {
             // Shards without a leader do not make this node unready: it can serve the other shards, and no other node
             // could serve these.

@@ -1,4 +1,4 @@
-//! What a node is asked for a backup or a restore. The requests of a backup are sent in postcard, so new variants go to the end.
+//! What a node is asked for a backup or a restore. The requests are sent in postcard, so new variants go to the end.
 
 use std::ops::Range;
 
@@ -97,8 +97,8 @@ pub enum CaptureAnswer {
     Entries(Vec<Bytes>, u64),
 }
 
-/// A request of the task that restores a backup, to its own node. Each may be repeated.
-#[derive(Clone, Debug)]
+/// A request of the task or the program that restores a backup. Each may be repeated.
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum RestoreRequest {
     /// Begins or resumes the restore.
     Begin {
@@ -113,10 +113,12 @@ pub enum RestoreRequest {
     Store(ShardId, RestoreBatch),
     /// All shards have all records of the backup with this fingerprint.
     Complete(u64),
+    /// Asks whether the restore is complete.
+    Restored,
 }
 
 /// The answer to the [`RestoreRequest`] in the same place.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum RestoreAnswer {
     /// The number of shards, and the message queues.
     Begun(u16, Catalog),
@@ -124,6 +126,8 @@ pub enum RestoreAnswer {
     Stored(Restored),
     /// The cluster serves.
     Completed,
+    /// The fingerprint of the backup, if it is.
+    Restored(Option<u64>),
 }
 
 /// Why a request was not carried out.
