@@ -330,7 +330,7 @@ pub enum Question {
     Drain,
     /// End an upgrade: raise the cluster version, after which the older release cannot run in this cluster
     Finalize,
-    /// Back up the sessions, queues, retained messages and settings of the running cluster, for restore_from
+    /// Back up the sessions, queues, retained messages and settings of the running cluster, or restore them
     Backup(BackupArguments),
     /// Declare, show and change message queues
     #[command(subcommand)]

@@ -42,7 +42,10 @@ impl HttpClient {
     }
 
     /// A client for addresses without TLS: it needs no certificate authority, and trusts none.
-    pub(crate) fn without_tls() -> Result<HttpClient> {
+    ///
+    /// # Errors
+    /// If TLS cannot be set up for a proxy.
+    pub fn without_tls() -> Result<HttpClient> {
         Connections::new(&trusting_nobody()?).map(HttpClient)
     }
 
@@ -62,6 +65,20 @@ impl HttpClient {
         let answer = answer.map_err(crate::x509::refusals::of_server)?;
         let status = answer.status();
         Ok((status, timeout_at(deadline, body(answer, bytes_max)).await.with_context(late).and_then(|body| body)))
+    }
+
+    /// The same with the headers of the answer.
+    ///
+    /// # Errors
+    /// If there is no complete answer within `timeout` and `bytes_max`.
+    pub async fn send(&self, request: Request<Bytes>, bytes_max: usize, timeout: Duration) -> Result<Response<Bytes>> {
+        let sent = async {
+            let mut answer = self.0.request(request.map(Full::new)).await.map_err(crate::x509::refusals::of_server)?;
+            let mut whole = Response::new(());
+            (*whole.status_mut(), *whole.headers_mut()) = (answer.status(), std::mem::take(answer.headers_mut()));
+            body(answer, bytes_max).await.map(|body| whole.map(|()| body))
+        };
+        timeout_at(Instant::now() + timeout, sent).await.with_context(|| format!("no answer within {timeout:?}"))?
     }
 
     /// Fetches a public JSON document, without credentials, and follows redirects.

@@ -9,31 +9,47 @@ use clap::{Args, Subcommand};
 #[command(subcommand_negates_reqs = true)]
 #[non_exhaustive]
 pub struct BackupArguments {
-    /// Where to write the backup; - for standard output. An existing file is replaced once the backup is complete
+    /// Where to write the backup: a file, s3://BUCKET/KEY, or - for standard output. An existing one is replaced once the backup is complete
     #[arg(required = true)]
     pub file: Option<PathBuf>,
+    /// Read the backup again once it is written, and check every record
+    #[arg(long)]
+    pub verify: bool,
+    /// Also write the result as JSON, or the error, to this file; at most 4096 bytes
+    #[arg(long, global = true, value_name = "FILE")]
+    pub summary: Option<PathBuf>,
     /// What to do with a backup instead of taking one.
     #[command(subcommand)]
     pub action: Option<BackupAction>,
 }
 
-/// What `mqtt-broker ctl backup` can do without a broker.
+/// What `mqtt-broker ctl backup` can do beside taking a backup.
 #[derive(Clone, Debug, Subcommand)]
 #[non_exhaustive]
 pub enum BackupAction {
     /// Check the checksums of a backup, and show when it was taken and what it has
     Inspect {
-        /// The backup; - for standard input
+        /// The backup: a file, s3://BUCKET/KEY, or - for standard input
         file: PathBuf,
     },
     /// The same, and read every record
     Verify {
-        /// The backup; - for standard input
+        /// The backup: a file, s3://BUCKET/KEY, or - for standard input
         file: PathBuf,
     },
     /// Make a backup of the JSON lines on standard input, which are as zstdcat prints those of a backup
     Pack {
-        /// Where to write it; - for standard output
+        /// Where to write it: a file, s3://BUCKET/KEY, or - for standard output
+        file: PathBuf,
+    },
+    /// Check a backup and send it to a new cluster with awaits_restore; resumes if it is run again
+    Restore {
+        /// The backup: a file or s3://BUCKET/KEY
+        file: PathBuf,
+    },
+    /// Remove a backup, and nothing that is none; a missing one is no error
+    Delete {
+        /// The backup: a file or s3://BUCKET/KEY
         file: PathBuf,
     },
 }

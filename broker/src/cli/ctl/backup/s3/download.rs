@@ -1,0 +1,88 @@
+//! Reads an object piece by piece, one piece ahead. No connection has to outlast a slow reader or an outage.
+
+use std::io::{self, Read};
+use std::ops::Range;
+
+use anyhow::{Context as _, Result, ensure};
+use bytes::{Buf as _, Bytes};
+use object_store::aws::AmazonS3;
+use object_store::path::Path;
+use object_store::{Error, GetOptions, ObjectMeta, ObjectStore as _};
+
+use super::{Object, Pending, element};
+
+pub(super) const PIECE_BYTES: u64 = 8 << 20;
+/// The first piece is small, since some readers want only the beginning.
+const FIRST_PIECE_BYTES: u64 = 64 << 10;
+
+type Piece = (ObjectMeta, Bytes);
+
+pub(in crate::cli::ctl::backup) struct Download<'o> {
+    object: &'o Object,
+    size: u64,
+    e_tag: Option<String>,
+    unread: Bytes,
+    /// Where `unread` ends.
+    offset: u64,
+    ahead: Option<Pending<Piece>>,
+}
+
+impl Download<'_> {
+    /// `None` if the bucket has no such object.
+    pub(in crate::cli::ctl::backup) fn begin(object: &Object) -> Result<Option<Download<'_>>> {
+        let first = object.start(|store, key| async move {
+            let error = match get(store, key, 0..FIRST_PIECE_BYTES).await {
+                Ok((meta, bytes)) => return Ok(Some((meta.size, meta.e_tag, bytes))),
+                Err(error) => error,
+            };
+            match (element(&error.to_string(), "Code"), &error) {
+                (Some("NoSuchKey"), Error::NotFound { .. }) => Ok(None),
+                // The object is empty.
+                (Some("InvalidRange"), _) => Ok(Some((0, None, Bytes::new()))),
+                _ => Err(error),
+            }
+        });
+        let begun = |(size, e_tag, unread): (u64, _, Bytes)| Download {
+            object,
+            size,
+            e_tag,
+            offset: unread.len() as u64,
+            unread,
+            ahead: None,
+        };
+        Ok(object.wait(first)?.map(begun))
+    }
+
+    pub(in crate::cli::ctl::backup) fn size(&self) -> u64 {
+        self.size
+    }
+
+    fn next_piece(&mut self) -> Result<()> {
+        let pending = self.ahead.take().or_else(|| self.request()).context("it has ended")?;
+        let (meta, bytes) = self.object.wait(pending)?;
+        ensure!(meta.size == self.size && meta.e_tag == self.e_tag, "it was replaced while it was read; try again");
+        ensure!(!bytes.is_empty(), "the server sends no data; try again");
+        self.offset += bytes.len() as u64;
+        (self.unread, self.ahead) = (bytes, self.request());
+        Ok(())
+    }
+
+    fn request(&self) -> Option<Pending<Piece>> {
+        let range = self.offset..self.size.min(self.offset.saturating_add(PIECE_BYTES));
+        (!range.is_empty()).then(|| self.object.start(|store, key| get(store, key, range)))
+    }
+}
+
+impl Read for Download<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.unread.is_empty() && self.offset < self.size {
+            self.next_piece().map_err(io::Error::other)?;
+        }
+        (&mut self.unread).reader().read(buffer)
+    }
+}
+
+async fn get(store: AmazonS3, key: Path, range: Range<u64>) -> object_store::Result<Piece> {
+    let found = store.get_opts(&key, GetOptions { range: Some(range.into()), ..GetOptions::default() }).await?;
+    Ok((found.meta.clone(), found.bytes().await?))
+}
