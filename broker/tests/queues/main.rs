@@ -3,15 +3,20 @@
 //!
 //! - [`long`]: queues of sessions in segments, and their limits. [`settings`]: classes and the limits of a shard.
 //! - [`groups`] and [`administration`]: message queues, in the [`scene`] that they share.
-//! - [`backup`]: all of it in a backup, and restored.
+//! - [`backup`]: all of it in a backup, and restored. [`backup_s3`]: in S3. [`backup_sent`]: restored by `ctl`. These two run
+//!   [`backup_ctl`] through a [`relay`].
 
 #![allow(clippy::unwrap_used, missing_docs)]
 #![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
 
 mod administration;
 mod backup;
+mod backup_ctl;
+mod backup_s3;
+mod backup_sent;
 mod groups;
 mod long;
+mod relay;
 mod scene;
 mod settings;
 

@@ -22,6 +22,15 @@ impl Cluster {
 
     /// The same with another number of shards.
     pub fn start_with_shards(nodes: usize, shards: u16, more: &str) -> Cluster {
+        let cluster = Cluster::spawn_all(nodes, shards, more);
+        for broker in &cluster.brokers {
+            broker.until("it is ready", || broker.ask("GET /readyz").contains(" 200 "));
+        }
+        cluster
+    }
+
+    /// The same without waiting.
+    pub fn spawn_all(nodes: usize, shards: u16, more: &str) -> Cluster {
         let pki = tempfile::tempdir().unwrap();
         let peers: Vec<SocketAddr> = (0..nodes).map(|_| free_address()).collect();
         let authority = Authority::new(pki.path(), "ca");
@@ -41,9 +50,6 @@ impl Cluster {
             cluster.brokers.push(Broker::spawn(tempfile::tempdir().unwrap(), &config));
             cluster.addresses.push(address);
             cluster.configs.push(config);
-        }
-        for broker in &cluster.brokers {
-            broker.until("it is ready", || broker.ask("GET /readyz").contains(" 200 "));
         }
         cluster
     }
