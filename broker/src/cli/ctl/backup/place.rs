@@ -19,6 +19,30 @@ pub(super) enum Place {
     S3(Box<Object>),
 }
 
+/// A file is synced after so many bytes.
+const SYNC_BYTES: usize = 256 << 10;
+
+/// A file that is synced in small steps. One sync at the end would hold up the log of a broker on the same disk.
+struct SyncedFile {
+    file: File,
+    unsynced_bytes: usize,
+}
+
+impl Write for SyncedFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.unsynced_bytes == SYNC_BYTES {
+            self.flush()?;
+        }
+        let written = self.file.write(&bytes[..bytes.len().min(SYNC_BYTES - self.unsynced_bytes)])?;
+        self.unsynced_bytes += written;
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.sync_data().map(|()| self.unsynced_bytes = 0)
+    }
+}
+
 /// The content of a place, and its size if that is known.
 type Input<'p> = (Box<dyn Read + 'p>, Option<u64>);
 
@@ -134,10 +158,10 @@ fn write_file(file: &Path, fill: impl FnOnce(&mut dyn Write, &Path) -> Result<Su
     let mut partial = file.as_os_str().to_owned();
     partial.push(format!(".{}.partial", std::process::id()));
     let (partial, unwritable) = (PathBuf::from(partial), || format!("cannot write {}", file.display()));
-    let mut output =
-        File::options().write(true).create_new(true).mode(0o600).open(&partial).with_context(unwritable)?;
+    let created = File::options().write(true).create_new(true).mode(0o600).open(&partial).with_context(unwritable)?;
+    let mut output = SyncedFile { file: created, unsynced_bytes: 0 };
     let written = fill(&mut output, folder).and_then(|summary| {
-        let named = output.sync_all().and_then(|()| fs::rename(&partial, file));
+        let named = output.file.sync_all().and_then(|()| fs::rename(&partial, file));
         named.and_then(|()| File::open(folder)?.sync_all()).with_context(unwritable).map(|()| summary)
     });
     if written.is_err() {
