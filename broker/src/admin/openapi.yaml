@@ -428,6 +428,7 @@ components:
     Missing: { type: array, items: { type: string }, description: What did not answer in time and is missing here. }
     Cluster:
       type: object
+      required: [cluster_id, initialised, by_majority, version, cluster_version, cluster_version_max, failover_ready, failover_reason, survives, replication_factor, replication_factor_wanted, replication_progress, members, shards, connections, sessions, damaged, recoveries]
       properties:
         cluster_id: { type: string }
         initialised: { type: boolean }
