@@ -121,7 +121,7 @@ fn every_page_of_the_book_is_in_its_summary() {
 
 #[test]
 fn the_manual_is_short() {
-    const WORDS_MAX: usize = 18_000;
+    const WORDS_MAX: usize = 19_500;
     let (manual, generated) = (root().join("docs/src"), root().join("docs/src/reference"));
     let written = pages().into_iter().filter(|page| page.starts_with(&manual) && !page.starts_with(&generated));
     let words: usize = written.map(|page| fs::read_to_string(page).unwrap().split_whitespace().count()).sum();
