@@ -91,6 +91,15 @@ impl ClusterRecord {
         })
     }
 
+    /// What is applied to the `present` Secret. If that is a saved copy of another resource's record, its keys belong to another field
+    /// manager and would outlast an apply without them, so they are emptied.
+    pub(crate) fn data_over(&self, present: Option<&Secret>) -> BTreeMap<String, ByteString> {
+        let is_foreign = |secret: &&Secret| Self::read(secret).is_some_and(|record| record.resource != self.resource);
+        let keys =
+            present.filter(is_foreign).and_then(|secret| secret.data.as_ref()).into_iter().flat_map(BTreeMap::keys);
+        keys.map(|key| (key.clone(), ByteString::default())).chain(self.data()).collect()
+    }
+
     /// The content of the Secret.
     pub(crate) fn data(&self) -> BTreeMap<String, ByteString> {
         // No `..`: a field that is not stored does not compile.
@@ -158,5 +167,16 @@ mod tests {
             assert_eq!(ClusterRecord::read(&secret), Some(record));
         }
         assert_eq!(ClusterRecord::read(&Secret::default()), None);
+    }
+
+    #[test]
+    fn a_new_record_keeps_nothing_of_a_saved_copy() {
+        let new = ClusterRecord { token: "t".to_owned(), resource: "new".to_owned(), ..ClusterRecord::default() };
+        let saved = ClusterRecord { resource: "old".to_owned(), cluster_id: Some("0a".to_owned()), ..new.clone() };
+        let mut secret = Secret { data: Some(saved.data()), ..Secret::default() };
+        let applied = new.data_over(Some(&secret));
+        secret.data.get_or_insert_default().extend(applied);
+        assert_eq!(new.data_over(Some(&secret)), new.data());
+        assert_eq!(ClusterRecord::read(&secret), Some(new));
     }
 }

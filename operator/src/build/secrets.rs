@@ -59,7 +59,8 @@ pub(super) fn admin_token(input: &BuildInput<'_>) -> Secret {
 
 pub(super) fn cluster_record(input: &BuildInput<'_>) -> Secret {
     let metadata = with_the_volumes(input, input.broker.names.cluster_secret());
-    Secret { metadata, type_: Some("Opaque".to_owned()), data: Some(input.plan.record.data()), ..Secret::default() }
+    let data = input.plan.record.data_over(input.observed.cluster_record.as_deref());
+    Secret { metadata, type_: Some("Opaque".to_owned()), data: Some(data), ..Secret::default() }
 }
 
 /// The metadata of a Secret that goes with the MqttBroker only if the volumes do.
