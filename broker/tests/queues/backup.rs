@@ -1,6 +1,7 @@
 //! K16: `ctl backup FILE` of a running cluster, and `restore_from: FILE` in a new one.
 
 use std::fs;
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::process::Command;
 
@@ -146,6 +147,29 @@ fn k16_a_backup_that_is_damaged_or_cut_short_is_refused_with_the_place() {
         let log = log_of(&folder);
         assert!(!status.success() && log.contains(words) && !log.contains("serving=true"), "{log}");
     }
+}
+
+#[test]
+fn k10_a_damaged_snapshot_is_not_backed_up() {
+    let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
+    let settings = "storage: { size_bytes: 16777216 }\nreplication: { shards: 1 }\ndata_dir: FOLDER/data";
+    let broker = Broker::start(folder, &format!("{settings}\nlisteners: [{{ url: \"mqtt://{address}\" }}]"));
+    let (mut client, _) = connected(address, &Connect::clean(V5, "publisher"));
+    let payload = "x".repeat(LARGE_BYTES);
+    let files = || fs::read_dir(broker.path("data")).unwrap().map(|entry| entry.unwrap().path());
+    let is_snapshot = |path: &std::path::PathBuf| path.file_name().unwrap().to_string_lossy().starts_with("snapshot-");
+    let is_large = |path: &std::path::PathBuf| fs::metadata(path).is_ok_and(|file| file.len() > LARGE_BYTES as u64);
+    broker.until("it has a snapshot with the message", || {
+        client.publishes(0x03, "state", &[], &payload);
+        files().filter(is_snapshot).any(|path| is_large(&path))
+    });
+    broker.until("the backup is refused", || {
+        for path in files().filter(is_snapshot).filter(is_large) {
+            // A newer one may have replaced it.
+            let _ = fs::File::options().write(true).open(path).and_then(|file| file.write_all_at(b"y", 20_000));
+        }
+        ctl_backup(&broker, &[], &broker.path("backup")).is_err_and(|refusal| refusal.contains("snapshot is damaged"))
+    });
 }
 
 #[test]

@@ -34,6 +34,11 @@ impl<'f> Spool<'f> {
         self.file.write_all(bytes).with_context(|| unwritable(self.folder))
     }
 
+    /// For a file that lives long. The kernel would write all of it at once, and hold up a broker on the same disk.
+    pub(crate) fn sync(&self) -> Result<()> {
+        self.file.sync_data().with_context(|| unwritable(self.folder))
+    }
+
     /// The content, which the kernel reads when it is used.
     pub(crate) fn finish(self) -> Result<Bytes> {
         // SAFETY: the file has no name and this is its only descriptor, so nobody changes it.

@@ -136,6 +136,7 @@ impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
             let CaptureAnswer::Entries(entries, next) = answer else { bail!(ODD) };
             let framed = entries.iter().map(|entry| [&(entry.len() as u32).to_le_bytes()[..], entry].concat());
             spool.append(&framed.collect::<Vec<_>>().concat())?;
+            spool.sync()?;
             if std::mem::replace(&mut wanted.start, next) < next {
                 progress_at = Instant::now();
                 continue;

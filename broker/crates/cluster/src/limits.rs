@@ -123,7 +123,7 @@ pub const BACKUPS_MAX: usize = 8;
 pub const CAPTURE_IDLE_MAX: Duration = Duration::from_secs(60);
 /// Timeout of another node's answer about a capture.
 pub const CAPTURE_ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
-/// Bytes of a snapshot or of entries in one such answer, about.
+/// Bytes of entries in one such answer, about.
 pub const CAPTURE_PART_BYTES: usize = 256 << 10;
 /// A replica that lacks more entries is not captured.
 pub const CAPTURE_LAG_ENTRIES_MAX: u64 = 1000;

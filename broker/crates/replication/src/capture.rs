@@ -41,9 +41,20 @@ impl Capture {
         }
     }
 
-    /// The bytes of the snapshot; empty without one.
-    pub fn snapshot(&self) -> Bytes {
-        self.snapshot.as_ref().map(|stored| stored.file.data.clone()).unwrap_or_default()
+    /// The size of the snapshot; 0 without one.
+    pub fn snapshot_bytes(&self) -> u64 {
+        self.snapshot.as_ref().map_or(0, |stored| stored.file.data.len() as u64)
+    }
+
+    /// Some of the snapshot, from `offset` on; nothing after its end.
+    ///
+    /// # Errors
+    /// If that part is damaged.
+    pub async fn snapshot_from(&self, offset: u64) -> io::Result<Bytes> {
+        match self.snapshot.as_ref().filter(|_| offset < self.snapshot_bytes()) {
+            Some(stored) => stored.file.copy_from(offset as usize).await,
+            None => Ok(Bytes::new()),
+        }
     }
 
     /// The index of the first entry after the snapshot.

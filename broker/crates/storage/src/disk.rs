@@ -140,6 +140,12 @@ pub trait Disk {
         Box::pin(ready(Err(io::ErrorKind::Unsupported.into())))
     }
 
+    /// Takes bytes out of the memory of this process, until they are used again.
+    ///
+    /// # Safety
+    /// They must be from [`Disk::map`] of this disk.
+    unsafe fn release(&self, _mapped: &[u8]) {}
+
     /// Reads bytes from [`Disk::map`] and [`Disk::spill`] into memory, so that using them soon after does not wait.
     fn touch(&self, _pieces: Vec<Bytes>) -> Pending<()> {
         Box::pin(ready(Ok(())))

@@ -20,6 +20,8 @@ pub const BLOCK_BYTES: usize = 256 << 10;
 /// The first bytes of a footer; another format has another number.
 const MAGIC: u64 = 0x6d71_7474_736e_6132;
 const FOOTER_BYTES: usize = 32;
+/// With a page, the kernel may map others so far away.
+const MAPPED_AROUND_BYTES: usize = 2 << 20;
 
 /// The snapshots on disk.
 pub(super) struct Snapshots {
@@ -114,6 +116,8 @@ pub struct StoredSnapshot {
     /// Its data, mapped from the file: it takes no memory, and reading it may wait for the disk. It stays valid after a
     /// newer snapshot has replaced this one.
     pub data: Bytes,
+    /// The same, where no user of this value can replace it.
+    pub(super) mapped: Bytes,
     pub(super) checksums: Rc<[u32]>,
     pub(super) disk: Rc<dyn Disk>,
 }
@@ -134,6 +138,15 @@ impl StoredSnapshot {
         }
         let message = format!("a snapshot is damaged in its block at byte {}", number * BLOCK_BYTES);
         Err(io::Error::new(io::ErrorKind::InvalidData, message))
+    }
+
+    /// Like [`block_from`](StoredSnapshot::block_from), for a reader that passes once: what it has read does not stay resident.
+    pub async fn copy_from(&self, offset: usize) -> io::Result<Bytes> {
+        let copy = Bytes::copy_from_slice(&self.block_from(offset).await?);
+        let start = (offset / BLOCK_BYTES * BLOCK_BYTES).saturating_sub(MAPPED_AROUND_BYTES);
+        // SAFETY: `mapped` is from `map` of that disk.
+        unsafe { self.disk.release(&self.mapped[start..offset + copy.len()]) };
+        Ok(copy)
     }
 }
 
@@ -234,7 +247,8 @@ impl SnapshotWriter {
             snapshots.retire(FileName::Snapshot(group, number)).await?;
         }
         let disk = self.snapshots.disk.clone();
-        Ok(StoredSnapshot { data: data?, checksums: self.checksums.as_slice().into(), disk })
+        let data = data?;
+        Ok(StoredSnapshot { mapped: data.clone(), data, checksums: self.checksums.as_slice().into(), disk })
     }
 
     async fn put(&self, offset: u64, buffers: Vec<Bytes>, durability: Durability) -> io::Result<()> {
@@ -353,7 +367,7 @@ impl SnapshotReader {
         while self.next().await?.is_some() {}
         let data = self.snapshots.disk.map(self.file, self.length).await?;
         let disk = self.snapshots.disk.clone();
-        Ok(StoredSnapshot { data, checksums: self.checksums.as_slice().into(), disk })
+        Ok(StoredSnapshot { mapped: data.clone(), data, checksums: self.checksums.as_slice().into(), disk })
     }
 
     async fn take(&self, offset: u64, length: usize) -> io::Result<Bytes> {

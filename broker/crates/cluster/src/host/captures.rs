@@ -33,11 +33,12 @@ impl Captures {
         self.0.entry(number).and_modify(|backup| backup.asked_at = Instant::now());
         let answer = match request {
             CaptureRequest::Begin(shard, next_index) => self.begin(replicas, number, shard, next_index),
-            CaptureRequest::Snapshot(shard, offset) => self.of(number, shard).map(|capture| {
-                let snapshot = capture.snapshot();
-                let start = snapshot.len().min(offset as usize);
-                CaptureAnswer::Parts(vec![snapshot.slice(start..snapshot.len().min(start + CAPTURE_PART_BYTES))])
-            }),
+            CaptureRequest::Snapshot(shard, offset) => {
+                let capture = self.of(number, shard);
+                return Box::pin(async move {
+                    Ok(CaptureAnswer::Parts(vec![capture?.snapshot_from(offset).await.map_err(unreadable(shard))?]))
+                });
+            }
             CaptureRequest::Entries(shard, range) => {
                 let capture = self.of(number, shard);
                 return Box::pin(async move {
@@ -82,7 +83,7 @@ impl Captures {
         let backup = self.0.entry(number).or_insert(Backup { shards: BTreeMap::new(), asked_at: Instant::now() });
         // The first one stays: the answer to a repeated request must not outdate an earlier answer.
         let capture = backup.shards.entry(shard).or_insert(Rc::new(capture));
-        Ok(CaptureAnswer::Begun { snapshot_bytes: capture.snapshot().len() as u64, next_index: capture.next_index() })
+        Ok(CaptureAnswer::Begun { snapshot_bytes: capture.snapshot_bytes(), next_index: capture.next_index() })
     }
 
     fn of(&self, number: u64, shard: ShardId) -> Result<Rc<Capture>, Failure> {

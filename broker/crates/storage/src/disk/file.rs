@@ -448,6 +448,11 @@ impl Disk for FileDisk {
         self.spill.pending(move |files| files.spill(&pieces, all_bytes))
     }
 
+    unsafe fn release(&self, mapped: &[u8]) {
+        // SAFETY: the pages are of a file that does not change, so they come back as they were. After an error they only stay.
+        unsafe { libc::madvise(mapped.as_ptr().cast_mut().cast(), mapped.len(), libc::MADV_DONTNEED) };
+    }
+
     fn touch(&self, pieces: Vec<Bytes>) -> Pending<()> {
         self.read.pending(move |_| {
             for piece in pieces {
