@@ -4,16 +4,20 @@
 //! heartbeat, and sends a few requests to the other threads.
 
 mod backup;
+mod bans;
 mod clients;
 mod cluster;
 mod console;
 mod health;
 mod members;
+pub(crate) mod message;
 mod message_queues;
 mod metrics;
+mod monitoring;
 mod node;
 mod openapi;
 mod probe;
+mod publish;
 mod recovery;
 mod refusals;
 mod restore;
@@ -21,6 +25,7 @@ mod retained;
 mod server;
 mod sessions;
 mod subscriptions;
+mod topics;
 mod traces;
 mod users;
 
@@ -37,7 +42,7 @@ use axum::extract::{DefaultBodyLimit, Path, Request, State};
 use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{delete, get, post, put};
+use axum::routing::{get, post, put};
 use mqtt_cluster::node::api::{ClusterHandle, ClusterRequest, FactorError, LeaveError};
 use mqtt_frontend::client_log::ClientLog;
 use mqtt_frontend::listener::ListenerState;
@@ -179,23 +184,18 @@ fn router(shared: Arc<Shared>) -> Router {
         .route("/drain", post(drain))
         .route("/reload", post(reload).get(last_reload))
         .route("/config/check", post(check_config))
-        .route("/clients", get(clients::list))
-        .route("/clients/{client_id}", get(clients::describe).delete(clients::disconnect))
         .route("/clients/{client_id}/subscriptions", get(subscriptions::of_client))
         .route("/users", get(users::list))
         .route("/subscriptions", get(subscriptions::list))
         .route("/groups", get(subscriptions::groups))
         .route("/trace", get(traces::read))
-        .route("/refusals", get(refusals::list))
-        .route("/sessions", get(sessions::list))
-        .route("/sessions/{client_id}", delete(sessions::end))
-        .route(
-            "/retained",
-            get(retained::list)
-                .post(retained::store::store)
-                .layer(DefaultBodyLimit::max(limits::RETAINED_BODY_BYTES_MAX as usize)),
-        )
-        .route("/retained/{topic}", get(retained::payload).delete(retained::end))
+        .merge(bans::routes())
+        .merge(clients::routes())
+        .merge(monitoring::routes())
+        .merge(publish::routes())
+        .merge(retained::routes())
+        .merge(sessions::routes())
+        .merge(topics::routes())
         .method_not_allowed_fallback(wrong_method)
         .fallback(not_found)
         .layer(middleware::from_fn_with_state(shared.clone(), authorize))
@@ -229,7 +229,7 @@ async fn not_found() -> Response {
 async fn wrong_method() -> Response {
     refuse(
         StatusCode::METHOD_NOT_ALLOWED,
-        "this path takes another method; GET reads, PUT /api/v1/queues and /api/v1/replication set, POST .../leave, /api/v1/cluster/bootstrap, /api/v1/drain, /api/v1/recovery, /api/v1/reload and /api/v1/config/check ask, DELETE .../leave takes back, DELETE .../clients/ID disconnects, DELETE .../sessions/ID ends a session, DELETE .../retained/TOPIC a retained message, POST /api/v1/retained stores some; PUT and DELETE .../message-queues/NAME declare and delete a queue, POST .../purge, .../redrive and .../seek change it",
+        "this path takes another method; GET /api/v1/openapi.json lists the requests",
     )
 }
 
@@ -255,6 +255,10 @@ async fn bound_body(request: Request, next: Next) -> Response {
     if response.status() == StatusCode::PAYLOAD_TOO_LARGE { too_large("more") } else { response }
 }
 
+/// An extension of a response: what the request was to do, where its path and query do not say it.
+#[derive(Clone)]
+struct Audited(String);
+
 /// Logs each request that was to change something, and each that was not allowed, with the address that sent it. Anybody can send
 /// the latter, so they are limited.
 async fn audit(State(shared): State<Arc<Shared>>, request: Request, next: Next) -> Response {
@@ -275,7 +279,8 @@ async fn audit(State(shared): State<Arc<Shared>>, request: Request, next: Next) 
         let (address, status) = (address.map(tracing::field::display), status.as_u16());
         let left_out = Some(left_out).filter(|left_out| *left_out > 0);
         let query = query.filter(|_| !is_denied);
-        tracing::info!(address, %method, path, status, query, left_out, "admin request");
+        let action = response.extensions().get::<Audited>().map(|action| action.0.as_str());
+        tracing::info!(address, %method, path, status, query, action, left_out, "admin request");
     }
     response
 }

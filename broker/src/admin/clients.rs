@@ -2,19 +2,27 @@
 
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
+use axum::routing::get;
+use axum::{Json, Router};
 use mqtt_frontend::worker::ClientsWanted;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::members::{Gathered, List, Question, Scope, gather, gather_within, text};
 use super::refusals::NEWEST_FIRST;
-use super::{Shared, refuse};
+use super::{Shared, refusals, refuse};
 use crate::limits::ADMIN_PAGE_MAX;
+
+pub(super) fn routes() -> Router<Arc<Shared>> {
+    Router::new()
+        .route("/clients", get(list))
+        .route("/clients/{client_id}", get(describe).delete(disconnect))
+        .route("/refusals", get(refusals::list))
+}
 
 /// The query `?after=ID&limit=N`, for lists that are ordered by a text.
 #[derive(Deserialize)]
@@ -138,4 +146,17 @@ pub(super) fn not_connected(scope: Scope, missing: &[String]) -> Response {
 
 pub(super) fn not_utf8() -> Response {
     refuse(StatusCode::BAD_REQUEST, "the client id is not UTF-8; GET /api/v1/clients lists them")
+}
+
+/// A question that every node answers about itself.
+#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum MemberQuestion {}
+
+/// What this node knows.
+pub(super) async fn answer(
+    _: &Arc<Shared>,
+    question: MemberQuestion,
+) -> Result<super::members::Part, axum::response::Response> {
+    match question {}
 }

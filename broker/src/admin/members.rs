@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-use super::{Shared, ask, ending, no_answer, node, refuse};
+use super::{Shared, ask, clients, ending, monitoring, no_answer, node, refuse, sessions, topics};
 use crate::limits::{ADMIN_REQUEST_WAIT, MEMBER_ANSWER_BYTES_MAX, MEMBER_QUESTIONS_MAX, TRACE_EVENTS_MAX, TRACES_MAX};
 
 /// A question that every node answers about itself, with a list.
@@ -46,18 +46,26 @@ pub(super) enum Question {
     Trace { wanted: TraceWanted, after: BTreeMap<String, u64> },
     /// What it has refused to clients last.
     Refusals { client_id: Option<String>, address: Option<IpAddr>, limit: usize },
+    /// See [`clients::MemberQuestion`].
+    Traffic(clients::MemberQuestion),
+    /// See [`monitoring::MemberQuestion`].
+    Monitoring(monitoring::MemberQuestion),
+    /// See [`sessions::MemberQuestion`].
+    Sessions(sessions::MemberQuestion),
+    /// See [`topics::MemberQuestion`].
+    Topics(topics::MemberQuestion),
 }
 
 /// The answer of one node.
 #[derive(Debug, Default, Serialize, Deserialize)]
-struct Part {
+pub(super) struct Part {
     items: Vec<Value>,
     /// The node has more items, which follow the last one.
     cut: bool,
 }
 
 impl Part {
-    fn of<T: Serialize>(all: Vec<T>, limit: usize) -> Part {
+    pub(super) fn of<T: Serialize>(all: Vec<T>, limit: usize) -> Part {
         let (mut items, mut bytes, count) = (Vec::new(), 0, all.len());
         for item in all.into_iter().take(limit) {
             // Plain data can always be JSON.
@@ -227,6 +235,10 @@ pub(super) async fn answer_members(shared: Arc<Shared>) {
 /// What this node knows.
 async fn answer(shared: &Arc<Shared>, question: Question) -> Result<Part, Response> {
     match question {
+        Question::Traffic(question) => clients::answer(shared, question).await,
+        Question::Monitoring(question) => monitoring::answer(shared, question).await,
+        Question::Sessions(question) => sessions::answer(shared, question).await,
+        Question::Topics(question) => topics::answer(shared, question).await,
         Question::Node => Ok(Part::of(vec![node::Figures::of(shared)], 1)),
         Question::Clients(wanted) => {
             let limit = wanted.limit;
@@ -299,7 +311,10 @@ async fn answer(shared: &Arc<Shared>, question: Question) -> Result<Part, Respon
 }
 
 /// Sends a request to every worker, and waits for all answers.
-async fn ask_workers<T>(shared: &Shared, ask: impl Fn(oneshot::Sender<T>) -> AdminRequest) -> Result<Vec<T>, Response> {
+pub(super) async fn ask_workers<T>(
+    shared: &Shared,
+    ask: impl Fn(oneshot::Sender<T>) -> AdminRequest,
+) -> Result<Vec<T>, Response> {
     let answered = async {
         let mut waits = Vec::new();
         for worker in &shared.node.workers {

@@ -1,6 +1,6 @@
 //! `GET /api/v1/openapi.json`: the description of this API.
 //!
-//! `openapi.yaml` is written by hand. The tests of the API compare it with the routes and with every answer that they get.
+//! `openapi.yaml` and the files of `openapi/` are written by hand. The tests of the API compare it with the routes and with every answer that they get.
 
 use std::sync::LazyLock;
 
@@ -8,9 +8,24 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
 
+const PARTS: [&str; 10] = [
+    include_str!("openapi/bans.yaml"),
+    include_str!("openapi/clients.yaml"),
+    include_str!("openapi/cluster.yaml"),
+    include_str!("openapi/message_queues.yaml"),
+    include_str!("openapi/monitoring.yaml"),
+    include_str!("openapi/publish.yaml"),
+    include_str!("openapi/sessions.yaml"),
+    include_str!("openapi/settings.yaml"),
+    include_str!("openapi/subscriptions.yaml"),
+    include_str!("openapi/topics.yaml"),
+];
+
 static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
-    // A test reads it too.
-    let mut document: Value = serde_yaml::from_str(include_str!("openapi.yaml")).unwrap_or_default();
+    // The tests fail if a file does not parse.
+    let parse = |text| serde_yaml::from_str::<Value>(text).unwrap_or_default();
+    let mut document = parse(include_str!("openapi.yaml"));
+    PARTS.into_iter().for_each(|part| merge(&mut document, parse(part)));
     document["info"]["version"] = env!("CARGO_PKG_VERSION").into();
     complete(&mut document);
     document
@@ -18,6 +33,16 @@ static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
 
 pub(super) async fn document() -> Response {
     ([(header::CONTENT_TYPE, "application/json")], DOCUMENT.to_string()).into_response()
+}
+
+fn merge(whole: &mut Value, part: Value) {
+    match (whole, part) {
+        (Value::Object(whole), Value::Object(part)) => {
+            part.into_iter().for_each(|(key, value)| merge(whole.entry(key).or_insert(Value::Null), value));
+        }
+        (whole @ Value::Null, part) => *whole = part,
+        _ => {}
+    }
 }
 
 /// All properties of an object are required, unless it says otherwise.

@@ -4,11 +4,12 @@ pub(super) mod store;
 
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
-use axum::extract::{Path, Query, State};
+use axum::extract::{DefaultBodyLimit, Path, Query, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
+use axum::routing::get;
+use axum::{Json, Router};
 use mqtt_cluster::node::api::ClusterRequest;
 use mqtt_model::message::Message;
 use mqtt_model::protocol::{parse_filter, valid_topic_name};
@@ -16,7 +17,13 @@ use serde::{Deserialize, Serialize};
 
 use super::members::ask_cluster;
 use super::{Shared, refuse};
-use crate::limits::ADMIN_PAGE_MAX;
+use crate::limits::{ADMIN_PAGE_MAX, RETAINED_BODY_BYTES_MAX};
+
+pub(super) fn routes() -> Router<Arc<Shared>> {
+    Router::new()
+        .route("/retained", get(list).post(store::store).layer(DefaultBodyLimit::max(RETAINED_BODY_BYTES_MAX as usize)))
+        .route("/retained/{topic}", get(payload).delete(end))
+}
 
 #[derive(Deserialize)]
 pub(super) struct Page {

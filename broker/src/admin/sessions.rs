@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
+use axum::routing::{delete, get};
+use axum::{Json, Router};
 use mqtt_cluster::node::api::ClusterRequest;
 use mqtt_shard::SessionList;
 use serde_json::json;
@@ -15,7 +16,11 @@ use super::clients::{Page, not_utf8};
 use super::members::ask_cluster;
 use super::{Shared, refuse};
 
-pub(super) async fn list(State(shared): State<Arc<Shared>>, page: Result<Query<Page>, QueryRejection>) -> Response {
+pub(super) fn routes() -> Router<Arc<Shared>> {
+    Router::new().route("/sessions", get(list)).route("/sessions/{client_id}", delete(end))
+}
+
+async fn list(State(shared): State<Arc<Shared>>, page: Result<Query<Page>, QueryRejection>) -> Response {
     let (Page { after, .. }, limit) = match Page::bounded(page) {
         Ok(bounded) => bounded,
         Err(refusal) => return refusal,
@@ -39,4 +44,17 @@ pub(super) async fn end(State(shared): State<Arc<Shared>>, client_id: Result<Pat
         Ok(false) => refuse(StatusCode::NOT_FOUND, "there is no such session; GET /api/v1/sessions lists them"),
         Err(refusal) => refusal,
     }
+}
+
+/// A question that every node answers about itself.
+#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum MemberQuestion {}
+
+/// What this node knows.
+pub(super) async fn answer(
+    _: &Arc<Shared>,
+    question: MemberQuestion,
+) -> Result<super::members::Part, axum::response::Response> {
+    match question {}
 }

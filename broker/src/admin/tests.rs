@@ -403,9 +403,13 @@ async fn every_node_tells_its_figures_and_its_limits() {
 /// The document describes the routes, and [`ask_as`] compares every answer with it.
 #[tokio::test]
 async fn the_openapi_document_has_every_route_and_no_other() {
-    let source = include_str!("../admin.rs");
-    let (_, routes) = source.split_once("let api = Router::new()").unwrap();
-    let (routes, _) = routes.split_once(".method_not_allowed_fallback").unwrap();
+    let (_, routes) = include_str!("../admin.rs").split_once("let api = Router::new()").unwrap();
+    let mut routes = routes.split_once(".method_not_allowed_fallback").unwrap().0.to_owned();
+    for merged in routes.clone().split(".merge(").skip(1) {
+        let path = format!("{}/src/admin/{}.rs", env!("CARGO_MANIFEST_DIR"), merged.split_once("::").unwrap().0);
+        let source = std::fs::read_to_string(path).unwrap();
+        routes.push_str(source.split_once("fn routes()").unwrap().1.split_once("\n}").unwrap().0);
+    }
     let mut routed = Vec::new();
     for route in routes.split(".route(").skip(1) {
         let path = route.split('"').nth(1).unwrap();

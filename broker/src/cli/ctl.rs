@@ -1,12 +1,21 @@
 //! `mqtt-broker ctl`: what the brokers know, as tables for people or as JSON for programs. One broker answers for all.
 
 mod backup;
+mod bans;
+mod clients;
+mod confirm;
 mod drill;
 mod import;
+mod monitoring;
+mod publish;
 mod queue;
 mod queue_limits;
 mod replay;
+mod sessions;
+mod status;
 mod table;
+mod topics;
+mod why;
 
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
@@ -18,11 +27,10 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use mqtt_model::message::QoS;
-use mqtt_runtime::progress::size;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use self::table::{Columns, ago, printable, table, time_of_day};
+use self::table::{Columns, printable, table, time_of_day};
 use super::admin_client::AdminClient;
 use super::mqtt_client::{Brokers, MqttClient};
 use crate::cli::{CtlArguments, Output, Question};
@@ -103,19 +111,24 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         Ok::<_, anyhow::Error>(answer(asked, &found, |all| table(columns, &all[path])))
     };
     let text = match &asked.question {
-        Question::Status => answer(asked, &with_space(get("cluster")?, &get("nodes").unwrap_or_default()), |cluster| {
-            let limits =
-                (cluster["by_majority"] == true).then(|| queue_limits::describe(broker, &cluster["cluster_version"]));
-            status(cluster, &limits.unwrap_or_default())
-        }),
+        Question::Status => return status::show(asked, broker),
+        Question::AboutBans(question) => bans::ask(asked, broker, question)?,
+        Question::AboutClients(question) => clients::ask(asked, broker, question)?,
+        Question::AboutMonitoring(question) => monitoring::ask(asked, broker, question)?,
+        Question::AboutPublish(question) => publish::ask(asked, broker, question)?,
+        Question::AboutSessions(question) => sessions::ask(asked, broker, question)?,
+        Question::AboutTopics(question) => topics::ask(asked, broker, question)?,
         Question::Queue(question) => queue::ask(asked, broker, question)?,
-        Question::Clients { search, limit } => {
-            list("clients", &format!("search={}", encoded(search.as_deref().unwrap_or_default())), limit, CLIENT)?
-        }
-        Question::Sessions { limit } => list("sessions", "", limit, SESSION)?,
+        Question::Clients { search, limit } => list(
+            "clients",
+            &format!("search={}", encoded(search.as_deref().unwrap_or_default())),
+            limit,
+            clients::CLIENT,
+        )?,
+        Question::Sessions { limit } => list("sessions", "", limit, sessions::SESSION)?,
         Question::Groups { limit } => list("groups", "", limit, GROUP)?,
         Question::Retained { filter, limit } => {
-            list("retained", &format!("filter={}", encoded(filter)), limit, RETAINED)?
+            list("retained", &format!("filter={}", encoded(filter)), limit, topics::RETAINED)?
         }
         Question::Subscriptions { of, limit } => {
             let (key, value) = match (&of.client, &of.filter, &of.topic) {
@@ -129,7 +142,7 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         Question::Why { client_id } => {
             let known = get(&format!("clients/{}", encoded(client_id)))?;
             tell_missing(&known);
-            answer(asked, &known, explain)
+            answer(asked, &known, why::explain)
         }
         Question::Trace { client_id, filter, seconds } => {
             let named = |(key, value): (&str, &Option<String>)| Some(format!("{key}={}", encoded(value.as_ref()?)));
@@ -317,153 +330,6 @@ fn traced(event: &Value) -> String {
     format!("{time} {} {} {arrow} {}{topic}  {}", text("node"), text("client_id"), text("packet"), text("what"))
 }
 
-fn explain(known: &Value) -> String {
-    let client_id = printable(known["client_id"].as_str().unwrap_or_default());
-    let client = &known["client"];
-    let mut text = match client["node"].as_str() {
-        Some(node) => format!(
-            "{client_id} is connected to {node} from {}.\n",
-            printable(client["address"].as_str().unwrap_or("an unknown address"))
-        ),
-        None => format!("{client_id} is not connected.\n"),
-    };
-    let session = &known["session"];
-    if let Some(queued) = session["queued_messages"].as_u64() {
-        let why = match session["waits_for"].as_str() {
-            Some("client") => ", which wait until it connects",
-            Some("acknowledgements") => ", which wait until it acknowledges earlier ones",
-            _ => "",
-        };
-        let oldest = session["oldest_message_at_ms"].as_u64();
-        let oldest = oldest.map(|at_ms| format!(" (the oldest for {})", ago(at_ms))).unwrap_or_default();
-        text.push_str(&format!("Its session has {queued} messages in its queue{oldest}{why}.\n"));
-    }
-    if known["refusals"].as_array().is_none_or(Vec::is_empty) {
-        text.push_str(
-            "No refusal is remembered. If it should be here, its packets may not arrive, or it uses another client id: see the last \
-             refusals of its address in the log.\n",
-        );
-        return text;
-    }
-    format!("{text}\n{}", table(REFUSAL, &known["refusals"]))
-}
-
-/// The cluster with the figures of the store of each member that has answered.
-fn with_space(mut cluster: Value, nodes: &Value) -> Value {
-    for member in cluster["members"].as_array_mut().into_iter().flatten() {
-        let node = nodes["nodes"].as_array().into_iter().flatten().find(|node| node["node"] == member["name"]);
-        if let Some(space) = node.and_then(|node| node.get("space")) {
-            member["space"] = space.clone();
-        }
-    }
-    cluster
-}
-
-/// A table of the members' stores; empty if none has one.
-fn stores(members: &Value) -> String {
-    let row = |member: &Value| {
-        let space = member.get("space")?;
-        let is_sized = space["size_bytes"] != 0;
-        let bytes = |name: &str| space[name].as_u64().map(size);
-        Some(json!({
-            "name": member["name"],
-            "used": bytes("used_bytes"),
-            "free": bytes("free_bytes").filter(|_| is_sized),
-            "live": bytes("live_bytes"),
-            "fill": is_sized.then(|| format!("{} %", space["fill_percent"])),
-        }))
-    };
-    let rows: Vec<Value> = members.as_array().into_iter().flatten().filter_map(row).collect();
-    if rows.is_empty() { String::new() } else { format!("\n{}", table(STORE, &rows.into())) }
-}
-
-/// A line about the cluster version; empty if the broker is of a release that does not tell it.
-fn cluster_version(cluster: &Value) -> String {
-    match (cluster["cluster_version"].as_u64(), cluster["cluster_version_max"].as_u64()) {
-        (Some(version), Some(max)) if version < max && cluster["initialised"] == true => {
-            format!(
-                "cluster version: {version}; once all nodes are upgraded, `mqtt-broker ctl finalize` raises it to {max}\n"
-            )
-        }
-        (Some(version), _) if cluster["initialised"] == true => format!("cluster version: {version}\n"),
-        _ => String::new(),
-    }
-}
-
-fn status(cluster: &Value, queue_limits: &str) -> String {
-    let ready = match cluster["failover_reason"].as_str().unwrap_or_default() {
-        "" => "a node may fail: yes".to_owned(),
-        why => format!("a node may fail: no ({why})"),
-    };
-    if cluster["restoring"] == true {
-        return format!(
-            "the cluster awaits or receives a restore, and serves nobody until it is complete: `GET /readyz` says more\n{}\n{}{}",
-            cluster_version(cluster),
-            table(LAST_KNOWN_MEMBER, &cluster["members"]),
-            stores(&cluster["members"])
-        );
-    }
-    if cluster["by_majority"] == false {
-        return format!(
-            "this node is not ready, so the state of members and shards is unknown: `GET /readyz` says why\n{ready}\n{}\n{}{}",
-            cluster_version(cluster),
-            table(LAST_KNOWN_MEMBER, &cluster["members"]),
-            stores(&cluster["members"])
-        );
-    }
-    let shards = &cluster["shards"];
-    let members = cluster["members"].as_array().into_iter().flatten();
-    let catching_up: String = members
-        .filter_map(|member| {
-            Some((member["name"].as_str()?, member["catching_up"].as_str().filter(|words| !words.is_empty())?))
-        })
-        .map(|(name, words)| format!("{name} {words}\n"))
-        .collect();
-    format!(
-        "connections {}, sessions {}, shards {} ({} without a leader, {} with too few replicas)\n{ready}\n{}{queue_limits}{catching_up}\n{}{}",
-        cluster["connections"],
-        cluster["sessions"],
-        shards["total"],
-        shards["without_leader"],
-        shards["under_replicated"],
-        cluster_version(cluster),
-        table(MEMBER, &cluster["members"]),
-        stores(&cluster["members"])
-    )
-}
-
-const MEMBER: Columns = &[
-    ("NODE", "name"),
-    ("STATE", "state"),
-    ("CONNECTIONS", "connections"),
-    ("SHARDS LED", "shards_led"),
-    ("REPLICAS", "replicas"),
-    ("ZONE", "zone"),
-    ("VERSION", "version"),
-    ("WHY IT MUST NOT STOP", "why_not_stop"),
-];
-const LAST_KNOWN_MEMBER: Columns = &[("LAST KNOWN MEMBER", "name"), ("ZONE", "zone"), ("VERSION", "version")];
-const STORE: Columns =
-    &[("STORE OF", "name"), ("USED", "used"), ("FREE", "free"), ("LIVE DATA", "live"), ("FULL", "fill")];
-const CLIENT: Columns = &[
-    ("CLIENT", "client_id"),
-    ("USER", "user"),
-    ("ADDRESS", "address"),
-    ("NODE", "node"),
-    ("LISTENER", "listener"),
-    ("SUBSCRIPTIONS", "subscriptions"),
-    ("WAITING", "waiting"),
-];
-const SESSION: Columns = &[
-    ("CLIENT", "client_id"),
-    ("CONNECTED", "connected"),
-    ("SUBSCRIPTIONS", "subscriptions"),
-    ("QUEUED", "queued_messages"),
-    ("BYTES", "queued_bytes"),
-    ("OLDEST", "oldest_message_at_ms"),
-    ("WAITS FOR", "waits_for"),
-    ("DROPPED", "dropped_messages"),
-];
 const SUBSCRIPTION: Columns =
     &[("CLIENT", "client_id"), ("FILTER", "filter"), ("QOS", "qos"), ("CONNECTED", "connected"), ("NODE", "node")];
 const GROUP: Columns =
@@ -475,18 +341,6 @@ const DRILL: Columns = &[
     ("LOST", "lost"),
     ("TWICE", "twice"),
     ("LONGEST PAUSE (S)", "longest_pause_seconds"),
-];
-const RETAINED: Columns = &[("TOPIC", "topic"), ("QOS", "qos"), ("BYTES", "payload_bytes")];
-const REFUSAL: Columns = &[
-    ("AGO", "at_ms"),
-    ("TIMES", "times"),
-    ("EVENT", "event"),
-    ("WHY", "why"),
-    ("TOPIC", "topic"),
-    ("USER", "user"),
-    ("ADDRESS", "address"),
-    ("NODE", "node"),
-    ("LISTENER", "listener"),
 ];
 
 /// Text as a part of a URL.
@@ -501,16 +355,6 @@ fn encoded(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_node_without_a_majority_calls_no_member_active() {
-        let members = json!([{"name": "mqtt-2", "state": "active", "shards_led": 8}]);
-        let said = |by_majority: bool| status(&json!({"by_majority": by_majority, "members": members}), "");
-        assert!(said(true).contains("active") && said(true).contains('8'), "{}", said(true));
-        let cut_off = said(false);
-        assert!(cut_off.contains("unknown") && cut_off.contains("mqtt-2"), "{cut_off}");
-        assert!(!cut_off.contains("active") && !cut_off.contains('8'), "{cut_off}");
-    }
 
     #[test]
     fn any_client_id_is_one_part_of_a_path() {

@@ -1,16 +1,28 @@
 //! The flags and subcommands of the command line, as they were typed.
 
 mod backup;
+mod bans;
+mod clients;
 mod import;
+mod monitoring;
+mod publish;
 mod queue;
+mod sessions;
+mod topics;
 
 use std::path::PathBuf;
 
 use clap::{ArgMatches, Args, FromArgMatches, Parser, Subcommand};
 
 pub use self::backup::{BackupAction, BackupArguments};
+pub use self::bans::*;
+pub use self::clients::*;
 pub use self::import::{ImportArguments, ImportFiles, ImportSource, MosquittoFiles};
+pub use self::monitoring::*;
+pub use self::publish::*;
 pub use self::queue::{DeclarationFlags, DeclareArguments, QueueQuestion, Replay};
+pub use self::sessions::*;
+pub use self::topics::*;
 
 /// A replicated MQTT 3.1.1 and 5.0 broker.
 ///
@@ -340,6 +352,24 @@ pub enum Question {
     Replay(Replay),
     /// Copy the retained messages of another broker, or turn Mosquitto's users into resources
     Import(Box<ImportArguments>),
+    /// See [`TopicQuestion`].
+    #[command(flatten)]
+    AboutTopics(TopicQuestion),
+    /// See [`SessionQuestion`].
+    #[command(flatten)]
+    AboutSessions(SessionQuestion),
+    /// See [`PublishQuestion`].
+    #[command(flatten)]
+    AboutPublish(PublishQuestion),
+    /// See [`MonitoringQuestion`].
+    #[command(flatten)]
+    AboutMonitoring(MonitoringQuestion),
+    /// See [`ClientQuestion`].
+    #[command(flatten)]
+    AboutClients(ClientQuestion),
+    /// See [`BanQuestion`].
+    #[command(flatten)]
+    AboutBans(BanQuestion),
 }
 
 /// How to connect as an MQTT client.

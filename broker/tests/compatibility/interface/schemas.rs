@@ -26,7 +26,14 @@ pub(super) fn add(interface: &mut Interface) {
 }
 
 fn add_admin_api(interface: &mut Interface) {
-    let document = yaml("broker/src/admin/openapi.yaml");
+    let mut document = yaml("broker/src/admin/openapi.yaml");
+    for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/admin/openapi")).unwrap() {
+        let part = yaml(&format!("broker/src/admin/openapi/{}", file.unwrap().file_name().display()));
+        members(&part["paths"]).for_each(|(path, operations)| document["paths"][path] = operations.clone());
+        for (name, schema) in members(&part["components"]["schemas"]) {
+            document["components"]["schemas"][name] = schema.clone();
+        }
+    }
     for (path, operations) in members(&document["paths"]) {
         for (method, operation) in members(operations).filter(|(method, _)| *method != "parameters") {
             let route = format!("route {} /api/v1{path}", method.to_uppercase());

@@ -1,0 +1,175 @@
+paths:
+  /message-queues:
+    get:
+      summary: all message queues, each as below
+      responses:
+        '200':
+          description: the queues
+          content: { application/json: { schema: { type: object, properties: { queues: { type: array, items: { $ref: '#/components/schemas/MessageQueue' } } } } } }
+        default: { $ref: '#/components/responses/Error' }
+  /message-queues/{name}:
+    parameters: [{ name: name, in: path, required: true, schema: { type: string } }]
+    get:
+      summary: >-
+        a message queue: its `declaration`, `ready` (if not, the `reason`), `backlog`, `oldest_age_seconds`, `members`, `seconds_until_full`,
+        other figures, and those of its `groups`. All figures are `null` while a partition does not answer
+      responses:
+        '200':
+          description: the queue
+          content: { application/json: { schema: { $ref: '#/components/schemas/MessageQueue' } } }
+        default: { $ref: '#/components/responses/Error' }
+    put:
+      summary: >-
+        declares or changes it, and waits up to five seconds until it is ready: `{"filters": ["orders/#"], "groups": [{"name": "billing"}]}`.
+        409 if it has another `owner`, if `partitions` or `dead_letters` would change, or if `keep` with a history or a group with a backlog is left out without `discard=true`
+      parameters: [{ $ref: '#/components/parameters/Discard' }]
+      requestBody: { required: true, content: { application/json: { schema: { $ref: '#/components/schemas/Declaration' } } } }
+      responses:
+        '200':
+          description: the queue
+          content: { application/json: { schema: { $ref: '#/components/schemas/MessageQueue' } } }
+        default: { $ref: '#/components/responses/Error' }
+    delete:
+      summary: deletes it; 409 if it holds messages without `discard=true`, or is the dead-letter queue of a group
+      parameters: [{ $ref: '#/components/parameters/Discard' }]
+      responses: { '204': { description: it is deleted }, default: { $ref: '#/components/responses/Error' } }
+  /message-queues/{name}/backlog:
+    parameters: [{ name: name, in: path, required: true, schema: { type: string } }]
+    get:
+      summary: '`backlog`: the messages that wait or are in flight, for the `metrics-api` trigger of KEDA; 503 while that is unknown'
+      parameters: [{ $ref: '#/components/parameters/Group' }]
+      responses:
+        '200':
+          description: the backlog
+          content: { application/json: { schema: { type: object, properties: { backlog: { type: integer } } } } }
+        default: { $ref: '#/components/responses/Error' }
+  /message-queues/{name}/messages:
+    parameters: [{ name: name, in: path, required: true, schema: { type: string } }]
+    get:
+      summary: >-
+        the `messages` that it keeps, or that a group has not finished; they stay. `since` is a duration (`1h`), an RFC 3339 time, an id,
+        `earliest` or `latest`. `next`, given as `after`, continues without gap or repetition, also with messages that come later; `more`
+        says that there are some already. 410 if the position is gone
+      parameters:
+        - { $ref: '#/components/parameters/Group' }
+        - { name: since, in: query, description: Ignored with `after`., schema: { type: string, default: earliest } }
+        - { $ref: '#/components/parameters/After' }
+        - { $ref: '#/components/parameters/Limit' }
+      responses:
+        '200':
+          description: a page of about 1 MiB at most, which may be short or empty although more follow
+          content: { application/json: { schema: { type: object, properties: { messages: { type: array, items: { $ref: '#/components/schemas/QueuedMessage' } }, next: { type: string }, more: { type: boolean } } } } }
+        default: { $ref: '#/components/responses/Error' }
+  /message-queues/{name}/purge:
+    parameters: [{ name: name, in: path, required: true, schema: { type: string } }]
+    post:
+      summary: removes the backlog of a group, or else all messages; `purged` counts them
+      parameters: [{ $ref: '#/components/parameters/Group' }]
+      responses:
+        '200':
+          description: they are removed
+          content: { application/json: { schema: { type: object, properties: { purged: { type: integer } } } } }
+        default: { $ref: '#/components/responses/Error' }
+  /message-queues/{name}/redrive:
+    parameters: [{ name: name, in: path, required: true, schema: { type: string } }]
+    post:
+      summary: >-
+        moves the messages of a dead-letter queue back to the groups where they failed, for two seconds at most: `redriven`, `remaining`.
+        Repeat it with the answer's `until` while some remain. Those whose group is gone stay
+      parameters: [{ name: until, in: query, description: Leaves dead letters that came after the first request., schema: { type: string } }]
+      responses:
+        '200':
+          description: how far it is
+          content: { application/json: { schema: { type: object, properties: { redriven: { type: integer }, remaining: { type: integer }, until: { type: string } } } } }
+        default: { $ref: '#/components/responses/Error' }
+  /message-queues/{name}/groups/{group}/seek:
+    parameters:
+      - { name: name, in: path, required: true, schema: { type: string } }
+      - { name: group, in: path, required: true, schema: { type: string } }
+    post:
+      summary: 'sets the position of a group: `{"to": "1h"}`, or any other value of `since`'
+      requestBody: { required: true, content: { application/json: { schema: { type: object, properties: { to: { type: string } } } } } }
+      responses:
+        '200':
+          description: the queue
+          content: { application/json: { schema: { $ref: '#/components/schemas/MessageQueue' } } }
+        default: { $ref: '#/components/responses/Error' }
+
+components:
+  schemas:
+    Figure: { type: [integer, 'null'], description: Null while a partition does not answer. }
+    Declaration:
+      type: object
+      required: []
+      properties:
+        filters: { type: array, maxItems: 16, items: { type: string }, description: 'At least one, or none with `dead_letters`.' }
+        dead_letters: { type: boolean, default: false, description: It stores the dead letters of other queues. Cannot change. }
+        owner: { type: [string, 'null'], description: Who manages it; a declaration with another owner is refused. }
+        partitions: { type: integer, minimum: 1, maximum: 16, description: 'Cannot change. If left out: as it is, or 4.' }
+        store_qos0: { type: boolean, default: true }
+        messages_max: { type: [integer, 'null'], description: 'Each partition gets an equal share. Null: what the disk holds.' }
+        bytes_max: { type: [integer, 'null'], description: Likewise. }
+        overflow: { enum: [refuse, drop_oldest, drop_newest], default: refuse }
+        keep:
+          type: object
+          required: []
+          description: What stays for replay after all groups have acknowledged it.
+          properties: { seconds: { type: [integer, 'null'] }, bytes: { type: [integer, 'null'] } }
+        groups:
+          type: array
+          maxItems: 16
+          items:
+            type: object
+            required: [name]
+            properties:
+              name: { type: string, description: Members subscribe to `$share/NAME/FILTER`. }
+              order: { enum: [topic, none], default: topic }
+              ack_timeout_seconds: { type: integer, default: 30 }
+              prefetch: { type: integer, default: 32, description: Messages in flight from each partition to one member. }
+              deliveries_max: { type: integer, default: 5, description: Failed deliveries until a message moves to the dead-letter queue. }
+              dead_letter_queue: { type: [string, 'null'] }
+    MessageQueue:
+      type: object
+      properties:
+        name: { type: string }
+        declaration: { $ref: '#/components/schemas/Declaration' }
+        ready: { type: boolean, description: It stores every matching message from now on. }
+        reason: { type: [string, 'null'], description: Why not. }
+        backlog: { $ref: '#/components/schemas/Figure' }
+        messages: { $ref: '#/components/schemas/Figure' }
+        bytes: { $ref: '#/components/schemas/Figure' }
+        oldest_age_seconds: { type: [integer, 'null'], description: Also null without a backlog. }
+        members: { $ref: '#/components/schemas/Figure' }
+        seconds_until_full: { type: [integer, 'null'], description: Of the first partition to be full; also null if none grows. }
+        refused: { $ref: '#/components/schemas/Figure' }
+        dropped: { $ref: '#/components/schemas/Figure' }
+        groups:
+          type: array
+          items:
+            type: object
+            properties:
+              name: { type: string }
+              backlog: { $ref: '#/components/schemas/Figure' }
+              waiting: { $ref: '#/components/schemas/Figure' }
+              in_flight: { $ref: '#/components/schemas/Figure' }
+              members: { $ref: '#/components/schemas/Figure' }
+              oldest_age_seconds: { type: [integer, 'null'], description: Also null without a backlog. }
+              acknowledged: { $ref: '#/components/schemas/Figure' }
+              failed: { $ref: '#/components/schemas/Figure' }
+              dead_lettered: { $ref: '#/components/schemas/Figure' }
+              discarded: { $ref: '#/components/schemas/Figure' }
+    QueuedMessage:
+      type: object
+      properties:
+        id: { type: string, description: No other message ever has it. }
+        stored_at_ms: { type: integer }
+        topic: { type: string }
+        qos: { type: integer }
+        retain: { type: boolean }
+        expires_at_ms: { type: [integer, 'null'] }
+        payload_bytes: { type: integer }
+        payload: { type: [string, 'null'], description: If it is UTF-8 without control characters other than tab and line breaks. }
+        payload_base64: { type: [string, 'null'], description: Otherwise. }
+        failed_in:
+          description: Where a dead letter has failed. Once it is redriven, only that group gets it.
+          anyOf: [{ type: 'null' }, { type: object, properties: { queue: { type: string }, group: { type: string } } }]

@@ -1,0 +1,131 @@
+//! `mqtt-broker ctl status`: the nodes of the cluster, and whether one may fail.
+
+use anyhow::Result;
+use mqtt_runtime::progress::size;
+use serde_json::{Value, json};
+
+use super::table::{Columns, table};
+use super::{answer, queue_limits, say};
+use crate::cli::{AdminClient, CtlArguments};
+
+pub(super) fn show(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
+    let get = |path: &str| broker.ask("GET", &format!("/api/v1/{path}"), &Value::Null);
+    say(&answer(asked, &with_space(get("cluster")?, &get("nodes").unwrap_or_default()), |cluster| {
+        let limits =
+            (cluster["by_majority"] == true).then(|| queue_limits::describe(broker, &cluster["cluster_version"]));
+        status(cluster, &limits.unwrap_or_default())
+    }))
+}
+
+/// The cluster with the figures of the store of each member that has answered.
+fn with_space(mut cluster: Value, nodes: &Value) -> Value {
+    for member in cluster["members"].as_array_mut().into_iter().flatten() {
+        let node = nodes["nodes"].as_array().into_iter().flatten().find(|node| node["node"] == member["name"]);
+        if let Some(space) = node.and_then(|node| node.get("space")) {
+            member["space"] = space.clone();
+        }
+    }
+    cluster
+}
+
+/// A table of the members' stores; empty if none has one.
+fn stores(members: &Value) -> String {
+    let row = |member: &Value| {
+        let space = member.get("space")?;
+        let is_sized = space["size_bytes"] != 0;
+        let bytes = |name: &str| space[name].as_u64().map(size);
+        Some(json!({
+            "name": member["name"],
+            "used": bytes("used_bytes"),
+            "free": bytes("free_bytes").filter(|_| is_sized),
+            "live": bytes("live_bytes"),
+            "fill": is_sized.then(|| format!("{} %", space["fill_percent"])),
+        }))
+    };
+    let rows: Vec<Value> = members.as_array().into_iter().flatten().filter_map(row).collect();
+    if rows.is_empty() { String::new() } else { format!("\n{}", table(STORE, &rows.into())) }
+}
+
+/// A line about the cluster version; empty if the broker is of a release that does not tell it.
+fn cluster_version(cluster: &Value) -> String {
+    match (cluster["cluster_version"].as_u64(), cluster["cluster_version_max"].as_u64()) {
+        (Some(version), Some(max)) if version < max && cluster["initialised"] == true => {
+            format!(
+                "cluster version: {version}; once all nodes are upgraded, `mqtt-broker ctl finalize` raises it to {max}\n"
+            )
+        }
+        (Some(version), _) if cluster["initialised"] == true => format!("cluster version: {version}\n"),
+        _ => String::new(),
+    }
+}
+
+fn status(cluster: &Value, queue_limits: &str) -> String {
+    let ready = match cluster["failover_reason"].as_str().unwrap_or_default() {
+        "" => "a node may fail: yes".to_owned(),
+        why => format!("a node may fail: no ({why})"),
+    };
+    if cluster["restoring"] == true {
+        return format!(
+            "the cluster awaits or receives a restore, and serves nobody until it is complete: `GET /readyz` says more\n{}\n{}{}",
+            cluster_version(cluster),
+            table(LAST_KNOWN_MEMBER, &cluster["members"]),
+            stores(&cluster["members"])
+        );
+    }
+    if cluster["by_majority"] == false {
+        return format!(
+            "this node is not ready, so the state of members and shards is unknown: `GET /readyz` says why\n{ready}\n{}\n{}{}",
+            cluster_version(cluster),
+            table(LAST_KNOWN_MEMBER, &cluster["members"]),
+            stores(&cluster["members"])
+        );
+    }
+    let shards = &cluster["shards"];
+    let members = cluster["members"].as_array().into_iter().flatten();
+    let catching_up: String = members
+        .filter_map(|member| {
+            Some((member["name"].as_str()?, member["catching_up"].as_str().filter(|words| !words.is_empty())?))
+        })
+        .map(|(name, words)| format!("{name} {words}\n"))
+        .collect();
+    format!(
+        "connections {}, sessions {}, shards {} ({} without a leader, {} with too few replicas)\n{ready}\n{}{queue_limits}{catching_up}\n{}{}",
+        cluster["connections"],
+        cluster["sessions"],
+        shards["total"],
+        shards["without_leader"],
+        shards["under_replicated"],
+        cluster_version(cluster),
+        table(MEMBER, &cluster["members"]),
+        stores(&cluster["members"])
+    )
+}
+
+const MEMBER: Columns = &[
+    ("NODE", "name"),
+    ("STATE", "state"),
+    ("CONNECTIONS", "connections"),
+    ("SHARDS LED", "shards_led"),
+    ("REPLICAS", "replicas"),
+    ("ZONE", "zone"),
+    ("VERSION", "version"),
+    ("WHY IT MUST NOT STOP", "why_not_stop"),
+];
+const LAST_KNOWN_MEMBER: Columns = &[("LAST KNOWN MEMBER", "name"), ("ZONE", "zone"), ("VERSION", "version")];
+const STORE: Columns =
+    &[("STORE OF", "name"), ("USED", "used"), ("FREE", "free"), ("LIVE DATA", "live"), ("FULL", "fill")];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_without_a_majority_calls_no_member_active() {
+        let members = json!([{"name": "mqtt-2", "state": "active", "shards_led": 8}]);
+        let said = |by_majority: bool| status(&json!({"by_majority": by_majority, "members": members}), "");
+        assert!(said(true).contains("active") && said(true).contains('8'), "{}", said(true));
+        let cut_off = said(false);
+        assert!(cut_off.contains("unknown") && cut_off.contains("mqtt-2"), "{cut_off}");
+        assert!(!cut_off.contains("active") && !cut_off.contains('8'), "{cut_off}");
+    }
+}
