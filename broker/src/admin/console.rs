@@ -11,20 +11,53 @@ use axum::routing::get;
 
 use super::Shared;
 
-const PAGE: (&str, &str) = ("text/html; charset=utf-8", include_str!("console/index.html"));
-const STYLE: (&str, &str) = ("text/css; charset=utf-8", include_str!("console/console.css"));
-const SCRIPT: (&str, &str) = ("text/javascript; charset=utf-8", include_str!("console/console.js"));
-const MESSAGE_QUEUES: (&str, &str) = ("text/javascript; charset=utf-8", include_str!("console/message_queues.js"));
-const MQTT: (&str, &str) = ("text/javascript; charset=utf-8", include_str!("console/mqtt.js"));
+/// The path and the text of each of these files of `console/`.
+macro_rules! files {
+    ($($name:literal,)*) => { &[$((concat!("/", $name), include_str!(concat!("console/", $name)))),*] };
+}
+
+const SCRIPTS: &[(&str, &str)] = files![
+    "address.js",
+    "api.js",
+    "chart.js",
+    "console.js",
+    "dialog.js",
+    "dom.js",
+    "format.js",
+    "health.js",
+    "json.js",
+    "live.js",
+    "message.js",
+    "mqtt.js",
+    "parts.js",
+    "table.js",
+    "pages/bans.js",
+    "pages/client.js",
+    "pages/clients.js",
+    "pages/events.js",
+    "pages/groups.js",
+    "pages/message_queues.js",
+    "pages/nodes.js",
+    "pages/overview.js",
+    "pages/publish.js",
+    "pages/queue.js",
+    "pages/queues.js",
+    "pages/refusals.js",
+    "pages/retained.js",
+    "pages/topics.js",
+    "pages/trace.js",
+    "pages/try.js",
+];
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
-    let file = |(kind, text): (&'static str, &'static str)| get(async move |headers| respond(&headers, kind, text));
-    Router::new()
-        .route("/", file(PAGE))
-        .route("/console.css", file(STYLE))
-        .route("/console.js", file(SCRIPT))
-        .route("/message_queues.js", file(MESSAGE_QUEUES))
-        .route("/mqtt.js", file(MQTT))
+    let file = |kind: &'static str, text: &'static str| get(async move |headers| respond(&headers, kind, text));
+    let script = |text| file("text/javascript; charset=utf-8", text);
+    let router = Router::new()
+        .route("/", file("text/html; charset=utf-8", include_str!("console/index.html")))
+        .route("/console.css", file("text/css; charset=utf-8", include_str!("console/console.css")))
+        // A path that a release has served stays.
+        .route("/message_queues.js", script("export * from \"./pages/message_queues.js\";\n"));
+    SCRIPTS.iter().fold(router, |router, (path, text)| router.route(path, script(text)))
 }
 
 fn respond(headers: &HeaderMap, kind: &'static str, text: &'static str) -> Response {

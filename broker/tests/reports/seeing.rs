@@ -183,7 +183,8 @@ fn the_console_shows_in_a_browser_who_is_there_and_who_was_refused() {
     stranger.refused(0x87, 5);
 
     for (page, words) in [
-        ("overview", &["no node may fail now", "stranger", "Where the copies are"][..]),
+        ("overview", &["Busiest clients", "stranger"][..]),
+        ("nodes", &["Single node: no failover", "Where the copies are"]),
         ("clients", &["&lt;b&gt;bold&lt;/b&gt;", "stranger"]),
         ("retained", &["kitchen/lamp"]),
         ("queues", &["&lt;b&gt;bold&lt;/b&gt;"]),

@@ -1,0 +1,112 @@
+// Requests to the admin API, and the token that they need.
+
+import { encode } from "./address.js";
+import { byId } from "./dom.js";
+
+/** @import { Query } from "./address.js" */
+
+/** The broker ends an exchange after ten seconds. */
+const PATIENCE_MS = 15_000;
+
+/** A request has failed. The status is 0 if there was no answer. */
+export class Failure extends Error {
+  /**
+   * @param {number} status
+   * @param {string} message
+   */
+  constructor(status, message) {
+    super(message);
+    this.status = status;
+  }
+}
+
+/** @param {unknown} error */
+export const isBadInput = (error) => error instanceof Failure && [400, 413, 414, 422].includes(error.status);
+
+/** @param {unknown} error */
+export const isReadOnly = (error) => error instanceof Failure && error.status === 403 && error.message.includes("token may read");
+
+/** @param {unknown} error */
+export function explain(error) {
+  if (isReadOnly(error)) return "This token only reads, so nothing was changed. Sign in with the token of admin.token_file.";
+  return error instanceof Error ? error.message : String(error);
+}
+
+/**
+ * Asks the API, and first the person if the broker wants a token.
+ * @template Answer
+ * @param {string} method
+ * @param {string} path
+ * @param {Query} query
+ * @param {{ body?: object, signal?: AbortSignal }} options
+ * @returns {Promise<Answer>}
+ */
+export async function ask(method, path, query = {}, options = {}) {
+  for (;;) {
+    const token = sessionStorage.getItem("token");
+    const { status, answer } = await exchange(method, `api/v1/${path}${encode(query)}`, token, options);
+    if (status < 300) return answer;
+    if (status !== 401) {
+      const failure = new Failure(status, answer?.error ?? `The broker answers with status ${status}.`);
+      if (isReadOnly(failure)) byId("read-only").hidden = false;
+      throw failure;
+    }
+    if (token === sessionStorage.getItem("token")) await signIn(token ? "The broker does not know this token." : "");
+  }
+}
+
+export function signOut() {
+  sessionStorage.removeItem("token");
+  location.reload();
+}
+
+/**
+ * @param {string} method
+ * @param {string} url
+ * @param {string | null} token
+ * @param {{ body?: object, signal?: AbortSignal }} options
+ */
+async function exchange(method, url, token, { body, signal }) {
+  const headers = new Headers(body && { "content-type": "application/json" });
+  if (token) headers.set("authorization", `Bearer ${token}`);
+  const patience = new AbortController();
+  const giveUp = () => patience.abort();
+  const timer = setTimeout(giveUp, PATIENCE_MS);
+  signal?.addEventListener("abort", giveUp);
+  try {
+    signal?.throwIfAborted();
+    const response = await fetch(url, { method, headers, body: JSON.stringify(body), cache: "no-store", signal: patience.signal });
+    const isJson = response.headers.get("content-type")?.includes("json");
+    return { status: response.status, answer: isJson ? await response.json() : null };
+  } catch {
+    throw new Failure(0, `This node does not answer.${method === "GET" ? "" : " The change may have been made: look, then try again."}`);
+  } finally {
+    clearTimeout(timer);
+    signal?.removeEventListener("abort", giveUp);
+  }
+}
+
+/** @type {Promise<void> | undefined} */
+let signingIn;
+
+/**
+ * Opens one dialog, however many requests wait for it.
+ * @param {string} error
+ */
+function signIn(error) {
+  const dialog = /** @type {HTMLDialogElement} */ (byId("login"));
+  const field = /** @type {HTMLInputElement} */ (byId("token"));
+  signingIn ??= new Promise((done) => {
+    byId("login-error").textContent = error;
+    dialog.showModal();
+    dialog.oncancel = (event) => event.preventDefault();
+    dialog.onclose = () => {
+      if (field.value && field.validity.valid) sessionStorage.setItem("token", field.value.trim());
+      field.value = "";
+      byId("read-only").hidden = true;
+      signingIn = undefined;
+      done();
+    };
+  });
+  return signingIn;
+}

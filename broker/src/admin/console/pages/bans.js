@@ -1,0 +1,71 @@
+// Who is kept out.
+
+import { clientLink } from "../address.js";
+import { ask } from "../api.js";
+import { confirm } from "../dialog.js";
+import { plain, text } from "../dom.js";
+import { ago, until } from "../format.js";
+import { button, card, field, heading, input, select } from "../parts.js";
+import { from, list } from "../table.js";
+
+/** @import { Ban } from "../answers.js" */
+
+/** @type {Record<string, string>} */
+const KINDS = { client_id: "Client id", user: "User", address: "Address" };
+const DURATIONS = [["900", "15 minutes"], ["3600", "1 hour"], ["86400", "1 day"], ["604800", "7 days"], ["2592000", "30 days"], ["", "Until it is lifted"]];
+
+/** @type {import("../table.js").List<Ban>} */
+const BANS = {
+  load: from("bans", "bans"),
+  key: (ban) => `${ban.kind} ${ban.value}`,
+  empty: () => "Nobody is banned.",
+  columns: [
+    { name: "Banned", cell: (ban) => (ban.kind === "client_id" ? clientLink(ban.value) : text(ban.value)), by: (ban) => ban.value },
+    { name: "Kind", cell: (ban) => KINDS[ban.kind], kind: "short", by: (ban) => ban.kind },
+    { name: "Reason", cell: (ban) => ban.reason && text(ban.reason, 300), kind: "long" },
+    { name: "Added", cell: (ban) => ago(ban.created_at_ms), kind: "number", by: (ban) => ban.created_at_ms },
+    { name: "Expires", cell: (ban) => until(ban.expires_at_ms) || "never", kind: "number", by: (ban) => ban.expires_at_ms ?? Number.MAX_VALUE },
+    { name: "Actions", cell: (ban) => button("Lift", () => lift(ban), { "aria-label": `Lift the ban of ${plain(ban.value)}` }), kind: "buttons" },
+  ],
+};
+
+export const bansPage = () => [
+  heading("Bans", "Client ids, users and addresses that no node lets in.", button("Add a ban", () => openBan(), { class: "primary" })),
+  card("Bans in force", null, list(BANS).element),
+];
+
+/**
+ * Asks for a new ban.
+ * @param {Record<string, string | null | undefined>} [suspect] The value for each kind, if it is about a known client.
+ */
+export function openBan(suspect) {
+  const kinds = Object.entries(KINDS);
+  const kind = select(suspect ? kinds.flatMap(([key, name]) => (suspect[key] ? [[key, `${name} ${plain(suspect[key], 50)}`]] : [])) : kinds);
+  const value = input({ required: true, placeholder: "sensor-7, or a network such as 10.1.0.0/16" });
+  const reason = input();
+  const seconds = select(DURATIONS, "3600");
+  confirm({
+    title: "Add a ban",
+    consequence: "All clients that it names are disconnected, and refused by every node.",
+    fields: [field("Ban by", kind, "wide"), field("Duration", seconds), !suspect && field("Client id, user or address", value, "whole"), field("Reason", reason, "whole")],
+    action: "Ban",
+    act: async () => {
+      const body = { kind: kind.value, value: suspect?.[kind.value] ?? value.value, reason: reason.value || undefined, seconds: Number(seconds.value) || undefined };
+      await ask("POST", "bans", {}, { body });
+      return ["Banned ", text(body.value), "."];
+    },
+  });
+}
+
+/** @param {Ban} ban */
+function lift({ kind, value }) {
+  confirm({
+    title: ["Lift the ban of ", text(value), "?"],
+    consequence: "The clients that it names may connect again.",
+    action: "Lift the ban",
+    act: async () => {
+      await ask("DELETE", "bans", { kind, value });
+      return ["Lifted the ban of ", text(value), "."];
+    },
+  });
+}

@@ -1,0 +1,65 @@
+// Publishes a message through the admin API, without an MQTT login.
+
+import { parameter, topicLink } from "../address.js";
+import { ask } from "../api.js";
+import { confirm, failure } from "../dialog.js";
+import { h, show, text } from "../dom.js";
+import { clock } from "../format.js";
+import { card, field, form, heading, input, note, select } from "../parts.js";
+
+const NO_MATCHING_SUBSCRIBERS = 0x10;
+
+export function publishPage() {
+  const topic = input({ required: true, placeholder: "plant/hall-a/oven-1/set", value: parameter("topic") });
+  const payload = h("textarea", { rows: 6, spellcheck: "false" });
+  const encoding = select([["payload", "Text"], ["payload_base64", "Base64"]]);
+  const qos = select([["0", "0: at most once"], ["1", "1: at least once"], ["2", "2: exactly once"]], "1");
+  const retain = input({ type: "checkbox" });
+  const [expiry, contentType, responseTopic] = [input({ type: "number", min: 1, max: 0xffff_ffff }), input({ placeholder: "application/json" }), input()];
+  const pairs = h("textarea", { rows: 2, spellcheck: "false", placeholder: "name=value, one in each line" });
+  const send = h("button", { class: "primary" }, "Publish");
+  const result = h("div", { role: "status", class: "whole" });
+
+  const publish = async () => {
+    const body = {
+      topic: topic.value,
+      [encoding.value]: payload.value,
+      qos: Number(qos.value),
+      retain: retain.checked,
+      expiry_seconds: Number(expiry.value) || undefined,
+      properties: { content_type: contentType.value || undefined, response_topic: responseTopic.value || undefined, user_properties: userProperties(pairs.value) },
+    };
+    /** @type {{ reason_code: number }} */
+    const { reason_code } = await ask("POST", "publish", {}, { body });
+    const fate = reason_code === NO_MATCHING_SUBSCRIBERS ? " Nobody subscribes to it." : "";
+    return ["Published to ", topicLink(body.topic), ` at ${clock(Date.now())}.${fate}`];
+  };
+  const submit = async () => {
+    show(result);
+    if (retain.checked && !payload.value) {
+      const title = ["Delete the retained message of ", text(topic.value), "?"];
+      return confirm({ title, consequence: "That is what an empty retained message does.", action: "Publish", act: publish });
+    }
+    if (send.getAttribute("aria-disabled") === "true") return;
+    send.setAttribute("aria-disabled", "true");
+    show(result, await publish().then((words) => note("ok", words), failure));
+    send.setAttribute("aria-disabled", "false");
+  };
+  return [
+    heading("Publish", "Sends a message with the admin token. Scripts do the same with POST /api/v1/publish."),
+    card("Message", null, form(submit,
+      field("Topic", topic, "whole"), field("Payload", payload, "whole"),
+      field("Encoding", encoding), field("QoS", qos), field("Retain", retain, "check"),
+      h("details", { class: "whole" }, h("summary", {}, "MQTT 5.0 properties"), h("div", { class: "fields" },
+        field("Expiry in seconds", expiry), field("Content type", contentType, "wide"), field("Response topic", responseTopic, "wide"), field("User properties", pairs, "whole"))),
+      send, result)),
+  ];
+}
+
+/** @param {string} source */
+function userProperties(source) {
+  return source.split("\n").filter(Boolean).map((line) => {
+    const [name, ...value] = line.split("=");
+    return { name, value: value.join("=") };
+  });
+}

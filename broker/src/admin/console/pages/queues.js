@@ -1,0 +1,106 @@
+// The queues of persistent sessions.
+
+import { parameter, queueLink } from "../address.js";
+import { h, text } from "../dom.js";
+import { ago, count, duration, number, rate, size, until } from "../format.js";
+import { live, read, Slopes } from "../live.js";
+import { badge, card, heading, note, quiet, search } from "../parts.js";
+import { from, list } from "../table.js";
+
+/** @import { Cluster, Session } from "../answers.js" */
+/** @import { Child } from "../dom.js" */
+/** @typedef {{ messages_max: number, bytes_max: number, per_shard: { queue_bytes_max: number } }} Policy */
+
+const NEVER_SECONDS = 0xffff_ffff;
+/** The value of a limit that stands for the disk. */
+const UNLIMITED = 1e15;
+
+/** @param {Session} session */
+export function sessionState({ connected, waits_for, queued_messages }) {
+  if (!connected) return badge(queued_messages ? "warning" : "unknown", "Client offline");
+  if (waits_for === "acknowledgements") return badge("info", "Awaiting acknowledgements");
+  return badge("ok", waits_for === "delivery" ? "Delivering" : "Connected");
+}
+
+/** @param {Session} session */
+export function sessionExpiry({ expires_at_ms, session_expiry_seconds: seconds }) {
+  if (expires_at_ms) return ["Expires ", until(expires_at_ms)];
+  return seconds === NEVER_SECONDS ? "Never expires" : `Expires ${duration(seconds)} after a disconnect`;
+}
+
+/**
+ * @param {Session} session
+ * @returns {[string, Child][]}
+ */
+export const sessionFacts = (session) => [
+  ["State", sessionState(session)],
+  ["Queued", `${count(session.queued_messages, "message")}, ${size(session.queued_bytes)}`],
+  ["Oldest message", ago(session.oldest_message_at_ms)],
+  ["Dropped", session.dropped_messages > 0 && h("span", { class: "bad" }, count(session.dropped_messages, "message"))],
+  ["Queue class", session.queue_class && text(session.queue_class)],
+  ["Session", sessionExpiry(session)],
+];
+
+export function queuesPage() {
+  const growth = new Slopes();
+  /** @type {import("../table.js").List<Session>["load"]} */
+  const load = from("sessions", "sessions", () => ({ search: parameter("search")?.trim() || undefined }));
+  const trend = (/** @type {Session} */ session) => {
+    const slope = growth.perSecond(session.client_id);
+    if (!slope) return quiet(slope === null ? "…" : "steady");
+    return h("span", { class: slope > 0 ? "rising" : "" }, `${slope > 0 ? "+" : "−"}${rate(Math.abs(slope))}/s`);
+  };
+  const queues = list({
+    load: async (query) => {
+      const page = await load(query);
+      growth.note(page.rows.map((session) => [session.client_id, session.queued_messages, Date.now()]));
+      return page;
+    },
+    key: (session) => session.client_id,
+    empty: () => (parameter("search") ? "No persistent session matches." : "There is no persistent session."),
+    sort: "queued_messages",
+    costly: true,
+    columns: [
+      { name: "Client", cell: (session) => queueLink(session.client_id), sort: "client_id" },
+      { name: "State", cell: sessionState, kind: "short" },
+      { name: "Queued", cell: (session) => number(session.queued_messages), kind: "number", sort: "queued_messages" },
+      { name: "Trend", cell: trend, kind: "number" },
+      { name: "Size", cell: (session) => size(session.queued_bytes), kind: "number minor", sort: "queued_bytes" },
+      { name: "Oldest", cell: (session) => ago(session.oldest_message_at_ms), kind: "number minor", sort: "oldest_message_at_ms" },
+      { name: "Dropped", cell: (session) => h("span", { class: session.dropped_messages ? "bad" : "" }, number(session.dropped_messages)), kind: "number minor", sort: "dropped_messages" },
+      { name: "Session", cell: sessionExpiry, kind: "minor" },
+    ],
+  });
+  return [
+    heading("Session queues", "What waits for clients with a persistent session.", search("search", "Search sessions", "Client id", queues.restart)),
+    card("Persistent sessions", null, queues.element),
+    live(readPolicy, limits, { seconds: 30 }).element,
+  ];
+}
+
+/** @returns {Promise<Policy | null>} Null unless the cluster can have long queues and answers. */
+async function readPolicy() {
+  /** @type {Cluster | null} */
+  const cluster = await read("cluster").catch(() => null);
+  return cluster && cluster.cluster_version >= 4 && cluster.by_majority ? read("queues") : null;
+}
+
+/**
+ * Says what limits the queues, and how to raise limits that an upgrade has kept.
+ * @param {Policy | null} policy
+ */
+function limits(policy) {
+  if (!policy) return null;
+  const all = [
+    { key: "messages_max", value: policy.messages_max, before: 100_000 },
+    { key: "bytes_max", value: policy.bytes_max, before: 64 << 20 },
+    { key: "per_shard.queue_bytes_max", value: policy.per_shard.queue_bytes_max, before: 256 << 20 },
+  ];
+  const set = all.filter(({ value }) => value !== UNLIMITED).map(({ key, value }) => `${key} ${number(value)}`);
+  const old = all.filter(({ value, before }) => value === before).map(({ key }) => key);
+  return [
+    h("p", { class: "quiet" }, `Session queues are limited by: ${set.join(", ") || "the disk"}.`),
+    old.length > 0 && note("info", `Session queues still have the defaults of cluster version 3 for ${old.join(", ")}. To let them use the disk, `,
+      "send the answer of GET /api/v1/queues without these keys to PUT /api/v1/queues; on Kubernetes, remove them from spec.queues."),
+  ];
+}

@@ -1,0 +1,151 @@
+// The small parts that pages are made of.
+
+import { parameter, remember } from "./address.js";
+import { h, svg } from "./dom.js";
+
+/** @import { Attributes, Child } from "./dom.js" */
+/** @typedef {"ok" | "info" | "warning" | "critical" | "unknown"} Tone */
+
+const TYPING_PAUSE_MS = 250;
+const MISSING_NAMED_MAX = 4;
+
+/**
+ * @param {Child} title
+ * @param {Child} description
+ * @param {Child[]} actions
+ */
+export const heading = (title, description, ...actions) =>
+  h("div", { class: "heading" }, h("div", {}, h("h1", {}, title), h("p", { class: "quiet" }, description)), h("div", { class: "actions" }, ...actions));
+
+/**
+ * @param {string} title
+ * @param {Child} aside Stands beside the title.
+ * @param {Child[]} children
+ */
+export const card = (title, aside, ...children) =>
+  h("section", { class: "card", "aria-label": title, "data-key": title }, h("div", { class: "title" }, h("h2", {}, title), aside), ...children);
+
+/**
+ * @param {Tone} tone
+ * @param {Child[]} children
+ */
+export const note = (tone, ...children) => h("p", { class: `note ${tone}` }, ...children);
+
+/**
+ * @param {string} tone
+ * @param {Child[]} children
+ */
+export const badge = (tone, ...children) => h("span", { class: `badge ${tone}` }, ...children);
+
+/** @param {Child[]} children */
+export const quiet = (...children) => h("span", { class: "quiet" }, ...children);
+
+/**
+ * @param {string} href
+ * @param {string} name
+ */
+export const link = (href, name) => h("a", { href }, name);
+
+/**
+ * @param {string} name
+ * @param {() => unknown} onclick
+ * @param {Attributes} attributes
+ */
+export const button = (name, onclick, attributes = {}) => h("button", { type: "button", "data-key": name, onclick, ...attributes }, name);
+
+/**
+ * Names and values; those without a value are left out.
+ * @param {[name: Child, value: Child][]} rows
+ */
+export const facts = (rows) =>
+  h("dl", {}, rows.filter(([, value]) => value).map(([name, value]) => h("div", {}, h("dt", {}, name), h("dd", {}, value))));
+
+/**
+ * Says who has not answered.
+ * @param {{ missing?: string[] }} answer
+ */
+export function missing({ missing: names = [] }) {
+  const others = names.length > MISSING_NAMED_MAX ? ` and ${names.length - MISSING_NAMED_MAX} more` : "";
+  return names.length > 0 && note("warning", `Incomplete: no answer from ${names.slice(0, MISSING_NAMED_MAX).join(", ")}${others}.`);
+}
+
+/**
+ * A share as a bar; the number stands beside it.
+ * @param {number} share From 0 to 1.
+ */
+export const meter = (share) =>
+  svg("svg", { class: "meter", "aria-hidden": "true" }, svg("rect", { width: `${Math.min(100, 100 * share || 0).toFixed(1)}%`, height: "100%", rx: 3 }));
+
+/**
+ * Buttons of which one is pressed.
+ * @param {string} label
+ * @param {string[][]} options The value and the name of each.
+ * @param {string} chosen
+ * @param {(value: string) => unknown} choose
+ */
+export const choice = (label, options, chosen, choose) =>
+  h("div", { class: "choice", role: "group", "aria-label": label },
+    options.map(([value, name]) => button(name, () => choose(value), { "aria-pressed": String(value === chosen) })));
+
+/** @param {Attributes} attributes */
+export const input = (attributes = {}) => h("input", { autocomplete: "off", autocapitalize: "off", spellcheck: "false", ...attributes });
+
+/**
+ * @param {string[][]} options The value and the name of each.
+ * @param {string} [chosen]
+ */
+export const select = (options, chosen) => h("select", {}, options.map(([value, name]) => h("option", { value, selected: value === chosen }, name)));
+
+/**
+ * @param {string} label
+ * @param {HTMLElement} control
+ */
+export const field = (label, control, kind = "") => h("label", { class: `field ${kind}` }, h("span", {}, label), control);
+
+/**
+ * @param {() => unknown} submit
+ * @param {Child[]} children
+ */
+export function form(submit, ...children) {
+  const onsubmit = (/** @type {Event} */ event) => {
+    event.preventDefault();
+    submit();
+  };
+  return h("form", { class: "fields", onsubmit }, ...children);
+}
+
+/**
+ * A search field whose text is a parameter of the address.
+ * @param {string} name
+ * @param {string} placeholder
+ * @param {string} label
+ * @param {() => unknown} changed
+ */
+export function search(name, label, placeholder, changed) {
+  const control = input({ type: "search", id: "search", value: parameter(name), placeholder, "aria-label": label });
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  let pause;
+  control.oninput = () => {
+    remember(name, control.value);
+    clearTimeout(pause);
+    pause = setTimeout(() => control.isConnected && changed(), TYPING_PAUSE_MS);
+  };
+  return control;
+}
+
+/**
+ * A menu whose choice is a parameter of the address.
+ * @param {string} name
+ * @param {string} label
+ * @param {string[][]} options The first is the default, and has the empty value.
+ * @param {() => unknown} changed
+ */
+export function menu(name, label, options, changed) {
+  const control = select(options, parameter(name));
+  control.setAttribute("aria-label", label);
+  control.onchange = () => {
+    remember(name, control.value);
+    changed();
+  };
+  return control;
+}
