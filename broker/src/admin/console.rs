@@ -18,7 +18,6 @@ macro_rules! files {
 
 const SCRIPTS: &[(&str, &str)] = files![
     "address.js",
-    "api.js",
     "chart.js",
     "console.js",
     "dialog.js",
@@ -30,6 +29,7 @@ const SCRIPTS: &[(&str, &str)] = files![
     "message.js",
     "mqtt.js",
     "parts.js",
+    "requests.js",
     "table.js",
     "pages/bans.js",
     "pages/client.js",

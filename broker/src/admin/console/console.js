@@ -1,7 +1,7 @@
 // The console: shows the page that the address names. Each page is a function that returns its content, made of the admin API's answers.
 
 import { here } from "./address.js";
-import { signOut } from "./api.js";
+import { signOut } from "./requests.js";
 import { closeDialogs } from "./dialog.js";
 import { byId, h, plain } from "./dom.js";
 import { placeHealth, watchHealth } from "./health.js";

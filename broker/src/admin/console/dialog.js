@@ -1,6 +1,6 @@
 // Dialogs: the question before a destructive action, and details above a page.
 
-import { explain, isReadOnly, signOut } from "./api.js";
+import { explain, isReadOnly, signOut } from "./requests.js";
 import { byId, h, show } from "./dom.js";
 import { refreshPage } from "./live.js";
 import { button, form, note } from "./parts.js";

@@ -1,11 +1,11 @@
 // The health of the cluster, above every page: a sentence, and what was found with the next step.
 
 import { address } from "./address.js";
-import { ask, explain } from "./api.js";
+import { ask, explain } from "./requests.js";
 import { byId, h, show, text } from "./dom.js";
-import { count, words } from "./format.js";
+import { count, number, words } from "./format.js";
 import { notePopulation } from "./live.js";
-import { badge, link } from "./parts.js";
+import { badge, link, quiet } from "./parts.js";
 
 /** @import { Finding, Health } from "./answers.js" */
 
@@ -34,6 +34,17 @@ export function placeHealth(expanded) {
 /** @param {() => void} listener Called after each reading, until another page is shown. */
 export function onHealth(listener) {
   changed = listener;
+}
+
+/**
+ * A total of the whole cluster, kept up to date. A page can have one.
+ * @param {keyof Health["totals"]} name
+ */
+export function total(name) {
+  const element = quiet();
+  onHealth(() => show(element, typeof health?.totals[name] === "number" && !health.missing.length && `${number(health.totals[name])} in all`));
+  changed();
+  return element;
 }
 
 export async function watchHealth() {

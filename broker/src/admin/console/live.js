@@ -1,6 +1,6 @@
 // Parts of a page that keep themselves up to date. Each asks on its own, so one that fails or waits leaves the others alone.
 
-import { ask, explain, isBadInput } from "./api.js";
+import { ask, explain, isBadInput } from "./requests.js";
 import { h, show } from "./dom.js";
 import { note } from "./parts.js";
 

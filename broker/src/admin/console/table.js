@@ -27,6 +27,7 @@ import { button, missing, quiet } from "./parts.js";
  * @property {(row: Row) => string} key
  * @property {() => Child} empty
  * @property {string} [sort] The order at first, if the API sorts.
+ * @property {boolean} [byFirstColumn] The browser sorts it at first.
  * @property {number} [rows] Of a page.
  * @property {number} [limit] Of a request.
  * @property {boolean} [costly]
@@ -88,17 +89,20 @@ export const excerpt = ({ load, columns, key, empty, sort, rows = 5, costly }) =
  * @template Row
  * @param {List<Row>} options
  */
-export function list({ load, columns, key, empty, sort: firstSort, rows = PAGE_ROWS, limit = firstSort ? rows : READ_ROWS, costly }) {
+export function list({ load, columns, key, empty, sort: firstSort, rows = PAGE_ROWS, limit = firstSort ? rows : READ_ROWS, byFirstColumn, costly }) {
   const known = columns.find((column) => column.sort && column.sort === parameter("sort"));
   let sort = known?.sort ?? firstSort;
   /** @type {{ column: Column<Row>, descending: boolean } | undefined} */
-  let order;
+  let order = byFirstColumn ? { column: columns[0], descending: false } : undefined;
   /** @type {{ after?: string, before: number, offset: number }[]} The requests that lead to this page, the last one first. */
   let trail = [{ before: 0, offset: 0 }];
   const restart = () => {
     trail = [{ before: 0, offset: 0 }];
     return view.refresh();
   };
+  const isChosen = (/** @type {Column<Row>} */ column) => (column.sort ? column.sort === sort : order?.column.name === column.name);
+  // A phone shows the column that sorts, also if it is a minor one.
+  const revealed = (/** @type {Column<Row>} */ column) => (isChosen(column) ? { ...column, kind: column.kind?.replace("minor", "") } : column);
   /**
    * @param {Column<Row>} column
    * @param {boolean} isWhole
@@ -107,13 +111,12 @@ export function list({ load, columns, key, empty, sort: firstSort, rows = PAGE_R
     const choose = () => {
       if (column.sort) remember("sort", column.sort);
       if (column.sort) sort = column.sort;
-      else order = { column, descending: order?.column === column ? !order.descending : Boolean(column.kind?.includes("number")) };
+      else order = { column, descending: isChosen(column) ? !order?.descending : Boolean(column.kind?.includes("number")) };
       restart();
     };
     if (!column.sort && !(column.by && isWhole)) return h("th", { scope: "col", class: column.kind }, column.name);
-    const isChosen = column.sort ? column.sort === sort : order?.column === column;
     const descending = column.sort ? !ASCENDING.includes(column.sort) : order?.descending;
-    const direction = isChosen && (descending ? "descending" : "ascending");
+    const direction = isChosen(column) && (descending ? "descending" : "ascending");
     return h("th", { scope: "col", class: `sortable ${column.kind ?? ""}`, "aria-sort": direction }, button(column.name, choose));
   };
   /** @type {ReturnType<typeof live>} */
@@ -136,7 +139,7 @@ export function list({ load, columns, key, empty, sort: firstSort, rows = PAGE_R
     const first = step.before + step.offset;
     const range = `${number(first + 1)}–${number(first + shown.length)}${page.next ? "" : ` of ${number(step.before + all.length)}`}`;
     return [
-      table(columns, { ...page, rows: shown }, key, isWhole ? empty() : "Nothing on this page.", (column) => head(column, isWhole)),
+      table(columns.map(revealed), { ...page, rows: shown }, key, isWhole ? empty() : "Nothing on this page.", (column) => head(column, isWhole)),
       (!isWhole || all.length > 0) && pager(shown.length ? range : "", hasPrevious && move(-1), hasNext && move(1)),
     ].flat();
   }, { costly });

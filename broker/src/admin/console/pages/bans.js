@@ -1,7 +1,7 @@
 // Who is kept out.
 
 import { clientLink } from "../address.js";
-import { ask } from "../api.js";
+import { ask } from "../requests.js";
 import { confirm } from "../dialog.js";
 import { plain, text } from "../dom.js";
 import { ago, until } from "../format.js";

@@ -1,7 +1,7 @@
 // All that is known of one client id.
 
 import { address, parameter, topicLink } from "../address.js";
-import { ask } from "../api.js";
+import { ask } from "../requests.js";
 import { confirm } from "../dialog.js";
 import { h, text } from "../dom.js";
 import { ago, count, duration, rate, reasonCode, size } from "../format.js";

@@ -1,8 +1,9 @@
 // The connected clients. A search also finds offline sessions and refused clients.
 
-import { clientLink, parameter, queueLink } from "../address.js";
+import { address, clientLink, parameter } from "../address.js";
 import { h, text } from "../dom.js";
 import { ago, number, rate, size } from "../format.js";
+import { total } from "../health.js";
 import { card, heading, link, search } from "../parts.js";
 import { from, list } from "../table.js";
 import { sessionExpiry, sessionState } from "./queues.js";
@@ -45,7 +46,7 @@ const SESSIONS = {
   columns: [
     { name: "Client", cell: (session) => clientLink(session.client_id) },
     { name: "State", cell: sessionState },
-    { name: "Queued", cell: (session) => h("a", { href: queueLink(session.client_id).hash }, number(session.queued_messages)), kind: "number" },
+    { name: "Queued", cell: (session) => link(address("queue", { id: session.client_id }), number(session.queued_messages)), kind: "number" },
     { name: "Session", cell: sessionExpiry, kind: "long" },
   ],
 };
@@ -61,7 +62,7 @@ export function clientsPage() {
   return [
     heading("Clients", "“In” is what the broker receives from a client, “out” what it sends to it.",
       search("search", "Search clients", "Client id, user or address", changed)),
-    card("Connected clients", null, lists[0].element),
+    card("Connected clients", total("clients"), lists[0].element),
     sessions,
     card("Recent refusals", link("#refusals", "All refusals"), lists[2].element),
   ];

@@ -1,7 +1,7 @@
 // Declared message queues: their list, and the page of one with its groups and messages.
 
 import { address, parameter, topicLink } from "../address.js";
-import { ask } from "../api.js";
+import { ask } from "../requests.js";
 import { confirm } from "../dialog.js";
 import { h, text } from "../dom.js";
 import { ago, count, duration, number, size } from "../format.js";

@@ -41,10 +41,11 @@ export function overviewPage() {
   return [
     h("h1", { class: "unseen" }, "Overview"),
     tiles,
-    history,
     h("div", { class: "columns" },
       card("Busiest clients", link("#clients?sort=received_per_second", "All clients"), busiestClients()),
-      card("Busiest topics", link("#topics", "All topics"), busiestTopics()),
+      card("Busiest topics", link("#topics", "All topics"), busiestTopics())),
+    history,
+    h("div", { class: "columns" },
       card("Fullest queues", link("#queues", "All queues"), fullestQueues()),
       card("Recent events", link("#events", "All events"), excerpt(eventList(true)))),
     card("Recent refusals", link("#refusals", "All refusals"), excerpt(refusalList())),
@@ -100,7 +101,7 @@ function historyCard(measured) {
   const view = live(load, (history) => [
     missing(history),
     history.points.length ? h("div", { class: "charts" }, CHARTS.map((one) => chart(one, history, cursor))) : h("p", { class: "empty" }, "Nothing is measured yet."),
-    history.points.some((point) => !point.complete) && h("p", { class: "legend quiet" }, h("span", {}, h("i", { class: "lacking" }), "The share of a node is lacking. A gap is unknown.")),
+    history.points.some((point) => !point.complete) && h("p", { class: "legend quiet" }, h("span", {}, h("i", { class: "lacking" }), "Incomplete: a node's figures are missing. A gap means unknown.")),
   ], { seconds: 5 });
   return card("History", menu("seconds", "Period", PERIODS, view.refresh), view.element);
 }

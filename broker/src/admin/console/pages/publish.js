@@ -1,7 +1,7 @@
 // Publishes a message through the admin API, without an MQTT login.
 
 import { parameter, topicLink } from "../address.js";
-import { ask } from "../api.js";
+import { ask } from "../requests.js";
 import { confirm, failure } from "../dialog.js";
 import { h, show, text } from "../dom.js";
 import { clock } from "../format.js";

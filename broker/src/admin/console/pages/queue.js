@@ -1,7 +1,7 @@
 // The queue of one session: what is in it, and ways to empty it.
 
 import { address, parameter, topicLink } from "../address.js";
-import { ask, explain, Failure } from "../api.js";
+import { ask, explain, Failure } from "../requests.js";
 import { confirm, toast } from "../dialog.js";
 import { h, text } from "../dom.js";
 import { ago, count, size } from "../format.js";
@@ -86,7 +86,7 @@ function purge({ client_id, queued_messages }) {
     consequence: `It holds ${count(queued_messages, "message")} now. All are deleted for good; the subscriptions stay.`,
     action: "Purge",
     act: async () => {
-      /** @type {{ purged: number }} */
+      /** @type {{ purged: number | null }} */
       const { purged } = await ask("POST", "session/purge", { client_id });
       return `Purged ${count(purged, "message")}.`;
     },

@@ -3,6 +3,7 @@
 import { parameter, queueLink } from "../address.js";
 import { h, text } from "../dom.js";
 import { ago, count, duration, number, rate, size, until } from "../format.js";
+import { total } from "../health.js";
 import { live, read, Slopes } from "../live.js";
 import { badge, card, heading, note, quiet, search } from "../parts.js";
 import { from, list } from "../table.js";
@@ -73,7 +74,7 @@ export function queuesPage() {
   });
   return [
     heading("Session queues", "What waits for clients with a persistent session.", search("search", "Search sessions", "Client id", queues.restart)),
-    card("Persistent sessions", null, queues.element),
+    card("Persistent sessions", total("sessions"), queues.element),
     live(readPolicy, limits, { seconds: 30 }).element,
   ];
 }

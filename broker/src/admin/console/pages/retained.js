@@ -1,7 +1,7 @@
 // Retained messages by filter, and their deletion.
 
 import { parameter, topicLink } from "../address.js";
-import { ask, explain } from "../api.js";
+import { ask, explain } from "../requests.js";
 import { confirm, toast } from "../dialog.js";
 import { h, text } from "../dom.js";
 import { count, size, until } from "../format.js";
@@ -16,6 +16,7 @@ const RETAINED = {
   load: from("retained", "retained", () => ({ filter: filter() })),
   key: (message) => message.topic,
   empty: () => "No retained message matches.",
+  byFirstColumn: true,
   costly: true,
   columns: [
     { name: "Topic", cell: (message) => topicLink(message.topic), by: (message) => message.topic },

@@ -182,7 +182,7 @@ function describe(found, redraw) {
       h("div", { class: "actions" },
         h("a", { class: "button", href: address("publish", { topic }) }, "Publish"),
         h("a", { class: "button", href: address("trace", { filter: topic }) }, "Trace"),
-        button("Delete retained from here down", () => deleteRetained(`${topic}/#`), { class: "danger" }))),
+        button("Delete retained subtree", () => deleteRetained(`${topic}/#`), { class: "danger" }))),
     latest && !isSame && card("Latest message", null, messageView(latest, redraw)),
     retained && card("Retained message", button("Delete", () => deleteRetained(topic), { class: "danger" }),
       messageView(isSame ? { ...retained, at_ms: retained.at_ms ?? latest.at_ms } : retained, redraw)),
