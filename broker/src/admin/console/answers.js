@@ -12,7 +12,8 @@
  *   | "bytes_received_per_second" | "bytes_sent_per_second" | "queued_messages"} Measure
  * @typedef {{ at_ms: number, complete: boolean } & Record<Measure, Figure>} Point
  * @typedef {{ step_seconds: number, points: Point[], missing: string[] }} History
- * @typedef {{ at_ms: number, node: string, kind: string, severity: string, what: string, times: number }} ClusterEvent
+ * @typedef {{ id: string, at_ms: number, first_at_ms: number, node: string, kind: string, severity: string, what: string,
+ *   times: number }} ClusterEvent
  *
  * @typedef {{ name: string, state: string, zone: string, version: string, may_stop: boolean, why_not_stop: string,
  *   catching_up: string }} Member
@@ -26,14 +27,14 @@
  *   replicas: { member: string, votes: boolean, in_sync: boolean, lag_entries: number }[] }} Shard
  *
  * @typedef {{ client_id: string, node: string, user: string | null, address: string | null, listener: string, protocol: number,
- *   subscriptions: number, waiting: number, connected_at_ms: number, keep_alive_seconds: number, will_topic: string | null,
+ *   subscriptions: number, waiting: number, connected_at_ms: Figure, keep_alive_seconds: number, will_topic: string | null,
  *   received_per_second: number, bytes_received_per_second: number, sent_per_second: number, bytes_sent_per_second: number,
  *   messages_received: number, bytes_received: number, messages_sent: number, bytes_sent: number }} Client
  * @typedef {{ client_id: string, connected: boolean, session_expiry_seconds: number, expires_at_ms: Figure, subscriptions: number,
  *   queued_messages: number, queued_bytes: number, oldest_message_at_ms: Figure, dropped_messages: number,
  *   waits_for: string | null, queue_class: string | null }} Session
- * @typedef {{ client_id: string, node: string, at_ms: number, event: string, user: string, address: string | null, why: string,
- *   topic: string, times: number }} Refusal
+ * @typedef {{ client_id: string, node: string, nodes?: string[], at_ms: number, event: string, user: string,
+ *   address: string | null, why: string, topic: string, times: number }} Refusal
  * @typedef {{ at_ms: number, node: string, why: string, reason_code: Figure, address: string | null }} Disconnect
  * @typedef {{ client: Client | null, session: Session | null, refusals: Refusal[], last_disconnect: Disconnect | null,
  *   missing: string[] }} Known

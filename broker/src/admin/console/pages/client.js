@@ -84,16 +84,21 @@ function connection(client) {
   /** @type {(perSecond: number, bytesPerSecond: number, messages: number, bytes: number) => import("../dom.js").Child} */
   const traffic = (perSecond, bytesPerSecond, messages, bytes) =>
     [`${rate(perSecond)} messages/s, ${size(bytesPerSecond)}/s`, h("small", {}, `${count(messages, "message")}, ${size(bytes)} since it connected`)];
-  return [
+  /** @type {[string, import("../dom.js").Child][]} */
+  const basics = [
     ["Connected", [ago(client.connected_at_ms), ` to ${client.node} `, quiet(`(${client.listener})`)]],
     ["User", client.user && text(client.user, 200)],
     ["Address", client.address],
     ["Protocol", PROTOCOLS.get(client.protocol)],
+    ["Waiting", count(client.waiting, "message")],
+  ];
+  if (client.connected_at_ms === null) return [...basics, ["Traffic", "Unknown: its node runs an older release."]];
+  return [
+    ...basics,
     ["Keep alive", client.keep_alive_seconds ? duration(client.keep_alive_seconds) : "Off"],
     ["Will", client.will_topic ? topicLink(client.will_topic) : "None"],
     ["In", traffic(client.received_per_second, client.bytes_received_per_second, client.messages_received, client.bytes_received)],
     ["Out", traffic(client.sent_per_second, client.bytes_sent_per_second, client.messages_sent, client.bytes_sent)],
-    ["Waiting", count(client.waiting, "message")],
   ];
 }
 

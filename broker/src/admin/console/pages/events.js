@@ -1,14 +1,18 @@
 // What has happened to the cluster.
 
-import { parameter, remember } from "../address.js";
+import { parameter } from "../address.js";
 import { h, text } from "../dom.js";
-import { ago, date, number, words } from "../format.js";
-import { badge, button, card, heading, menu, quiet } from "../parts.js";
+import { ago, count, date, words } from "../format.js";
+import { badge, card, heading, menu } from "../parts.js";
 import { from, list } from "../table.js";
 
 /** @import { ClusterEvent } from "../answers.js" */
 
 const PERIODS = [["", "Last 24 hours"], ["21600", "Last 6 hours"], ["3600", "Last hour"], ["900", "Last 15 minutes"]];
+const KINDS = [
+  "node_started", "node_lost", "node_back", "majority_lost", "majority_back", "member_joined", "member_left", "drain", "version_raised", "reload",
+  "reload_failed", "admin_action", "admin_denied", "messages_dropped", "storage", "memory", "probe_lost",
+];
 const SEVERITIES = ["info", "warning", "critical"];
 
 /**
@@ -16,11 +20,11 @@ const SEVERITIES = ["info", "warning", "critical"];
  * @returns {import("../table.js").List<ClusterEvent>}
  */
 export function eventList(isBrief) {
-  const what = (/** @type {ClusterEvent} */ event) => [text(event.what, isBrief ? 120 : 600), event.times > 1 && quiet(` (${number(event.times)} times)`)];
+  const what = (/** @type {ClusterEvent} */ event) => [text(event.what, isBrief ? 120 : 600), event.times > 1 && repeats(event)];
   const severity = (/** @type {ClusterEvent} */ event) => badge(event.severity, words(event.severity));
   return {
     load: from("events", "events", () => (isBrief ? {} : { seconds: parameter("seconds") ?? 86_400, kind: parameter("kind") })),
-    key: (event) => JSON.stringify([event.node, event.kind, event.what]),
+    key: (event) => event.id,
     empty: () => "Nothing has happened in this period.",
     columns: isBrief ? [
       { name: "Event", cell: what },
@@ -30,22 +34,20 @@ export function eventList(isBrief) {
       { name: "Time", cell: (event) => date(event.at_ms), kind: "short", by: (event) => event.at_ms },
       { name: "Severity", cell: severity, kind: "short", by: (event) => -SEVERITIES.indexOf(event.severity) },
       { name: "Event", cell: what, kind: "long" },
-      { name: "Kind", cell: (event) => h("a", { href: `#events?kind=${encodeURIComponent(event.kind)}` }, words(event.kind)), kind: "short", by: (event) => event.kind },
-      { name: "Seen by", cell: (event) => event.node, kind: "short", by: (event) => event.node },
+      { name: "Kind", cell: (event) => words(event.kind), kind: "short", by: (event) => event.kind },
+      { name: "Node", cell: (event) => event.node, kind: "short", by: (event) => event.node },
     ],
   };
 }
 
 export function eventsPage() {
   const events = list(eventList(false));
-  const kind = parameter("kind");
-  const all = button("Show all kinds", () => {
-    remember("kind", undefined);
-    all.remove();
-    events.restart();
-  });
+  const kinds = menu("kind", "Kind", [["", "All kinds"], ...KINDS.map((kind) => [kind, words(kind)])], events.restart);
   return [
     heading("Events", "Lost nodes, reloads, dropped messages and what administrators did. Each node keeps its events in memory."),
-    card("Events", h("div", { class: "actions" }, kind && all, menu("seconds", "Period", PERIODS, events.restart)), events.element),
+    card("Events", h("div", { class: "actions" }, kinds, menu("seconds", "Period", PERIODS, events.restart)), events.element),
   ];
 }
+
+/** @param {ClusterEvent} event */
+const repeats = ({ kind, times, first_at_ms }) => h("small", {}, `${count(times, kind === "messages_dropped" ? "message" : "time")} since ${date(first_at_ms)}`);

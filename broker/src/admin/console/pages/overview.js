@@ -28,23 +28,25 @@ const CHARTS = [
 ];
 
 export function overviewPage() {
-  const tiles = h("section", { class: "tiles", "aria-label": "Totals" });
   /** @type {Point | undefined} */
   let latest;
-  const drawTiles = () => show(tiles, totals(latest));
-  onHealth(drawTiles);
-  drawTiles();
-  const history = historyCard((point) => {
-    latest = point;
-    drawTiles();
-  });
+  const loadLatest = async () => {
+    /** @type {History | null} */
+    const history = await read("history", { seconds: 60 }).catch(() => null);
+    latest = history?.points.at(-1);
+  };
+  const draw = () => h("section", { class: "tiles", "aria-label": "Totals" }, totals(latest));
+  const tiles = live(loadLatest, draw);
+  // The totals do not wait for the rates.
+  onHealth(() => show(tiles.element, draw()));
+  show(tiles.element, draw());
   return [
     h("h1", { class: "unseen" }, "Overview"),
-    tiles,
+    tiles.element,
     h("div", { class: "columns" },
       card("Busiest clients", link("#clients?sort=received_per_second", "All clients"), busiestClients()),
       card("Busiest topics", link("#topics", "All topics"), busiestTopics())),
-    history,
+    historyCard(),
     h("div", { class: "columns" },
       card("Fullest queues", link("#queues", "All queues"), fullestQueues()),
       card("Recent events", link("#events", "All events"), excerpt(eventList(true)))),
@@ -75,8 +77,7 @@ function totals(point) {
   ];
 }
 
-/** @param {(latest: Point | undefined) => void} measured */
-function historyCard(measured) {
+function historyCard() {
   /** @type {import("../chart.js").Cursor} */
   const cursor = {
     atMs: null,
@@ -85,19 +86,8 @@ function historyCard(measured) {
       view.redraw();
     },
   };
-  const load = async () => {
-    try {
-      /** @type {History} */
-      const history = await read("history", { seconds: parameter("seconds") ?? 3600 });
-      measured(history.points.at(-1));
-      // A young cluster fills the chart with what it has.
-      const first = history.points.findIndex((point) => point.clients !== null);
-      return { ...history, points: first < 0 ? [] : history.points.slice(first) };
-    } catch (error) {
-      measured(undefined);
-      throw error;
-    }
-  };
+  /** @type {() => Promise<History>} */
+  const load = () => read("history", { seconds: parameter("seconds") ?? 3600 });
   const view = live(load, (history) => [
     missing(history),
     history.points.length ? h("div", { class: "charts" }, CHARTS.map((one) => chart(one, history, cursor))) : h("p", { class: "empty" }, "Nothing is measured yet."),

@@ -9,14 +9,14 @@ import { from, list } from "../table.js";
 /** @returns {import("../table.js").List<import("../answers.js").Refusal>} */
 export const refusalList = () => ({
   load: from("refusals", "refusals", () => ({ search: parameter("search")?.trim() || undefined })),
-  key: (one) => JSON.stringify([one.client_id, one.event, one.why, one.topic, one.address, one.node]),
+  key: (one) => JSON.stringify([one.client_id, one.event, one.why, one.topic, one.address]),
   empty: () => (parameter("search") ? "No refusal matches." : "No refusal is remembered."),
   columns: [
     { name: "Client", cell: (one) => clientLink(one.client_id), by: (one) => one.client_id },
     { name: "Reason", cell: (one) => [text(one.why, 300), one.topic && h("small", {}, text(one.topic))], kind: "long", by: (one) => one.why },
     { name: "User", cell: (one) => one.user && text(one.user, 40), by: (one) => one.user },
     { name: "Address", cell: (one) => one.address, kind: "short minor", by: (one) => one.address ?? "" },
-    { name: "Node", cell: (one) => one.node, kind: "short minor", by: (one) => one.node },
+    { name: "Node", cell: (one) => one.nodes?.join(", ") ?? one.node, kind: "short minor", by: (one) => one.node },
     { name: "Times", cell: (one) => number(one.times), kind: "number", by: (one) => one.times },
     { name: "Last", cell: (one) => ago(one.at_ms), kind: "number", by: (one) => one.at_ms },
   ],

@@ -93,8 +93,8 @@ function topicTree(choose) {
       row(branch, toggle, choose), branch.has_children && open.has(`${branch.topic}/`) && h("div", { class: "below" }, drawLevel(`${branch.topic}/`))));
     return [
       !isTold && missing(level),
-      !prefix && !level.complete && !level.missing.length && note("info", "There are more topics than the broker remembers. Some that have no retained message are not listed."),
-      rows.length ? h("ul", {}, rows) : h("p", { class: "empty" }, level.missing.length ? "Unknown: no topic was found in what has answered." : "No topic has a retained or a recent message."),
+      !prefix && !level.complete && !level.missing.length && note("info", "Some topics without a retained message may not be listed: there were too many to remember."),
+      rows.length || level.next !== null ? h("ul", {}, rows) : h("p", { class: "empty" }, level.missing.length ? "Unknown: no topic was found in what has answered." : "No topic has a retained or a recent message."),
       (trail.length > 0 || level.next !== null) && pager(`Page ${trail.length + 1}`, trail.length > 0 && turn(trail.slice(0, -1)), level.next !== null && turn([...trail, level.next])),
     ];
   };
