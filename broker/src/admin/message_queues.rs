@@ -5,7 +5,7 @@ mod access;
 pub(super) mod changes;
 mod declaration;
 mod description;
-mod position;
+pub(super) mod position;
 pub(super) mod replay;
 
 use std::sync::Arc;

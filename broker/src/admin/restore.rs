@@ -3,13 +3,15 @@
 
 use std::sync::Arc;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use mqtt_cluster::node::api::ClusterRequest;
 use mqtt_shard::backup::RestoreRequest;
+use mqtt_shard::ban::Ban;
+use mqtt_shard::limits::RESTORED_BANS_MAX;
 
 use super::backup::respond;
 use super::members::ask_cluster;
@@ -41,6 +43,10 @@ fn checked(body: &[u8]) -> Result<RestoreRequest> {
         RestoreRequest::Begin { queues: Some(queues), .. } => queues.check()?,
         RestoreRequest::Store(_, batch) => {
             batch.records = batch.records.drain(..).map(mqtt_backup::checked).collect::<Result<_>>()?;
+        }
+        RestoreRequest::Bans(bans) => {
+            ensure!(bans.len() <= RESTORED_BANS_MAX, "it has more than {RESTORED_BANS_MAX} bans");
+            *bans = bans.drain(..).map(Ban::checked).collect::<Result<_, _>>()?;
         }
         _ => {}
     }

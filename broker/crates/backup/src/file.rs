@@ -5,6 +5,7 @@ use std::io::{BufRead, Read, Write};
 use anyhow::{Context as _, Result, bail, ensure};
 use mqtt_shard::QueuePolicy;
 use mqtt_shard::backup::{PartitionRecord, Record};
+use mqtt_shard::ban::{Ban, BanChange, Bans};
 use mqtt_shard::message_queue::{Catalog, Declaration};
 use serde::{Deserialize, Serialize};
 
@@ -34,6 +35,9 @@ pub struct Header {
     /// Its message queues.
     #[serde(default)]
     pub message_queues: Vec<Declaration>,
+    /// Its bans.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bans: Vec<Ban>,
 }
 
 /// The records of a backup, by kind.
@@ -154,13 +158,15 @@ struct Records {
 
 impl Records {
     fn after(line: &[u8]) -> Result<Records> {
-        let Line::Header(header) = serde_json::from_slice(line)? else { bail!("it is no header") };
+        let Line::Header(mut header) = serde_json::from_slice(line)? else { bail!("it is no header") };
         header.queues.as_ref().map(QueuePolicy::check).transpose()?;
         let mut catalog = Catalog::default();
         let (dead_letters, others) = header.message_queues.iter().partition::<Vec<_>, _>(|queue| queue.dead_letters);
         for queue in dead_letters.into_iter().chain(others) {
             catalog.declare(queue.clone(), 0, 0).with_context(|| format!("message queue {:?}", queue.name))?;
         }
+        header.bans = header.bans.drain(..).map(Ban::checked).collect::<Result<_, _>>().context("a ban")?;
+        Bans::default().change(&BanChange::Add(header.bans.clone()), header.time_ms)?;
         Ok(Records { header: *header, context: Context::default(), counts: Counts::default() })
     }
 

@@ -8,6 +8,7 @@ use futures_util::future::join;
 use mqtt_model::encoding::encoded;
 use mqtt_model::identity::ShardId;
 use mqtt_shard::backup::{Failure, Obstacle, Record, RestoreAnswer, RestoreBatch, RestoreRequest};
+use mqtt_shard::limits::RESTORED_BANS_MAX;
 use mqtt_shard::message_queue::Catalog;
 use tokio::time::{Instant, sleep};
 
@@ -63,6 +64,9 @@ pub async fn restore(
     let (queues, message_queues) = (header.queues.filter(|_| limits == Limits::OfBackup), header.message_queues);
     let begun = insist(ask, RestoreRequest::Begin { backup, queues, message_queues }).await?;
     let RestoreAnswer::Begun(shards, catalog) = begun else { bail!("the node has answered {begun:?}") };
+    for bans in header.bans.chunks(RESTORED_BANS_MAX) {
+        insist(ask, RestoreRequest::Bans(bans.to_vec())).await?;
+    }
     let mut batches = Batches { reader: Reader::open(input)?, catalog, shards: Vec::new() };
     for shard in (0..shards).map(ShardId) {
         let restored = store(ask, shard, RestoreBatch::default()).await?;

@@ -22,6 +22,7 @@ use mqtt_model::state_machine::StateMachine as _;
 use mqtt_shard::backup::{
     BackupAnswer, BackupRequest, CaptureAnswer, CaptureRequest, Cut, Failure, Record, ShardPosition, in_transit,
 };
+use mqtt_shard::ban::Ban;
 use mqtt_shard::message_queue::QueueCommand;
 use mqtt_shard::{Command, Effect, Outcome, Shard};
 use tokio::time::{Instant, sleep};
@@ -82,12 +83,16 @@ impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
             let source = self.capture(shard, here, position).await?;
             self.sources.push(source);
         }
-        let BackupAnswer::Cut(cut) = self.insist(BackupRequest::Cut).await? else { bail!(ODD) };
+        let (cut, bans) = match self.insist(BackupRequest::Cut).await? {
+            BackupAnswer::Cut(cut) => (cut, Vec::new()),
+            BackupAnswer::CutWithBans(cut, bans) => (cut, bans),
+            _ => bail!(ODD),
+        };
         ensure!(cut.shards.len() == positions.len(), ODD);
         self.fetch_logs(&cut).await?;
         let mut arrivals = self.arrivals(&cut).await?;
         let (mut writer, expected) =
-            (Writer::new(output, header(&cut))?, cut.shards.iter().map(|shard| shard.records).sum());
+            (Writer::new(output, header(&cut, bans))?, cut.shards.iter().map(|shard| shard.records).sum());
         for shard in (0..cut.shards.len() as u16).map(ShardId) {
             let mut state = self.load(shard).await?;
             let refused = self.close(shard, &mut state, &cut, arrivals.remove(&shard).unwrap_or_default()).await?;
@@ -271,7 +276,7 @@ fn unreadable(shard: ShardId) -> String {
     format!("shard {} cannot be read; use the program of the brokers' release", shard.0)
 }
 
-fn header(cut: &Cut) -> Header {
+fn header(cut: &Cut, bans: Vec<Ban>) -> Header {
     Header {
         release: cut.release.clone(),
         time_ms: cut.time_ms,
@@ -280,5 +285,6 @@ fn header(cut: &Cut) -> Header {
         replication_factor: cut.factor,
         queues: Some(cut.queues.clone()),
         message_queues: cut.catalog.queues.values().map(|queue| queue.declaration.clone()).collect(),
+        bans,
     }
 }

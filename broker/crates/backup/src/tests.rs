@@ -70,6 +70,15 @@ fn lines_as_people_save_them_are_packed_like_clean_ones() {
 }
 
 #[test]
+fn the_bans_of_a_header_are_kept_and_checked() {
+    let bans = r#"}]}],"bans":[{"kind":"address","value":"192.0.2.0/24","reason":"floods","created_at_ms":1,"expires_at_ms":null}]}}"#;
+    let lines = LINES.replacen("}]}]}}", bans, 1);
+    assert!(lines != LINES && unpacked(&packed(&lines).unwrap()) == lines);
+    let refused = packed(&lines.replace("2.0/24", "2.0/33")).unwrap_err();
+    assert!(refused.contains("line 1 is invalid: a ban: \"192.0.2.0/33\" is no IP address"), "{refused}");
+}
+
+#[test]
 fn a_wrong_line_is_named() {
     for (right, wrong, error) in [
         (r#""client_id":"pump""#, r#""client_id":"""#, "line 2 is invalid: \"\" is no client id"),

@@ -295,6 +295,7 @@ impl Shards for ShardHost {
             ToCluster::Route { .. }
             | ToCluster::Settle { .. }
             | ToCluster::RoutesApplied { .. }
+            | ToCluster::BansApplied { .. }
             | ToCluster::Took { .. }
             | ToCluster::Taken(_)
             | ToCluster::RequestCredit { .. }

@@ -32,6 +32,7 @@ mod replicas;
 
 mod admin;
 mod backup;
+pub mod bans;
 pub mod recovery;
 mod restore;
 mod status;
@@ -228,6 +229,7 @@ impl ClusterNode {
                 self.routes.borrow_mut().settle(Wait::Worker { connection, token, since: Instant::now() });
             }
             ToCluster::RoutesApplied { worker, number } => self.routes.borrow_mut().worker_applied(worker, number),
+            ToCluster::BansApplied { worker, number } => self.workers.borrow_mut().bans_applied(worker, number),
             ToCluster::Took { batch, held } => self.inbound.borrow_mut().took(batch, held),
             ToCluster::Taken(places) => self.inbound.borrow_mut().taken(places),
             ToCluster::RequestCredit { worker, flow, bytes } => {

@@ -26,6 +26,7 @@ use crate::node::api::{
 };
 
 mod adoption;
+mod bans;
 mod carriage;
 mod full_disk;
 mod golden;
@@ -47,6 +48,9 @@ struct Told {
     serving: BTreeMap<u16, bool>,
     /// How often a worker was told to stop serving.
     stopped: usize,
+    /// The values of each worker's bans, and how many it had whenever it began to serve.
+    bans: BTreeMap<u16, Vec<String>>,
+    bans_when_serving: Vec<usize>,
     routes: BTreeMap<u16, BTreeSet<(RouteOwner, Arc<str>)>>,
     settled: Vec<(u32, Instant)>,
     published: Vec<(u64, Outcome)>,
@@ -296,6 +300,12 @@ fn play_worker(
                     ToWorker::Serving(serving) => {
                         told.stopped += usize::from(!serving);
                         told.serving.insert(worker, serving);
+                        let bans = told.bans.get(&worker).map_or(0, Vec::len);
+                        told.bans_when_serving.extend(serving.then_some(bans));
+                    }
+                    ToWorker::Bans { number, bans } => {
+                        told.bans.insert(worker, bans.in_force(0).map(|ban| ban.value.to_string()).collect());
+                        let _ = to_cluster.send(vec![ToCluster::BansApplied { worker, number }]);
                     }
                     ToWorker::Routes { number, changes } => {
                         let routes = told.routes.entry(worker).or_default();

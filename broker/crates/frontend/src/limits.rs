@@ -75,6 +75,10 @@ pub const LARGE_WILL_BYTES_MIN: usize = 4 << 10;
 pub const LARGE_WILLS_BYTES_MAX: usize = 128 << 10;
 /// Bytes of large wills that wait in a worker. At the limit, CONNECT is refused: 0x89 Server busy.
 pub const WAITING_WILLS_BYTES_MAX: usize = 128 << 20;
+/// Connections that a worker compares with new bans in one turn.
+pub const BAN_CHECKS_MAX: usize = 2048;
+/// The most of them that it disconnects in one turn.
+pub const BAN_DISCONNECTS_MAX: usize = 128;
 /// Subscriptions of ended sessions that a worker removes in one turn, counted as [`FILTER_WORK`] says.
 pub const LEAVING_WORK_MAX: u64 = 512 * FILTER_WORK;
 /// A session whose subscriptions count for no more loses them at the moment of its end.

@@ -10,6 +10,7 @@ use mqtt_model::message::{Message, QoS, Subscription};
 use mqtt_model::shared_subscription::MessageLease;
 use smallvec::SmallVec;
 
+use crate::ban::Bans;
 use crate::message_queue::{MemberCommand, Membership};
 use crate::{Ack, Close, Delivery, Evicted, Open, Outcome, RetainedPosition};
 
@@ -245,6 +246,8 @@ pub enum ToCluster {
     Echoed { token: u64 },
     /// This worker has applied [`ToWorker::Routes`] up to this number.
     RoutesApplied { worker: u16, number: u64 },
+    /// This worker refuses whom the [`ToWorker::Bans`] with this number names, and has disconnected them.
+    BansApplied { worker: u16, number: u64 },
     /// The answer to [`ToWorker::Attach`].
     Attached {
         client_id: ClientId,
@@ -445,6 +448,12 @@ pub enum ToWorker {
         /// The epoch that the connection held.
         epoch: u64,
         why: Evicted,
+    },
+    /// All bans, after each change and before the node serves. Answered by [`ToCluster::BansApplied`], unless newer ones come first.
+    Bans {
+        /// Incremented by each change.
+        number: u64,
+        bans: Bans,
     },
     /// Whether this node may accept CONNECT and PUBLISH now (K3). Starts as `false`.
     Serving(bool),

@@ -7,6 +7,7 @@
 mod apply;
 mod backlog;
 pub mod backup;
+pub mod ban;
 pub mod bus;
 mod command;
 mod inspection;

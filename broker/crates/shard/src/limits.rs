@@ -6,6 +6,17 @@ pub const FILTER_BYTES_MAX: usize = 4096;
 /// Bytes of a client id. Longer ones are refused: 0x85 Client Identifier not valid.
 pub const CLIENT_ID_BYTES_MAX: usize = 1024;
 
+/// Bans in force. One more is refused.
+pub const BANS_MAX: usize = 10_000;
+/// Bytes of their values and reasons together: every node and every snapshot of the control group has them all.
+pub const BANS_BYTES_MAX: usize = 4 << 20;
+/// Characters of the client id or user name of a ban.
+pub const BAN_VALUE_CHARS_MAX: usize = CLIENT_ID_BYTES_MAX;
+/// Characters of its reason.
+pub const BAN_REASON_CHARS_MAX: usize = 512;
+/// Bans in one request of a restore, which becomes one entry of the control group's log.
+pub const RESTORED_BANS_MAX: usize = 32;
+
 /// Changes of routes that a worker applies at once. Each counts once more for every 64 bytes.
 pub const ROUTE_CHANGES_MAX: usize = 1024;
 

@@ -32,7 +32,7 @@ pub(super) struct Cursor {
 
 /// Converts between the cluster's time, in which messages are stored, and wall time.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Times {
+pub(in crate::admin) struct Times {
     cluster_ms: u64,
     wall_ahead_ms: i64,
 }
@@ -146,7 +146,7 @@ impl fmt::Display for Cursor {
 
 impl Times {
     /// A small difference between the clocks is ignored, so that a message has the same time in every answer of every node.
-    pub(super) fn of(clock: &Clock) -> Times {
+    pub(in crate::admin) fn of(clock: &Clock) -> Times {
         let wall_ms = clock.wall_ms();
         let cluster_ms = clock.estimated_cluster_ms().unwrap_or(wall_ms);
         let is_small = wall_ms.abs_diff(cluster_ms) <= CLUSTER_TIME_AHEAD_MAX_MS;
@@ -157,7 +157,7 @@ impl Times {
         self.cluster_ms.saturating_sub(cluster_ms) / 1000
     }
 
-    pub(super) fn wall_at_ms(self, cluster_ms: u64) -> u64 {
+    pub(in crate::admin) fn wall_at_ms(self, cluster_ms: u64) -> u64 {
         cluster_ms.saturating_add_signed(self.wall_ahead_ms)
     }
 

@@ -7,6 +7,7 @@ use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{GroupId, NodeId, NodeIncarnation, ShardId};
 use mqtt_replication::{Position, Removal};
 use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, ShardPosition};
+use mqtt_shard::ban::BanChange;
 use mqtt_shard::message_queue::{Declaration, QueueId};
 use mqtt_shard::{QueuePolicy, policy_record};
 use serde::{Deserialize, Serialize};
@@ -122,6 +123,15 @@ pub(crate) enum ControlRequest {
     Position(ShardId, bool),
     /// To one node: a request about its captures for the backup with this number.
     Capture(u64, CaptureRequest),
+    /// Add or lift bans. Sent only from cluster version 4 on, as is the next.
+    ChangeBans {
+        /// The change.
+        change: BanChange,
+        /// The cluster's time.
+        now_ms: u64,
+    },
+    /// To one node: it answers once its workers enforce the bans of this version of the control state.
+    AwaitBans(u64),
 }
 
 /// The leader's answer.

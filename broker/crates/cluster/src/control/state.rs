@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{Incarnation, NodeId, NodeIncarnation, ShardId};
+use mqtt_shard::ban::{BanChange, BanError, Bans};
 use mqtt_shard::message_queue::{Catalog, CatalogError, Declaration, QueueId};
 use mqtt_shard::{QueuePolicy, policy_record};
 use serde::{Deserialize, Serialize};
@@ -64,6 +65,9 @@ pub struct Control {
     /// The restore that the cluster was bootstrapped for. A snapshot has it after the catalog.
     #[serde(skip)]
     pub restore: Option<Restore>,
+    /// Who may not connect. A snapshot has them after the restore, if there are any.
+    #[serde(skip)]
+    pub bans: Bans,
 }
 
 /// A member of the cluster.
@@ -217,6 +221,13 @@ pub enum ControlCommand {
     DeleteQueue(QueueId),
     /// Change the restore of a backup. From cluster version 4 on.
     Restore(RestoreStep),
+    /// Add or lift bans. From cluster version 4 on.
+    ChangeBans {
+        /// The change.
+        change: BanChange,
+        /// The cluster's time, by which bans have expired on every replica alike.
+        now_ms: u64,
+    },
 }
 
 /// A node that joins.
@@ -305,6 +316,7 @@ impl Control {
                 self.change_catalog(|catalog, recoveries| catalog.delete(*id, recoveries))
             }
             ControlCommand::Restore(step) => self.step_restore(step),
+            ControlCommand::ChangeBans { change, now_ms } => self.change_bans(change, *now_ms),
         };
         match changed {
             Ok(changed) => {
@@ -457,6 +469,17 @@ impl Control {
         }
         let recoveries = self.recovery_number();
         change(&mut self.catalog, recoveries).map_err(|_| ControlAnswer::Refused)
+    }
+
+    fn change_bans(&mut self, change: &BanChange, now_ms: u64) -> Result<bool, ControlAnswer> {
+        if self.cluster_version < ClusterVersion::V4 {
+            return Err(ControlAnswer::Refused);
+        }
+        match self.bans.change(change, now_ms) {
+            Ok(()) => Ok(true),
+            Err(BanError::Unknown) => Err(ControlAnswer::Unknown),
+            Err(_) => Err(ControlAnswer::Refused),
+        }
     }
 
     fn member_mut(&mut self, origin: NodeIncarnation) -> Result<&mut Member, ControlAnswer> {

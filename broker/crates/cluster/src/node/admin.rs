@@ -58,6 +58,7 @@ impl ClusterNode {
             ClusterRequest::Queues { set, answer } => send(answer, self.queue_policy(set).await),
             ClusterRequest::SetQueues { policy, answer } => send(answer, self.set_queue_policy(policy).await),
             ClusterRequest::MessageQueues(request) => self.queue_request(request).await,
+            ClusterRequest::Bans(request) => self.ban_request(request).await,
             ClusterRequest::Backup(request, answer) => send(answer, self.backup_request(request).await),
             ClusterRequest::Restore(request, answer) => send(answer, self.restore_request(request).await),
             ClusterRequest::SentRestore(request, answer) => send(answer, self.sent_restore_request(request).await),

@@ -28,6 +28,7 @@ use crate::control::status::Status;
 use crate::host::ShardHost;
 use crate::links::net::Net;
 use crate::node::ClusterNode;
+use crate::node::bans::BanRequest;
 use crate::node::recovery::RecoveryPlan;
 
 /// Whether a node without data may bootstrap a cluster.
@@ -160,6 +161,8 @@ pub enum ClusterRequest {
     },
     /// A request about message queues.
     MessageQueues(QueueRequest),
+    /// A request about bans.
+    Bans(BanRequest),
     /// A request of the program that takes a backup.
     Backup(BackupRequest, oneshot::Sender<Result<BackupAnswer, Failure>>),
     /// A request of the task that restores one, while [`Status::must_restore`] is set.

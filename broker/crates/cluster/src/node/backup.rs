@@ -25,7 +25,7 @@ impl ClusterNode {
                 let shards = self.control_to_back_up().await?.shards;
                 Ok(BackupAnswer::Positions(self.myself().node, self.positions(shards, false).await?))
             }
-            BackupRequest::Cut => Ok(BackupAnswer::Cut(Box::new(self.cut().await?))),
+            BackupRequest::Cut => self.cut().await,
             BackupRequest::Capture { node, backup, request } => {
                 match self.ask_node(node, &ControlRequest::Capture(backup, request), CAPTURE_ANSWER_TIMEOUT).await {
                     Some(ControlResponse::Capture(answer)) => answer.map(BackupAnswer::Capture),
@@ -55,14 +55,14 @@ impl ClusterNode {
         }
     }
 
-    async fn cut(&self) -> Result<Cut, Failure> {
+    async fn cut(&self) -> Result<BackupAnswer, Failure> {
         let shards = self.control_to_back_up().await?.shards;
         let found = self.consistent_positions(shards).await;
         // A leader that misses this resumes by itself.
         let _ = self.positions(shards, false).await;
         // After the cut, so that it has every queue that a shard has.
         let (shards, control) = (found?, self.control_to_back_up().await?);
-        Ok(Cut {
+        let cut = Box::new(Cut {
             cluster: control.cluster,
             release: self.config.version.clone(),
             time_ms: self.clock.cluster_ms(),
@@ -70,7 +70,9 @@ impl ClusterNode {
             queues: control.queues.clone(),
             catalog: control.catalog.clone(),
             shards,
-        })
+        });
+        let bans: Vec<_> = control.bans.in_force(cut.time_ms).cloned().collect();
+        Ok(if bans.is_empty() { BackupAnswer::Cut(cut) } else { BackupAnswer::CutWithBans(cut, bans) })
     }
 
     /// The leaders pause their relays, so those in flight soon arrive. The pause only makes a consistent cut likely; the check makes it

@@ -167,6 +167,7 @@ impl ClusterNode {
         if !ended.is_empty() {
             self.host().ended(&ended);
         }
+        self.workers.borrow_mut().set_bans(&control.bans);
         self.host().settings_changed();
         self.routes.borrow_mut().answer_syncs(control.version);
         self.end_of_turn.ask();

@@ -2,6 +2,7 @@
 
 use mqtt_shard::QueuePolicy;
 use mqtt_shard::backup::{Failure, RestoreAnswer, RestoreRequest};
+use mqtt_shard::ban::BanChange;
 use mqtt_shard::message_queue::Declaration;
 use tokio::sync::oneshot;
 
@@ -10,6 +11,7 @@ use crate::control::rpc::ControlRequest;
 use crate::control::state::ControlAnswer;
 use crate::node::ClusterNode;
 use crate::node::api::QueueError;
+use crate::node::bans::BanFailure;
 
 impl ClusterNode {
     /// The restore that the cluster waits for, as far as this node knows.
@@ -33,10 +35,14 @@ impl ClusterNode {
             return refuse("this cluster awaits no restore; only a new one with `awaits_restore: true` takes a backup");
         };
         match &mut request {
-            RestoreRequest::Begin { .. } | RestoreRequest::Store(..) if restore.is_complete => {
+            RestoreRequest::Begin { .. } | RestoreRequest::Bans(_) | RestoreRequest::Store(..)
+                if restore.is_complete =>
+            {
                 return refuse("the restore of this cluster is complete; only a new one takes another backup");
             }
-            RestoreRequest::Store(..) | RestoreRequest::Complete(_) if restore.backup.is_none() => {
+            RestoreRequest::Bans(_) | RestoreRequest::Store(..) | RestoreRequest::Complete(_)
+                if restore.backup.is_none() =>
+            {
                 return refuse("the restore has not begun in this cluster; run `mqtt-broker ctl backup restore` again");
             }
             RestoreRequest::Store(shard, _) if shard.0 >= control.shards => {
@@ -61,6 +67,11 @@ impl ClusterNode {
                 let control = self.confirmed_control().await?;
                 Ok(RestoreAnswer::Begun(control.shards, control.catalog.clone()))
             }
+            RestoreRequest::Bans(bans) => match self.store_bans(BanChange::Add(bans), self.clock.cluster_ms()).await {
+                Ok(_) => Ok(RestoreAnswer::Banned),
+                Err(error @ BanFailure::Unavailable) => Err(Failure::Temporary(error.to_string())),
+                Err(error) => Err(Failure::Final(format!("its bans are refused: {error}"))),
+            },
             RestoreRequest::Store(..) if !self.must_restore() && !self.has_open_restore(Restore::is_sent) => {
                 Err(Failure::Temporary("this node has no contact with a majority of the cluster".to_owned()))
             }

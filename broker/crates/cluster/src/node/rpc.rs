@@ -103,6 +103,7 @@ impl ClusterNode {
             ControlRequest::Capture(backup, request) => {
                 return ControlResponse::Capture(self.host().capture(backup, request).await);
             }
+            ControlRequest::AwaitBans(version) => return ControlResponse::Control(self.await_bans(version).await),
             ControlRequest::Survey => return ControlResponse::Surveyed(self.log_ends().await),
             ControlRequest::GoOnAlone { number, group, given_up } => {
                 let resumed = self.resume_alone(number, group, &given_up).await;
@@ -121,6 +122,7 @@ impl ClusterNode {
             }
             ControlRequest::DeleteQueue(id) => ControlCommand::DeleteQueue(id),
             ControlRequest::Restore(step) => ControlCommand::Restore(step),
+            ControlRequest::ChangeBans { change, now_ms } => ControlCommand::ChangeBans { change, now_ms },
         };
         if let Err(leader) = self.led_control() {
             return ControlResponse::NotLeader(leader);

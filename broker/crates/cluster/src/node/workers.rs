@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use mqtt_model::message::Message;
 use mqtt_model::shared_subscription::Member;
+use mqtt_shard::ban::Bans;
 use mqtt_shard::bus::{Flow, ToWorker};
 use tokio::sync::mpsc;
 
@@ -22,6 +23,10 @@ pub(super) struct LocalWorkers {
     connections: BTreeMap<u16, u32>,
     /// Workers that wait for room for more publishes, and for how many bytes.
     credit_requests: Vec<(u16, Flow, usize)>,
+    /// The bans that were sent last, and their number.
+    bans: (Bans, u64),
+    /// The number of the bans that each worker has applied.
+    applied_bans: BTreeMap<u16, u64>,
 }
 
 impl LocalWorkers {
@@ -39,6 +44,29 @@ impl LocalWorkers {
 
     pub(super) fn set_connections(&mut self, worker: u16, connections: u32) {
         self.connections.insert(worker, connections);
+    }
+
+    /// Sends the bans to all workers, if they have changed.
+    pub(super) fn set_bans(&mut self, bans: &Bans) {
+        if std::mem::replace(&mut self.bans.0, bans.clone()) != *bans {
+            self.bans.1 += 1;
+            (0..self.count())
+                .for_each(|worker| self.push(worker, ToWorker::Bans { number: self.bans.1, bans: bans.clone() }));
+        }
+    }
+
+    /// The number of the bans that were sent last.
+    pub(super) fn bans_number(&self) -> u64 {
+        self.bans.1
+    }
+
+    pub(super) fn bans_applied(&mut self, worker: u16, number: u64) {
+        self.applied_bans.insert(worker, number);
+    }
+
+    /// Whether every worker has applied the bans with this number, or later ones.
+    pub(super) fn have_applied_bans(&self, number: u64) -> bool {
+        (0..self.count()).all(|worker| self.applied_bans.get(&worker).copied().unwrap_or(0) >= number)
     }
 
     pub(super) fn change_route(&mut self, worker: u16, filter: &Arc<str>, wanted: bool) {

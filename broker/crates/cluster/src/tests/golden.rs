@@ -2,6 +2,7 @@
 
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_replication::StateMachine as _;
+use mqtt_shard::ban::Bans;
 use mqtt_test_support::golden;
 use mqtt_test_support::golden::check_golden_bytes;
 
@@ -20,13 +21,25 @@ fn golden_bytes_of_links() {
 #[test]
 fn golden_bytes_of_the_control_group() {
     check_golden_bytes::<Proposal>("control-entry");
-    let restore = |bytes: &[u8]| {
+    let samples = |cluster_version, bans: &Bans| {
+        let encode =
+            |control| Control { cluster_version, bans: bans.clone(), ..control }.snapshot().to_bytes().to_vec();
+        golden::samples::<Control>().into_iter().map(|(name, control)| (name, encode(control))).collect::<Vec<_>>()
+    };
+    // A snapshot without bans has no bytes for them, and its line does not name them.
+    let no_bans = format!(", bans: {:?}", Bans::default());
+    let read = |bytes: &[u8]| {
         let mut control = Control::default();
         control.restore(&bytes.to_vec().into())?;
-        Ok(control)
+        Ok((control.snapshot().to_bytes().to_vec(), format!("{control:?}").replace(&no_bans, "")))
     };
-    for cluster_version in ClusterVersion::ALL {
-        let encode = |control: &Control| Control { cluster_version, ..control.clone() }.snapshot().to_bytes().to_vec();
-        golden::check(&format!("control-snapshot-{cluster_version}"), encode, restore);
+    for version in ClusterVersion::ALL {
+        golden::check_lines(&format!("control-snapshot-{version}"), samples(version, &Bans::default()), read);
     }
+    let with_bans = |(name, bans)| (name, samples(ClusterVersion::V4, &bans).remove(0).1);
+    golden::check_lines(
+        "control-snapshot-4-bans",
+        golden::samples::<Bans>().into_iter().map(with_bans).collect(),
+        read,
+    );
 }

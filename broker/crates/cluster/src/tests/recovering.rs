@@ -20,7 +20,7 @@ impl Node {
         answered.await.expect("a node that runs")
     }
 
-    async fn recover(&self, given_up: &[&str]) -> Result<(), String> {
+    pub(super) async fn recover(&self, given_up: &[&str]) -> Result<(), String> {
         let (answer, answered) = oneshot::channel();
         let given_up = given_up.iter().map(ToString::to_string).collect();
         self.handle.requests.send(ClusterRequest::Recover { given_up, answer }).await.expect("a node that runs");

@@ -8,7 +8,7 @@ use crate::links::link;
 use crate::node::api::FinalizeError;
 
 impl Node {
-    async fn finalize(&self) -> Result<ClusterVersion, FinalizeError> {
+    pub(super) async fn finalize(&self) -> Result<ClusterVersion, FinalizeError> {
         let (answer, answered) = oneshot::channel();
         self.handle.requests.send(ClusterRequest::Finalize(answer)).await.expect("a node that runs");
         answered.await.expect("a node that runs")

@@ -1,9 +1,10 @@
 //! The settings of a listener, checked by the configuration.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use mqtt_runtime::rate::SendRate;
+pub use mqtt_shard::ban::Network;
 use serde::Deserialize;
 
 /// A listener for clients.
@@ -104,48 +105,4 @@ pub enum UserFrom {
     CommonName,
     /// The first alternative name that is a host, a mail address or a URI.
     AlternativeName,
-}
-
-/// A range of IP addresses.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Network {
-    /// The common bits, followed by zeros. IPv4 is stored as mapped IPv6.
-    bits: u128,
-    /// Number of common bits, out of 128.
-    length: u32,
-}
-
-impl Network {
-    /// Parses an address or `ADDRESS/LENGTH`.
-    pub fn parse(text: &str) -> Option<Network> {
-        let (address, length) = match text.split_once('/') {
-            None => (text, None),
-            Some((address, length)) => (address, Some(length.parse::<u32>().ok()?)),
-        };
-        let (bits, own) = match address.parse::<IpAddr>().ok()? {
-            IpAddr::V4(address) => (address.to_ipv6_mapped().to_bits(), 32),
-            IpAddr::V6(address) => (address.to_bits(), 128),
-        };
-        let length = length.unwrap_or(own);
-        (length <= own).then(|| Network::of(bits, length + 128 - own))
-    }
-
-    fn of(bits: u128, length: u32) -> Network {
-        let mask = u128::MAX.checked_shl(128 - length).unwrap_or(0);
-        Network { bits: bits & mask, length }
-    }
-
-    /// Whether the range has all addresses of IPv4, or all of both families.
-    pub fn is_unrestricted(&self) -> bool {
-        self.length <= 128 - 32 && self.contains(Ipv4Addr::UNSPECIFIED.into())
-    }
-
-    /// Whether the range contains an address.
-    pub fn contains(&self, address: IpAddr) -> bool {
-        let bits = match address {
-            IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
-            IpAddr::V6(address) => address.to_bits(),
-        };
-        Network::of(bits, self.length) == *self
-    }
 }

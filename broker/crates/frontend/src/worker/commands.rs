@@ -71,6 +71,7 @@ impl Core {
             ToWorker::Evict { connection, client_id, epoch, why } => self.evict(connection, client_id, epoch, why),
             ToWorker::Originate { token, message, author } => self.originate(token, message, &author),
             ToWorker::Choose { token, wanted } => self.choose(token, &wanted),
+            ToWorker::Bans { number, bans } => self.follow_bans(number, bans),
             ToWorker::Serving(serving) => self.availability.set_serving(serving, self.now()),
             ToWorker::Fenced => {
                 if !faults::has(Bug::IgnoreEviction) {
@@ -118,7 +119,7 @@ impl Core {
             self.connections.counters.dropped_not_authorized += 1;
             self.observers.log_withheld("will", author.user.as_deref(), &message);
         }
-        let permitted = permitted && self.sendable(message.clone()).is_some();
+        let permitted = permitted && !self.is_will_banned(&message, author) && self.sendable(message.clone()).is_some();
         let mut resolved = Some(Default::default());
         if let Some(source) = Outgoing::of(&message, now_ms) {
             let Routed { targets, recipients, .. } = self.find_receivers(&source);

@@ -1,8 +1,10 @@
 //! Handles CONNECT, in the order of these files: checks the packet, [`authentication`] finds its user, [`admission`] checks the
-//! user's rights and asks the client's shard, and [`connack`] begins the session with the answer. Each step may refuse it.
+//! user's rights and asks the client's shard, and [`connack`] begins the session with the answer. Each step may refuse it, and
+//! so may [`bans`] between them.
 
 pub(super) mod admission;
 mod authentication;
+pub(super) mod bans;
 pub(super) mod connack;
 
 use mqtt_model::protocol::{ConnAck, Connect, Explained, Glimpse, ReasonCode, Version, encode_explained, glimpse};
@@ -23,9 +25,12 @@ impl Core {
         if self.connections.get(key).is_some_and(|connection| matches!(connection.state, State::Authenticating(_))) {
             return self.refuse_unproven(key, ReasonCode::PROTOCOL_ERROR.with_reason("a second CONNECT"));
         }
-        match self.check_connect(&connect) {
-            Ok(()) => self.authenticate(key, connect),
-            Err(why) => self.refuse_connect(key, &connect, why),
+        if let Err(why) = self.check_connect(&connect) {
+            return self.refuse_connect(key, &connect, why);
+        }
+        let certified = self.connections.get(key).and_then(|connection| connection.user.clone());
+        if !self.refuse_if_banned(key, &connect, certified.as_deref().or(connect.user_name)) {
+            self.authenticate(key, connect);
         }
     }
 

@@ -17,6 +17,7 @@ use rand::rngs::SmallRng;
 use super::availability::{Availability, DRAINED};
 use super::cluster_link::ClusterLink;
 use super::connect::admission::Openings;
+use super::connect::bans::Banning;
 use super::connect::connack::Restoring;
 use super::flow::command_queue::CommandQueue;
 use super::flow::promises::Promises;
@@ -50,6 +51,7 @@ pub(crate) struct Core {
     pub cluster: ClusterLink,
     pub peers: Peers,
     pub availability: Availability,
+    pub banning: Banning,
     pub openings: Openings,
     /// The session that the last command opened, until its subscriptions are routed.
     pub restoring: Option<Box<Restoring>>,
@@ -84,6 +86,7 @@ impl Core {
             cluster,
             peers,
             availability: Availability::default(),
+            banning: Banning::default(),
             openings: Openings::default(),
             restoring: None,
             leaving: Leaving::default(),

@@ -92,6 +92,7 @@ impl Core {
     /// Runs the flush when [`EndOfTurn::ask`] was called; never ready.
     pub(crate) fn poll_flush(&mut self, context: &mut Context<'_>) -> Poll<()> {
         self.disconnect_overflowed();
+        let banning = self.continue_bans();
         let mut dirty = self.connections.turn.begin(context.waker());
         // This check comes after all reading and before all writing: everything that is acknowledged was read under a
         // lease that was still valid.
@@ -114,7 +115,7 @@ impl Core {
         }
         self.observers.end_turn();
         let has_reports = self.connections.slow.has_taken() || self.connections.members.has_reports();
-        let more = leaving || admits || is_scheduling || has_reports;
+        let more = banning || leaving || admits || is_scheduling || has_reports;
         self.connections.turn.end(dirty, more, context);
         Poll::Pending
     }

@@ -1,6 +1,7 @@
 //! Complete workers, with raw bytes on one side and a scripted cluster on the other.
 
 mod aliases;
+mod bans;
 mod delivery;
 mod ending;
 mod exactly_once;

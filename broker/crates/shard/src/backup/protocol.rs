@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::cut::ShardPosition;
 use super::restore::{RestoreBatch, Restored};
+use crate::ban::Ban;
 use crate::message_queue::{Catalog, Declaration};
 use crate::queue_policy::QueuePolicy;
 
@@ -39,6 +40,8 @@ pub enum BackupAnswer {
     Cut(Box<Cut>),
     /// The other node's answer.
     Capture(CaptureAnswer),
+    /// The cut of a cluster that has bans.
+    CutWithBans(Box<Cut>, Vec<Ban>),
 }
 
 /// A consistent cut, and the cluster's settings just after it.
@@ -115,6 +118,8 @@ pub enum RestoreRequest {
     Complete(u64),
     /// Asks whether the restore is complete.
     Restored,
+    /// Adds some of the bans, after the restore has begun.
+    Bans(Vec<Ban>),
 }
 
 /// The answer to the [`RestoreRequest`] in the same place.
@@ -128,6 +133,8 @@ pub enum RestoreAnswer {
     Completed,
     /// The fingerprint of the backup, if it is.
     Restored(Option<u64>),
+    /// The control group has them.
+    Banned,
 }
 
 /// Why a request was not carried out.

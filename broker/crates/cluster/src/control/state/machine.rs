@@ -6,6 +6,7 @@ use bytes::Bytes;
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::NodeIncarnation;
 use mqtt_replication::{Image, StateMachine};
+use mqtt_shard::ban::Bans;
 use serde::{Deserialize, Serialize};
 
 use crate::control::state::{Control, ControlAnswer, ControlCommand};
@@ -56,7 +57,8 @@ impl StateMachine for Control {
         };
         // The state consists of maps of known length and plain values, which postcard can always encode.
         let encoded = match self.cluster_version >= ClusterVersion::V4 {
-            true => postcard::to_extend(&(self, &self.catalog, &self.restore), header),
+            true if self.bans.is_empty() => postcard::to_extend(&(self, &self.catalog, &self.restore), header),
+            true => postcard::to_extend(&(self, &self.catalog, &self.restore, &self.bans), header),
             false => postcard::to_extend(self, header),
         };
         encoded.unwrap_or_default().into()
@@ -73,11 +75,15 @@ impl StateMachine for Control {
             _ => (ClusterVersion::V2, &bytes[..]),
         };
         let (state, rest) = postcard::take_from_bytes(rest).map_err(|error| invalid(error.to_string()))?;
-        let (catalog, restore) = match cluster_version >= ClusterVersion::V4 {
-            true => postcard::from_bytes(rest).map_err(|error| invalid(error.to_string()))?,
+        let ((catalog, restore), rest) = match cluster_version >= ClusterVersion::V4 {
+            true => postcard::take_from_bytes(rest).map_err(|error| invalid(error.to_string()))?,
             false => Default::default(),
         };
-        *self = Control { cluster_version, catalog, restore, ..state };
+        let bans = match rest {
+            [] => Bans::default(),
+            rest => postcard::from_bytes(rest).map_err(|error| invalid(error.to_string()))?,
+        };
+        *self = Control { cluster_version, catalog, restore, bans, ..state };
         Ok(())
     }
 }

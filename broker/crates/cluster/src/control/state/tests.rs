@@ -175,3 +175,21 @@ fn message_queues_are_declared_from_version_4_on_and_survive_a_snapshot() {
     restored.apply(&ControlCommand::DeleteQueue(queue.id));
     assert!(restored.catalog.queues.is_empty());
 }
+
+#[test]
+fn bans_are_made_from_version_4_on_and_survive_a_snapshot() {
+    use mqtt_replication::StateMachine as _;
+    use mqtt_shard::ban::{Ban, BanKind};
+    let (kind, value) = (BanKind::Address, "192.0.2.0/24".into());
+    let ban = Ban { kind, value, reason: "floods".into(), created_at_ms: 1, expires_at_ms: Some(9) };
+    let add = ControlCommand::ChangeBans { change: BanChange::Add(vec![ban.clone()]), now_ms: 1 };
+    let mut control = founded();
+    assert_eq!(control.apply(&add), ControlAnswer::Refused);
+    control.apply(&ControlCommand::SetVersion { version: ClusterVersion::V4, checked: 1 });
+    assert_eq!(control.apply(&add), ControlAnswer::Done(3));
+    let mut restored = Control::default();
+    restored.restore(&control.snapshot().to_bytes()).unwrap();
+    assert_eq!(restored, control);
+    let lift = |now_ms| ControlCommand::ChangeBans { change: BanChange::Remove(kind, ban.value.clone()), now_ms };
+    assert_eq!([restored.apply(&lift(9)), restored.apply(&lift(8))], [ControlAnswer::Unknown, ControlAnswer::Done(4)]);
+}

@@ -42,6 +42,9 @@ impl Openings {
 impl Core {
     /// Continues with a CONNECT whose client is authenticated or may be anonymous: has its shard open the session.
     pub(crate) fn admit(&mut self, key: ConnectionKey, connect: Connect<'_>, user: Option<Arc<str>>) {
+        if self.refuse_if_banned(key, &connect, user.as_deref()) {
+            return;
+        }
         let open = match self.begin_opening(key, &connect, user) {
             Ok(open) => open,
             Err(why) => return self.refuse_connect(key, &connect, why),
@@ -126,6 +129,9 @@ impl Core {
     fn send_openings(&mut self) {
         while !self.openings.window.is_full() || !self.availability.is_serving() {
             let Some((key, open)) = self.openings.next(|_| true) else { return };
+            if self.refuse_opening_if_banned(key).is_some() {
+                continue;
+            }
             match self.connections.get(key).map(|connection| &connection.state) {
                 Some(State::Opening(_)) => {
                     let bytes = will_bytes(&open);

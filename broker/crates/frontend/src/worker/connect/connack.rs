@@ -30,6 +30,11 @@ pub(crate) struct Restoring {
 impl Core {
     /// Handles the shard's answer.
     pub(crate) fn opened(&mut self, key: ConnectionKey, outcome: Outcome) {
+        if let Outcome::Opened { epoch, .. } = outcome
+            && let Some(client_id) = self.refuse_opening_if_banned(key)
+        {
+            return self.close_unused(client_id, epoch, CloseCause::Normal);
+        }
         let Some(connection) = self.connections.slab.get_mut(key.slot as usize) else { return };
         if connection.generation != key.generation || !matches!(connection.state, State::Opening(_) | State::Orphan(_))
         {

@@ -4,10 +4,11 @@ use std::fmt;
 
 use mqtt_model::message::Message;
 use mqtt_model::protocol::{Connect, Explained, ReasonCode, Version};
+use mqtt_shard::ban::Ban;
 
 use super::Observers;
 use crate::client_log::{ClientEvent, Happened};
-use crate::connection::ConnectionKey;
+use crate::connection::{Connection, ConnectionKey};
 use crate::limits::CLIENT_DENIED_INTERVAL_MS;
 use crate::listener::ListenerState;
 use crate::session::{ConnectParams, Session};
@@ -106,6 +107,21 @@ impl Observers {
                  allow_revoked_publishers"
             ),
             topic: &message.topic,
+        });
+    }
+
+    /// Logs that a CONNECT is refused because of this ban.
+    pub(crate) fn log_banned(&self, connection: &Connection, who: Who<'_>, ban: &Ban) {
+        self.client_log.record(&ClientEvent {
+            happened: Happened::Refused,
+            client_id: who.client_id,
+            user: who.user,
+            address: connection.peer,
+            listener: &connection.listener_state.url,
+            version: who.version,
+            reason: ReasonCode::BANNED,
+            why: format_args!("{}: {ban}", ReasonCode::BANNED.words()),
+            topic: "",
         });
     }
 
