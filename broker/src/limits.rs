@@ -80,6 +80,16 @@ pub const ADMIN_HEAD: Duration = Duration::from_secs(1);
 pub const ADMIN_EXCHANGE: Duration = Duration::from_secs(10);
 /// How long an admin request waits for the cluster.
 pub const ADMIN_REQUEST_WAIT: Duration = Duration::from_secs(5);
+/// How long the count or deletion of the retained messages of a filter goes on asking shards. Then it fails.
+pub const RETAINED_SEARCH_WAIT: Duration = Duration::from_secs(5);
+/// How long it takes at most, with the answers that it still waits for.
+pub const RETAINED_REQUEST_WAIT: Duration = Duration::from_secs(8);
+/// After so long, a deletion says that more remain.
+pub const RETAINED_DELETE_TIME: Duration = Duration::from_secs(2);
+/// Its commands in flight.
+pub const RETAINED_DELETES_MAX: usize = 1000;
+/// Bytes of a payload in the topic tree.
+pub const TREE_PAYLOAD_BYTES_MAX: usize = 256;
 /// How long a request about message queues waits for all its answers together.
 pub const QUEUE_REQUEST_WAIT: Duration = Duration::from_secs(8);
 /// How long it waits for one answer of a partition.
@@ -110,6 +120,7 @@ pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
 // Limits that depend on each other.
 const _: () = {
     assert!(ADMIN_REQUEST_WAIT.as_millis() < ADMIN_EXCHANGE.as_millis(), "the answer must arrive within the exchange");
+    assert!(RETAINED_REQUEST_WAIT.as_millis() < ADMIN_EXCHANGE.as_millis(), "the answer must arrive in the exchange");
     assert!(QUEUE_REQUEST_WAIT.as_millis() < ADMIN_EXCHANGE.as_millis(), "the answer must arrive within the exchange");
     assert!(MEMBER_ANSWER_WAIT.as_millis() < ADMIN_REQUEST_WAIT.as_millis(), "a silent member must not fail a request");
     assert!(ADMIN_CONNECTIONS_PER_ADDRESS_MAX < ADMIN_CONNECTIONS_MAX, "one address must leave room for others");

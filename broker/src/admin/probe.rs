@@ -12,6 +12,7 @@ use mqtt_model::message::{Message, MessageFields, QoS};
 use mqtt_runtime::clock::Clock;
 use mqtt_runtime::latency::Latencies;
 use mqtt_runtime::mutex::lock;
+use mqtt_shard::PROBE_TOPIC;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -78,7 +79,7 @@ pub(crate) async fn probe_shards(probe: Arc<Probe>, every: Duration, cluster: Cl
 
 /// A topic whose retained message is in this shard.
 fn topic_in(name: &str, shard: u16, shards: u16) -> String {
-    let mut topics = (0_u64..).map(|number| format!("$SYS/broker/probe/{name}/{number}"));
+    let mut topics = (0_u64..).map(|number| format!("{PROBE_TOPIC}/{name}/{number}"));
     topics.find(|topic| ShardId::of_topic(topic, shards) == ShardId(shard)).unwrap_or_default()
 }
 

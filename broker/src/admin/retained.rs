@@ -1,5 +1,6 @@
 //! `/api/v1/retained`: lists the retained messages of the whole cluster, returns the payload of one, and deletes it.
 
+mod matching;
 pub(super) mod store;
 
 use std::sync::Arc;
@@ -20,8 +21,10 @@ use super::{Shared, refuse};
 use crate::limits::{ADMIN_PAGE_MAX, RETAINED_BODY_BYTES_MAX};
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
+    let body_limit = DefaultBodyLimit::max(RETAINED_BODY_BYTES_MAX as usize);
     Router::new()
-        .route("/retained", get(list).post(store::store).layer(DefaultBodyLimit::max(RETAINED_BODY_BYTES_MAX as usize)))
+        .route("/retained", get(list).post(store::store).delete(matching::end).layer(body_limit))
+        .route("/retained-count", get(matching::count))
         .route("/retained/{topic}", get(payload).delete(end))
 }
 
@@ -38,7 +41,7 @@ fn everything() -> String {
     "#".to_owned()
 }
 
-fn page_max() -> usize {
+pub(super) fn page_max() -> usize {
     ADMIN_PAGE_MAX
 }
 
@@ -125,7 +128,7 @@ async fn find(shared: &Shared, topic: Topic) -> Result<Message, Response> {
     })
 }
 
-async fn read(
+pub(super) async fn read(
     shared: &Shared,
     filter: String,
     after: Option<String>,

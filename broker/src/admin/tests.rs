@@ -158,6 +158,7 @@ async fn start_beating(
                 ClusterRequest::Retained { filter, after, count, answer } => {
                     let _ = answer.send(retained(&filter, after.as_deref(), count));
                 }
+                ClusterRequest::LedRetained(_) => {}
                 ClusterRequest::Retain { answer, .. } => {
                     let _ = answer.send(true);
                 }
@@ -267,6 +268,7 @@ fn workers(count: u16, counted: Counters) -> Vec<WorkerHandle> {
                         let users = users.map(|(user, connections)| UserConnections { user: user.into(), connections });
                         let _ = answer.send(users.collect());
                     }
+                    AdminRequest::Topics(_) => {}
                     AdminRequest::Disconnect { client_id, answer } => drop(answer.send(client_id == own)),
                     AdminRequest::Subscriptions { answer, .. } => {
                         let client_id = own.as_str().into();

@@ -1,24 +1,93 @@
-//! `/api/v1/topics`.
+//! `/api/v1/topics` and `/api/v1/topic`: which topics exist, their values, and the busiest.
+//!
+//! Retained messages come from the leaders of the shards. Other messages are known only to the worker of their publisher, which keeps
+//! the latest of each topic. So every node answers for its shards and its workers, and the node that is asked joins the answers.
+
+mod busiest;
+mod tree;
+mod value;
 
 use std::sync::Arc;
 
 use axum::Router;
+use axum::http::StatusCode;
+use axum::response::Response;
+use axum::routing::get;
+use mqtt_cluster::node::api::ClusterRequest;
+use mqtt_cluster::node::retained::{RetainedRequest, RetainedSearch};
+use mqtt_frontend::worker::TopicOrder;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
-use super::Shared;
+use super::members::{Gathered, List, Part, Question, ask_cluster, gather, text};
+use super::{Shared, refuse};
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new()
+        .route("/topics", get(tree::list))
+        .route("/topics/busiest", get(busiest::list))
+        .route("/topic", get(value::describe))
 }
 
 /// A question that every node answers about itself.
-#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum MemberQuestion {}
+pub(super) enum MemberQuestion {
+    /// The levels that follow a prefix.
+    Levels { prefix: String, after: Option<String>, count: usize },
+    /// The latest message and the rate of a topic.
+    Topic(String),
+    /// Its busiest topics.
+    Busiest(TopicOrder),
+    /// Go on with this search in the shards that it leads.
+    Retained(RetainedSearch),
+}
+
+/// The whole answer of a node, as the only item of its list.
+#[derive(Serialize, Deserialize)]
+struct Answered<T> {
+    answer: T,
+}
 
 /// What this node knows.
-pub(super) async fn answer(
-    _: &Arc<Shared>,
+pub(super) async fn answer(shared: &Arc<Shared>, question: MemberQuestion) -> Result<Part, Response> {
+    fn part(answer: impl Serialize) -> Part {
+        Part::of(vec![Answered { answer }], 1)
+    }
+    Ok(match question {
+        MemberQuestion::Levels { prefix, after, count } => part(tree::of_node(shared, prefix, after, count).await?),
+        MemberQuestion::Topic(topic) => part(value::of_node(shared, &topic).await?),
+        MemberQuestion::Busiest(order) => part(busiest::of_node(shared, order).await?),
+        MemberQuestion::Retained(search) => {
+            let ask = |answer| ClusterRequest::LedRetained(RetainedRequest::Search(search, answer));
+            part(ask_cluster(shared, ask).await?)
+        }
+    })
+}
+
+/// The answers of all nodes, and the names of the members that gave none. Without a majority, most would be unknown.
+pub(super) async fn ask_nodes<T: DeserializeOwned>(
+    shared: &Arc<Shared>,
     question: MemberQuestion,
-) -> Result<super::members::Part, axum::response::Response> {
-    match question {}
+) -> Result<(Vec<T>, Vec<String>), Response> {
+    if !shared.node.cluster.status.borrow().serving {
+        let what = "the topics are unknown: this node is not in touch with a majority of the cluster; `mqtt-broker ctl status` \
+                    says which nodes to start";
+        return Err(refuse(StatusCode::SERVICE_UNAVAILABLE, what));
+    }
+    let by_node = List::by(|item| text(item, "node"));
+    let Gathered { items, mut missing, .. } = gather(shared, Question::Topics(question), usize::MAX, by_node).await?;
+    let mut answers = Vec::new();
+    for item in items {
+        match Answered::<T>::deserialize(&item) {
+            Ok(Answered { answer }) => answers.push(answer),
+            Err(_) => missing.push(text(&item, "node")),
+        }
+    }
+    Ok((answers, missing))
+}
+
+/// A rate without digits that mean nothing.
+fn rounded(per_second: f64) -> f64 {
+    (per_second * 100.0).round() / 100.0
 }

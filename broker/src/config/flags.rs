@@ -214,6 +214,7 @@ impl Args for CtlArguments {
 impl FromArgMatches for CtlArguments {
     fn from_arg_matches(matches: &ArgMatches) -> Result<CtlArguments, clap::Error> {
         let CtlFlags { question, broker, output } = CtlFlags::from_arg_matches(matches)?;
+        let question = RetainedDeletion::asked_by(matches).unwrap_or(question);
         Ok(CtlArguments { question: Replay::asked_by(matches).map_or(question, Question::Replay), broker, output })
     }
 
@@ -256,7 +257,8 @@ pub enum Question {
         #[arg(long, value_name = "N", default_value_t = 1000, value_parser = at_least_one)]
         limit: usize,
     },
-    /// The retained messages
+    /// List or delete retained messages
+    #[command(args = RetainedDeletion::flags())]
     Retained {
         /// Only topics that this filter matches
         #[arg(default_value = "#")]

@@ -413,6 +413,10 @@ impl Shards for ShardHost {
         self.receiver().list_retained(Listing::new(count, answer), filter, after);
     }
 
+    fn read_led(&self, shard: ShardId, read: &mut dyn FnMut(&mqtt_shard::Shard)) -> bool {
+        self.leaders.with(shard, |leader| leader.read(read)).is_some()
+    }
+
     fn set_retained(&self, message: Message, answer: oneshot::Sender<bool>) {
         let shard = self.io.shard_of_topic(&message.topic);
         self.origin().administer(shard, Command::Retain { message, publisher_epoch: 0 }, answer, was_found);

@@ -5,6 +5,12 @@ use std::time::Duration;
 /// Bytes of topics, properties and payloads of the retained messages on one page of the admin API, not counting the
 /// last few. At the limit, the page ends.
 pub const ADMIN_RETAINED_BYTES_MAX: usize = 4 << 20;
+/// How long a node searches its shards for the retained messages of an administrator's filter. Then it answers, and is asked to go on.
+pub const ADMIN_SEARCH_TIME: Duration = Duration::from_millis(500);
+/// Topics that it names in such an answer; same policy.
+pub const ADMIN_SEARCH_TOPICS_MAX: usize = 2_000;
+/// Bytes of these topics, not counting the last one; same policy.
+pub const ADMIN_SEARCH_BYTES_MAX: usize = 256 << 10;
 /// Steps of searches for the workers that want forwarded messages, in one turn of the cluster thread. At the limit, further messages go to
 /// all workers.
 pub const WORKER_SEARCH_STEPS_MAX: usize = 32 * 1024;

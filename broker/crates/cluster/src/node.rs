@@ -34,6 +34,7 @@ mod admin;
 mod backup;
 pub mod recovery;
 mod restore;
+pub mod retained;
 mod status;
 mod upgrade;
 

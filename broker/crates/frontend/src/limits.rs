@@ -12,6 +12,23 @@ pub const TOPIC_CACHE_TOPIC_BYTES_MAX: usize = 256;
 /// Topics that match more filters than this are not cached.
 pub const TOPIC_CACHE_FILTERS_MAX: usize = 256;
 
+/// Topics whose latest message and rate a worker keeps for administrators. At the limit, one that has long been quiet is forgotten.
+pub const SEEN_TOPICS_MAX: usize = 50_000;
+/// Memory for these topics, not counting the last message; same policy.
+pub const SEEN_TOPICS_BYTES_MAX: usize = 16 << 20;
+/// The same while memory is scarce.
+pub const SEEN_TOPICS_SCARCE_BYTES_MAX: usize = 1 << 20;
+/// Bytes of the payload that are kept of such a message. Larger properties are left out.
+pub const SEEN_PAYLOAD_BYTES_MAX: usize = 16 << 10;
+/// The rate of a topic is that of the current window and the one before.
+pub const SEEN_RATE_WINDOW: Duration = Duration::from_secs(5);
+/// Changes of the topic within one read that a worker records in each tick. Beyond it, they are sampled.
+pub const SEEN_RUNS_PER_TICK: u32 = 1_000;
+/// Burst of these changes.
+pub const SEEN_RUNS_BURST: u32 = 200_000;
+/// The sample is one in so many.
+pub const SEEN_SAMPLE_WEIGHT: u32 = 64;
+
 /// Slices of one vectored write.
 pub const WRITE_SLICES_MAX: usize = 64;
 /// A larger buffer is freed after use instead of being kept for the next connection.

@@ -11,6 +11,7 @@ mod subscribers;
 
 use std::sync::Arc;
 
+pub(crate) use cache::PARTS;
 use cache::{Matches, TopicCache};
 pub use message_queues::Partition;
 use message_queues::{QueueRoutes, group_name};
@@ -195,6 +196,11 @@ impl<'r> Found<'r> {
     /// The topic as a shared string, for messages that leave the worker.
     pub fn topic(&self) -> &'r Arc<str> {
         &self.matches.topic
+    }
+
+    /// A hash of the topic, below [`PARTS`].
+    pub(crate) fn part(&self) -> u16 {
+        self.matches.own_part()
     }
 
     /// The owners of routes outside of the worker that want a message published at `qos`, each once.

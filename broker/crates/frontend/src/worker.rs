@@ -54,6 +54,7 @@ use self::core::Core;
 use self::lifetime::Ending;
 pub use self::observe::admin_requests::{AdminRequest, ClientsWanted, ConnectedClient, UserConnections};
 pub use self::observe::counters::{Counters, PublishedCounters};
+pub use self::observe::topics::questions::{SeenLevel, SeenTopic, TopicOrder, TopicRate, TopicsRequest};
 use self::peers::Peers;
 use self::timeouts::ticks;
 use crate::client_log::ClientLog;

@@ -21,6 +21,7 @@
 
 mod filters;
 mod keys;
+mod level_page;
 pub mod levels;
 mod prefetch;
 mod prefixes;
@@ -31,6 +32,7 @@ mod wildcard_summary;
 use std::mem;
 use std::num::NonZeroU64;
 
+pub use level_page::{LevelList, LevelPage};
 pub use segments::ValueId;
 use smallvec::SmallVec;
 pub use topic_tree::LevelMap;

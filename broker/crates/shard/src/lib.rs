@@ -44,6 +44,7 @@ pub use queue::budget::QueueUsage;
 pub use queue::long_queues::LongQueue;
 pub use queue_policy::{Overflow, PolicyError, QueueClass, QueueLimits, QueuePolicy, ShardLimits};
 pub use retained::Page;
+pub use retained::inspection::{PROBE_TOPIC, RetainedLevel};
 pub use retained::newer_topics::NewerTopics;
 pub use session::shared_subscriptions::Unassigned;
 pub use session::{Attached, SessionPlace};

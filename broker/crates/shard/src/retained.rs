@@ -1,6 +1,7 @@
 //! The retained messages of a shard: for each topic, the last message published with RETAIN.
 
 pub(crate) mod backlog;
+pub(crate) mod inspection;
 pub(crate) mod newer_topics;
 pub(crate) mod publisher_epochs;
 

@@ -169,6 +169,9 @@ pub(crate) trait Shards {
     /// shard has no leader.
     fn list_retained(&self, filter: Arc<str>, after: Option<Arc<str>>, count: usize, answer: oneshot::Sender<Page>);
 
+    /// Reads a shard if this node leads it, without a confirmation of its leadership. False if it does not.
+    fn read_led(&self, shard: ShardId, read: &mut dyn FnMut(&mqtt_shard::Shard)) -> bool;
+
     /// Stores a retained message, or deletes that of its topic if it has no payload; answers once that is so. Not answered if this
     /// incarnation ends before, or the shard refuses.
     fn set_retained(&self, message: Message, answer: oneshot::Sender<bool>);

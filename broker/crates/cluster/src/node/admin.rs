@@ -81,6 +81,7 @@ impl ClusterNode {
             ClusterRequest::Retained { filter, after, count, answer } => {
                 host.list_retained(filter.into(), after.map(Into::into), count, answer);
             }
+            ClusterRequest::LedRetained(request) => self.retained_request(request).await,
             ClusterRequest::Retain { message, answer } => host.set_retained(message, answer),
             // Like a publish with an empty payload ([MQTT-3.3.1-6]).
             ClusterRequest::DeleteRetained { topic, answer } => {

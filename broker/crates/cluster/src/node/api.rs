@@ -29,6 +29,7 @@ use crate::host::ShardHost;
 use crate::links::net::Net;
 use crate::node::ClusterNode;
 use crate::node::recovery::RecoveryPlan;
+use crate::node::retained::RetainedRequest;
 
 /// Whether a node without data may bootstrap a cluster.
 pub enum Founding {
@@ -257,6 +258,8 @@ pub enum ClusterRequest {
         /// Receives the messages, shard by shard.
         answer: oneshot::Sender<Page>,
     },
+    /// A question about the retained messages of the shards that this node leads.
+    LedRetained(RetainedRequest),
     /// Stores a retained message without delivering it to anybody.
     Retain {
         /// The message.

@@ -16,7 +16,7 @@ use super::{Partition, ValueId};
 use crate::limits::{TOPIC_CACHE_FILTERS_MAX, TOPIC_CACHE_TOPIC_BYTES_MAX, TOPIC_CACHE_TOPICS_MAX};
 
 /// Number of parts.
-const PARTS: usize = 4096;
+pub(crate) const PARTS: usize = 4096;
 /// Number of leading levels that have a separate part.
 const PART_LEVELS: usize = 3;
 /// The part of filters that begin with a wildcard, which affects every topic.
@@ -38,6 +38,13 @@ pub(super) struct Matches {
     /// The number of the last change for which the result was found to be valid.
     checked: u64,
     parts: [u16; PART_LEVELS + 2],
+}
+
+impl Matches {
+    /// The part of exactly this topic.
+    pub(super) fn own_part(&self) -> u16 {
+        self.parts[PART_LEVELS + 1]
+    }
 }
 
 /// The cached results: one for each slot, where a new result replaces the old one.

@@ -123,6 +123,9 @@ impl Core {
         if let Some(source) = Outgoing::of(&message, now_ms) {
             let Routed { targets, recipients, .. } = self.find_receivers(&source);
             resolved = Some((targets, recipients));
+            if permitted && self.availability.is_serving() {
+                self.record_topic(&source);
+            }
         }
         let resolved = resolved.filter(|_| self.availability.is_serving() && self.connections.promises.may_leave());
         self.tell(ToCluster::Originated { token, permitted, receivers: resolved });

@@ -225,6 +225,11 @@ impl Core {
     /// Processes the packets in `bytes` and stores the rest. If `bytes` is a single packet with its own buffer, `whole`
     /// owns it.
     fn process(&mut self, key: ConnectionKey, bytes: &[u8], whole: Option<&Bytes>) {
+        self.process_packets(key, bytes, whole);
+        self.observers.topics.end_read(bytes, self.connections.promises.clock());
+    }
+
+    fn process_packets(&mut self, key: ConnectionKey, bytes: &[u8], whole: Option<&Bytes>) {
         let limits = &self.connections.limits;
         let packet_bytes_max = limits.packet_bytes_max as usize;
         let connect_bytes_max = packet_bytes_max.min(limits.connect_bytes_max as usize);
@@ -268,6 +273,7 @@ impl Core {
             }
             match decode(rest, version, packet_bytes_max) {
                 Ok(Some((packet, length))) => {
+                    self.observers.topics.begin_packet(at);
                     at += length;
                     self.connections.work += PACKET_WORK;
                     let messages = u64::from(is_limited && matches!(packet, Packet::Publish(_)));

@@ -133,6 +133,7 @@ impl Core {
         self.check_promises();
         self.follow_policy();
         self.observers.end_traces();
+        self.observers.topics.tick(self.memory.pressure());
         self.check_spans();
         self.check_congestion();
         self.check_leases();

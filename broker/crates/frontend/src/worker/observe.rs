@@ -7,6 +7,7 @@ pub(super) mod admin_requests;
 pub(super) mod counters;
 pub(super) mod events;
 pub(super) mod spans;
+pub(super) mod topics;
 mod traces;
 
 use std::sync::Arc;
@@ -20,6 +21,7 @@ use mqtt_runtime::spans::{Parent, Spans};
 use tokio::time::Instant;
 
 use self::spans::MessageSpans;
+use self::topics::TopicRecorder;
 use self::traces::FollowedTrace;
 use super::{Counters, PublishedCounters};
 use crate::client_log::ClientLog;
@@ -34,6 +36,8 @@ pub(crate) struct Observers {
     spans: Option<Box<MessageSpans>>,
     /// The connections of each user, counted so that a request need not visit every client. Anonymous ones are not counted.
     users: FairShare<Arc<str>>,
+    /// The latest message and the rate of each topic.
+    pub topics: TopicRecorder,
     /// The latest `$SYS` messages.
     last_report: Vec<Message>,
     /// How long clients have waited for PUBACK and PUBREC.
@@ -55,6 +59,7 @@ impl Observers {
             traces: Vec::new(),
             spans: spans.map(|spans| Box::new(MessageSpans::new(spans))),
             users: FairShare::default(),
+            topics: TopicRecorder::new(),
             last_report: Vec::new(),
             receipt_times: Latencies::default(),
             start: Instant::now(),

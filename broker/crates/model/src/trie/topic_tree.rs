@@ -71,29 +71,63 @@ impl<T> LevelMap<T> {
         steps_max: usize,
         mut visit: impl FnMut(&'t T) -> ControlFlow<()>,
     ) -> Option<Arc<str>> {
-        let mut from = match after {
-            Some(topic) => Bound::Excluded(Topic(topic.into())),
-            None => Bound::Unbounded,
-        };
+        let from = after.map_or(Bound::Unbounded, |topic| Bound::Excluded(Topic(topic.into())));
+        let mut rest = self.0.range((from, Bound::Unbounded));
         let mut last = None;
         let mut steps = 0;
         while steps < steps_max {
-            let (Topic(topic), value) = self.0.range((from, Bound::Unbounded)).next()?;
+            let (Topic(topic), value) = rest.next()?;
             last = Some(topic);
             steps += 1 + topic.len() / STEP_BYTES;
-            from = match compare(filter, topic) {
+            match compare(filter, topic) {
                 Verdict::Matches => {
                     if visit(value).is_break() {
                         break;
                     }
-                    Bound::Excluded(Topic(topic.clone()))
                 }
-                Verdict::NotBefore(next) => Bound::Included(Topic(next.into())),
+                Verdict::NotBefore(next) => rest = self.0.range(Topic(next.into())..),
                 Verdict::NoMore => return None,
-            };
+            }
         }
         last.cloned()
     }
+
+    /// The levels that follow `prefix`, which is empty or ends with `/`, in order and after the one named `after`: each with the value
+    /// of its topic, and whether there are topics below it. It seeks past those, so their number costs nothing. The topics below
+    /// `hidden` are treated as absent.
+    pub fn levels<'t>(
+        &'t self,
+        prefix: &'t str,
+        after: Option<&str>,
+        hidden: &'t str,
+    ) -> impl Iterator<Item = (&'t str, Option<&'t T>, bool)> + use<'t, T> {
+        let seek = move |from: Bound<Topic>| {
+            let (Topic(topic), value) = self.0.range((from, Bound::Unbounded)).next()?;
+            match is_below(topic, hidden) {
+                true => self.0.range(Topic(beyond(hidden).into())..).next().map(|(topic, value)| (&topic.0, value)),
+                false => Some((topic, value)),
+            }
+        };
+        let past = move |level: &str| Bound::Included(Topic(format!("{prefix}{level}\0").into()));
+        let mut next = seek(after.map_or_else(|| Bound::Included(Topic(prefix.into())), past));
+        std::iter::from_fn(move || {
+            let (topic, value) = next?;
+            let (name, below) = split_level(topic.strip_prefix(prefix)?);
+            let mut has_children = below.is_some();
+            if !has_children {
+                next = seek(Bound::Excluded(Topic(topic.clone())));
+                has_children = next.is_some_and(|(next, _)| is_below(next, topic));
+            }
+            if has_children {
+                next = seek(past(name));
+            }
+            Some((name, below.is_none().then_some(value), has_children))
+        })
+    }
+}
+
+fn is_below(topic: &str, parent: &str) -> bool {
+    topic.strip_prefix(parent).is_some_and(|rest| rest.starts_with('/'))
 }
 
 /// The result of comparing a topic with a filter.
@@ -189,6 +223,27 @@ impl PartialOrd for Topic {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_level_is_found_once_whatever_sorts_next_to_the_slash() {
+        let mut topics = LevelMap::default();
+        for topic in ["a", "a!", "a/b", "a/b/c", "a//d", "a/", "a0", "/", "/x", "$/y", "$z", "$S/p/1", "$S/p/2", "b/c"]
+        {
+            topics.insert(topic.into(), ());
+        }
+        let levels = |prefix, after| {
+            let shown = |(name, value, has_children): (&str, Option<&()>, bool)| {
+                format!("{name}{}{}", if value.is_some() { "=" } else { "" }, if has_children { "/" } else { "" })
+            };
+            topics.levels(prefix, after, "$S/p").map(shown).collect::<Vec<_>>().join(" ")
+        };
+        assert_eq!(levels("", None), "/ $/ $z= a=/ a!= a0= b/");
+        assert_eq!(levels("", Some("")), "$/ $z= a=/ a!= a0= b/");
+        assert_eq!(levels("", Some("a")), "a!= a0= b/");
+        assert_eq!(levels("a/", None), "=/ b=/");
+        assert_eq!(levels("/", None), "= x=");
+        assert_eq!(levels("$S/", None) + &levels("c/", None) + &levels("a0/", None), "");
+    }
 
     #[test]
     fn k13_a_search_checks_few_topics_at_a_time_if_they_are_long() {

@@ -15,7 +15,7 @@ use crate::client_log::Trace;
 use crate::connection::Connection;
 use crate::router::Subscriber;
 use crate::session::Session;
-use crate::worker::Core;
+use crate::worker::{Core, TopicsRequest};
 
 /// A request of an administrator to a worker.
 #[derive(Debug)]
@@ -52,6 +52,8 @@ pub enum AdminRequest {
         /// Receives the groups.
         answer: oneshot::Sender<SharedGroups>,
     },
+    /// Asks about the topics that this worker's clients have published to.
+    Topics(TopicsRequest),
     /// Publishes a message of the broker itself at QoS 0, to the subscribers of all nodes.
     Publish(Message),
     /// Tells this trace what happens, until it is over.
@@ -161,6 +163,7 @@ impl Core {
                 }
                 let _ = answer.send(groups);
             }
+            AdminRequest::Topics(request) => self.observers.topics.answer(request),
             AdminRequest::Publish(message) => self.publish_own(message),
             AdminRequest::Trace(trace) => self.observers.follow_trace(trace),
             AdminRequest::Disconnect { client_id, answer } => {

@@ -42,6 +42,7 @@ impl Core {
         if !self.connections.promises.may_leave() {
             return self.disconnect_to_retry(key, Outage::CutOff);
         }
+        self.record_topic(source);
         let connection = self.id_of(key);
         let Some(session) = self.connections.session(key) else { return };
         session.extras.exchanges.begin(packet_id, Digest::of(&routed.message.topic, &routed.message.payload));

@@ -48,6 +48,7 @@ impl Core {
     #[inline]
     pub(super) fn distribute(&mut self, publisher: &Publisher, publish: &Publish<'_>, source: &Outgoing<'_>) {
         let fanout = self.fan_out(source);
+        self.observers.topics.count(publish.payload.len());
         if publish.qos > QoS::AtMostOnce {
             let is_wanted = fanout.here || fanout.beyond.is_some();
             let reason = if is_wanted { ReasonCode::SUCCESS } else { ReasonCode::NO_MATCHING_SUBSCRIBERS };
@@ -62,6 +63,7 @@ impl Core {
     fn fan_out(&mut self, source: &Outgoing<'_>) -> Fanout {
         let Core { router, connections, peers, index, node, policy, random, observers, .. } = self;
         let found = router.find(source.content.topic);
+        observers.topics.note(found, source, connections);
         let mut here = connections.deliver_to_all(source, found);
         let mut workers = 0;
         let mut hand_to_worker = |worker, message, connections: &mut Connections| {
