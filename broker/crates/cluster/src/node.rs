@@ -35,6 +35,7 @@ mod backup;
 pub mod bans;
 pub mod recovery;
 mod restore;
+pub mod retained;
 mod status;
 mod upgrade;
 

@@ -30,6 +30,7 @@ use crate::links::net::Net;
 use crate::node::ClusterNode;
 use crate::node::bans::BanRequest;
 use crate::node::recovery::RecoveryPlan;
+use crate::node::retained::RetainedRequest;
 
 /// Whether a node without data may bootstrap a cluster.
 pub enum Founding {
@@ -260,6 +261,8 @@ pub enum ClusterRequest {
         /// Receives the messages, shard by shard.
         answer: oneshot::Sender<Page>,
     },
+    /// A question about the retained messages of the shards that this node leads.
+    LedRetained(RetainedRequest),
     /// Stores a retained message without delivering it to anybody.
     Retain {
         /// The message.
