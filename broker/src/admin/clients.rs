@@ -1,5 +1,7 @@
 //! `/api/v1/clients`: the clients that are connected to any node, and what is known of one of them.
 
+mod listing;
+
 use std::sync::Arc;
 
 use axum::extract::rejection::{PathRejection, QueryRejection};
@@ -8,19 +10,21 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use axum::{Json, Router};
-use mqtt_frontend::worker::ClientsWanted;
-use serde::Deserialize;
-use serde_json::json;
+use mqtt_frontend::worker::{ClientOrder, ClientsWanted};
+use mqtt_model::identity::ShardId;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
-use super::members::{Gathered, List, Question, Scope, gather, gather_within, text};
-use super::refusals::NEWEST_FIRST;
+pub(super) use self::listing::own_by_id;
+use super::members::{Gathered, List, Part, Question, Scope, gather, gather_within, text};
 use super::{Shared, refusals, refuse};
 use crate::limits::ADMIN_PAGE_MAX;
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new()
-        .route("/clients", get(list))
-        .route("/clients/{client_id}", get(describe).delete(disconnect))
+        .route("/clients", get(listing::list))
+        .route("/clients/{client_id}", get(describe_by_path).delete(disconnect_by_path))
+        .route("/client", get(describe_by_query).delete(disconnect_by_query))
         .route("/refusals", get(refusals::list))
 }
 
@@ -69,58 +73,81 @@ pub(super) fn unknown_scope() -> Response {
 
 pub(super) const BY_CLIENT: List = List::by(|item| text(item, "client_id"));
 
-pub(super) async fn list(
-    State(shared): State<Arc<Shared>>,
-    scope: ScopeQuery,
-    page: Result<Query<Page>, QueryRejection>,
-) -> Response {
-    let Ok(Query(Scoped { scope })) = scope else { return unknown_scope() };
-    let (Page { after, search, .. }, limit) = match Page::bounded(page) {
-        Ok(bounded) => bounded,
-        Err(refusal) => return refusal,
-    };
-    let wanted = ClientsWanted { after, search, client_id: None, limit };
-    match gather_within(scope, &shared, Question::Clients(wanted), limit, BY_CLIENT).await {
-        Ok(clients) => clients.respond("clients"),
-        Err(refusal) => refusal,
-    }
+/// The query `?client_id=ID`.
+#[derive(Deserialize)]
+struct Named {
+    client_id: String,
 }
 
-/// Everything that is known of one client id: where it is connected, its stored session, and what it was refused last.
-pub(super) async fn describe(State(shared): State<Arc<Shared>>, client_id: ClientId) -> Response {
+type NamedQuery = Result<Query<Named>, QueryRejection>;
+
+fn unnamed() -> Response {
+    refuse(StatusCode::BAD_REQUEST, "write ?client_id=ID; GET /api/v1/clients lists the clients")
+}
+
+async fn describe_by_path(State(shared): State<Arc<Shared>>, client_id: ClientId) -> Response {
     let Ok(Path(client_id)) = client_id else { return not_utf8() };
+    describe(&shared, client_id).await.into_response()
+}
+
+async fn describe_by_query(State(shared): State<Arc<Shared>>, named: NamedQuery) -> Response {
+    let Ok(Query(Named { client_id })) = named else { return unnamed() };
+    describe(&shared, client_id).await.into_response()
+}
+
+/// Everything that is known of one client id: where it is connected, its stored session, its last disconnect and its refusals.
+async fn describe(shared: &Arc<Shared>, client_id: String) -> Result<Json<Value>, Response> {
     let wanted = ClientsWanted { client_id: Some(client_id.clone()), limit: 1, ..ClientsWanted::default() };
-    let of_client = Question::Refusals { client_id: Some(client_id.clone()), address: None, limit: REFUSALS_SHOWN };
-    let (clients, sessions, refusals) = tokio::join!(
-        gather(&shared, Question::Clients(wanted), 1, BY_CLIENT),
-        gather(&shared, Question::Session(client_id.clone()), 1, BY_CLIENT),
-        gather(&shared, of_client, REFUSALS_SHOWN, NEWEST_FIRST),
-    );
-    match (clients, sessions, refusals) {
-        (Ok(clients), Ok(sessions), Ok(refusals)) => {
-            let mut missing = [clients.missing, sessions.missing, refusals.missing].concat();
-            missing.sort();
-            missing.dedup();
-            Json(json!({
-                "client_id": client_id,
-                "client": clients.items.first(),
-                "session": sessions.items.first(),
-                "refusals": refusals.items,
-                "missing": missing,
-            }))
-            .into_response()
-        }
-        (Err(refusal), ..) | (_, Err(refusal), _) | (.., Err(refusal)) => refusal,
-    }
+    let refused = refusals::Wanted { client_id: Some(client_id.clone()), ..Default::default() };
+    let ended = Question::Traffic(MemberQuestion::LastDisconnect(client_id.clone()));
+    let (mut clients, sessions, refusals, ends) = tokio::try_join!(
+        gather(shared, Question::Clients(wanted), 1, BY_CLIENT),
+        gather(shared, Question::Session(client_id.clone()), 1, BY_CLIENT),
+        refusals::find(shared, refused, REFUSALS_SHOWN),
+        gather(shared, ended, 1, refusals::NEWEST_FIRST),
+    )?;
+    clients.items.iter_mut().for_each(listing::complete);
+    let shard = sessions.items.is_empty().then(|| silent_shard(shared, &client_id, &sessions.missing)).flatten();
+    let mut missing = [clients.missing, sessions.missing, refusals.missing, ends.missing].concat();
+    missing.sort();
+    missing.dedup();
+    missing.extend(shard.map(|shard| format!("shard {}", shard.0)));
+    Ok(Json(json!({
+        "client_id": client_id,
+        "client": clients.items.first(),
+        "session": sessions.items.first(),
+        "last_disconnect": ends.items.first(),
+        "refusals": refusals.items,
+        "missing": missing,
+    })))
 }
 
-/// Refusals of one client, each at another address.
-const REFUSALS_SHOWN: usize = 20;
+/// The shard of a client id, unless its leader is known and not among the `missing` nodes. Only that leader knows the session.
+fn silent_shard(shared: &Shared, client_id: &str, missing: &[String]) -> Option<ShardId> {
+    let status = shared.node.cluster.status.borrow();
+    let shard = ShardId::of_client(client_id, status.shards.max(1));
+    let leader =
+        status.leaders.get(&shard).and_then(|(id, _)| status.members.iter().find(|member| member.origin.node == *id));
+    let has_answered = status.serving && leader.is_some_and(|leader| !missing.contains(&leader.name));
+    (!has_answered).then_some(shard)
+}
 
-pub(super) async fn disconnect(State(shared): State<Arc<Shared>>, client_id: ClientId, scope: ScopeQuery) -> Response {
+/// Refusals of one client, each for another reason or at another address.
+const REFUSALS_SHOWN: usize = 50;
+
+async fn disconnect_by_path(State(shared): State<Arc<Shared>>, client_id: ClientId, scope: ScopeQuery) -> Response {
     let Ok(Path(client_id)) = client_id else { return not_utf8() };
+    disconnect(&shared, client_id, scope).await
+}
+
+async fn disconnect_by_query(State(shared): State<Arc<Shared>>, named: NamedQuery, scope: ScopeQuery) -> Response {
+    let Ok(Query(Named { client_id })) = named else { return unnamed() };
+    disconnect(&shared, client_id, scope).await
+}
+
+async fn disconnect(shared: &Arc<Shared>, client_id: String, scope: ScopeQuery) -> Response {
     let Ok(Query(Scoped { scope })) = scope else { return unknown_scope() };
-    match gather_within(scope, &shared, Question::Disconnect(client_id), 1, BY_CLIENT).await {
+    match gather_within(scope, shared, Question::Disconnect(client_id), 1, BY_CLIENT).await {
         Ok(Gathered { items, .. }) if !items.is_empty() => StatusCode::NO_CONTENT.into_response(),
         Ok(Gathered { missing, .. }) if !missing.is_empty() => {
             let what = format!(
@@ -149,14 +176,37 @@ pub(super) fn not_utf8() -> Response {
 }
 
 /// A question that every node answers about itself.
-#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum MemberQuestion {}
+pub(super) enum MemberQuestion {
+    /// Its clients in this order, after a rank and a client id.
+    Sorted { wanted: ClientsWanted, order: ClientOrder, after: Option<(u64, String)> },
+    /// How its last connection with this client id has ended.
+    LastDisconnect(String),
+    /// What it has refused to clients.
+    Refusals { wanted: refusals::Wanted, limit: usize },
+}
 
 /// What this node knows.
-pub(super) async fn answer(
-    _: &Arc<Shared>,
-    question: MemberQuestion,
-) -> Result<super::members::Part, axum::response::Response> {
-    match question {}
+pub(super) async fn answer(shared: &Arc<Shared>, question: MemberQuestion) -> Result<Part, Response> {
+    match question {
+        MemberQuestion::Sorted { wanted, order, after } => listing::own_sorted(shared, wanted, order, after).await,
+        MemberQuestion::LastDisconnect(client_id) => {
+            Ok(Part::of(shared.node.client_log.last_disconnect(&client_id).into_iter().collect(), 1))
+        }
+        MemberQuestion::Refusals { wanted, limit } => Ok(refusals::own(shared, &wanted, limit)),
+    }
+}
+
+/// An item with the text by which its list is ordered and paged. Only members see that text in the item.
+#[derive(Serialize)]
+pub(super) struct Placed<T> {
+    pub place: String,
+    #[serde(flatten)]
+    pub item: T,
+}
+
+/// Removes what [`Placed`] has added.
+pub(super) fn remove_place(item: &mut Value) {
+    item.as_object_mut().and_then(|fields| fields.remove("place"));
 }

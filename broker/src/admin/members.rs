@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-use super::{Shared, ask, clients, ending, monitoring, no_answer, node, refuse, sessions, topics};
+use super::{Shared, ask, clients, ending, monitoring, no_answer, node, refusals, refuse, sessions, topics};
 use crate::limits::{ADMIN_REQUEST_WAIT, MEMBER_ANSWER_BYTES_MAX, MEMBER_QUESTIONS_MAX, TRACE_EVENTS_MAX, TRACES_MAX};
 
 /// A question that every node answers about itself, with a list.
@@ -240,14 +240,7 @@ async fn answer(shared: &Arc<Shared>, question: Question) -> Result<Part, Respon
         Question::Sessions(question) => sessions::answer(shared, question).await,
         Question::Topics(question) => topics::answer(shared, question).await,
         Question::Node => Ok(Part::of(vec![node::Figures::of(shared)], 1)),
-        Question::Clients(wanted) => {
-            let limit = wanted.limit;
-            let wanted = ClientsWanted { limit: limit + 1, ..wanted };
-            let lists = ask_workers(shared, |answer| AdminRequest::Clients { wanted: wanted.clone(), answer }).await?;
-            let mut clients: Vec<_> = lists.into_iter().flatten().collect();
-            clients.sort_by(|left, right| left.client_id.cmp(&right.client_id));
-            Ok(Part::of(clients, limit))
-        }
+        Question::Clients(wanted) => clients::own_by_id(shared, wanted).await,
         Question::Users { after, limit } => {
             let ask = |answer| AdminRequest::Users { after: after.clone(), count: limit + 1, answer };
             let mut users = BTreeMap::<Arc<str>, u64>::new();
@@ -304,8 +297,7 @@ async fn answer(shared: &Arc<Shared>, question: Question) -> Result<Part, Respon
             Ok(Part::of(trace.read(after.get(&name).copied().unwrap_or_default()), TRACE_EVENTS_MAX))
         }
         Question::Refusals { client_id, address, limit } => {
-            let refusals = shared.node.client_log.refusals(client_id.as_deref(), address, limit + 1);
-            Ok(Part::of(refusals, limit))
+            Ok(refusals::own(shared, &refusals::Wanted { client_id, address, ..Default::default() }, limit))
         }
     }
 }

@@ -10,7 +10,7 @@ use mqtt_cluster::control::state::MemberState;
 use mqtt_cluster::control::status::{DamagedReplica, MemberStatus, Stage, Status};
 use mqtt_cluster::node::api::{self, BootstrapError, MemberAnswer};
 use mqtt_cluster::node::recovery::RecoveryPlan;
-use mqtt_frontend::worker::{AdminRequest, ConnectedClient, Counters, UserConnections};
+use mqtt_frontend::worker::{AdminRequest, ConnectedClient, Counters, FoundClients, MeteredClient, UserConnections};
 use mqtt_model::identity::{GroupId, ShardId};
 use mqtt_model::message::{Message, MessageFields, QoS};
 use mqtt_shard::message_queue::CatalogError;
@@ -260,6 +260,11 @@ fn workers(count: u16, counted: Counters) -> Vec<WorkerHandle> {
                     AdminRequest::Clients { wanted, answer } => {
                         let client = Some(connected_client(&own)).into_iter();
                         let _ = answer.send(client.filter(|_| own > wanted.after).collect());
+                    }
+                    AdminRequest::Traffic { search, answer } => {
+                        let client = MeteredClient { client: connected_client(&own), traffic: Default::default() };
+                        let clients = Some((0, client)).filter(|_| own > search.wanted.after).into_iter().collect();
+                        let _ = answer.send(FoundClients { clients, has_more_slots: false });
                     }
                     AdminRequest::Users { after, answer, .. } => {
                         let users = [("ann".to_owned(), 1), (format!("user-{number}"), 3)];

@@ -105,7 +105,6 @@ fn run(asked: &CtlArguments) -> Result<()> {
 }
 
 fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
-    let get = |path: &str| broker.ask("GET", &format!("/api/v1/{path}"), &Value::Null);
     let list = |path: &str, query: &str, limit: &usize, columns: Columns| {
         let found = pages(broker, path, query, *limit)?;
         Ok::<_, anyhow::Error>(answer(asked, &found, |all| table(columns, &all[path])))
@@ -139,11 +138,7 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
             };
             list("subscriptions", &format!("{key}={}", encoded(value)), limit, SUBSCRIPTION)?
         }
-        Question::Why { client_id } => {
-            let known = get(&format!("clients/{}", encoded(client_id)))?;
-            tell_missing(&known);
-            answer(asked, &known, why::explain)
-        }
+        Question::Why { client_id } => why::ask(asked, broker, client_id)?,
         Question::Trace { client_id, filter, seconds } => {
             let named = |(key, value): (&str, &Option<String>)| Some(format!("{key}={}", encoded(value.as_ref()?)));
             let wanted: Vec<String> =

@@ -265,7 +265,7 @@ pub enum Question {
         #[arg(long, value_name = "N", default_value_t = 1000, value_parser = at_least_one)]
         limit: usize,
     },
-    /// Whether a client is connected, what waits for it, and what it was last refused
+    /// Whether a client is connected, what waits for it, how it was last disconnected, and what it was refused
     Why {
         /// The client id
         client_id: String,

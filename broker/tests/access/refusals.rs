@@ -95,7 +95,8 @@ fn each_refusal_has_its_line_and_is_remembered() {
     let why = ctl(&broker, &["why", "guesses"]);
     assert!(why.contains("guesses is not connected") && why.contains("Bad User Name or Password"), "{why}");
     let why: Value = serde_json::from_str(&ctl(&broker, &["why", "denied", "-o", "json"])).unwrap();
-    assert_eq!((&why["refusals"][0]["event"], &why["refusals"][0]["times"]), (&"disconnected".into(), &4.into()));
+    assert_eq!((&why["refusals"][0]["event"], &why["refusals"][0]["times"]), (&"disconnected".into(), &1.into()));
+    assert_eq!(why["refusals"].as_array().unwrap().len(), 4, "one for each reason");
 
     let mut kept = dial(address, &as_ann(Connect::kept(V5, "stays"), "right"));
     kept.accepted();

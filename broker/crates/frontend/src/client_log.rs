@@ -1,8 +1,9 @@
-//! What happens to clients, for people: a line in the log for each event, and the last refusals for the admin API.
+//! What happens to clients, for people: a line in the log for each event, and the last refusals and disconnects for the admin API.
 //!
-//! Clients cause all of this, so lines and memory are limited: per client, per address and in all. There is one lock, which is taken
+//! Clients cause all of this, so lines and memory are limited: per client, per address and in all. The locks are taken
 //! when a client comes, goes or is refused something, and never for a message that is allowed.
 
+mod disconnects;
 mod refusals;
 mod trace;
 
@@ -11,6 +12,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
+use mqtt_model::identity::ClientId;
 use mqtt_model::protocol::{ReasonCode, Version};
 use mqtt_runtime::log_rate::LogRate;
 use mqtt_runtime::mutex::lock;
@@ -18,7 +20,10 @@ use serde::Serialize;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-pub(crate) use self::refusals::Refusal;
+pub(crate) use self::disconnects::Disconnect;
+use self::disconnects::Disconnects;
+pub use self::disconnects::LastDisconnect;
+pub use self::refusals::Refusal;
 use self::refusals::Refusals;
 use self::trace::Traces;
 pub use self::trace::{Trace, TraceWanted, Way};
@@ -186,6 +191,7 @@ pub struct ClientLog {
     /// Receives who comes and goes, if somebody wants to know.
     presence: OnceLock<mpsc::Sender<Presence>>,
     state: Mutex<State>,
+    disconnects: Mutex<Disconnects>,
     traces: Traces,
     hasher: RandomState,
 }
@@ -243,8 +249,20 @@ impl ClientLog {
     }
 
     /// The last refusals, newest first, of a client, of an address, or of all.
-    pub fn refusals(&self, client_id: Option<&str>, address: Option<IpAddr>, count: usize) -> Vec<Refusal> {
+    pub fn refusals(&self, client_id: Option<&str>, address: Option<IpAddr>, count: usize) -> Vec<Arc<Refusal>> {
         self.state().refusals.newest(client_id, address, count)
+    }
+
+    /// Remembers how a client's connection has ended.
+    pub(crate) fn record_disconnect(&self, client_id: &ClientId, end: Disconnect) {
+        let forgotten = lock(&self.disconnects).put(client_id, end);
+        // Other workers do not wait while it is freed.
+        drop(forgotten);
+    }
+
+    /// How the last connection of a client to this node has ended, if that is remembered.
+    pub fn last_disconnect(&self, client_id: &str) -> Option<LastDisconnect> {
+        lock(&self.disconnects).last(client_id)
     }
 
     /// Logs how many lines were omitted, if there was no later line to say so. To be called from time to time.

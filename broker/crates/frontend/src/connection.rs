@@ -6,6 +6,7 @@
 mod input;
 mod layout;
 mod output;
+mod traffic;
 
 use std::sync::Arc;
 use std::task::Waker;
@@ -14,10 +15,12 @@ pub(crate) use input::{Chunk, Input};
 pub(crate) use layout::{Content, Form, Layouts, Piece, packet_bytes};
 use mqtt_auth::{Acl, Client, Exchange, Login, Verdict};
 use mqtt_model::identity::{ClientId, ConnectionId, Map, Principal};
+use mqtt_model::protocol::ReasonCode;
 use mqtt_model::sparse::{EmptyValue, Sparse};
 use mqtt_runtime::rate::LimitedConnection;
 pub(crate) use output::{BufferPool, Output};
 use tokio::sync::oneshot;
+pub(crate) use traffic::{Meter, Traffic};
 
 use crate::client_log::Happened;
 use crate::listener::{ConnectionInfo, ConnectionPermit};
@@ -73,12 +76,14 @@ pub(crate) struct Connection {
     pub user: Option<Arc<str>>,
     /// The user name comes from a certificate or a signed token.
     pub certified: bool,
+    /// Its messages and bytes.
+    pub traffic: Traffic,
     /// State that most connections never need.
     pub extras: Sparse<Extras>,
 }
 
-// There is one for every client, and 160 bytes is a size class of the allocator: another field would cost 192 bytes.
-const _: () = assert!(size_of::<Connection>() <= 160);
+// There is one for every client, and 192 bytes is a size class of the allocator: another field would cost 224 bytes.
+const _: () = assert!(size_of::<Connection>() <= 192);
 
 /// State that most connections never need.
 #[derive(Debug, Default)]
@@ -91,8 +96,8 @@ pub(crate) struct Extras {
     pub authentication: Option<Box<Authentication>>,
     /// The publishers that wait for this connection, if it is slow.
     pub congestion: Option<Congestion>,
-    /// What the client was denied last, and at which tick.
-    pub denied: Option<(Happened, u32)>,
+    /// What the client was denied last, why, and at which tick.
+    pub denied: Option<((Happened, ReasonCode), u32)>,
     /// Topic of the will; only with an access control list.
     pub will_topic: Option<Box<str>>,
     /// The signed token with which the client has connected.
@@ -289,6 +294,7 @@ impl Connection {
             peer,
             certified: user.is_some(),
             user,
+            traffic: Traffic::NONE,
             extras: Sparse::NONE,
         }
     }

@@ -186,10 +186,22 @@ pub const CLIENT_LINES_OF_ONE_INTERVAL: Duration = Duration::from_secs(10);
 pub const CLIENT_DENIED_INTERVAL_MS: u64 = 1_000;
 /// Spans of one worker that have begun and not ended. No further ones begin then; they are counted as dropped.
 pub const SPANS_BEGUN_MAX: usize = 1_024;
-/// Clients whose last refusal is remembered. At the limit, the oldest is forgotten.
+/// Refusals that are remembered, one for each client, address and reason. At the limit, the oldest is forgotten.
 pub const REFUSALS_MAX: usize = 4_096;
 /// Remembered refusals of one address; same policy.
 pub const REFUSALS_PER_ADDRESS_MAX: usize = 1_024;
+/// Remembered refusals of one client at one address. At the limit, the oldest of its most frequent kind is forgotten.
+pub const REFUSALS_PER_CLIENT_MAX: usize = 8;
+/// Bytes of one generation of last disconnects. Two are kept of clients that sent DISCONNECT, and two of the others.
+pub const DISCONNECTS_BYTES_MAX: usize = 2 << 20;
+/// Milliseconds between two readings of a busy connection's counts. Its rates are of one to two such periods.
+pub const RATE_PERIOD_MS: u64 = 5_000;
+/// Such readings of one worker in one tick. The others are late, so their rates are of a longer time.
+pub const RATE_READINGS_PER_TICK_MAX: usize = 16_384;
+/// Slots of its table that a worker searches for an administrator before it serves its clients again.
+pub const SEARCH_SLOTS_MAX: usize = 16_384;
+/// Bytes of the topic of a will that administrators see.
+pub const WILL_TOPIC_SHOWN_BYTES_MAX: usize = 1_024;
 
 /// Events on `$SYS/broker/clients/…` that wait to be published. At the limit, further ones are dropped.
 pub const PRESENCE_EVENTS_MAX: usize = 4096;

@@ -53,6 +53,7 @@ use self::connections::Connections;
 use self::core::Core;
 use self::lifetime::Ending;
 pub use self::observe::admin_requests::{AdminRequest, ClientsWanted, ConnectedClient, UserConnections};
+pub use self::observe::clients::{ClientOrder, ClientSearch, ClientTraffic, FoundClients, MeteredClient};
 pub use self::observe::counters::{Counters, PublishedCounters};
 use self::peers::Peers;
 use self::timeouts::ticks;

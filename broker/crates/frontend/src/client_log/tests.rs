@@ -4,7 +4,7 @@ use std::time::Duration;
 use mqtt_model::protocol::ReasonCode;
 
 use super::*;
-use crate::limits::{REFUSALS_MAX, REFUSALS_PER_ADDRESS_MAX};
+use crate::limits::{DISCONNECTS_BYTES_MAX, REFUSALS_MAX, REFUSALS_PER_ADDRESS_MAX, REFUSALS_PER_CLIENT_MAX};
 
 fn refused(client_id: &str, address: u32) -> ClientEvent<'_> {
     ClientEvent {
@@ -87,4 +87,44 @@ fn k13_an_address_with_many_refusals_does_not_push_out_those_of_others() {
     assert!(
         refusals.newest(Some(&long), None, 1)[0].client_id.len() <= mqtt_runtime::limits::CLIENT_LOG_TEXT_BYTES_MAX
     );
+}
+
+#[test]
+fn each_reason_is_counted_apart_and_many_denied_topics_push_out_no_other() {
+    let mut refusals = Refusals::default();
+    refusals.put(&refused("neighbour", 1));
+    for happened in [Happened::Refused, Happened::SubscribeDenied, Happened::Refused] {
+        refusals.put(&ClientEvent { happened, ..refused("a", 1) });
+    }
+    for topic in 0..REFUSALS_MAX {
+        let topic = topic.to_string();
+        refusals.put(&ClientEvent { happened: Happened::PublishDenied, topic: &topic, ..refused("a", 1) });
+    }
+    let all = refusals.newest(None, None, usize::MAX);
+    assert_eq!(all.len(), REFUSALS_PER_CLIENT_MAX + 1);
+    assert_eq!(all[0].topic, (REFUSALS_MAX - 1).to_string());
+    let oldest: Vec<_> = all.iter().rev().take(3).map(|one| (&*one.client_id, one.event, one.times)).collect();
+    let (refused, denied) = (Happened::Refused, Happened::SubscribeDenied);
+    assert_eq!(oldest, [("neighbour", refused, 1), ("a", denied, 1), ("a", refused, 2)]);
+}
+
+#[test]
+fn k13_the_last_disconnect_survives_a_reconnect_storm_and_memory_is_bounded() {
+    let log = ClientLog::default();
+    let end = |client_id: &str, reason: ReasonCode| {
+        let end = Disconnect { at_ms: 1, happened: Happened::Left, why: reason.into(), address: None, user: None };
+        log.record_disconnect(&client_id.into(), end);
+    };
+    let last = |client_id: &str| log.last_disconnect(client_id).map(|end| ReasonCode(end.reason_code));
+    end("device", ReasonCode::SUCCESS);
+    end("device", ReasonCode::KEEP_ALIVE_TIMEOUT);
+    assert_eq!(last("device"), Some(ReasonCode::KEEP_ALIVE_TIMEOUT));
+    let script = |number: usize| format!("{number:01000}");
+    let count = 2 * DISCONNECTS_BYTES_MAX / 1000;
+    for number in 0..=count {
+        end(&script(number), ReasonCode::SUCCESS);
+        end(&"twin".repeat(250), ReasonCode::SESSION_TAKEN_OVER);
+    }
+    assert_eq!((last(&script(0)), last(&script(count))), (None, Some(ReasonCode::SUCCESS)));
+    assert_eq!(last("device"), Some(ReasonCode::KEEP_ALIVE_TIMEOUT));
 }

@@ -168,7 +168,8 @@ impl Core {
         let most = if is_crowded { LARGE_PACKET_BYTES_MIN } else { SCRATCH_BYTES };
         let (now, mut received) = (self.now(), 0);
         let mut scratch = std::mem::take(&mut self.connections.scratch);
-        let chunk = match self.connections.get(key) {
+        let connection = self.connections.slab.get_mut(key.slot as usize);
+        let chunk = match connection.filter(|connection| connection.generation == key.generation) {
             Some(connection) => {
                 let chunk =
                     connection.input.poll_read(&mut connection.stream, context, &mut scratch[..most], &mut received);
@@ -176,7 +177,9 @@ impl Core {
                 // accept.
                 if received > 0 && matches!(connection.state, State::Open(_)) {
                     connection.heard = now;
+                    self.connections.meter.notice_read(key.slot, &mut connection.traffic, received);
                 }
+                connection.traffic.read(received);
                 self.connections.counters.bytes_received += received as u64;
                 chunk
             }
@@ -304,6 +307,7 @@ impl Core {
                 Poll::Pending => false,
                 Poll::Ready(Ok(count)) if count > 0 => {
                     connection.input.keep_unprocessed(&scratch[..count]);
+                    connection.traffic.read(count);
                     self.connections.counters.bytes_received += count as u64;
                     false
                 }

@@ -10,8 +10,8 @@ use super::flow::send_buffers::SendBuffers;
 use super::flush::EndOfTurn;
 use super::members::Members;
 use super::timeouts::Wheel;
-use crate::connection::{BufferPool, Connection, ConnectionKey, Layouts, Pause};
-use crate::limits::SCRATCH_BYTES;
+use crate::connection::{BufferPool, Connection, ConnectionKey, Layouts, Meter, Pause};
+use crate::limits::{RATE_READINGS_PER_TICK_MAX, SCRATCH_BYTES};
 use crate::router::Subscriber;
 use crate::session::Session;
 
@@ -24,6 +24,7 @@ pub(crate) struct Connections {
     /// Decides whether output to clients may be sent.
     pub promises: Promises,
     pub counters: Counters,
+    pub meter: Meter,
     pub wheel: Wheel,
     /// The buffer into which all connections read. Removed while its bytes are processed.
     pub scratch: Vec<u8>,
@@ -48,6 +49,7 @@ impl Connections {
             slab: Slab::new(),
             handshakes: 0,
             limits,
+            meter: Meter::new(promises.clock().wall_ms(), promises.clock().steady_ms()),
             promises,
             counters: Counters::default(),
             wheel: Wheel::default(),
@@ -74,6 +76,24 @@ impl Connections {
     #[inline]
     pub(crate) fn session(&mut self, key: ConnectionKey) -> Option<&mut Session> {
         self.get(key)?.session_mut()
+    }
+
+    /// The same for a connection that has sent a PUBLISH, which is counted whatever becomes of it.
+    #[inline]
+    pub(crate) fn count_publish(&mut self, key: ConnectionKey) -> Option<&mut Session> {
+        self.counters.messages_received += 1;
+        let connection = self.slab.get_mut(key.slot as usize).filter(|found| found.generation == key.generation)?;
+        self.meter.received(key.slot, &mut connection.traffic);
+        connection.session_mut()
+    }
+
+    /// Called each tick: keeps the rates of busy connections recent.
+    pub(crate) fn renew_rates(&mut self) {
+        self.meter.advance(self.promises.clock().steady_ms());
+        for _ in 0..RATE_READINGS_PER_TICK_MAX {
+            let Some(slot) = self.meter.due() else { return };
+            self.meter.renew(self.slab.get_mut(slot as usize).map(|connection| &mut connection.traffic));
+        }
     }
 
     pub(crate) fn at(&self, slot: u32) -> Option<&Connection> {

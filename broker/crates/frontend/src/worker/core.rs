@@ -137,6 +137,7 @@ impl Core {
         self.check_congestion();
         self.check_leases();
         self.connections.follow_send_buffers(&self.memory);
+        self.connections.renew_rates();
         self.shed_connections();
         self.check_openings();
         self.retry_retained();

@@ -171,6 +171,7 @@ impl Core {
             connection.blocked = is_full;
             let Ok(count) = written else { return self.lost(slot) };
             self.connections.counters.bytes_sent += count as u64;
+            connection.traffic.wrote(count);
             // A socket that takes everything shows nothing: the client may be sent mere answers.
             if count > 0
                 && let Some(congestion) = connection.congestion()

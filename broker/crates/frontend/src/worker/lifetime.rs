@@ -175,6 +175,8 @@ impl Core {
             return;
         };
         self.connections.counters.connections -= 1;
+        self.connections.meter.forget(slot);
+        self.observers.forget_will(slot);
         connection.output.clear(&mut self.connections.buffer_pool);
         // The task finds the connection removed and ends.
         connection.wake();

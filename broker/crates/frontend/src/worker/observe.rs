@@ -4,11 +4,13 @@
 //! observer that nobody has asked for.
 
 pub(super) mod admin_requests;
+pub(super) mod clients;
 pub(super) mod counters;
 pub(super) mod events;
 pub(super) mod spans;
 mod traces;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,6 +36,8 @@ pub(crate) struct Observers {
     spans: Option<Box<MessageSpans>>,
     /// The connections of each user, counted so that a request need not visit every client. Anonymous ones are not counted.
     users: FairShare<Arc<str>>,
+    /// The topics of wills by slot, of connections that do not store theirs.
+    will_topics: BTreeMap<u32, Box<str>>,
     /// The latest `$SYS` messages.
     last_report: Vec<Message>,
     /// How long clients have waited for PUBACK and PUBREC.
@@ -55,6 +59,7 @@ impl Observers {
             traces: Vec::new(),
             spans: spans.map(|spans| Box::new(MessageSpans::new(spans))),
             users: FairShare::default(),
+            will_topics: BTreeMap::new(),
             last_report: Vec::new(),
             receipt_times: Latencies::default(),
             start: Instant::now(),

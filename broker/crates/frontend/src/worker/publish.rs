@@ -47,9 +47,8 @@ struct Publisher {
 impl Core {
     /// Handles a PUBLISH, with its checks in order. If the packet has its own buffer, `whole` owns it.
     pub(crate) fn publish(&mut self, key: ConnectionKey, publish: Publish<'_>, whole: Option<&Bytes>) {
-        self.connections.counters.messages_received += 1;
         let receive_maximum = usize::from(self.connections.limits.receive_maximum);
-        let Some(session) = self.connections.session(key) else { return };
+        let Some(session) = self.connections.count_publish(key) else { return };
         let aliased;
         let mut publish = publish;
         if !publish.properties.is_empty()

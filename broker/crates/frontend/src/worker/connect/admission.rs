@@ -116,6 +116,8 @@ impl Core {
         };
         if let Some(will) = connect.will.filter(|_| self.policy.acl.is_some()) {
             connection.extras.will_topic = Some(will.topic.into());
+        } else if let Some(will) = connect.will {
+            self.observers.note_will(key.slot, will.topic);
         }
         connection.state = State::Opening(Box::new(opening));
         connection.pauses.set(Pause::Opening);

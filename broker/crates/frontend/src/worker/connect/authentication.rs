@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use mqtt_auth::{AuthResult, Claim, Exchange, Login, SCRAM_METHOD, TOKEN_METHOD, Verdict, exchange};
+use mqtt_auth::{AuthResult, Claim, Exchange, Login, SCRAM_METHOD, ScramError, TOKEN_METHOD, Verdict, exchange};
 use mqtt_model::protocol::{
     Auth, Connect, Explained, Packet, PropertiesBuilder, PropertyId, ReasonCode, Version, decode,
 };
@@ -14,6 +14,7 @@ use crate::connection::{Authentication, Connection, ConnectionKey, Pause, Proof,
 use crate::limits::HELD_BYTES_MIN;
 use crate::session::request;
 use crate::worker::access::{LOST_SUBSCRIPTION, keeps_subscriptions};
+use crate::worker::observe::events::Who;
 use crate::worker::{Core, ticks};
 
 /// A token is checked at least this often, because the timer stands still while the machine is suspended.
@@ -163,7 +164,8 @@ impl Core {
             }
             Ok(Proven::Token(_)) => "the access control list does not name the user of the token",
             // The user was removed from the file meanwhile or never existed.
-            Ok(Proven::Password(_)) => "",
+            Ok(Proven::Password(user)) => self.wrong_credential(&user),
+            Err("") => connect.user_name.map_or("", |user| self.wrong_credential(user)),
             Err(why) => why,
         };
         self.connections.counters.authentications_failed += 1;
@@ -172,6 +174,26 @@ impl Core {
         let logged = if why.is_empty() { reason.into() } else { reason.with_reason(why) };
         self.log(key.slot, Happened::Refused, (&connect).into(), logged, "");
         self.send_refusal(key.slot, connect.version, reason.into(), request::packet_bytes_max(&connect));
+    }
+
+    /// Which part of a failed login was wrong, for administrators only. Both cases take the same steps.
+    fn wrong_credential(&self, user: &str) -> &'static str {
+        match self.policy.passwords.as_ref().map(|passwords| passwords.contains(user)) {
+            Some(true) => "wrong password for a user of the password file",
+            Some(false) => "unknown user, who is not in the password file",
+            None => "",
+        }
+    }
+
+    /// Refuses a CONNECT whose SCRAM proof is wrong.
+    fn refuse_proof(&mut self, key: ConnectionKey, user: &str) {
+        let Some(packet) = self.take_connect(key) else { return };
+        // The worker itself has encoded this packet.
+        let Ok(Some((Packet::Connect(connect), _))) = decode(&packet, Version::V5, usize::MAX) else { return };
+        let told = ScramError::Refused.explained();
+        let logged = told.reason.with_reason(self.wrong_credential(user));
+        self.log(key.slot, Happened::Refused, Who { user, ..(&connect).into() }, logged, "");
+        self.send_refusal(key.slot, connect.version, told, request::packet_bytes_max(&connect));
     }
 
     /// Remembers the token with which a client has proven who it is.
@@ -268,7 +290,10 @@ impl Core {
             Ok(last) => last,
             Err(error) => {
                 self.note_failure(key, &exchange.user);
-                return self.refuse_unproven(key, error.explained());
+                return match error {
+                    ScramError::Refused => self.refuse_proof(key, &exchange.user),
+                    ScramError::Malformed => self.refuse_unproven(key, error.explained()),
+                };
             }
         };
         let Some(connection) = self.connections.get(key) else { return };

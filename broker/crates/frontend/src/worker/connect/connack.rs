@@ -77,10 +77,12 @@ impl Core {
     fn begin_session(&mut self, key: ConnectionKey, session: Session, keep_alive_seconds: u16) {
         let now = self.now();
         self.connections.counters.sessions += 1;
-        let Some(connection) = self.connections.get(key) else {
+        let connection = self.connections.slab.get_mut(key.slot as usize);
+        let Some(connection) = connection.filter(|connection| connection.generation == key.generation) else {
             return;
         };
         connection.state = State::Open(Box::new(session));
+        self.connections.meter.begin(&mut connection.traffic, self.connections.promises.clock().wall_ms());
         if let Some(user) = &connection.user {
             self.observers.user_connected(user);
         }

@@ -50,7 +50,7 @@ impl Core {
 
     fn send_leases(&mut self, slot: u32, now_ms: u64) {
         let later = self.now() + ticks(UNSENDABLE_LEASE_MS);
-        let Connections { slab, members, counters, layouts, buffer_pool, limits, .. } = &mut self.connections;
+        let Connections { slab, members, counters, meter, layouts, buffer_pool, limits, .. } = &mut self.connections;
         let Some(connection) = slab.get_mut(slot as usize) else { return };
         while connection.output.len() < limits.output_bytes_max
             && let Some(WaitingLease { lease, message, options }) =
@@ -95,6 +95,7 @@ impl Core {
             layouts.begin();
             layouts.append(&content, &form, &mut connection.output, buffer_pool);
             counters.messages_sent += 1;
+            meter.sent(slot, &mut connection.traffic);
             self.observers.delivered(&message.properties, &message.topic, message.serial, || 1);
         }
     }

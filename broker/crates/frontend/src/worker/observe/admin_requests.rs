@@ -1,6 +1,5 @@
 //! Requests of administrators to a worker: list the connected clients and their subscriptions, disconnect one.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -11,6 +10,7 @@ use mqtt_model::shared_subscription::{Member, shared_filter};
 use mqtt_shard::{SharedGroups, Subscribed, Subscribers, Subscriptions, SubscriptionsOf};
 use tokio::sync::oneshot;
 
+use super::clients::{ClientOrder, ClientSearch, FoundClients};
 use crate::client_log::Trace;
 use crate::connection::Connection;
 use crate::router::Subscriber;
@@ -26,6 +26,13 @@ pub enum AdminRequest {
         wanted: ClientsWanted,
         /// Receives the sessions.
         answer: oneshot::Sender<Vec<ConnectedClient>>,
+    },
+    /// Lists some of the connected sessions with their traffic, in a chosen order.
+    Traffic {
+        /// Which ones.
+        search: ClientSearch,
+        /// Receives the sessions.
+        answer: oneshot::Sender<FoundClients>,
     },
     /// Lists users with the number of their connections, ordered by name.
     Users {
@@ -82,7 +89,7 @@ pub struct ClientsWanted {
 }
 
 impl ClientsWanted {
-    fn takes(&self, connection: &Connection, session: &Session) -> bool {
+    pub(super) fn takes(&self, connection: &Connection, session: &Session) -> bool {
         let client_id = &*session.params.client_id;
         if self.client_id.as_ref().is_some_and(|wanted| **wanted != *client_id) {
             return false;
@@ -135,7 +142,12 @@ impl Core {
     pub(crate) fn answer_admin(&mut self, ask: AdminRequest) {
         match ask {
             AdminRequest::Clients { wanted, answer } => {
-                let _ = answer.send(self.clients(&wanted));
+                let search = ClientSearch { wanted, order: ClientOrder::ClientId, after: None, slots: 0..usize::MAX };
+                let _ = answer
+                    .send(self.find_clients(&search).clients.into_iter().map(|(_, found)| found.client).collect());
+            }
+            AdminRequest::Traffic { search, answer } => {
+                let _ = answer.send(self.find_clients(&search));
             }
             AdminRequest::Users { after, count, answer } => {
                 let users = self.observers.users.by_key().range::<str, _>((Bound::Excluded(&*after), Bound::Unbounded));
@@ -225,34 +237,5 @@ impl Core {
                 }
             }
         }
-    }
-
-    fn clients(&self, wanted: &ClientsWanted) -> Vec<ConnectedClient> {
-        let mut first = BTreeMap::new();
-        for (_, connection, session) in self.connections.sessions() {
-            let client_id = &*session.params.client_id;
-            // With many clients, this is all that is done for most.
-            let is_beyond =
-                first.len() >= wanted.limit && first.last_key_value().is_some_and(|(last, _)| client_id > *last);
-            if is_beyond || !wanted.takes(connection, session) {
-                continue;
-            }
-            first.insert(client_id, (connection, session));
-            if first.len() > wanted.limit {
-                first.pop_last();
-            }
-        }
-        let seen = first.into_values().map(|(connection, session)| ConnectedClient {
-            client_id: session.params.client_id.to_string(),
-            user: connection.user.as_deref().map(str::to_owned),
-            address: connection.peer.map(|peer| peer.to_string()),
-            listener: connection.listener_state.url.clone(),
-            protocol: session.params.version as u8,
-            persistent: session.params.persistent,
-            session_expiry_seconds: session.params.session_expiry_seconds,
-            subscriptions: session.subscriptions.len(),
-            waiting: session.backlog().len(),
-        });
-        seen.collect()
     }
 }

@@ -6,7 +6,7 @@ use mqtt_model::message::Message;
 use mqtt_model::protocol::{Connect, Explained, ReasonCode, Version};
 
 use super::Observers;
-use crate::client_log::{ClientEvent, Happened};
+use crate::client_log::{ClientEvent, Disconnect, Happened};
 use crate::connection::ConnectionKey;
 use crate::limits::CLIENT_DENIED_INTERVAL_MS;
 use crate::listener::ListenerState;
@@ -64,10 +64,12 @@ impl Core {
         let now = self.now();
         let Some(connection) = self.connections.get(key) else { return };
         let last = &mut connection.extras.denied;
-        if last.is_some_and(|(before, at)| before == happened && now < at + ticks(CLIENT_DENIED_INTERVAL_MS)) {
+        if last
+            .is_some_and(|(before, at)| before == (happened, why.reason) && now < at + ticks(CLIENT_DENIED_INTERVAL_MS))
+        {
             return;
         }
-        *last = Some((happened, now));
+        *last = Some(((happened, why.reason), now));
         if let Some(session) = self.connections.session_at(key.slot) {
             self.log(key.slot, happened, (&session.params).into(), why, topic);
         }
@@ -86,6 +88,10 @@ impl Core {
             }
         };
         self.log(slot, happened, (&session.params).into(), why, "");
+        let Some(connection) = self.connections.at(slot) else { return };
+        let at_ms = self.connections.promises.clock().wall_ms();
+        let end = Disconnect { at_ms, happened, why, address: connection.peer, user: connection.user.clone() };
+        self.observers.client_log.record_disconnect(&session.params.client_id, end);
     }
 }
 

@@ -227,6 +227,7 @@ impl Connections {
         name_topic(session, &source.content, &mut form);
         self.layouts.append(&source.content, &form, &mut connection.output, &mut self.buffer_pool);
         self.counters.messages_sent += 1;
+        self.meter.sent(slot, &mut connection.traffic);
         self.turn.mark(slot, connection);
         true
     }
@@ -242,7 +243,7 @@ impl Connections {
         let Some(connection) = self.slab.get_mut(slot as usize) else {
             return;
         };
-        let Connection { state, output, extras, .. } = &mut **connection;
+        let Connection { state, output, extras, traffic, .. } = &mut **connection;
         let State::Open(session) = state else {
             return;
         };
@@ -278,6 +279,7 @@ impl Connections {
             self.layouts.begin();
             self.layouts.append(&content, &form, output, &mut self.buffer_pool);
             self.counters.messages_sent += 1;
+            self.meter.sent(slot, traffic);
         }
     }
 }
@@ -344,6 +346,7 @@ pub(crate) fn make_room(
     // If this fails, the flush at the end of the turn reports the error.
     if let Ok(count) = connection.output.write_to(&mut connection.stream, &mut context, buffer_pool) {
         counters.bytes_sent += count as u64;
+        connection.traffic.wrote(count);
     }
     connection.blocked = connection.has_unsent();
     connection.output.len() < bytes_max

@@ -37,9 +37,11 @@ impl Core {
             return;
         }
         let (now, now_ms) = (self.now(), self.now_ms());
-        let Connections { slab, counters, layouts, buffer_pool, .. } = &mut self.connections;
+        let Connections { slab, counters, meter, layouts, buffer_pool, .. } = &mut self.connections;
         let connection = slab.get_mut(key.slot as usize).map(|connection| &mut **connection);
-        let Some(Connection { state: State::Open(session), output, user, extras, .. }) = connection else { return };
+        let Some(Connection { state: State::Open(session), output, user, extras, traffic, .. }) = connection else {
+            return;
+        };
         let granted = extras.token.as_ref().and_then(|token| token.login.granted.as_deref());
         let mut for_other_members = Vec::new();
         for delivery in deliveries {
@@ -86,6 +88,7 @@ impl Core {
             layouts.begin();
             layouts.append(&content, &form, output, buffer_pool);
             counters.messages_sent += 1;
+            meter.sent(key.slot, traffic);
             if !dup {
                 self.observers.delivered(message.properties, message.topic, message.serial, || 1);
             }
