@@ -4,12 +4,14 @@
 //! observer that nobody has asked for.
 
 pub(super) mod admin_requests;
+pub(super) mod clients;
 pub(super) mod counters;
 pub(super) mod events;
 pub(super) mod spans;
 pub(super) mod topics;
 mod traces;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,6 +40,8 @@ pub(crate) struct Observers {
     users: FairShare<Arc<str>>,
     /// The latest message and the rate of each topic.
     pub topics: TopicRecorder,
+    /// The topics of wills by slot, of connections that do not store theirs.
+    will_topics: BTreeMap<u32, Box<str>>,
     /// The latest `$SYS` messages.
     last_report: Vec<Message>,
     /// How long clients have waited for PUBACK and PUBREC.
@@ -60,6 +64,7 @@ impl Observers {
             spans: spans.map(|spans| Box::new(MessageSpans::new(spans))),
             users: FairShare::default(),
             topics: TopicRecorder::new(),
+            will_topics: BTreeMap::new(),
             last_report: Vec::new(),
             receipt_times: Latencies::default(),
             start: Instant::now(),
