@@ -6,6 +6,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
+use mqtt_cluster::control::state::MemberState;
 use mqtt_cluster::control::status::Status;
 use mqtt_cluster::node::api::{ClusterRequest, FinalizeError};
 use mqtt_model::cluster_version::ClusterVersion;
@@ -92,10 +93,10 @@ struct Damaged {
 }
 
 #[derive(Serialize)]
-struct Shards {
+pub(super) struct Shards {
     total: u16,
-    under_replicated: usize,
-    without_leader: usize,
+    pub under_replicated: usize,
+    pub without_leader: usize,
 }
 
 /// The state of a shard, reported by its leader.
@@ -173,22 +174,38 @@ pub(super) fn why_not_failover_ready(status: &Status, not_ready: Option<&str>) -
     }
 }
 
+/// Whether a majority has lately told this node how the members and shards are.
+pub(super) fn has_contact(status: &Status) -> bool {
+    status.serving || !status.leaders.is_empty()
+}
+
+/// The shards as far as this node knows: without contact, it knows of no leader and of no replica in sync.
+pub(super) fn shard_counts(status: &Status) -> Shards {
+    let known = |count| if has_contact(status) { count } else { usize::from(status.shards) };
+    Shards {
+        total: status.shards,
+        under_replicated: known(status.under_replicated),
+        without_leader: known(status.without_leader),
+    }
+}
+
 impl Cluster {
     fn of(status: &Status, not_ready: Option<&str>) -> Cluster {
         let failover_reason = why_not_failover_ready(status, not_ready);
+        let is_current = has_contact(status);
         let members = status.members.iter().map(|member| Member {
             id: member.origin.node.to_string(),
             name: member.name.clone(),
             address: member.address.clone(),
-            state: member.state.name(),
-            shards_led: member.shards_led,
+            state: if member.state == MemberState::Active && !is_current { "unknown" } else { member.state.name() },
+            shards_led: if is_current { member.shards_led } else { 0 },
             replicas: member.replicas,
             connections: member.connections,
             version: member.version.clone(),
             zone: member.zone.clone(),
             may_stop: member.why_keep.is_empty(),
             why_not_stop: member.why_keep.clone(),
-            catching_up: member.catching_up.clone(),
+            catching_up: if is_current { member.catching_up.clone() } else { String::new() },
         });
         let damaged = status.damaged.iter().map(|(group, replica)| Damaged {
             group: group.to_string(),
@@ -216,11 +233,7 @@ impl Cluster {
             replication_factor_wanted: status.factor_wanted,
             replication_progress: status.replication_progress(),
             members: members.collect(),
-            shards: Shards {
-                total: status.shards,
-                under_replicated: status.under_replicated,
-                without_leader: status.without_leader,
-            },
+            shards: shard_counts(status),
             connections: status.members.iter().map(|member| u64::from(member.connections)).sum(),
             sessions: status.members.iter().map(|member| member.sessions).sum(),
             damaged: damaged.collect(),

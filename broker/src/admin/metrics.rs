@@ -24,7 +24,7 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 
-use super::cluster::why_not_failover_ready;
+use super::cluster::{shard_counts, why_not_failover_ready};
 use super::probe::Findings;
 use super::{Shared, health};
 
@@ -94,14 +94,19 @@ impl Snapshot {
         let status = node.cluster.status.borrow();
         let connections: i64 = status.members.iter().map(|member| i64::from(member.connections)).sum();
         let sessions: u64 = status.members.iter().map(|member| member.sessions).sum();
+        let shards = shard_counts(&status);
         let gauges = vec![
             ("members", "Nodes of the cluster", status.members.len() as i64),
             ("cluster_connections", "Client connections of all nodes", connections),
             ("cluster_sessions", "Persistent sessions of the cluster", sessions as i64),
             ("peers_linked", "Other nodes that this node has a link to", status.linked as i64),
             ("shards", "Shards of the cluster", i64::from(status.shards)),
-            ("shards_under_replicated", "Shards with a replica missing or behind", status.under_replicated as i64),
-            ("shards_without_leader", "Shards without a leader", status.without_leader as i64),
+            ("shards_under_replicated", "Shards with a replica missing or behind", shards.under_replicated as i64),
+            (
+                "shards_without_leader",
+                "Shards without a leader; all while this node has no contact with a majority",
+                shards.without_leader as i64,
+            ),
             (
                 "replicas_damaged",
                 "Replicas of this node whose log or snapshot is damaged and that are not rebuilt yet",
@@ -148,7 +153,7 @@ impl Snapshot {
             ("queued_bytes", "Size of those messages in bytes", status.totals.queued_bytes as i64),
             (
                 "retained_messages",
-                "Retained messages of the shards that this node leads",
+                "Retained messages of the shards that this node leads, without those of the probe",
                 status.totals.retained_items as i64,
             ),
             ("retained_bytes", "Size of those retained messages in bytes", status.totals.retained_bytes as i64),

@@ -55,7 +55,8 @@ groups:
           description: "Brokers keep running, but their status is stale and changes wait. Check the operator's pods and its PodMonitor."
           runbook_url: "$DOCS/operating/monitoring.html#mqttoperatordown"
       - alert: MqttShardsWithoutLeader
-        expr: max by (namespace, mqttbroker_dev_broker) (mqtt_broker_shards_without_leader) > 0
+        # A broker that is cut off counts all shards, and one that has not joined counts none.
+        expr: min by (namespace, mqttbroker_dev_broker) (mqtt_broker_shards_without_leader unless mqtt_broker_shards == 0) > 0
         for: 1m
         labels: { severity: critical }
         annotations:

@@ -481,7 +481,7 @@ impl Shards for ShardHost {
 
     fn totals(&self) -> Totals {
         let mut totals = Totals::default();
-        self.leaders.each(|leader| totals += leader.read(|state| state.totals()));
+        self.leaders.each(|leader| totals += leader.read(|state| state.totals_of_clients()));
         totals
     }
 }

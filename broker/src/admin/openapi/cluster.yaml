@@ -117,7 +117,7 @@ components:
         id: { type: string }
         name: { type: string }
         address: { type: string }
-        state: { enum: [joining, active, leaving, unreachable] }
+        state: { enum: [joining, active, leaving, unreachable, unknown] }
         shards_led: { type: integer }
         replicas: { type: integer }
         connections: { type: integer }
