@@ -59,6 +59,7 @@ use tokio::time::{Instant, timeout};
 
 use self::health::Pulse;
 use self::members::ask_cluster;
+pub(crate) use self::monitoring::Monitor;
 pub(crate) use self::probe::{Probe, probe_shards};
 use self::server::RequestAddress;
 use crate::config::Admin;
@@ -93,6 +94,8 @@ pub(crate) struct AdminState {
     pub reload: mpsc::Sender<ReloadRequest>,
     /// What the probe has found out.
     pub probe: Arc<Probe>,
+    /// The events and rates that this node remembers.
+    pub monitor: Arc<Monitor>,
     /// The limits of clients that are in force.
     pub limits: Box<dyn Fn() -> ClientLimits + Send + Sync>,
 }
@@ -133,6 +136,7 @@ pub(crate) async fn bind(admin: &Admin) -> Result<(AdminListeners, AdminTokens)>
 pub(crate) async fn serve(listeners: Option<AdminListeners>, node: AdminState) {
     let pulse = Pulse::new(node.cluster.heartbeat.clone());
     let shared = Arc::new(Shared { node, pulse, denied: Mutex::default() });
+    tokio::spawn(monitoring::watch(shared.clone()));
     let members = members::answer_members(shared.clone());
     let Some(listeners) = listeners else { return members.await };
     let probes = async {
@@ -271,15 +275,16 @@ async fn audit(State(shared): State<Arc<Shared>>, request: Request, next: Next) 
     let response = next.run(request).await;
     let status = response.status();
     let is_denied = matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);
-    let left_out = match is_denied {
-        true => lock(&shared.denied).admit(Instant::now()),
-        false => (!reads && response.extensions().get::<restore::Unlogged>().is_none()).then_some(0),
-    };
-    if let Some(left_out) = left_out {
+    if !is_denied && (reads || response.extensions().get::<restore::Unlogged>().is_some()) {
+        return response;
+    }
+    let query = query.as_deref().filter(|_| !is_denied);
+    let action = response.extensions().get::<Audited>().map(|action| action.0.as_str());
+    let request = monitoring::AdminRequest { address, method: &method, path: &path, query, action, status };
+    shared.node.monitor.audited(&request);
+    if let Some(left_out) = if is_denied { lock(&shared.denied).admit(Instant::now()) } else { Some(0) } {
         let (address, status) = (address.map(tracing::field::display), status.as_u16());
         let left_out = Some(left_out).filter(|left_out| *left_out > 0);
-        let query = query.filter(|_| !is_denied);
-        let action = response.extensions().get::<Audited>().map(|action| action.0.as_str());
         tracing::info!(address, %method, path, status, query, action, left_out, "admin request");
     }
     response

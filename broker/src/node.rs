@@ -42,7 +42,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 pub use zone_file::with_zone_from_file;
 
-use crate::admin::{self, AdminState, Probe};
+use crate::admin::{self, AdminState, Monitor, Probe};
 // Their paths in earlier releases.
 #[doc(hidden)]
 pub use crate::cli::{ctl, passwd, recover};
@@ -156,6 +156,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let (reload, requests) = mpsc::channel(1);
     let engine = config.storage.engine();
     let probe_interval = config.probe_interval_seconds.map(Duration::from_secs);
+    let monitor = Monitor::new(&config.node_name, clock.clone());
     let reloader = Reloader {
         run,
         config,
@@ -164,13 +165,15 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         tokens: tokens.clone(),
         set_log_filter,
     };
-    tokio::spawn(reloader.run(requests));
+    let told = monitor.clone();
+    tokio::spawn(reloader.run_telling(requests, move |report| told.reloaded(report)));
     let probe = Arc::new(Probe::default());
     if let Some(every) = probe_interval {
         tokio::spawn(admin::probe_shards(probe.clone(), every, cluster.clone(), clock.clone()));
     }
     let state = AdminState {
         probe,
+        monitor,
         clock,
         cluster: cluster.clone(),
         workers: handles,

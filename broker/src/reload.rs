@@ -115,7 +115,16 @@ impl Reloader {
     ///
     /// # Errors
     /// If the system delivers no signals.
-    pub async fn run(mut self, mut requests: mpsc::Receiver<ReloadRequest>) -> Result<()> {
+    pub async fn run(self, requests: mpsc::Receiver<ReloadRequest>) -> Result<()> {
+        self.run_telling(requests, |_| ()).await
+    }
+
+    /// Like [`Reloader::run`]; `tell` gets the result of each reload.
+    pub(crate) async fn run_telling(
+        mut self,
+        mut requests: mpsc::Receiver<ReloadRequest>,
+        tell: impl Fn(&Report),
+    ) -> Result<()> {
         use tokio::signal::unix::{SignalKind, signal};
 
         let mut hangup = signal(SignalKind::hangup())?;
@@ -163,6 +172,7 @@ impl Reloader {
                 tracing::error!("cannot reload, the previous setting stays in force: {what}");
             }
             tracing::info!(reloaded = report.reloaded.join(", "), "reloaded");
+            tell(&report);
             last.clone_from(&report);
             if let Some(asked) = asked {
                 let _ = asked.send(report);

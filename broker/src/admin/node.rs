@@ -107,6 +107,8 @@ pub(super) struct Figures {
     ready: bool,
     /// Why the node is not ready; empty if it is.
     not_ready: String,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    draining: bool,
     storage: Storage,
     #[serde(flatten)]
     shortages: Shortages,
@@ -142,6 +144,7 @@ impl Figures {
             version: env!("CARGO_PKG_VERSION"),
             ready: not_ready.is_none(),
             not_ready: not_ready.unwrap_or_default(),
+            draining: status.draining,
             storage: Storage::of(&status.storage),
             shortages: Shortages::of(shared, &status),
             listeners: node.listener_states.iter().map(|listener| listener.url.clone()).collect(),

@@ -232,6 +232,7 @@ fn state(cluster: ClusterHandle, workers: Vec<WorkerHandle>, token: Option<&str>
         memory: Arc::default(),
         client_log: Arc::default(),
         spans: Arc::default(),
+        monitor: Monitor::new("mqtt-0", clock.clone()),
         clock,
         cluster,
         workers,
@@ -396,6 +397,10 @@ async fn every_node_tells_its_figures_and_its_limits() {
     let (_, body) = ask(address, "GET /api/v1/nodes", "").await;
     let page: serde_json::Value = serde_json::from_str(&body).unwrap();
     assert_eq!((&page["nodes"][0]["node"], &page["nodes"][0]["messages_received"]), (&"mqtt-0".into(), &14.into()));
+    for path in ["health", "history", "events"] {
+        let (code, body) = ask(address, &format!("GET /api/v1/{path}"), "").await;
+        assert!(code == 200 && body.contains(r#""missing":["mqtt-2"]"#), "{path}: {body}");
+    }
     let (_, body) = ask(address, "GET /api/v1/limits", "").await;
     assert!(body.contains("\"receive_maximum\":1024"), "{body}");
 }

@@ -258,7 +258,10 @@ fn subscribe(
 }
 
 /// What is in a support bundle, by its path below `/api/v1`.
-const BUNDLE: [&str; 11] = [
+const BUNDLE: [&str; 14] = [
+    "health",
+    "events",
+    "history",
     "cluster",
     "nodes",
     "shards",

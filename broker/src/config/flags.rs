@@ -225,7 +225,7 @@ impl FromArgMatches for CtlArguments {
 /// What `mqtt-broker ctl` can ask.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Question {
-    /// The nodes of the cluster, and whether one may fail
+    /// Whether the cluster is healthy, what to do if not, and its nodes. It fails without a majority, or if something is critical
     Status,
     /// The connected clients
     Clients {
@@ -338,7 +338,7 @@ pub enum Question {
         /// The client id
         client_id: String,
     },
-    /// Have the broker that is asked hand over its shards and ask its clients to go
+    /// Have the broker that is asked hand over its shards and ask its clients to go. Only a restart has it serve again
     Drain,
     /// End an upgrade: raise the cluster version, after which the older release cannot run in this cluster
     Finalize,

@@ -1,13 +1,43 @@
 paths:
+  /health:
+    get:
+      operationId: getHealth
+      summary: 'always 200; whether the cluster is healthy: `status`, `summary`, and `findings`, each with its `next_step`'
+      responses:
+        '200': { description: the verdict, content: { application/json: { schema: { $ref: '#/components/schemas/Health' } } } }
+        default: { $ref: '#/components/responses/Error' }
+  /history:
+    get:
+      operationId: getHistory
+      summary: clients, rates and queued messages of the last `seconds`, in at most 360 `points`, oldest first
+      parameters: [{ name: seconds, in: query, schema: { type: integer, minimum: 1, maximum: 86400, default: 3600 } }]
+      responses:
+        '200':
+          description: a point for each step since the first that a node remembers
+          content: { application/json: { schema: { type: object, properties: { step_seconds: { type: integer }, points: { type: array, items: { $ref: '#/components/schemas/HistoryPoint' } }, missing: { $ref: '#/components/schemas/Missing' } } } } }
+        default: { $ref: '#/components/responses/Error' }
+  /events:
+    get:
+      operationId: listEvents
+      summary: 'what has happened, newest first: lost nodes, reloads, actions of administrators, dropped messages'
+      parameters:
+        - { name: seconds, in: query, description: Only those of this last time., schema: { type: integer, minimum: 1, maximum: 4294967295 } }
+        - { name: kind, in: query, schema: { $ref: '#/components/schemas/EventKind' } }
+        - { $ref: '#/components/parameters/After' }
+        - { $ref: '#/components/parameters/Limit' }
+      responses:
+        '200':
+          description: a page
+          content: { application/json: { schema: { type: object, properties: { events: { type: array, items: { $ref: '#/components/schemas/ClusterEvent' } }, next: { $ref: '#/components/schemas/Next' }, missing: { $ref: '#/components/schemas/Missing' } } } } }
+        default: { $ref: '#/components/responses/Error' }
   /node:
     get:
-      summary: >-
-        this node alone: `name`, `version`, `ready`, `not_ready` (why), `cluster_id` of its volume, `empty` (whether the volume holds nothing
-        of any cluster), `left` (whether it has left its cluster for good), `storage` (`state`: `healthy`, `full`, `short` or `failed`;
-        `reason`), `space` (how full its store is), `memory_scarce`, `last_overflow`
+      operationId: getNode
+      summary: this node alone, even without a majority; whether it is `ready`, whose data its volume has, and the state of its `storage`
       responses: { '200': { description: this node, content: { application/json: { schema: { $ref: '#/components/schemas/Node' } } } }, default: { $ref: '#/components/responses/Error' } }
   /nodes:
     get:
+      operationId: listNodes
       summary: 'the figures of each node: `ready`, `clients`, `messages_received`, `messages_sent`, `messages_dropped`, `queued_messages`, `memory_bytes` and others, counted since its start'
       responses:
         '200':
@@ -17,6 +47,66 @@ paths:
 
 components:
   schemas:
+    Health:
+      type: object
+      properties:
+        status: { enum: [ok, warning, critical, unknown], description: Unknown without a majority. }
+        summary: { type: string }
+        node: { type: string, description: The node that answers. }
+        by_majority: { type: boolean, description: 'It, or a node that it reaches, has contact with a majority.' }
+        totals:
+          type: object
+          description: Each is null if it is unknown.
+          properties:
+            clients: { type: [integer, 'null'] }
+            sessions: { type: [integer, 'null'] }
+            queued_messages: { type: [integer, 'null'], description: In the queues of sessions. }
+            retained_messages: { type: [integer, 'null'], description: Without those of the probe. }
+        nodes: { type: array, items: { type: object, properties: { name: { type: string }, state: { enum: [active, joining, catching_up, draining, leaving, not_ready, unreachable, unknown] } } } }
+        findings: { type: array, description: The worst first., items: { $ref: '#/components/schemas/Finding' } }
+        missing: { $ref: '#/components/schemas/Missing' }
+    Finding:
+      type: object
+      properties:
+        kind:
+          enum: [no_majority, not_ready, restoring, node_unreachable, node_silent, node_draining, node_catching_up, node_not_ready, shards_without_leader,
+            under_replicated, reload_failed, storage_filling, storage_full, storage_unavailable, storage_failed, replica_damaged, memory_scarce,
+            probe_lost, backlog_growing, queue_full, client_id_fight]
+        severity: { enum: [warning, critical] }
+        what: { type: string }
+        next_step: { type: string }
+        node: { type: [string, 'null'] }
+        client_id: { type: [string, 'null'] }
+        queue: { type: [string, 'null'], description: A message queue. }
+    HistoryPoint:
+      type: object
+      description: The figures are null if no node remembers the step.
+      properties:
+        at_ms: { type: integer, description: The end of the step. }
+        complete: { type: boolean, description: 'False if the share of a node is lacking, because it is down or has started since.' }
+        clients: { type: [integer, 'null'] }
+        received_per_second: { type: [number, 'null'], description: Messages from clients. }
+        sent_per_second: { type: [number, 'null'] }
+        dropped_per_second: { type: [number, 'null'], description: 'Without those that expire in a queue, or that a message queue drops.' }
+        refused_per_second: { type: [number, 'null'], description: CONNECT packets. }
+        bytes_received_per_second: { type: [number, 'null'] }
+        bytes_sent_per_second: { type: [number, 'null'] }
+        queued_messages: { type: [integer, 'null'], description: In the queues of sessions; null if a shard is lacking. }
+    EventKind:
+      enum: [node_started, node_lost, node_back, majority_lost, majority_back, member_joined, member_left, drain, version_raised, reload, reload_failed,
+        admin_action, admin_denied, messages_dropped, storage, memory, probe_lost]
+    ClusterEvent:
+      type: object
+      properties:
+        id: { type: string, description: It stays the same while `times` grows. }
+        at_ms: { type: integer, description: When it happened last. }
+        first_at_ms: { type: integer }
+        node: { type: string, description: The node that it is about. }
+        seen_by: { type: string, description: The node that has recorded it. }
+        kind: { $ref: '#/components/schemas/EventKind' }
+        severity: { enum: [info, warning, critical] }
+        what: { type: string }
+        times: { type: integer, description: 'How often; for `messages_dropped`, how many messages.' }
     Storage: { type: object, properties: { state: { enum: [healthy, full, short, failed] }, reason: { type: string } } }
     Space:
       type: object
@@ -57,6 +147,7 @@ components:
         version: { type: string }
         ready: { type: boolean }
         not_ready: { type: string, description: Why not. }
+        draining: { type: boolean, description: It drains or has drained. Left out otherwise. }
         storage: { $ref: '#/components/schemas/Storage' }
         space: { $ref: '#/components/schemas/Space' }
         memory_scarce: { type: boolean, description: Present if memory was scarce within the last minute. }

@@ -1,20 +1,83 @@
-//! `mqtt-broker ctl status`: the nodes of the cluster, and whether one may fail.
+//! `mqtt-broker ctl status`: whether the cluster is healthy, its nodes, and whether one may fail.
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use mqtt_runtime::progress::size;
 use serde_json::{Value, json};
 
-use super::table::{Columns, table};
+use super::table::{Columns, printable, table};
 use super::{answer, queue_limits, say};
+use crate::cli::admin_client::Refusal;
 use crate::cli::{AdminClient, CtlArguments};
 
 pub(super) fn show(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
     let get = |path: &str| broker.ask("GET", &format!("/api/v1/{path}"), &Value::Null);
-    say(&answer(asked, &with_space(get("cluster")?, &get("nodes").unwrap_or_default()), |cluster| {
+    let cluster = get("cluster")?;
+    // Both wait for silent members. An older release has no `health`.
+    let (health, nodes) = std::thread::scope(|scope| {
+        let nodes = scope.spawn(|| get("nodes").unwrap_or_default());
+        (get("health"), nodes.join().unwrap_or_default())
+    });
+    let health = match health {
+        Err(error) if error.downcast_ref::<Refusal>().is_some_and(|refusal| !refusal.is_temporary) => Value::Null,
+        health => health?,
+    };
+    let cluster = with_health(with_space(cluster, &nodes), health);
+    let said = say(&answer(asked, &cluster, |cluster| {
         let limits =
             (cluster["by_majority"] == true).then(|| queue_limits::describe(broker, &cluster["cluster_version"]));
-        status(cluster, &limits.unwrap_or_default())
-    }))
+        findings(&cluster["health"]) + &status(cluster, &limits.unwrap_or_default())
+    }));
+    judge(&cluster).and(said)
+}
+
+/// Fails without a majority, or if something is critical.
+fn judge(cluster: &Value) -> Result<()> {
+    match cluster["health"]["status"].as_str() {
+        Some("critical") => bail!("the cluster is in a critical state"),
+        Some("unknown") => bail!("the state of the cluster is unknown: no node that answers is ready"),
+        None if cluster["by_majority"] == false => bail!("the state of the cluster is unknown: this node is not ready"),
+        _ => Ok(()),
+    }
+}
+
+/// The cluster with its health, which tells a drained member from an unreachable one.
+fn with_health(mut cluster: Value, health: Value) -> Value {
+    let nodes = || health["nodes"].as_array().into_iter().flatten();
+    let named = |state: &str| -> Vec<&str> {
+        nodes().filter(|node| node["state"] == state).filter_map(|node| node["name"].as_str()).collect()
+    };
+    let (draining, unreachable) = (named("draining"), named("unreachable"));
+    for member in cluster["members"].as_array_mut().into_iter().flatten() {
+        if draining.iter().any(|name| member["name"] == *name) {
+            member["state"] = "draining".into();
+        }
+    }
+    let blames_members = cluster["failover_reason"].as_str().is_some_and(|why| why.starts_with("unreachable: "));
+    if blames_members && !draining.is_empty() {
+        let others =
+            if unreachable.is_empty() { String::new() } else { format!("; unreachable: {}", unreachable.join(", ")) };
+        cluster["failover_reason"] = format!("draining: {}{others}", draining.join(", ")).into();
+    }
+    cluster["health"] = health;
+    cluster
+}
+
+/// The verdict, or each finding with its next step; empty without a health.
+fn findings(health: &Value) -> String {
+    let text = |of: &Value, key: &str| printable(of[key].as_str().unwrap_or_default());
+    let finding = |finding: &Value| {
+        format!(
+            "{}: {}\n  next step: {}\n",
+            text(finding, "severity"),
+            text(finding, "what"),
+            text(finding, "next_step")
+        )
+    };
+    match health["findings"].as_array() {
+        None => String::new(),
+        Some(findings) if findings.is_empty() => format!("{}\n\n", text(health, "summary")),
+        Some(findings) => findings.iter().map(finding).collect::<String>() + "\n",
+    }
 }
 
 /// The cluster with the figures of the store of each member that has answered.
@@ -72,6 +135,10 @@ fn status(cluster: &Value, queue_limits: &str) -> String {
             stores(&cluster["members"])
         );
     }
+    if cluster["by_majority"] == false && cluster["health"]["by_majority"] == true {
+        let nodes = table(&[("NODE", "name"), ("STATE", "state")], &cluster["health"]["nodes"]);
+        return format!("this node is not ready; another one says more\n\n{nodes}{}", stores(&cluster["members"]));
+    }
     if cluster["by_majority"] == false {
         return format!(
             "this node is not ready, so the state of members and shards is unknown: `GET /readyz` says why\n{ready}\n{}\n{}{}",
@@ -127,5 +194,15 @@ mod tests {
         let cut_off = said(false);
         assert!(cut_off.contains("unknown") && cut_off.contains("mqtt-2"), "{cut_off}");
         assert!(!cut_off.contains("active") && !cut_off.contains('8'), "{cut_off}");
+    }
+
+    #[test]
+    fn it_fails_without_a_majority_or_if_something_is_critical_also_with_an_older_broker() {
+        let passes =
+            |by_majority: bool, health| judge(&with_health(json!({"by_majority": by_majority}), health)).is_ok();
+        assert_eq!([true, false].map(|by_majority| passes(by_majority, Value::Null)), [true, false]);
+        let verdicts = ["ok", "warning", "critical", "unknown"].map(|status| passes(true, json!({"status": status})));
+        assert_eq!(verdicts, [true, true, false, false]);
+        assert_eq!(findings(&Value::Null), "");
     }
 }

@@ -1,0 +1,273 @@
+//! Whether the cluster is healthy, as a pure function of the facts. Each finding says what is wrong and what to do next.
+
+mod of_node;
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+
+use super::facts::{ClusterFacts, Facts, MemberFacts, NodeFacts};
+use super::journal::Severity::{self, Critical, Warning};
+use super::limits::LEADERLESS_CRITICAL_MS;
+use super::trends::recent_growth;
+
+#[derive(Debug, Serialize)]
+pub(super) struct Verdict {
+    status: Status,
+    summary: String,
+    /// The node that answers.
+    node: String,
+    /// Some node that has answered has contact with a majority.
+    by_majority: bool,
+    totals: Totals,
+    nodes: Vec<Node>,
+    /// The worst first.
+    findings: Vec<Finding>,
+    missing: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Status {
+    Ok,
+    Warning,
+    Critical,
+    Unknown,
+}
+
+/// `None` is unknown.
+#[derive(Debug, Default, PartialEq, Eq, Serialize)]
+struct Totals {
+    clients: Option<u64>,
+    sessions: Option<u64>,
+    queued_messages: Option<u64>,
+    retained_messages: Option<u64>,
+}
+
+#[derive(Debug, Serialize)]
+struct Node {
+    name: String,
+    state: State,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum State {
+    Active,
+    Joining,
+    CatchingUp,
+    Draining,
+    Leaving,
+    /// It answers, and refuses clients.
+    NotReady,
+    /// The majority has given up waiting for it.
+    Unreachable,
+    /// It does not answer, and no majority says that it is gone.
+    Unknown,
+}
+
+#[derive(Debug, Serialize)]
+struct Finding {
+    kind: &'static str,
+    severity: Severity,
+    what: String,
+    next_step: String,
+    node: Option<String>,
+    client_id: Option<String>,
+    queue: Option<String>,
+}
+
+impl Finding {
+    fn new(kind: &'static str, severity: Severity, what: String, next_step: impl Into<String>) -> Finding {
+        Finding { kind, severity, what, next_step: next_step.into(), node: None, client_id: None, queue: None }
+    }
+
+    fn on(self, node: &str) -> Finding {
+        Finding { node: Some(node.to_owned()), ..self }
+    }
+}
+
+pub(super) fn judge(facts: &Facts) -> Verdict {
+    // A node that drains or starts has an old view, but may reach one that has not.
+    let mut own_first = facts.nodes.get(&facts.node).into_iter().chain(facts.nodes.values());
+    let cluster = own_first.find_map(|node| node.cluster.as_ref());
+    let totals = cluster.map(|cluster| totals(facts, cluster)).unwrap_or_default();
+    let (nodes, mut findings) = match cluster {
+        Some(cluster) => with_majority(facts, cluster),
+        None => without_majority(facts),
+    };
+    findings.extend(facts.nodes.iter().flat_map(|(name, node)| of_node::findings(name, node)));
+    findings.extend(growing_backlog(facts, &totals));
+    // Several nodes may name the same queue or client id.
+    let mut told = BTreeSet::new();
+    findings.retain(|finding| told.insert(finding.what.clone()));
+    findings.sort_by_key(|finding| Reverse(finding.severity));
+    let status = match (cluster, findings.first().map(|finding| finding.severity)) {
+        (None, _) => Status::Unknown,
+        (_, None) => Status::Ok,
+        (_, Some(Critical)) => Status::Critical,
+        (_, Some(_)) => Status::Warning,
+    };
+    let summary = match &findings[..] {
+        [] => format!("All is well. {}", cluster.map(failover).unwrap_or_default()),
+        [only] => only.what.clone(),
+        [worst, others @ ..] => format!("{} (and {} more)", worst.what, others.len()),
+    };
+    let (node, missing) = (facts.node.clone(), facts.missing.clone());
+    Verdict { status, summary, node, by_majority: cluster.is_some(), totals, nodes, findings, missing }
+}
+
+fn failover(cluster: &ClusterFacts) -> String {
+    match (cluster.members.len(), cluster.survives) {
+        (1, _) => "Single node: no failover".to_owned(),
+        (_, 0) => format!("No failover: {}", cluster.failover_reason),
+        (_, 1) => "Survives the loss of one node".to_owned(),
+        (_, nodes) => format!("Survives the loss of {nodes} nodes"),
+    }
+}
+
+fn totals(facts: &Facts, cluster: &ClusterFacts) -> Totals {
+    let sum = |figure: fn(&NodeFacts) -> u64| facts.nodes.values().map(figure).sum::<u64>();
+    let silent = || cluster.members.iter().filter(|member| !facts.nodes.contains_key(&member.name));
+    let has_all_shards = cluster.without_leader == 0 && silent().all(|member| member.shards_led == 0);
+    Totals {
+        // The majority knows how many a silent member has reported last, and counts none for an unreachable one.
+        clients: Some(sum(|node| node.clients) + silent().map(|member| member.connections).sum::<u64>()),
+        sessions: has_all_shards.then(|| sum(|node| node.sessions)),
+        queued_messages: has_all_shards.then(|| sum(|node| node.queued_messages)),
+        retained_messages: has_all_shards.then(|| sum(|node| node.retained_messages)),
+    }
+}
+
+fn without_majority(facts: &Facts) -> (Vec<Node>, Vec<Finding>) {
+    let answering =
+        facts.nodes.iter().map(|(name, node)| (name, if node.draining { State::Draining } else { State::NotReady }));
+    let all = answering.chain(facts.missing.iter().map(|name| (name, State::Unknown)));
+    let mut nodes: Vec<Node> = all.map(|(name, state)| Node { name: name.clone(), state }).collect();
+    nodes.sort_by(|left, right| left.name.cmp(&right.name));
+    let (name, own) = (&facts.node, facts.nodes.get(&facts.node));
+    let finding = if facts.missing.len() * 2 >= nodes.len() {
+        let silent = facts.missing.join(", ");
+        let what = format!(
+            "No majority: {name} gets no answer from {silent}. It refuses clients; sessions, queues and retained messages are unknown."
+        );
+        let next_step = format!(
+            "Start {silent}, or mend the network; the cluster then goes on by itself. Only if their disks are gone for good, \
+             `mqtt-broker recover` says what would be lost without them."
+        );
+        Finding::new("no_majority", Critical, what, next_step)
+    } else if own.is_some_and(|own| own.restoring) {
+        let what = "The cluster awaits or receives a restore, and serves nobody until it is complete.".to_owned();
+        Finding::new(
+            "restoring",
+            Critical,
+            what,
+            "Wait for it, or send the backup with `mqtt-broker ctl backup restore`.",
+        )
+    } else {
+        let why = own.map_or("", |own| &own.not_ready);
+        let next_step = match facts.nodes.values().any(|node| node.draining) {
+            true => "Restart the nodes that drain; nothing else ends a drain.",
+            false => {
+                "Ask again in a few seconds. If it lasts, `GET /readyz` and the log of each node say what it waits for."
+            }
+        };
+        Finding::new("not_ready", Critical, format!("No node is ready: {name} {why}."), next_step).on(name)
+    };
+    (nodes, vec![finding])
+}
+
+fn with_majority(facts: &Facts, cluster: &ClusterFacts) -> (Vec<Node>, Vec<Finding>) {
+    let (mut nodes, mut findings) = (Vec::new(), Vec::new());
+    for member in &cluster.members {
+        let answer = facts.nodes.get(&member.name);
+        let state = state(member, answer);
+        findings.extend(of_member(cluster, member, state, answer.map_or("", |answer| &answer.not_ready)));
+        nodes.push(Node { name: member.name.clone(), state });
+    }
+    let ClusterFacts { shards, without_leader, under_replicated, .. } = *cluster;
+    if without_leader > 0 {
+        let severity = if cluster.leaderless_ms < LEADERLESS_CRITICAL_MS { Warning } else { Critical };
+        let what = format!(
+            "{without_leader} of {shards} shards have no leader: sessions and retained messages there are refused."
+        );
+        let next_step =
+            "An election takes seconds. If it lasts, start the nodes that are down; `mqtt-broker recover` says why.";
+        findings.push(Finding::new("shards_without_leader", severity, what, next_step));
+    } else if under_replicated > 0 && findings.is_empty() {
+        let what = format!("{under_replicated} of {shards} shards lack replicas that are in sync.");
+        let next_step = "Stop no node until they are. If it lasts, `GET /api/v1/shards` shows which replica is behind.";
+        findings.push(Finding::new("under_replicated", Warning, what, next_step));
+    }
+    (nodes, findings)
+}
+
+fn state(member: &MemberFacts, answer: Option<&NodeFacts>) -> State {
+    match (member.state.as_str(), answer) {
+        // The majority cannot tell a drained node from a dead one.
+        (_, Some(answer)) if answer.draining => State::Draining,
+        ("unreachable", None) => State::Unreachable,
+        (_, None) => State::Unknown,
+        ("leaving", _) => State::Leaving,
+        ("joining", _) => State::Joining,
+        (_, Some(answer)) if answer.cluster.is_none() => State::NotReady,
+        _ if !member.catching_up.is_empty() => State::CatchingUp,
+        _ => State::Active,
+    }
+}
+
+fn of_member(cluster: &ClusterFacts, member: &MemberFacts, state: State, not_ready: &str) -> Option<Finding> {
+    let name = &member.name;
+    let others = match (cluster.without_leader, cluster.survives) {
+        (0, 0) => " The others serve the clients; none of them may fail now.",
+        (0, _) => " The others serve the clients.",
+        _ => "",
+    };
+    let (kind, what, next_step) = match state {
+        State::Active | State::Leaving => return None,
+        State::Unreachable => (
+            "node_unreachable",
+            format!("{name} does not answer.{others}"),
+            format!(
+                "Start {name}, or mend its network. If its disk is gone, start it with an empty one: it is rebuilt."
+            ),
+        ),
+        State::Unknown => (
+            "node_silent",
+            format!("{name} has not answered, so its health is unknown."),
+            format!(
+                "Ask again in a few seconds: it may just have failed, or run an older release. Else read the log of {name}."
+            ),
+        ),
+        State::Draining => (
+            "node_draining",
+            format!("{name} drains and takes no clients.{others}"),
+            format!("Stop {name} for its maintenance, or restart it to have it serve again."),
+        ),
+        State::CatchingUp => (
+            "node_catching_up",
+            format!("{name} is catching up: it {}.", member.catching_up),
+            "Wait, and stop no other node meanwhile.".to_owned(),
+        ),
+        State::Joining | State::NotReady => (
+            "node_not_ready",
+            format!("{name} is not ready: it {}.", if not_ready.is_empty() { "joins" } else { not_ready }),
+            format!("Wait if it has just started; else read the log of {name}."),
+        ),
+    };
+    Some(Finding::new(kind, Warning, what, next_step).on(name))
+}
+
+fn growing_backlog(facts: &Facts, totals: &Totals) -> Option<Finding> {
+    let now = totals.queued_messages?;
+    let grown = recent_growth(&[&facts.backlogs[..], &[now]].concat())?;
+    let what =
+        format!("The backlog grows: {now} messages wait in session queues, {grown} more than a short while ago.");
+    let next_step =
+        "`mqtt-broker ctl sessions --sort queued_messages` shows whose: bring that client back, or purge its queue.";
+    Some(Finding::new("backlog_growing", Warning, what, next_step))
+}
+
+#[cfg(test)]
+mod tests;
