@@ -3,6 +3,7 @@
 //! It runs on the main thread, and clients' messages never wait for it. It uses the node's status, counters and
 //! heartbeat, and sends a few requests to the other threads.
 
+mod authorization;
 mod backup;
 mod bans;
 mod clients;
@@ -29,20 +30,18 @@ mod topics;
 mod traces;
 mod users;
 
-use std::net::{Ipv4Addr, Ipv6Addr};
 use std::sync::{Arc, Mutex};
 
 use anyhow::{Context as _, Result};
-use aws_lc_rs::constant_time::verify_slices_are_equal;
-use aws_lc_rs::digest::{SHA256, digest};
 use axum::Router;
 use axum::body::HttpBody as _;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{DefaultBodyLimit, Path, Request, State};
-use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::http::{Method, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post, put};
+use mqtt_auth::AuthHandle;
 use mqtt_cluster::node::api::{ClusterHandle, ClusterRequest, FactorError, LeaveError};
 use mqtt_frontend::client_log::ClientLog;
 use mqtt_frontend::listener::ListenerState;
@@ -57,6 +56,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout};
 
+use self::authorization::{authorize, authorize_console, authorize_metrics};
 use self::health::Pulse;
 use self::members::ask_cluster;
 pub(crate) use self::probe::{Probe, probe_shards};
@@ -85,6 +85,8 @@ pub(crate) struct AdminState {
     pub listener_states: Vec<Arc<ListenerState>>,
     /// The tokens for `/api`, which may change.
     pub tokens: Arc<AdminTokens>,
+    /// The users and their rules.
+    pub auth: AuthHandle,
     /// `/metrics` needs no token.
     pub open_metrics: bool,
     /// `/api` needs no token, from any address and by any host name.
@@ -236,6 +238,8 @@ async fn wrong_method() -> Response {
 /// Refuses a request whose body is too large before doing anything. A chunked one is found out when it is read.
 async fn bound_body(request: Request, next: Next) -> Response {
     let (bytes_max, remedy) = match (request.method(), request.uri().path()) {
+        // Its limit follows that of packets, and it reads no body before it knows the caller.
+        (&Method::POST, "/api/v1/publish") => return next.run(request).await,
         (&Method::POST, "/api/v1/retained") => (limits::RETAINED_BODY_BYTES_MAX, "send fewer messages at a time"),
         (&Method::POST, "/api/v1/restore") => (limits::RESTORE_BODY_BYTES_MAX, "use `mqtt-broker ctl backup restore`"),
         _ => (
@@ -283,114 +287,6 @@ async fn audit(State(shared): State<Arc<Shared>>, request: Request, next: Next) 
         tracing::info!(address, %method, path, status, query, action, left_out, "admin request");
     }
     response
-}
-
-/// Checks whether a request may use `/api`. With a token file, every request needs a token. Without one, only this machine
-/// may, and not by a host name that could belong to another site, unless `admin.allow_anonymous` is set. Requests of other web
-/// pages are always refused.
-async fn authorize(State(shared): State<Arc<Shared>>, request: Request, next: Next) -> Response {
-    if let Some(refusal) = refuse_page(&request) {
-        return refusal;
-    }
-    let tokens = &shared.node.tokens;
-    let reads = matches!(*request.method(), Method::GET | Method::HEAD);
-    match (tokens.write.load().as_deref(), tokens.read.load().as_deref()) {
-        (Some(token), _) if bears(&request, token) => next.run(request).await,
-        (_, Some(token)) if bears(&request, token) && reads => next.run(request).await,
-        (_, Some(token)) if bears(&request, token) => {
-            refuse(StatusCode::FORBIDDEN, "this token may read and change nothing; admin.token_file has the other")
-        }
-        (None, _) if shared.node.allow_anonymous => next.run(request).await,
-        (None, _) if !is_local(&request) => {
-            let what = "there is no admin.token_file, so /api answers to this machine alone; give one, or set admin.allow_anonymous";
-            refuse(StatusCode::FORBIDDEN, what)
-        }
-        (None, _) if !names_this_machine(&request) => {
-            let what = "without a token, ask by an address or a plain name of this machine: another name may be somebody else's; \
-                        or set admin.token_file or admin.allow_anonymous";
-            refuse(StatusCode::FORBIDDEN, what)
-        }
-        (None, _) => next.run(request).await,
-        (Some(_), _) => unauthorized("send `Authorization: Bearer TOKEN` with the token of admin.token_file"),
-    }
-}
-
-/// Checks whether a request may read `/metrics`.
-async fn authorize_metrics(State(shared): State<Arc<Shared>>, request: Request, next: Next) -> Response {
-    let tokens = &shared.node.tokens;
-    let bears_one = [&tokens.write, &tokens.read].into_iter().any(|token| {
-        let token = token.load();
-        token.as_deref().is_some_and(|token| bears(&request, token))
-    });
-    if shared.node.open_metrics
-        || bears_one
-        || (tokens.write.load().is_none() && is_local(&request) && names_this_machine(&request))
-    {
-        return next.run(request).await;
-    }
-    unauthorized(
-        "admin.open_metrics is false: send `Authorization: Bearer TOKEN` with the token of admin.read_token_file",
-    )
-}
-
-/// Serves the console only where its requests can succeed.
-async fn authorize_console(State(shared): State<Arc<Shared>>, request: Request, next: Next) -> Response {
-    let tokens = &shared.node.tokens;
-    let has_token = tokens.write.load().is_some() || tokens.read.load().is_some();
-    if is_local(&request) || has_token || shared.node.allow_anonymous {
-        return next.run(request).await;
-    }
-    refuse(
-        StatusCode::FORBIDDEN,
-        "there is no admin.token_file, so the console answers to this machine alone; give one, or set admin.allow_anonymous",
-    )
-}
-
-fn unauthorized(remedy: &str) -> Response {
-    let mut response = refuse(StatusCode::UNAUTHORIZED, &format!("the token is missing or wrong; {remedy}"));
-    response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
-    response
-}
-
-/// Refuses requests that a browser sends for a page of another site, even with a token.
-fn refuse_page(request: &Request) -> Option<Response> {
-    let headers = request.headers();
-    let origin = headers.get(header::ORIGIN)?.as_bytes();
-    let host = headers.get(header::HOST).map(HeaderValue::as_bytes).unwrap_or_default();
-    let page = [&b"http://"[..], b"https://"].into_iter().find_map(|scheme| origin.strip_prefix(scheme));
-    if page.is_some_and(|page| page.eq_ignore_ascii_case(host)) {
-        return None;
-    }
-    Some(refuse(StatusCode::FORBIDDEN, "web pages of another origin may not ask"))
-}
-
-/// Whether a request comes from this machine.
-fn is_local(request: &Request) -> bool {
-    request.extensions().get::<RequestAddress>().is_some_and(|from| from.0.is_loopback())
-}
-
-/// Whether the Host header is an address or a name without a domain. Another site can make its own domain point to this
-/// machine (DNS rebinding), but not an address or `localhost`.
-fn names_this_machine(request: &Request) -> bool {
-    let host = request.headers().get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    let name = match host.strip_prefix('[') {
-        Some(address) => {
-            return address.split_once(']').is_some_and(|(address, _)| address.parse::<Ipv6Addr>().is_ok());
-        }
-        None => host.split(':').next().unwrap_or_default(),
-    };
-    name.parse::<Ipv4Addr>().is_ok() || !name.contains('.') || name.to_ascii_lowercase().ends_with(".localhost")
-}
-
-/// Whether a request has this token. The comparison takes the same time for all wrong tokens.
-fn bears(request: &Request, token: &str) -> bool {
-    let given = request.headers().get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
-    let given = given.and_then(|value| value.split_once(' '));
-    let given = given.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|(_, token)| token);
-    given.is_some_and(|given| {
-        let (given, token) = (digest(&SHA256, given.trim().as_bytes()), digest(&SHA256, token.as_bytes()));
-        verify_slices_are_equal(given.as_ref(), token.as_ref()).is_ok()
-    })
 }
 
 /// Returns the limits of clients that are in force on this node.

@@ -180,6 +180,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         spans: span_counts,
         listener_states,
         tokens,
+        auth: auth.clone(),
         open_metrics,
         allow_anonymous,
         reload: reload.clone(),

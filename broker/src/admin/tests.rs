@@ -237,6 +237,7 @@ fn state(cluster: ClusterHandle, workers: Vec<WorkerHandle>, token: Option<&str>
         workers,
         listener_states: vec![ListenerState::plain(true)],
         tokens,
+        auth: AuthHandle::open(ClientLimits::default()),
         open_metrics: true,
         allow_anonymous: false,
         reload,
@@ -921,7 +922,7 @@ async fn another_machine_needs_no_token_only_if_anonymous_requests_are_allowed()
         let shared = Arc::new(Shared { node, pulse, denied: Mutex::default() });
         let service = hyper_util::service::TowerToHyperService::new(router(shared));
         for path in ["/api/v1/limits", "/"] {
-            let from = RequestAddress(Ipv4Addr::new(192, 0, 2, 1).into());
+            let from = RequestAddress([192, 0, 2, 1].into());
             let request = Request::get(path).extension(from).body(axum::body::Body::empty()).unwrap();
             let response = service.call(request).await.unwrap();
             assert_eq!(response.status(), status, "{path}");

@@ -19,7 +19,7 @@ mod why;
 
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
-use std::io::{ErrorKind, Read as _, Write as _};
+use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::thread::sleep;
@@ -34,7 +34,6 @@ use self::table::{Columns, printable, table, time_of_day};
 use super::admin_client::AdminClient;
 use super::mqtt_client::{Brokers, MqttClient};
 use crate::cli::{CtlArguments, Output, Question};
-use crate::limits::LARGEST_PACKET_BYTES;
 
 /// The most items of a page of the API.
 const PAGE: usize = 1000;
@@ -67,17 +66,7 @@ fn say(text: &str) -> Result<()> {
 fn run(asked: &CtlArguments) -> Result<()> {
     match &asked.question {
         Question::Pub { topic, payload, qos, retain, to } => {
-            let payload = match payload {
-                Some(payload) => payload.clone().into_bytes(),
-                None => {
-                    let mut payload = Vec::new();
-                    std::io::stdin().lock().take(LARGEST_PACKET_BYTES as u64 + 1).read_to_end(&mut payload)?;
-                    if payload.len() > LARGEST_PACKET_BYTES {
-                        bail!("standard input goes on beyond the limit of {LARGEST_PACKET_BYTES} bytes; publish less");
-                    }
-                    payload
-                }
-            };
+            let payload = publish::payload(payload.as_deref())?;
             let qos = QoS::from_bits(*qos).unwrap_or_default();
             let mut client = Brokers::of(to, &asked.broker)?.connect()?;
             client.publish(topic, &payload, qos, *retain, false)?;

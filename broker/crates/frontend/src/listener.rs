@@ -7,6 +7,7 @@
 mod capacity;
 mod handshake;
 pub mod proxy;
+pub mod requests;
 pub mod settings;
 mod steps;
 pub mod tls;

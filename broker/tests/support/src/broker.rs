@@ -94,7 +94,11 @@ impl Broker {
 
     fn spawn_by(mut command: Command, folder: tempfile::TempDir, config: &str) -> Broker {
         let admin = free_address();
-        let config = format!("{config}\nadmin: {{ listen: \"{admin}\" }}\nsys_interval_seconds: 1\n");
+        // A last line `admin: { … }` adds its keys.
+        let (config, keys) = config
+            .split_once("\nadmin: {")
+            .map_or((config, " }".to_owned()), |(config, keys)| (config, format!(",{keys}")));
+        let config = format!("{config}\nadmin: {{ listen: \"{admin}\"{keys}\nsys_interval_seconds: 1\n");
         let config = config.replace("FOLDER", folder.path().to_str().unwrap());
         std::fs::write(folder.path().join("broker.yaml"), config).unwrap();
         let log = std::fs::File::create(folder.path().join("log")).unwrap();

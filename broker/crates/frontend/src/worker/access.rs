@@ -25,7 +25,8 @@ impl Core {
             return verdict.1;
         }
         let Some(client) = connection.client() else { return false };
-        let allowed = self.policy.may_publish(client, topic);
+        let allowed = self.policy.may_publish(client, topic)
+            || (connection.listener_state.is_of_administrators() && !is_reserved(topic));
         connection.extras.verdict = Some((topic.to_owned(), allowed));
         allowed
     }

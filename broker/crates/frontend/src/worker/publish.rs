@@ -155,21 +155,29 @@ impl Core {
             let reason =
                 if publisher.version == Version::V5 { ReasonCode::NOT_AUTHORIZED } else { ReasonCode::SUCCESS };
             self.add_receipt(publisher.key, publish, &Fanout::default(), reason);
+        } else if self.is_request(publisher.key) {
+            self.disconnect(publisher.key.slot, ReasonCode::NOT_AUTHORIZED.into());
         }
     }
 
     /// Refuses a PUBLISH while this node may have lost the majority (K3), or while memory is scarce.
     #[cold]
     fn refuse_publish(&mut self, key: ConnectionKey, qos: QoS, outage: Outage) {
+        let is_dropped = qos == QoS::AtMostOnce && !self.is_request(key);
         let counters = &mut self.connections.counters;
-        match (qos, outage) {
-            (QoS::AtMostOnce, Outage::Memory) => counters.dropped_memory += 1,
-            (QoS::AtMostOnce, _) => counters.dropped_not_serving += 1,
+        match (is_dropped, outage) {
+            (true, Outage::Memory) => counters.dropped_memory += 1,
+            (true, _) => counters.dropped_not_serving += 1,
             _ => {
                 counters.refused_memory += u64::from(matches!(outage, Outage::Memory));
                 self.disconnect_to_retry(key, outage);
             }
         }
+    }
+
+    /// Whether the connection is a request of the admin API, which learns of a refusal also at QoS 0.
+    fn is_request(&mut self, key: ConnectionKey) -> bool {
+        self.connections.get(key).is_some_and(|connection| connection.listener_state.is_of_requests())
     }
 }
 

@@ -11,6 +11,7 @@ use mqtt_shard::{Close, CloseCause, Outcome, Refusal, RetainedPosition};
 
 use crate::client_log::Happened;
 use crate::connection::{Connection, ConnectionKey, Pause, State};
+use crate::listener::requests::USER_PROPERTY;
 use crate::session::{Awaited, AwaitedKind, ConnectParams, Opening, RetainedRead, Session};
 use crate::worker::access::lost_access;
 use crate::worker::availability::Outage;
@@ -213,6 +214,9 @@ pub(super) fn encode_connack(
             if !authentication.last.is_empty() {
                 properties = properties.binary(PropertyId::AuthenticationData, authentication.last.as_bytes());
             }
+        }
+        if let Some(user) = connection.user.as_ref().filter(|_| connection.listener_state.is_of_requests()) {
+            properties = properties.user(USER_PROPERTY, user);
         }
         if opening.assigned {
             properties = properties.text(PropertyId::AssignedClientIdentifier, &params.client_id);

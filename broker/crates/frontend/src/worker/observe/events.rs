@@ -44,6 +44,10 @@ impl Core {
     /// Logs what has happened to the client at `slot`, with the topic or filter that it is about.
     pub(crate) fn log(&self, slot: u32, happened: Happened, who: Who<'_>, why: Explained, topic: &str) {
         let Some(connection) = self.connections.at(slot) else { return };
+        // The audit of the admin API has a line for each request.
+        if matches!(happened, Happened::Connected | Happened::Left) && connection.listener_state.is_of_requests() {
+            return;
+        }
         self.observers.client_log.record(&ClientEvent {
             happened,
             client_id: who.client_id,

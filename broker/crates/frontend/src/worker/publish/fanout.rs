@@ -1,7 +1,7 @@
 //! Finds the receivers of a message that is published on this worker.
 
 use mqtt_model::identity::ConnectionId;
-use mqtt_model::message::{Message, QoS};
+use mqtt_model::message::{Message, MessageFields, QoS};
 use mqtt_model::protocol::{Publish, ReasonCode};
 use mqtt_model::shared_subscription::Strategy;
 use mqtt_shard::bus::{PeerMessage, Recipients, RouteOwner, Targets, ToCluster};
@@ -54,8 +54,23 @@ impl Core {
             self.add_receipt(publisher.key, publish, &fanout, reason);
         }
         if let Some(routed) = fanout.beyond {
+            if publish.retain && self.is_administrator(publisher.key) {
+                return self.send_without_publisher(publisher, routed);
+            }
             self.send_routed(publisher.key, publisher.token.unwrap_or(0), publisher.epoch, routed);
         }
+    }
+
+    fn is_administrator(&mut self, key: ConnectionKey) -> bool {
+        self.connections.get(key).is_some_and(|connection| connection.listener_state.is_of_administrators())
+    }
+
+    /// No rule withholds a retained message that has no publisher. All such messages must have epoch 0, or a shard would take some
+    /// for those of an older connection.
+    #[cold]
+    fn send_without_publisher(&mut self, publisher: &Publisher, routed: Routed) {
+        let message = Message::new(MessageFields { publisher: "".into(), ..routed.message.into_fields() });
+        self.send_routed(publisher.key, publisher.token.unwrap_or(0), 0, Routed { message, ..routed });
     }
 
     /// Delivers to this worker's subscribers and to other workers; returns the other receivers.
