@@ -3,6 +3,15 @@
 //! This crate starts, configures and administers a node. The rest lies in the crates of `broker/crates`, which `ARCHITECTURE.md`
 //! describes; programs use them through the paths below, which stay the same from release to release.
 
+#![cfg_attr(
+    not(test),
+    warn(clippy::print_stdout, clippy::print_stderr, reason = "they panic on a closed pipe; see `terminal`")
+)]
+
+#[macro_use]
+#[doc(hidden)]
+pub mod terminal;
+
 mod admin;
 pub mod certificates;
 pub mod cli;

@@ -83,7 +83,10 @@ impl Cluster {
         notes.iter().chain(&console(&nodes)).for_each(|words| note(words));
         let mut out = std::io::stdout().lock();
         for node in &nodes {
-            writeln!(out, "{} {} --config {}", address(node), program.display(), node.file.display())?;
+            match writeln!(out, "{} {} --config {}", address(node), program.display(), node.file.display()) {
+                Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => break,
+                written => written?,
+            }
         }
         Ok(())
     }

@@ -12,6 +12,7 @@ use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
 use crate::log_target::public_path;
+use crate::terminal::printable_json;
 
 /// The format of the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -51,7 +52,7 @@ where
             self.text.clone().with_ansi(out.has_ansi_escapes()).format_event(context, Writer::new(&mut line), event)?;
             return out.write_str(&line.replacen(module, &public_path(module), 1));
         }
-        writeln!(out, "{}", json(event)?)
+        writeln!(out, "{}", printable_json(&json(event)?))
     }
 }
 

@@ -1,6 +1,6 @@
 //! `mqtt-broker`: see `mqtt-broker --help`.
 
-use std::io::IsTerminal as _;
+use std::io::{ErrorKind, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
@@ -11,7 +11,7 @@ use mqtt_broker::local::{Access, Local};
 use mqtt_broker::log_format::Lines;
 use mqtt_broker::reload::{LOG_FILTER_DEFAULT, SetLogFilter};
 use mqtt_broker::stop_signals::StopSignals;
-use mqtt_broker::{certificates, log_target, node};
+use mqtt_broker::{certificates, log_target, node, terminal};
 use tokio::runtime::Runtime;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -41,7 +41,7 @@ fn main() -> ExitCode {
     match stop.and_then(|(runtime, stop)| run(&runtime, stop, cli, set_log_filter, from_environment)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) if answers_a_person => {
-            eprintln!("error: {error:#}");
+            terminal::note(format_args!("error: {error:#}"));
             ExitCode::FAILURE
         }
         Err(error) => {
@@ -91,7 +91,8 @@ fn start_log() -> (SetLogFilter, bool) {
     let stderr = std::io::stderr;
     // Colours only on a terminal: files and container logs need plain `key=value`.
     let lines = fmt::layer().event_format(Lines::default()).with_writer(stderr).with_ansi(stderr().is_terminal());
-    tracing_subscriber::registry().with(filter).with(lines).init();
+    // It would report a closed standard error there, and panic.
+    tracing_subscriber::registry().with(filter).with(lines.log_internal_errors(false)).init();
     let set = move |text: &str| {
         let filter = log_target::filter(text).with_context(|| format!("log.filter: {text}"))?;
         Ok(handle.reload(filter)?)
@@ -125,8 +126,13 @@ fn run(
             cli::ctl(&asked)
         }
         Some(Command::Completion { shell }) => {
-            clap_complete::generate(shell, &mut Cli::command(), "mqtt-broker", &mut std::io::stdout());
-            Ok(())
+            // It panics if it cannot write.
+            let mut script = Vec::new();
+            clap_complete::generate(shell, &mut Cli::command(), "mqtt-broker", &mut script);
+            match std::io::stdout().write_all(&script) {
+                Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
+                written => Ok(written?),
+            }
         }
         Some(Command::Recover(asked)) => {
             stop.give_back();
@@ -146,10 +152,9 @@ async fn check_config(run: Run) -> Result<()> {
     let config = Config::load(&node::with_zone_from_file(run).await?)?;
     node::check_files(&config)?;
     for warning in config.warnings().into_iter().chain(node::check_peer_certificate(&config)?) {
-        println!("{warning}");
+        terminal::print(&warning)?;
     }
-    println!("the configuration is valid");
-    Ok(())
+    Ok(terminal::print("the configuration is valid")?)
 }
 
 async fn serve(run: Run, mut stop: StopSignals, set_log_filter: Option<SetLogFilter>) -> Result<()> {

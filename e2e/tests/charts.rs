@@ -9,7 +9,7 @@ use std::process::Command;
 use mqtt_e2e::installation::root;
 use serde_json::Value;
 
-/// Lists `$PODS`. A pod named `dead` never answers, `refused` fails, and the others print the arguments of the command.
+/// Lists `$PODS`. A pod named `dead` never answers, `refused` fails, `ill` answers that its command has failed, and the others print the arguments of the command.
 const KUBECTL: &str = r#"#!/bin/sh
 case " $* " in
 *" get mqb "*) echo mqtt ;;
@@ -17,6 +17,7 @@ case " $* " in
 *" get pods "*) printf '%s\n' $PODS ;;
 *" exec dead "*) exec sleep 60 ;;
 *" exec refused "*) echo "no route to host" >&2 && exit 1 ;;
+*" exec -i ill "*) echo "no majority" >&2 && exit 1 ;;
 *) printf '[%s]' "$@" | sed 's/\[-c\].*config.yaml\]//' ;;
 esac
 "#;
@@ -35,7 +36,7 @@ fn plugin(pods: &str, arguments: &[&str]) -> Result<String, String> {
 }
 
 fn flags_of_kubectl_are_taken_anywhere() {
-    let rows: [(&[&str], &str); 8] = [
+    let rows: [(&[&str], &str); 10] = [
         (&["-n", "a", "status"], "[-n][a][exec][-i][one][status]"),
         (&["status", "-n", "a"], "[-n][a][exec][-i][one][status]"),
         (&["status", "-na", "-ojson"], "[-n][a][exec][-i][one][status][-o=json]"),
@@ -52,6 +53,8 @@ fn flags_of_kubectl_are_taken_anywhere() {
             "[--user][u][exec][-i][one][-o=json][sub][t][--user=m]",
         ),
         (&["pub", "t", "--", "-n", ""], "[exec][-i][one][pub][t][--][-n][]"),
+        (&["ban", "--user", "m", "-n", "a", "--yes"], "[-n][a][exec][-i][one][ban][--user=m][--yes]"),
+        (&["retained", "a/#", "--delete", "--user", "u"], "[--user][u][exec][-i][one][retained][a/#][--delete]"),
         (&["status", "--pod", "two"], "[exec][-i][two][status]"),
     ];
     for (arguments, run) in rows {
@@ -70,6 +73,7 @@ fn the_first_ready_pod_that_answers_is_asked() {
     }
     let refused = plugin("refused||True two||True", &["status", "--pod", "refused"]).unwrap_err();
     assert!(refused.contains("no route to host") && refused.contains("no pod refused of mqtt answers"), "{refused}");
+    assert_eq!(plugin("ill||False", &["status"]).unwrap_err(), "no majority");
     assert!(plugin("", &["status"]).unwrap_err().contains("no pod of mqtt runs"));
 }
 

@@ -12,6 +12,7 @@ use serde_json::Value;
 use crate::cli::{AdminAccess, Run};
 use crate::config::Config;
 use crate::limits::{LARGEST_PACKET_BYTES, VALUE_FILE_BYTES_MAX};
+use crate::terminal::printable;
 
 /// Longer than the broker takes for an answer.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -38,11 +39,15 @@ pub(crate) struct AdminClient {
 impl AdminClient {
     /// The broker of the configuration, or all at the addresses that were given instead.
     pub(crate) fn all(access: &AdminAccess) -> Result<Vec<AdminClient>> {
-        let admin = Config::load(&Run::beside_broker(access.config.clone())?)?.admin;
+        let run = Run::beside_broker(access.config.clone())?;
+        // The variable of --admin is also that of a broker's own address, which is no URL.
+        let listen = run.admin.as_deref().map(|name| host_and_port(name).to_owned());
+        let admin = Config::load(&Run { admin: listen, ..run })?.admin;
         let mut addresses = Vec::new();
         for name in &access.admin {
-            let found = name.to_socket_addrs().with_context(|| format!("--admin {name}: give HOST:PORT"))?;
-            addresses.extend(found);
+            let wrong = || format!("--admin {name}: give HOST:PORT or http://HOST:PORT");
+            ensure!(!host_and_port(name).contains('/'), wrong());
+            addresses.extend(host_and_port(name).to_socket_addrs().with_context(wrong)?);
         }
         if addresses.is_empty() {
             let admin = admin.as_ref().context("the configuration has no admin.listen: give --config or --admin")?;
@@ -109,9 +114,13 @@ impl AdminClient {
         let head = format!(
             "{method} {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\ncontent-length: {length}\r\n{authorization}\r\n"
         );
-        stream.write_all(&[head.as_bytes(), body].concat())?;
+        let sent = stream.write_all(&[head.as_bytes(), body].concat());
         let mut answer = Vec::new();
-        stream.take(bytes_max + 1).read_to_end(&mut answer).with_context(|| format!("no answer from {address}"))?;
+        let read = stream.take(bytes_max + 1).read_to_end(&mut answer);
+        // A broker that refuses a request does not read its body, and its answer says more than the reset connection.
+        if !matches!(answer.get(..10), Some(b"HTTP/1.1 4" | b"HTTP/1.1 5")) {
+            sent.and(read).with_context(|| format!("no answer from {address}"))?;
+        }
         ensure!(
             answer.len() as u64 <= bytes_max,
             "the answer of {address} is larger than the limit of {bytes_max} bytes; check the address, or ask for less"
@@ -123,12 +132,26 @@ impl AdminClient {
         let code = head.split(' ').nth(1).unwrap_or_default();
         if !code.starts_with('2') {
             let error = serde_json::from_slice::<Value>(&body).unwrap_or_default();
-            let what = error["error"].as_str().unwrap_or(&head).to_owned();
+            let what = match (code, &self.token_file) {
+                ("401", None) => format!(
+                    "the broker at {address} needs the token of its admin.token_file; give --token-file, or its configuration with --config"
+                ),
+                ("401", Some(file)) => format!(
+                    "the token in {} is wrong for the broker at {address}; give --token-file with that of its admin.token_file",
+                    file.display()
+                ),
+                _ => printable(error["error"].as_str().or(head.lines().next()).unwrap_or_default()),
+            };
             return Err(Refusal { is_temporary: code.starts_with('5'), what }.into());
         }
         ensure!(!body.is_empty() || method != "GET", "the answer is empty");
         Ok(body)
     }
+}
+
+/// The address in a URL, or the address itself.
+fn host_and_port(name: &str) -> &str {
+    name.strip_prefix("http://").map_or(name, |rest| rest.trim_end_matches('/'))
 }
 
 /// An address of this machine for one that stands for all of its addresses.

@@ -4,6 +4,7 @@ mod backup;
 mod bans;
 mod clients;
 mod confirm;
+mod destructive;
 mod drill;
 mod import;
 mod monitoring;
@@ -33,7 +34,9 @@ use tokio::time::Instant;
 use self::table::{Columns, printable, table, time_of_day};
 use super::admin_client::AdminClient;
 use super::mqtt_client::{Brokers, MqttClient};
+use crate::admin::message::ShownProperties;
 use crate::cli::{CtlArguments, Output, Question};
+use crate::terminal::printable_json;
 
 /// The most items of a page of the API.
 const PAGE: usize = 1000;
@@ -56,7 +59,12 @@ pub fn ctl(asked: &CtlArguments) -> Result<()> {
     }
 }
 
+/// Prints a table or JSON. Hidden characters that are left in it get the escapes of JSON.
 fn say(text: &str) -> Result<()> {
+    say_unchanged(&printable_json(text))
+}
+
+fn say_unchanged(text: &str) -> Result<()> {
     match std::io::stdout().write_all(text.as_bytes()) {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Err(OutputClosed.into()),
         written => written.context("cannot write to standard output"),
@@ -90,7 +98,9 @@ fn run(asked: &CtlArguments) -> Result<()> {
         }
         _ => {}
     }
-    ask_admin_api(asked, &one_that_answers(AdminClient::all(&asked.broker)?)?)
+    let broker = one_that_answers(AdminClient::all(&asked.broker)?)?;
+    destructive::ask_first(&asked.question, &broker)?;
+    ask_admin_api(asked, &broker)
 }
 
 fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
@@ -150,6 +160,9 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         | Question::Backup(_)
         | Question::Import(_)
         | Question::Drill { .. } => String::new(),
+        Question::Confirmed(question) => {
+            return ask_admin_api(&CtlArguments { question: (**question).clone(), ..asked.clone() }, broker);
+        }
         Question::Disconnect { client_id } => {
             broker.ask("DELETE", &format!("/api/v1/clients/{}", encoded(client_id)), &Value::Null)?;
             format!("{} is disconnected; its session continues\n", printable(client_id))
@@ -163,7 +176,10 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         }
         Question::Drain => {
             broker.ask("POST", "/api/v1/drain", &Value::Null)?;
-            format!("the broker at {} hands over its shards and asks its clients to go\n", broker.address)
+            format!(
+                "the broker at {} hands over its shards and asks its clients to go; a restart ends that\n",
+                broker.address
+            )
         }
     };
     say(&text)
@@ -195,7 +211,7 @@ fn one_that_answers(mut brokers: Vec<AdminClient>) -> Result<AdminClient> {
 fn tell_missing(answer: &Value) {
     let missing: Vec<&str> = answer["missing"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
     if !missing.is_empty() {
-        eprintln!("left out, because there was no answer in time: {}", missing.join(", "));
+        note!("left out, because there was no answer in time: {}", missing.join(", "));
     }
 }
 
@@ -213,7 +229,7 @@ fn pages(broker: &AdminClient, what: &str, query: &str, limit: usize) -> Result<
             _ => {
                 tell_missing(&page);
                 if next.is_some() {
-                    eprintln!("there are more than {limit}; --limit shows more");
+                    note!("there are more than {limit}; --limit shows more");
                 }
                 return Ok(json!({ what: items, "next": next, "missing": page["missing"] }));
             }
@@ -237,7 +253,9 @@ fn subscribe(
         let (topic, payload) = (&message.topic, String::from_utf8_lossy(&message.payload));
         let line = match asked.output {
             Output::Json => {
-                json!({ "topic": topic, "payload": payload, "qos": message.qos, "retain": message.retain }).to_string()
+                let (qos, retain, properties) = (message.qos, message.retain, ShownProperties::of(&message.properties));
+                json!({ "topic": topic, "payload": payload, "qos": qos, "retain": retain, "properties": properties })
+                    .to_string()
             }
             Output::Table => format!("{} {}", printable(topic), printable(&payload)),
         };
@@ -278,7 +296,7 @@ fn write_bundle(broker: &AdminClient, file: &Path) -> Result<()> {
         .mode(0o600)
         .open(file)
         .with_context(|| file.display().to_string())?;
-    Ok(writeln!(to, "{:#}", Value::Object(bundle))?)
+    Ok(writeln!(to, "{}", printable_json(&format!("{:#}", Value::Object(bundle))))?)
 }
 
 /// Prints what happens as it happens; in JSON, one line for each event.

@@ -22,6 +22,7 @@ use tokio::time::Instant;
 use crate::cli::{AdminAccess, MqttAccess, Run};
 use crate::config::Config;
 use crate::limits::{LARGEST_PACKET_BYTES, VALUE_FILE_BYTES_MAX};
+use crate::terminal::printable;
 
 /// How long the broker may take for an answer, unless a client says otherwise.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -65,6 +66,8 @@ pub(super) struct Arrived {
     pub payload: Vec<u8>,
     pub qos: u8,
     pub retain: bool,
+    /// Encoded.
+    pub properties: Vec<u8>,
 }
 
 impl Brokers<'_> {
@@ -191,6 +194,7 @@ impl MqttClient {
                     payload: publish.payload.to_vec(),
                     qos: publish.qos as u8,
                     retain: publish.retain,
+                    properties: publish.properties.raw().to_vec(),
                 }))
             }
             Packet::PubRel(release) => {
@@ -261,12 +265,12 @@ pub(super) fn success(packet_id: u16) -> Acknowledgement<'static> {
 }
 
 pub(super) fn ended(reason: ReasonCode, properties: Properties<'_>) -> anyhow::Error {
-    let words = properties.text(PropertyId::ReasonString).unwrap_or_default();
+    let words = printable(properties.text(PropertyId::ReasonString).unwrap_or_default());
     anyhow::anyhow!("the broker has ended the connection: {reason} {words}")
 }
 
 pub(super) fn accepted(reason: ReasonCode, properties: Properties<'_>) -> Result<()> {
-    let words = properties.text(PropertyId::ReasonString).unwrap_or_default();
+    let words = printable(properties.text(PropertyId::ReasonString).unwrap_or_default());
     ensure!(!reason.is_error(), "refused: {reason} {words}");
     Ok(())
 }

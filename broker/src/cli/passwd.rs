@@ -11,6 +11,7 @@ use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr
 
 use crate::cli::PasswdArguments;
 use crate::limits::{USERS_BYTES_MAX, VALUE_FILE_BYTES_MAX};
+use crate::terminal;
 
 /// Adds, changes or removes the user. The password comes from standard input; a terminal does not show it.
 ///
@@ -38,7 +39,7 @@ pub fn passwd(asked: &PasswdArguments) -> Result<()> {
     let opened = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&unfinished);
     let mut file = opened.with_context(|| unfinished.display().to_string())?;
     if mode & 0o004 != 0 {
-        eprintln!("warning: everybody may read {name}; change that with `chmod o-r`");
+        note!("warning: everybody may read {name}; change that with `chmod o-r`");
     }
     file.set_permissions(fs::Permissions::from_mode(mode))?;
     file.write_all(text.as_bytes())?;
@@ -64,10 +65,10 @@ fn read_password() -> Result<String> {
 }
 
 fn ask(prompt: &str) -> Result<String> {
-    eprint!("{prompt}");
+    terminal::prompt(prompt);
     let line = read_line();
     // The terminal has not shown the line break either.
-    eprintln!();
+    note!("");
     line
 }
 

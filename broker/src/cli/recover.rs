@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::admin_client::AdminClient;
 use crate::cli::RecoverArguments;
+use crate::terminal::print;
 
 const PATH: &str = "/api/v1/recovery";
 
@@ -18,17 +19,17 @@ pub fn recover(asked: &RecoverArguments) -> Result<()> {
     let [broker] = &brokers[..] else { bail!("--admin: {} brokers have these addresses; ask one", brokers.len()) };
     if asked.begin_anew {
         broker.ask("POST", PATH, &json!({ "begin_anew": true }))?;
-        println!("The broker founds an empty cluster. `GET /readyz` says when it is ready.");
+        print("The broker founds an empty cluster. `GET /readyz` says when it is ready.")?;
     } else if let Some(names) = &asked.give_up {
         broker.ask("POST", PATH, &json!({ "give_up": names }))?;
         let without = if names.is_empty() { "what is lost".to_owned() } else { names.join(", ") };
-        println!("The cluster goes on without {without}. Its log and `GET /api/v1/cluster` say how far it is.");
+        print(&format!("The cluster goes on without {without}. Its log and `GET /api/v1/cluster` say how far it is."))?;
     } else {
         let plan = broker.ask("GET", PATH, &Value::Null)?;
-        println!("{}", plan["description"].as_str().unwrap_or_default());
+        print(plan["description"].as_str().unwrap_or_default())?;
         let names: Vec<&str> = plan["give_up"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
         if plan["needed"] == true {
-            println!("\n{}", format!("To do so: mqtt-broker recover --give-up {}", names.join(",")).trim_end());
+            print(format!("\nTo do so: mqtt-broker recover --give-up {}", names.join(",")).trim_end())?;
         }
     }
     Ok(())

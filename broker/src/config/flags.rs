@@ -3,6 +3,7 @@
 mod backup;
 mod bans;
 mod clients;
+mod confirmation;
 mod import;
 mod monitoring;
 mod publish;
@@ -169,7 +170,7 @@ pub struct AdminAccess {
     /// The broker's configuration file, for the address and the token of its admin API
     #[arg(long, global = true, value_name = "FILE", env = "MQTT_BROKER_CONFIG")]
     pub config: Option<PathBuf>,
-    /// Address of an admin API; a name stands for all of its addresses. Repeat it to ask several brokers [default: that of the
+    /// Address of an admin API, with or without http://; a name stands for all of its addresses. Repeat it to ask several brokers [default: that of the
     /// configuration]
     #[arg(long, global = true, value_name = "HOST:PORT", env = "MQTT_BROKER_ADMIN", value_delimiter = ',')]
     pub admin: Vec<String>,
@@ -214,6 +215,7 @@ impl Args for CtlArguments {
 impl FromArgMatches for CtlArguments {
     fn from_arg_matches(matches: &ArgMatches) -> Result<CtlArguments, clap::Error> {
         let CtlFlags { question, broker, output } = CtlFlags::from_arg_matches(matches)?;
+        let question = confirmation::wrap_if_given(question, matches);
         Ok(CtlArguments { question: Replay::asked_by(matches).map_or(question, Question::Replay), broker, output })
     }
 
@@ -334,12 +336,17 @@ pub enum Question {
         file: PathBuf,
     },
     /// Disconnect a client; its session continues
+    #[command(arg = confirmation::flag())]
     Disconnect {
         /// The client id
         client_id: String,
     },
-    /// Have the broker that is asked hand over its shards and ask its clients to go
+    /// Have the broker that is asked hand over its shards and ask its clients to go. It takes no clients until it is restarted,
+    /// which undoes the drain
     Drain,
+    /// `disconnect`, `queue purge` or `queue delete` with `--yes`.
+    #[command(skip)]
+    Confirmed(Box<Question>),
     /// End an upgrade: raise the cluster version, after which the older release cannot run in this cluster
     Finalize,
     /// Back up the sessions, queues, retained messages and settings of the running cluster, or restore them

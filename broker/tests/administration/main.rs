@@ -8,6 +8,7 @@ mod clients;
 mod monitoring;
 mod publish;
 mod sessions;
+mod terminal;
 mod topics;
 
 use std::process::{Command, Stdio};

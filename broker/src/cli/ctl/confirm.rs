@@ -4,13 +4,15 @@ use std::io::{IsTerminal as _, stdin};
 
 use anyhow::{Result, bail, ensure};
 
+use crate::terminal::prompt;
+
 /// Returns once the user has agreed to `action`, such as `delete 3 retained messages`, by `--yes` or at the terminal.
 pub(super) fn confirm(action: &str, yes: bool) -> Result<()> {
     if yes {
         return Ok(());
     }
     ensure!(stdin().is_terminal(), "this would {action}; nothing is changed: add --yes to go on");
-    eprint!("This will {action}. Go on? [y/N] ");
+    prompt(&format!("This will {action}. Go on? [y/N] "));
     let mut reply = String::new();
     stdin().read_line(&mut reply)?;
     match reply.trim().to_ascii_lowercase().as_str() {

@@ -122,7 +122,7 @@ pub(super) fn drill(brokers: &Brokers<'_>, topic: &str, lasts: Duration) -> Resu
             publishers.push((publisher, number));
         }
     }
-    eprintln!("publishing to {}/{} for {} s", drill.topic, drill.name, lasts.as_secs());
+    note!("publishing to {}/{} for {} s", drill.topic, drill.name, lasts.as_secs());
     scope(|threads| {
         let subscribers = subscribers.into_iter().map(|subscriber| threads.spawn(move || subscriber.receive()));
         let subscribers: Vec<_> = subscribers.collect();
@@ -226,7 +226,7 @@ impl<'d> Client<'d> {
 
     /// The connection is of no use any more.
     fn lost(&mut self, why: &anyhow::Error) {
-        eprintln!("{}: {why:#}", self.client_id);
+        note!("{}: {why:#}", self.client_id);
         self.connection = None;
         pause(RECONNECT_PAUSE);
     }

@@ -111,7 +111,7 @@ fn peek(broker: &AdminClient, path: &str, limit: usize) -> Result<Value> {
         let more = page["more"] == true;
         if !more || messages.len() >= limit {
             if more {
-                eprintln!("there may be more than {limit}; --limit shows more");
+                note!("there may be more than {limit}; --limit shows more");
             }
             return Ok(json!({ "messages": messages, "next": after, "more": more }));
         }
@@ -140,7 +140,7 @@ fn redrive(broker: &AdminClient, name: &str) -> Result<u64> {
             "{remaining} dead letters have not moved for {} s; see whether their queues are ready and have room",
             OUTAGE_MAX.as_secs()
         );
-        eprintln!("{redriven} are redriven, {remaining} remain");
+        note!("{redriven} are redriven, {remaining} remain");
         until = done["until"].as_str().map(str::to_owned);
     }
 }

@@ -64,7 +64,7 @@ fn poll(
                     return Err(error);
                 }
                 if failing_since.is_none() {
-                    eprintln!("{error:#}; going on trying for {} s", OUTAGE_MAX.as_secs());
+                    note!("{error:#}; going on trying for {} s", OUTAGE_MAX.as_secs());
                     failing_since = Some(Instant::now());
                 }
             }

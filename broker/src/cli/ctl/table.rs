@@ -4,10 +4,15 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::Value;
 
+pub(super) use crate::terminal::printable;
+
+/// A cell widens its column up to twice the median, which is kept within this range.
+const ORDINARY_WIDTHS: std::ops::RangeInclusive<usize> = 60..=160;
+
 /// The columns of a table: heading and key.
 pub(super) type Columns = &'static [(&'static str, &'static str)];
 
-/// A table of these columns, each as wide as its widest value.
+/// A table of these columns.
 pub(super) fn table(columns: Columns, items: &Value) -> String {
     let cell = |item: &Value, key: &str| match &item[key] {
         Value::Null => "-".to_owned(),
@@ -24,7 +29,7 @@ pub(super) fn table(columns: Columns, items: &Value) -> String {
     let rows = rows.map(|item| columns.iter().map(|(_, key)| cell(item, key)).collect());
     let rows: Vec<Vec<String>> = std::iter::once(heads).chain(rows).collect();
     let widths: Vec<usize> =
-        (0..columns.len()).map(|at| rows.iter().map(|row| row[at].chars().count()).max().unwrap_or_default()).collect();
+        (0..columns.len()).map(|at| width(rows.iter().map(|row| row[at].chars().count()).collect())).collect();
     let mut text = String::new();
     for row in &rows {
         let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
@@ -34,11 +39,12 @@ pub(super) fn table(columns: Columns, items: &Value) -> String {
     text
 }
 
-/// Text from a client without what could control the terminal.
-pub(super) fn printable(text: &str) -> String {
-    text.chars()
-        .flat_map(|letter| if letter.is_control() { letter.escape_default().collect() } else { vec![letter] })
-        .collect()
+/// The width of the widest cell that is not out of the ordinary. A longer one stays whole, and shifts only the rest of its own row.
+fn width(mut widths: Vec<usize>) -> usize {
+    widths.sort_unstable();
+    let median = widths.get(widths.len() / 2).copied().unwrap_or_default();
+    let ordinary = (2 * median).clamp(*ORDINARY_WIDTHS.start(), *ORDINARY_WIDTHS.end());
+    widths.into_iter().rfind(|width| *width <= ordinary).unwrap_or_default()
 }
 
 /// How long ago that was.
@@ -79,5 +85,12 @@ mod tests {
             &[("CLIENT", "client_id"), ("ON", "connected"), ("QUEUED", "queued_messages"), ("X", "x")];
         let expected = "CLIENT      ON     QUEUED  X\na\\u{1b}[2J  true   12      -\nü           false  0       -\n";
         assert_eq!(table(columns, &items), expected);
+    }
+
+    #[test]
+    fn one_long_id_pads_no_other_row() {
+        let long = "x".repeat(600);
+        let items = json!([{ "id": "a", "n": 1 }, { "id": long, "n": 2 }]);
+        assert_eq!(table(&[("ID", "id"), ("N", "n")], &items), format!("ID  N\na   1\n{long}  2\n"));
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Arg, ArgMatches, Args, Subcommand};
 
-use super::at_least_one;
+use super::{at_least_one, confirmation};
 
 /// What `mqtt-broker ctl queue` can do.
 #[derive(Clone, Debug, Subcommand)]
@@ -19,6 +19,7 @@ pub enum QueueQuestion {
     /// Declare a queue, or replace its declaration; it ends with an error unless the queue is ready within five seconds
     Declare(Box<DeclareArguments>),
     /// Delete a queue
+    #[command(arg = confirmation::flag())]
     Delete {
         /// Name of the queue
         name: String,
@@ -41,6 +42,7 @@ pub enum QueueQuestion {
         limit: usize,
     },
     /// Remove all messages of a queue, or the backlog of one group
+    #[command(arg = confirmation::flag())]
     Purge {
         /// Name of the queue
         name: String,

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use self::resources::escaped;
 use self::rules::{Rights, Rules};
-use crate::cli::ctl::say;
+use crate::cli::ctl::{say, say_unchanged};
 use crate::cli::{MosquittoFiles, Output};
 
 /// Bytes of each file: more than the users of one `MqttBroker` can have.
@@ -81,7 +81,7 @@ pub(super) fn print(files: &MosquittoFiles, output: Output) -> Result<()> {
             users.keys().map(|_| Rights::everything()).collect()
         }
     };
-    notes.iter().for_each(|note| eprintln!("{note}"));
+    notes.iter().for_each(|note| note!("{note}"));
     ensure!(
         !users.is_empty(),
         "{} has no user that can be imported; give a file of mosquitto_passwd",
@@ -91,9 +91,10 @@ pub(super) fn print(files: &MosquittoFiles, output: Output) -> Result<()> {
     for ((name, user), rights) in users.iter().zip(&rights) {
         yaml.push_str(&resources::of_user(name, user.hash, rights, files));
     }
-    eprintln!("users: {}, notes that need a look: {}", users.len(), notes.len());
+    note!("users: {}, notes that need a look: {}", users.len(), notes.len());
     match output {
-        Output::Table => say(&yaml),
+        // In YAML, an escape means something only between double quotes.
+        Output::Table => say_unchanged(&yaml),
         Output::Json => {
             let items =
                 serde_yaml::Deserializer::from_str(&yaml).map(Value::deserialize).collect::<Result<Vec<_>, _>>()?;

@@ -59,17 +59,17 @@ pub(super) fn copy(asked: &CtlArguments, flags: &ImportSource) -> Result<()> {
     let gone = fetch_all(&mut source, topics, &mut target).with_context(|| {
         format!("only {} of {listed} retained messages of {url} are copied; it is safe to import again", target.copied)
     })?;
-    listing.unfit.iter().for_each(|line| eprintln!("{line}"));
+    listing.unfit.iter().for_each(|line| note!("{line}"));
     let (copied, protocol) = (target.copied, if source.version == Version::V5 { "5.0" } else { "3.1.1" });
     let result = json!({ "copied": copied, "gone": gone.len(), "unfit": listing.unfit_count, "protocol": protocol });
     if let Some(first) = gone.first() {
-        eprintln!(
+        note!(
             "{} were listed but not sent again, such as {first:?}: they have expired or were deleted meanwhile",
             gone.len()
         );
     }
     if listed == 0 {
-        eprintln!("the broker has sent none; if it has some, check that the user may read them, or raise --wait");
+        note!("the broker has sent none; if it has some, check that the user may read them, or raise --wait");
     }
     say(&answer(asked, &result, |_| format!("copied {copied} retained messages from {url} (MQTT {protocol})\n")))?;
     ensure!(
@@ -88,7 +88,7 @@ fn fetch_all<'t>(source: &mut Source<'_>, mut topics: Vec<&'t str>, target: &mut
         for window in topics.chunks(WINDOW) {
             missing.extend(fetch(&mut subscriber, window, target)?);
             if told.elapsed() >= PROGRESS_INTERVAL {
-                eprintln!("{} of {listed} are copied", target.copied);
+                note!("{} of {listed} are copied", target.copied);
                 told = Instant::now();
             }
         }
