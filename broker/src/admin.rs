@@ -306,8 +306,8 @@ async fn queues(State(shared): State<Arc<Shared>>) -> Response {
 }
 
 /// Sets the limits of the session queues for the whole cluster. Missing keys get their defaults.
-async fn set_queues(State(shared): State<Arc<Shared>>, body: String) -> Response {
-    match serde_json::from_str::<QueuePolicy>(&body) {
+async fn set_queues(State(shared): State<Arc<Shared>>, body: axum::body::Bytes) -> Response {
+    match serde_json::from_slice::<QueuePolicy>(&body) {
         Ok(queues) => match queues.check() {
             Ok(()) => set_queue_policy(&shared, queues).await,
             Err(error) => refuse(StatusCode::UNPROCESSABLE_ENTITY, &error.to_string()),
@@ -432,7 +432,10 @@ async fn last_reload(State(shared): State<Arc<Shared>>) -> Response {
 }
 
 /// Checks whether the body is a valid configuration file for this node.
-async fn check_config(State(shared): State<Arc<Shared>>, text: String) -> Response {
+async fn check_config(State(shared): State<Arc<Shared>>, body: axum::body::Bytes) -> Response {
+    let Ok(text) = String::from_utf8(body.into()) else {
+        return refuse(StatusCode::UNPROCESSABLE_ENTITY, "the body is not UTF-8; send a configuration file in YAML");
+    };
     match ask_reloader(&shared, |answer| ReloadRequest::Check(text, answer)).await {
         Ok(Ok(())) => StatusCode::NO_CONTENT.into_response(),
         Ok(Err(why)) => refuse(StatusCode::UNPROCESSABLE_ENTITY, &why),

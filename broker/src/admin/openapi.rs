@@ -88,6 +88,18 @@ pub(super) mod tests {
         paths.iter().flat_map(of_path).collect()
     }
 
+    #[test]
+    fn each_operation_has_an_id_of_its_own_and_a_summary() {
+        let mut ids = std::collections::BTreeSet::new();
+        for (path, method, operation) in operations() {
+            let id = operation["operationId"].as_str().unwrap_or_default();
+            let is_camel_case =
+                id.starts_with(char::is_lowercase) && id.chars().all(|letter| letter.is_ascii_alphanumeric());
+            assert!(is_camel_case && ids.insert(id.to_owned()), "{method} {path}: operationId {id:?}");
+            assert!(operation["summary"].as_str().is_some_and(|summary| !summary.contains('\n')), "{method} {path}");
+        }
+    }
+
     /// Panics if the document does not describe this answer.
     #[track_caller]
     pub(crate) fn check(method: &str, path: &str, code: u16, body: &str) {

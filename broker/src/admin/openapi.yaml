@@ -7,7 +7,8 @@ info:
   version: ''
   description: >-
     Any broker answers for the whole cluster. What a member did not tell in time is missing in a list, and the member is named
-    in `missing`. Errors are JSON objects with one key, `error`.
+    in `missing`. Errors are JSON objects with one key, `error`. `x-exactly-one-of` and `x-at-least-one-of` list the query
+    parameters among which an operation needs a choice.
 servers: [{ url: /api/v1 }]
 security: [{ token: [] }]
 
@@ -15,7 +16,7 @@ components:
   securitySchemes:
     token: { type: http, scheme: bearer, description: The token of `admin.token_file`; that of `admin.read_token_file` reads only. }
   parameters:
-    After: { name: after, in: query, description: The `next` of the page before., schema: { type: string } }
+    After: { name: after, in: query, description: 'The `next` of the page before, unchanged.', schema: { type: string } }
     Discard: { name: discard, in: query, description: Messages may be lost by this request., schema: { type: boolean, default: false } }
     Group: { name: group, in: query, description: A group of the queue., schema: { type: string } }
     Scope: { name: scope, in: query, description: 'With `node`, only the clients of this node count.', schema: { enum: [cluster, node], default: cluster } }

@@ -446,7 +446,8 @@ fn the_list_of_requests_in_the_documentation_is_made_of_the_openapi_document() {
             })
             .collect();
         let query = if names.is_empty() { String::new() } else { format!("?{}", names.join("&")) };
-        page.push_str(&format!("| `{method} {path}{query}` | {} |\n", operation["summary"].as_str().unwrap()));
+        let words: Vec<&str> = ["summary", "description"].iter().filter_map(|key| operation[key].as_str()).collect();
+        page.push_str(&format!("| `{method} {path}{query}` | {} |\n", words.join(". ")));
     }
     if std::env::var_os("UPDATE_DOCS").is_some() {
         std::fs::write(path, &page).unwrap();

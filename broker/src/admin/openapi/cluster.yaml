@@ -1,44 +1,51 @@
 paths:
   /cluster:
     get:
-      summary: >-
-        the cluster as this node knows it: `by_majority` (whether it has contact with a majority, so that the rest was true a moment ago),
-        `members` (each with `may_stop`, and if not, `why_not_stop`; `catching_up` says how far one is that lacks data), `survives` (how many `nodes` and `zones` may fail at once),
-        `recoveries`, `shards`, `failover_ready` and `failover_reason`, `replication_factor`, `connections`, `sessions`, and the
-        `damaged` replicas of this node
+      operationId: getCluster
+      summary: 'the cluster as this node knows it'
+      description: >-
+        It has `by_majority` (whether the node has contact with a majority, so that the rest was true a moment ago), `members` (each with
+        `may_stop`, and if not, `why_not_stop`; `catching_up` says how far one is that lacks data), `survives` (how many `nodes` and
+        `zones` may fail at once), `recoveries`, `shards`, `failover_ready` and `failover_reason`, `replication_factor`, `connections`,
+        `sessions`, and the `damaged` replicas of this node.
       responses: { '200': { description: the cluster, content: { application/json: { schema: { $ref: '#/components/schemas/Cluster' } } } }, default: { $ref: '#/components/responses/Error' } }
   /cluster/bootstrap:
     post:
-      summary: >-
-        202; this node bootstraps a cluster. 409 if its volume has data of one, or a peer belongs to one. Ask only if there never was a
-        cluster of this name
+      operationId: bootstrapCluster
+      summary: '202; this node bootstraps a cluster'
+      description: >-
+        409 if its volume has data of one, or a peer belongs to one. Ask only if there never was a cluster of this name.
       responses: { '202': { description: it will }, default: { $ref: '#/components/responses/Error' } }
   /backup:
     post:
+      operationId: cutBackup
       summary: finds the cut of a backup. Only for `mqtt-broker ctl backup`, in an internal format
-      requestBody: { content: { application/octet-stream: {} } }
+      requestBody: { required: true, content: { application/octet-stream: {} } }
       responses:
         '200': { description: the answer, content: { application/octet-stream: {} } }
         default: { $ref: '#/components/responses/Error' }
   /backup/parts:
     post:
+      operationId: readBackupPart
       summary: reads a part of a backup, in the same way
-      requestBody: { content: { application/octet-stream: {} } }
+      requestBody: { required: true, content: { application/octet-stream: {} } }
       responses:
         '200': { description: the answer, content: { application/octet-stream: {} } }
         default: { $ref: '#/components/responses/Error' }
   /restore:
     post:
+      operationId: restoreBackupPart
       summary: takes a part of a backup in a new cluster with `awaits_restore`. Only for `mqtt-broker ctl backup restore`, in an internal format
-      requestBody: { content: { application/octet-stream: {} } }
+      requestBody: { required: true, content: { application/octet-stream: {} } }
       responses:
         '200': { description: the answer, content: { application/octet-stream: {} } }
         default: { $ref: '#/components/responses/Error' }
   /cluster/finalize:
     post:
-      summary: >-
-        raises the cluster version to the newest of this release; older releases cannot run in the cluster afterwards. 409 while a
-        member is older or cannot be reached
+      operationId: finalizeCluster
+      summary: 'raises the cluster version to the newest of this release'
+      description: >-
+        Older releases cannot run in the cluster afterwards. 409 while a member is older or cannot be reached.
       responses:
         '200':
           description: the cluster has this version
@@ -47,13 +54,16 @@ paths:
   /cluster/members/{name}/leave:
     parameters: [{ name: name, in: path, required: true, schema: { type: string } }]
     post:
+      operationId: leaveCluster
       summary: 202; the node hands over its shards and leaves the cluster for good
       responses: { '202': { description: it will leave }, default: { $ref: '#/components/responses/Error' } }
     delete:
+      operationId: stayInCluster
       summary: 202; the node stays
       responses: { '202': { description: it stays }, default: { $ref: '#/components/responses/Error' } }
   /shards:
     get:
+      operationId: listShards
       summary: 'each shard: `leader`, `term`, and its `replicas` with `votes`, `in_sync`, `lag_entries` and `lag_bytes`'
       responses:
         '200':
@@ -62,27 +72,41 @@ paths:
         default: { $ref: '#/components/responses/Error' }
   /replication:
     put:
+      operationId: setReplication
       summary: '202; sets the number of replicas of each shard: `{"factor": 3}`, or `null` for automatic'
       requestBody:
         required: true
-        content: { application/json: { schema: { type: object, properties: { factor: { enum: [1, 3, 5, null] } } } } }
+        content: { application/json: { schema: { type: object, required: [], additionalProperties: false, properties: { factor: { enum: [1, 3, 5, null], default: null } } } } }
       responses: { '202': { description: it is agreed; the replicas follow }, default: { $ref: '#/components/responses/Error' } }
   /recovery:
     get:
-      summary: >-
-        what is lost if the cluster goes on without the members that cannot be reached: `needed`, `description`, `survivors`,
-        `give_up`, `shards`
+      operationId: planRecovery
+      summary: 'what is lost if the cluster goes on without the members that cannot be reached'
+      description: >-
+        It has `needed`, `description`, `survivors`, `give_up` and `shards`.
       responses: { '200': { description: the plan, content: { application/json: { schema: { $ref: '#/components/schemas/RecoveryPlan' } } } }, default: { $ref: '#/components/responses/Error' } }
     post:
-      summary: >-
-        202; goes on without them: `{"give_up": ["mqtt-1", "mqtt-2"]}`, all of them by name, or none if only volumes are lost; or, if nothing is left of the cluster,
-        `{"begin_anew": true}`
+      operationId: beginRecovery
+      summary: '202; goes on without the members that cannot be reached'
+      description: >-
+        Send `{"give_up": ["mqtt-1", "mqtt-2"]}`, all of them by name, or none if only volumes are lost; or, if nothing is left of the
+        cluster, `{"begin_anew": true}`.
       requestBody:
         required: true
-        content: { application/json: { schema: { type: object, required: [], properties: { give_up: { type: array, items: { type: string } }, begin_anew: { type: boolean } } } } }
+        content:
+          application/json:
+            schema:
+              type: object
+              required: []
+              additionalProperties: false
+              properties: { give_up: { type: [array, 'null'], items: { type: string } }, begin_anew: { type: boolean } }
+              oneOf:
+                - { required: [give_up], properties: { give_up: { type: array }, begin_anew: { const: false } } }
+                - { required: [begin_anew], properties: { give_up: { type: 'null' }, begin_anew: { const: true } } }
       responses: { '202': { description: it has begun }, default: { $ref: '#/components/responses/Error' } }
   /drain:
     post:
+      operationId: drainNode
       summary: 202; this node hands over its leaderships and asks its clients to go
       responses: { '202': { description: it has begun }, default: { $ref: '#/components/responses/Error' } }
 

@@ -1,6 +1,7 @@
 paths:
   /message-queues:
     get:
+      operationId: listMessageQueues
       summary: all message queues, each as below
       responses:
         '200':
@@ -8,34 +9,42 @@ paths:
           content: { application/json: { schema: { type: object, properties: { queues: { type: array, items: { $ref: '#/components/schemas/MessageQueue' } } } } } }
         default: { $ref: '#/components/responses/Error' }
   /message-queues/{name}:
-    parameters: [{ name: name, in: path, required: true, schema: { type: string } }]
+    parameters: [{ $ref: '#/components/parameters/QueueName' }]
     get:
-      summary: >-
-        a message queue: its `declaration`, `ready` (if not, the `reason`), `backlog`, `oldest_age_seconds`, `members`, `seconds_until_full`,
-        other figures, and those of its `groups`. All figures are `null` while a partition does not answer
+      operationId: getMessageQueue
+      summary: 'a message queue with its figures'
+      description: >-
+        It has its `declaration`, `ready` (if not, the `reason`), `backlog`, `oldest_age_seconds`, `members`, `seconds_until_full`, other
+        figures, and those of its `groups`. All figures are `null` while a partition does not answer.
       responses:
         '200':
           description: the queue
           content: { application/json: { schema: { $ref: '#/components/schemas/MessageQueue' } } }
         default: { $ref: '#/components/responses/Error' }
     put:
-      summary: >-
-        declares or changes it, and waits up to five seconds until it is ready: `{"filters": ["orders/#"], "groups": [{"name": "billing"}]}`.
-        409 if it has another `owner`, if `partitions` or `dead_letters` would change, or if `keep` with a history or a group with a backlog is left out without `discard=true`
+      operationId: declareMessageQueue
+      summary: 'declares or changes it: `{"filters": ["orders/#"], "groups": [{"name": "billing"}]}`'
+      description: >-
+        It waits up to five seconds until the queue is ready. 409 if it has another `owner`, if `partitions` or `dead_letters` would
+        change, or if `keep` with a history or a group with a backlog is left out without `discard=true`.
       parameters: [{ $ref: '#/components/parameters/Discard' }]
-      requestBody: { required: true, content: { application/json: { schema: { $ref: '#/components/schemas/Declaration' } } } }
+      requestBody:
+        required: true
+        content: { application/json: { schema: { $ref: '#/components/schemas/Declaration' }, example: { filters: ['orders/#'], groups: [{ name: billing }] } } }
       responses:
         '200':
           description: the queue
           content: { application/json: { schema: { $ref: '#/components/schemas/MessageQueue' } } }
         default: { $ref: '#/components/responses/Error' }
     delete:
+      operationId: deleteMessageQueue
       summary: deletes it; 409 if it holds messages without `discard=true`, or is the dead-letter queue of a group
       parameters: [{ $ref: '#/components/parameters/Discard' }]
       responses: { '204': { description: it is deleted }, default: { $ref: '#/components/responses/Error' } }
   /message-queues/{name}/backlog:
-    parameters: [{ name: name, in: path, required: true, schema: { type: string } }]
+    parameters: [{ $ref: '#/components/parameters/QueueName' }]
     get:
+      operationId: getMessageQueueBacklog
       summary: '`backlog`: the messages that wait or are in flight, for the `metrics-api` trigger of KEDA; 503 while that is unknown'
       parameters: [{ $ref: '#/components/parameters/Group' }]
       responses:
@@ -44,15 +53,16 @@ paths:
           content: { application/json: { schema: { type: object, properties: { backlog: { type: integer } } } } }
         default: { $ref: '#/components/responses/Error' }
   /message-queues/{name}/messages:
-    parameters: [{ name: name, in: path, required: true, schema: { type: string } }]
+    parameters: [{ $ref: '#/components/parameters/QueueName' }]
     get:
-      summary: >-
-        the `messages` that it keeps, or that a group has not finished; they stay. `since` is a duration (`1h`), an RFC 3339 time, an id,
-        `earliest` or `latest`. `next`, given as `after`, continues without gap or repetition, also with messages that come later; `more`
-        says that there are some already. 410 if the position is gone
+      operationId: readMessageQueue
+      summary: 'the `messages` that it keeps, or that a group has not finished; they stay'
+      description: >-
+        `since` is a duration (`1h`), an RFC 3339 time, an id, `earliest` or `latest`. `next`, given as `after`, continues without gap or
+        repetition, also with messages that come later; `more` says that there are some already. 410 if the position is gone.
       parameters:
         - { $ref: '#/components/parameters/Group' }
-        - { name: since, in: query, description: Ignored with `after`., schema: { type: string, default: earliest } }
+        - { name: since, in: query, description: Ignored with `after`., schema: { anyOf: [{ $ref: '#/components/schemas/QueuePosition' }, { const: '' }], default: earliest } }
         - { $ref: '#/components/parameters/After' }
         - { $ref: '#/components/parameters/Limit' }
       responses:
@@ -61,8 +71,9 @@ paths:
           content: { application/json: { schema: { type: object, properties: { messages: { type: array, items: { $ref: '#/components/schemas/QueuedMessage' } }, next: { type: string }, more: { type: boolean } } } } }
         default: { $ref: '#/components/responses/Error' }
   /message-queues/{name}/purge:
-    parameters: [{ name: name, in: path, required: true, schema: { type: string } }]
+    parameters: [{ $ref: '#/components/parameters/QueueName' }]
     post:
+      operationId: purgeMessageQueue
       summary: removes the backlog of a group, or else all messages; `purged` counts them
       parameters: [{ $ref: '#/components/parameters/Group' }]
       responses:
@@ -71,12 +82,14 @@ paths:
           content: { application/json: { schema: { type: object, properties: { purged: { type: integer } } } } }
         default: { $ref: '#/components/responses/Error' }
   /message-queues/{name}/redrive:
-    parameters: [{ name: name, in: path, required: true, schema: { type: string } }]
+    parameters: [{ $ref: '#/components/parameters/QueueName' }]
     post:
-      summary: >-
-        moves the messages of a dead-letter queue back to the groups where they failed, for two seconds at most: `redriven`, `remaining`.
-        Repeat it with the answer's `until` while some remain. Those whose group is gone stay
-      parameters: [{ name: until, in: query, description: Leaves dead letters that came after the first request., schema: { type: string } }]
+      operationId: redriveMessageQueue
+      summary: 'moves the messages of a dead-letter queue back to the groups where they failed'
+      description: >-
+        It works for two seconds at most, and answers `redriven` and `remaining`. Repeat it with the answer's `until` while some remain.
+        Those whose group is gone stay.
+      parameters: [{ name: until, in: query, description: 'The `until` of the answer before, unchanged. Leaves dead letters that came after the first request.', schema: { type: string } }]
       responses:
         '200':
           description: how far it is
@@ -84,11 +97,12 @@ paths:
         default: { $ref: '#/components/responses/Error' }
   /message-queues/{name}/groups/{group}/seek:
     parameters:
-      - { name: name, in: path, required: true, schema: { type: string } }
-      - { name: group, in: path, required: true, schema: { type: string } }
+      - { $ref: '#/components/parameters/QueueName' }
+      - { name: group, in: path, required: true, example: billing, schema: { $ref: '#/components/schemas/QueueGroupName' } }
     post:
+      operationId: seekMessageQueueGroup
       summary: 'sets the position of a group: `{"to": "1h"}`, or any other value of `since`'
-      requestBody: { required: true, content: { application/json: { schema: { type: object, properties: { to: { type: string } } } } } }
+      requestBody: { required: true, content: { application/json: { schema: { type: object, additionalProperties: false, properties: { to: { $ref: '#/components/schemas/QueuePosition' } } } } } }
       responses:
         '200':
           description: the queue
@@ -96,38 +110,72 @@ paths:
         default: { $ref: '#/components/responses/Error' }
 
 components:
+  parameters:
+    QueueName: { name: name, in: path, required: true, example: orders, schema: { type: string, pattern: '^[A-Za-z0-9][A-Za-z0-9._-]{0,319}$' } }
   schemas:
     Figure: { type: [integer, 'null'], description: Null while a partition does not answer. }
+    QueueGroupName: { type: string, minLength: 1, maxLength: 64, pattern: '^[^/+#\x00-\x1f\x7f-\x9f]+$', description: Up to 64 bytes. Members subscribe to `$share/NAME/FILTER`. }
+    QueuePosition:
+      type: string
+      anyOf:
+        - { pattern: '^(earliest|latest|([0-9]{1,19}[smhd])+|[0-9a-f]{16}-(0|[1-9][0-9]{0,3})-(0|[1-9][0-9]{0,18}))$' }
+        - { format: date-time, pattern: '^[0-8][0-9]{3}-' }
     Declaration:
       type: object
+      description: A key that is null counts as left out.
       required: []
+      additionalProperties: false
+      oneOf:
+        - { required: [filters], properties: { filters: { type: array, minItems: 1 }, dead_letters: { enum: [false, null] } } }
+        - required: [dead_letters]
+          properties:
+            dead_letters: { const: true }
+            filters: { maxItems: 0 }
+            groups: { items: { properties: { dead_letter_queue: { type: 'null' } } } }
+          anyOf:
+            - { properties: { messages_max: { type: 'null' }, bytes_max: { type: 'null' } } }
+            - { required: [overflow], properties: { overflow: { enum: [drop_oldest, drop_newest] } } }
       properties:
-        filters: { type: array, maxItems: 16, items: { type: string }, description: 'At least one, or none with `dead_letters`.' }
-        dead_letters: { type: boolean, default: false, description: It stores the dead letters of other queues. Cannot change. }
-        owner: { type: [string, 'null'], description: Who manages it; a declaration with another owner is refused. }
-        partitions: { type: integer, minimum: 1, maximum: 16, description: 'Cannot change. If left out: as it is, or 4.' }
-        store_qos0: { type: boolean, default: true }
-        messages_max: { type: [integer, 'null'], description: 'Each partition gets an equal share. Null: what the disk holds.' }
-        bytes_max: { type: [integer, 'null'], description: Likewise. }
-        overflow: { enum: [refuse, drop_oldest, drop_newest], default: refuse }
-        keep:
-          type: object
-          required: []
-          description: What stays for replay after all groups have acknowledged it.
-          properties: { seconds: { type: [integer, 'null'] }, bytes: { type: [integer, 'null'] } }
-        groups:
-          type: array
+        filters:
+          type: [array, 'null']
           maxItems: 16
+          description: At least one, or none with `dead_letters`. Each has up to 512 bytes.
+          items:
+            type: string
+            minLength: 1
+            maxLength: 512
+            pattern: '^(([^/+#\x00-\x1f\x7f-\x9f]*|\+)/){0,127}([^/+#\x00-\x1f\x7f-\x9f]*|\+|#)$'
+            not: { pattern: '^\$(share$|share/|dead/)' }
+        dead_letters: { type: [boolean, 'null'], default: false, description: 'It stores the dead letters of other queues, and refuses none. Cannot change.' }
+        owner: { type: [string, 'null'], minLength: 1, maxLength: 400, description: 'Who manages it, in up to 400 bytes; a declaration with another owner is refused.' }
+        partitions: { type: [integer, 'null'], minimum: 1, maximum: 16, description: 'Cannot change. If left out: as it is, or 4.' }
+        store_qos0: { type: [boolean, 'null'], default: true }
+        messages_max: { type: [integer, 'null'], minimum: 1, maximum: 1000000000000000, description: 'Each partition gets an equal share, of at least one. Null: what the disk holds.' }
+        bytes_max: { type: [integer, 'null'], minimum: 1, maximum: 1000000000000000, description: Likewise. }
+        overflow: { enum: [refuse, drop_oldest, drop_newest, null], default: refuse }
+        keep:
+          type: [object, 'null']
+          additionalProperties: false
+          description: What stays for replay after all groups have acknowledged it.
+          properties:
+            seconds: { type: [integer, 'null'], minimum: 0, maximum: 4294967295 }
+            bytes: { type: [integer, 'null'], minimum: 0, maximum: 1000000000000000 }
+        groups:
+          type: [array, 'null']
+          maxItems: 16
+          uniqueItems: true
+          description: Each has a name of its own.
           items:
             type: object
             required: [name]
+            additionalProperties: false
             properties:
-              name: { type: string, description: Members subscribe to `$share/NAME/FILTER`. }
-              order: { enum: [topic, none], default: topic }
-              ack_timeout_seconds: { type: integer, default: 30 }
-              prefetch: { type: integer, default: 32, description: Messages in flight from each partition to one member. }
-              deliveries_max: { type: integer, default: 5, description: Failed deliveries until a message moves to the dead-letter queue. }
-              dead_letter_queue: { type: [string, 'null'] }
+              name: { $ref: '#/components/schemas/QueueGroupName' }
+              order: { enum: [topic, none, null], default: topic }
+              ack_timeout_seconds: { type: [integer, 'null'], minimum: 1, maximum: 86400, default: 30 }
+              prefetch: { type: [integer, 'null'], minimum: 1, maximum: 1024, default: 32, description: Messages in flight from each partition to one member. }
+              deliveries_max: { type: [integer, 'null'], minimum: 1, maximum: 1000, default: 5, description: Failed deliveries until a message moves to the dead-letter queue. }
+              dead_letter_queue: { type: [string, 'null'], description: A queue with `dead_letters`. }
     MessageQueue:
       type: object
       properties:

@@ -1,6 +1,7 @@
 paths:
   /users:
     get:
+      operationId: listUsers
       summary: the users with connections, and how many `connections` each has to all nodes together; anonymous clients are not counted
       parameters: [{ $ref: '#/components/parameters/After' }, { $ref: '#/components/parameters/Limit' }]
       responses:
@@ -10,13 +11,18 @@ paths:
         default: { $ref: '#/components/responses/Error' }
   /subscriptions:
     get:
-      summary: >-
-        the subscriptions of one client, the clients with exactly one filter, or those who get the messages of a topic; give one of
-        `client_id`, `filter` and `topic`. Of clients that are away, `filter` and `topic` find what is above QoS 0
+      operationId: listSubscriptions
+      summary: 'the subscriptions of one client, the clients with exactly one filter, or those who get the messages of a topic'
+      description: >-
+        Give one of `client_id`, `filter` and `topic`. Of clients that are away, `filter` and `topic` find what is above QoS 0.
+      x-exactly-one-of: [client_id, filter, topic]
       parameters:
         - { name: client_id, in: query, schema: { type: string } }
-        - { name: filter, in: query, schema: { type: string } }
-        - { name: topic, in: query, schema: { type: string } }
+        - name: filter
+          in: query
+          description: It may begin with `$share/NAME/`.
+          schema: { type: string, minLength: 1, pattern: '^(([^/+#]*|\+)/){0,127}([^/+#]*|\+|#)$', not: { pattern: '^\$share(/[^/]*/?|/[+/].*)?$' } }
+        - { name: topic, in: query, schema: { type: string, minLength: 1, pattern: '^([^/+#]*/){0,127}[^/+#]*$' } }
         - { $ref: '#/components/parameters/After' }
         - { $ref: '#/components/parameters/Limit' }
       responses:
@@ -26,6 +32,7 @@ paths:
         default: { $ref: '#/components/responses/Error' }
   /groups:
     get:
+      operationId: listGroups
       summary: 'shared subscriptions: how many members are `connected` and `away`, some of their names, and how many messages wait for them'
       parameters: [{ $ref: '#/components/parameters/After' }, { $ref: '#/components/parameters/Limit' }]
       responses:
@@ -35,13 +42,19 @@ paths:
         default: { $ref: '#/components/responses/Error' }
   /trace:
     get:
-      summary: >-
-        what becomes of the packets of a client, or of the messages whose topic a filter matches: what was denied and by which rule, who got it, and
-        why it was dropped. Ask again within 15 seconds, with the last `next` as `after`, for what follows; the trace ends by itself when nobody asks
+      operationId: readTrace
+      summary: 'what becomes of the packets of a client, or of the messages whose topic a filter matches'
+      description: >-
+        Give `client_id`, `filter` or both. It says what was denied and by which rule, who got it, and why it was dropped. Ask again
+        within 15 seconds, with the last `next` as `after`, for what follows; the trace ends by itself when nobody asks.
+      x-at-least-one-of: [client_id, filter]
       parameters:
         - { name: client_id, in: query, schema: { type: string } }
-        - { name: filter, in: query, schema: { type: string } }
-        - { $ref: '#/components/parameters/After' }
+        - { name: filter, in: query, schema: { type: string, minLength: 1, pattern: '^(([^/+#]*|\+)/){0,127}([^/+#]*|\+|#)$', not: { pattern: '^\$share(/|$)' } } }
+        - name: after
+          in: query
+          description: The `next` of the answer before.
+          schema: { type: string, pattern: '^\{("[A-Za-z0-9._-]+":(0|[1-9][0-9]{0,17})(,"[A-Za-z0-9._-]+":(0|[1-9][0-9]{0,17}))*)?\}$' }
       responses:
         '200':
           description: what has happened since the last request

@@ -1,0 +1,44 @@
+"""The check that a request which the document allows is not refused as malformed, with the rules that no schema can state."""
+
+import re
+
+import schemathesis
+
+# The document has these rules in words.
+BEYOND_A_SCHEMA = re.compile(
+    "|".join(
+        [
+            "a name of its own",  # Items of a list differ in one key.
+            r"use (1 to|at most) \d+ bytes|^owner: \d+: choose",  # A schema counts characters.
+            r"^messages_max: \d+: choose from ([2-9]|1[0-6]) to",  # One for each partition.
+            "first declare a queue of this name",  # It depends on what exists.
+        ]
+    )
+)
+CURSORS = ("after", "until")
+
+
+def makes_no_choice(operation, query):
+    """Whether a query breaks a rule about several of its parameters."""
+
+    def count(rule):
+        return sum(name in query for name in operation[rule]) if rule in operation else 1
+
+    return count("x-exactly-one-of") != 1 or count("x-at-least-one-of") == 0
+
+
+def is_made_up(case, error):
+    """Whether the request has invented what only the broker or `ctl` can write: a cursor, a part of a backup, a configuration."""
+    has_cursor = any(name in (case.query or {}) and re.search(rf"\b({name}|cursor)\b", error) for name in CURSORS)
+    bodies = case.operation.definition.raw.get("requestBody", {}).get("content", {})
+    return has_cursor or any("schema" not in body for body in bodies.values())
+
+
+@schemathesis.check
+def allowed_request_is_not_malformed(_context, response, case):
+    if response.status_code not in (400, 422) or not case.meta.generation.mode.is_positive:
+        return
+    error = response.json().get("error", "")
+    operation = case.operation.definition.raw
+    if not (BEYOND_A_SCHEMA.search(error) or makes_no_choice(operation, case.query or {}) or is_made_up(case, error)):
+        raise AssertionError(f"the document allows this request: {error}")
