@@ -8,7 +8,7 @@ info:
   description: >-
     Any broker answers for the whole cluster. What a member did not tell in time is missing in a list, and the member is named
     in `missing`. Errors are JSON objects with one key, `error`. `x-exactly-one-of` and `x-at-least-one-of` list the query
-    parameters among which an operation needs a choice.
+    parameters among which an operation needs a choice. Write integers without a decimal point.
 servers: [{ url: /api/v1 }]
 security: [{ token: [] }]
 

@@ -5,15 +5,12 @@ import re
 import schemathesis
 
 # The document has these rules in words.
-BEYOND_A_SCHEMA = re.compile(
-    "|".join(
-        [
-            "a name of its own",  # Items of a list differ in one key.
-            r"use (1 to|at most) \d+ bytes|^owner: \d+: choose",  # A schema counts characters.
-            r"^messages_max: \d+: choose from ([2-9]|1[0-6]) to",  # One for each partition.
-            "first declare a queue of this name",  # It depends on what exists.
-        ]
-    )
+BEYOND_A_SCHEMA = (
+    "a name of its own",  # Items of a list differ in one key.
+    r"use (1 to|at most) \d+ bytes|^owner: \d+: choose",  # A schema counts characters.
+    r"^messages_max: \d+: choose from ([2-9]|1[0-6]) to",  # One for each partition.
+    r"floating point `[\d.e+]+`, expected [ui]\d",  # To a schema, 7.0 is an integer.
+    "first declare a queue of this name",  # It depends on what exists.
 )
 CURSORS = ("after", "until")
 
@@ -40,5 +37,6 @@ def allowed_request_is_not_malformed(_context, response, case):
         return
     error = response.json().get("error", "")
     operation = case.operation.definition.raw
-    if not (BEYOND_A_SCHEMA.search(error) or makes_no_choice(operation, case.query or {}) or is_made_up(case, error)):
+    is_beyond_a_schema = any(re.search(rule, error) for rule in BEYOND_A_SCHEMA)
+    if not (is_beyond_a_schema or makes_no_choice(operation, case.query or {}) or is_made_up(case, error)):
         raise AssertionError(f"the document allows this request: {error}")
