@@ -240,6 +240,7 @@ fn state(cluster: ClusterHandle, workers: Vec<WorkerHandle>, token: Option<&str>
         workers,
         listener_states: vec![ListenerState::plain(true)],
         tokens,
+        auth: AuthHandle::open(ClientLimits::default()),
         open_metrics: true,
         allow_anonymous: false,
         reload,
@@ -458,7 +459,8 @@ fn the_list_of_requests_in_the_documentation_is_made_of_the_openapi_document() {
             })
             .collect();
         let query = if names.is_empty() { String::new() } else { format!("?{}", names.join("&")) };
-        page.push_str(&format!("| `{method} {path}{query}` | {} |\n", operation["summary"].as_str().unwrap()));
+        let words: Vec<&str> = ["summary", "description"].iter().filter_map(|key| operation[key].as_str()).collect();
+        page.push_str(&format!("| `{method} {path}{query}` | {} |\n", words.join(". ")));
     }
     if std::env::var_os("UPDATE_DOCS").is_some() {
         std::fs::write(path, &page).unwrap();
@@ -934,7 +936,7 @@ async fn another_machine_needs_no_token_only_if_anonymous_requests_are_allowed()
         let shared = Arc::new(Shared { node, pulse, denied: Mutex::default() });
         let service = hyper_util::service::TowerToHyperService::new(router(shared));
         for path in ["/api/v1/limits", "/"] {
-            let from = RequestAddress(Ipv4Addr::new(192, 0, 2, 1).into());
+            let from = RequestAddress([192, 0, 2, 1].into());
             let request = Request::get(path).extension(from).body(axum::body::Body::empty()).unwrap();
             let response = service.call(request).await.unwrap();
             assert_eq!(response.status(), status, "{path}");

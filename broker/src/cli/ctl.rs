@@ -4,6 +4,7 @@ mod backup;
 mod bans;
 mod clients;
 mod confirm;
+mod destructive;
 mod drill;
 mod import;
 mod monitoring;
@@ -19,7 +20,7 @@ mod why;
 
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
-use std::io::{ErrorKind, Read as _, Write as _};
+use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::thread::sleep;
@@ -33,8 +34,9 @@ use tokio::time::Instant;
 use self::table::{Columns, printable, table, time_of_day};
 use super::admin_client::AdminClient;
 use super::mqtt_client::{Brokers, MqttClient};
+use crate::admin::message::ShownProperties;
 use crate::cli::{CtlArguments, Output, Question};
-use crate::limits::LARGEST_PACKET_BYTES;
+use crate::terminal::printable_json;
 
 /// The most items of a page of the API.
 const PAGE: usize = 1000;
@@ -57,7 +59,12 @@ pub fn ctl(asked: &CtlArguments) -> Result<()> {
     }
 }
 
+/// Prints a table or JSON. Hidden characters that are left in it get the escapes of JSON.
 fn say(text: &str) -> Result<()> {
+    say_unchanged(&printable_json(text))
+}
+
+fn say_unchanged(text: &str) -> Result<()> {
     match std::io::stdout().write_all(text.as_bytes()) {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Err(OutputClosed.into()),
         written => written.context("cannot write to standard output"),
@@ -67,17 +74,7 @@ fn say(text: &str) -> Result<()> {
 fn run(asked: &CtlArguments) -> Result<()> {
     match &asked.question {
         Question::Pub { topic, payload, qos, retain, to } => {
-            let payload = match payload {
-                Some(payload) => payload.clone().into_bytes(),
-                None => {
-                    let mut payload = Vec::new();
-                    std::io::stdin().lock().take(LARGEST_PACKET_BYTES as u64 + 1).read_to_end(&mut payload)?;
-                    if payload.len() > LARGEST_PACKET_BYTES {
-                        bail!("standard input goes on beyond the limit of {LARGEST_PACKET_BYTES} bytes; publish less");
-                    }
-                    payload
-                }
-            };
+            let payload = publish::payload(payload.as_deref())?;
             let qos = QoS::from_bits(*qos).unwrap_or_default();
             let mut client = Brokers::of(to, &asked.broker)?.connect()?;
             client.publish(topic, &payload, qos, *retain, false)?;
@@ -101,7 +98,9 @@ fn run(asked: &CtlArguments) -> Result<()> {
         }
         _ => {}
     }
-    ask_admin_api(asked, &one_that_answers(AdminClient::all(&asked.broker)?)?)
+    let broker = one_that_answers(AdminClient::all(&asked.broker)?)?;
+    destructive::ask_first(&asked.question, &broker)?;
+    ask_admin_api(asked, &broker)
 }
 
 fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
@@ -156,6 +155,9 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         | Question::Backup(_)
         | Question::Import(_)
         | Question::Drill { .. } => String::new(),
+        Question::Confirmed(question) => {
+            return ask_admin_api(&CtlArguments { question: (**question).clone(), ..asked.clone() }, broker);
+        }
         Question::Disconnect { client_id } => {
             broker.ask("DELETE", &format!("/api/v1/clients/{}", encoded(client_id)), &Value::Null)?;
             format!("{} is disconnected; its session continues\n", printable(client_id))
@@ -169,7 +171,10 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         }
         Question::Drain => {
             broker.ask("POST", "/api/v1/drain", &Value::Null)?;
-            format!("the broker at {} hands over its shards and asks its clients to go\n", broker.address)
+            format!(
+                "the broker at {} hands over its shards and asks its clients to go; a restart ends that\n",
+                broker.address
+            )
         }
     };
     say(&text)
@@ -201,7 +206,7 @@ fn one_that_answers(mut brokers: Vec<AdminClient>) -> Result<AdminClient> {
 fn tell_missing(answer: &Value) {
     let missing: Vec<&str> = answer["missing"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
     if !missing.is_empty() {
-        eprintln!("left out, because there was no answer in time: {}", missing.join(", "));
+        note!("left out, because there was no answer in time: {}", missing.join(", "));
     }
 }
 
@@ -219,7 +224,7 @@ fn pages(broker: &AdminClient, what: &str, query: &str, limit: usize) -> Result<
             _ => {
                 tell_missing(&page);
                 if next.is_some() {
-                    eprintln!("there are more than {limit}; --limit shows more");
+                    note!("there are more than {limit}; --limit shows more");
                 }
                 return Ok(json!({ what: items, "next": next, "missing": page["missing"] }));
             }
@@ -243,7 +248,9 @@ fn subscribe(
         let (topic, payload) = (&message.topic, String::from_utf8_lossy(&message.payload));
         let line = match asked.output {
             Output::Json => {
-                json!({ "topic": topic, "payload": payload, "qos": message.qos, "retain": message.retain }).to_string()
+                let (qos, retain, properties) = (message.qos, message.retain, ShownProperties::of(&message.properties));
+                json!({ "topic": topic, "payload": payload, "qos": qos, "retain": retain, "properties": properties })
+                    .to_string()
             }
             Output::Table => format!("{} {}", printable(topic), printable(&payload)),
         };
@@ -287,7 +294,7 @@ fn write_bundle(broker: &AdminClient, file: &Path) -> Result<()> {
         .mode(0o600)
         .open(file)
         .with_context(|| file.display().to_string())?;
-    Ok(writeln!(to, "{:#}", Value::Object(bundle))?)
+    Ok(writeln!(to, "{}", printable_json(&format!("{:#}", Value::Object(bundle))))?)
 }
 
 /// Prints what happens as it happens; in JSON, one line for each event.
