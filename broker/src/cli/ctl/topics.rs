@@ -30,7 +30,7 @@ fn delete(asked: &CtlArguments, broker: &AdminClient, wanted: &RetainedDeletion)
         return Ok(answer(asked, &json!({ "deleted": 0 }), |_| format!("no retained message matches {filter}\n")));
     }
     confirm(&format!("delete {} matching {filter}", messages(count)), wanted.yes)?;
-    eprintln!("deleting {} matching {filter}", messages(count));
+    note!("deleting {} matching {filter}", messages(count));
     let mut deleted = 0;
     loop {
         let done = broker.ask("DELETE", &format!("/api/v1/retained?{query}"), &Value::Null);
@@ -46,7 +46,7 @@ fn delete(asked: &CtlArguments, broker: &AdminClient, wanted: &RetainedDeletion)
         if deleted > 2 * count {
             bail!("deleted {}, but new ones keep coming; stop their publishers, and repeat this", messages(deleted));
         }
-        eprintln!("{deleted} of {count} are deleted");
+        note!("{deleted} of {count} are deleted");
     }
 }
 

@@ -42,10 +42,10 @@ pub(super) fn show(asked: &CtlArguments, broker: &AdminClient, wanted: &TopicsAr
     let tree = json!({ "topics": topics, "more": !left.is_empty(), "missing": missing, "complete": complete });
     tell_missing(&tree);
     if !left.is_empty() {
-        eprintln!("there are more than {}; give a prefix, or a higher --limit", wanted.limit);
+        note!("there are more than {}; give a prefix, or a higher --limit", wanted.limit);
     }
     if !complete && missing.is_empty() {
-        eprintln!("topics without a retained message may be lacking: there were more than the brokers keep");
+        note!("topics without a retained message may be lacking: there were more than the brokers keep");
     }
     Ok(answer(asked, &tree, |_| match root.strip_suffix('/').map(printable) {
         Some(parent) if topics.is_empty() => {
