@@ -298,6 +298,7 @@ impl Shard {
                 Some(session) if session.absent_owner() == Some(&owner) => self.delete_session(&client_id, effects),
                 _ => Outcome::NotFound,
             },
+            Command::DropQueued { client_id, removal } => return self.begin_removal((origin, seq), client_id, removal),
             Command::Redistribute(moves) => self.redistribute(moves, effects),
             Command::Relayed(relayed) => {
                 for relayed in relayed {
@@ -363,6 +364,7 @@ impl Shard {
             Command::PublishOnce(publish) => return self.once_again((origin, seq), publish),
             Command::Relay { from, number, .. } => self.relayed_before((*from, false), *number),
             Command::RetainRelayed { from, number, .. } => self.relayed_before((*from, true), *number),
+            Command::DropQueued { removal, .. } => self.removed_before((origin, seq), *removal),
             Command::Restore(_) => Outcome::Restored(self.restore.answer(None)),
             _ => Outcome::Done,
         })

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::backup::{RestoreBatch, Restored};
 use crate::message_queue::QueueCommand;
 use crate::policy_record;
+use crate::queue::removal::Removal;
 use crate::queue_policy::QueuePolicy;
 
 /// One entry of a shard's log: a batch of commands.
@@ -207,6 +208,14 @@ pub enum Command {
     MessageQueues(QueueCommand),
     /// Records of a backup. Answered with [`Outcome::Restored`]. From version 4 on.
     Restore(RestoreBatch),
+    /// An administrator drops messages from a session's queue. Answered with [`Outcome::Dropped`], or with [`Outcome::NotFound`] if
+    /// there is no such session. From version 4 on.
+    DropQueued {
+        /// The session.
+        client_id: ClientId,
+        /// The messages.
+        removal: Removal,
+    },
 }
 
 /// The connection that published a message from an outbox.
@@ -525,6 +534,8 @@ pub enum Outcome {
     OwnedBy(Owner),
     /// How far the shard is restored.
     Restored(Restored),
+    /// So many messages were dropped from a queue.
+    Dropped(u64),
 }
 
 /// Why a shard refuses a command.

@@ -41,7 +41,7 @@ pub struct StoredSession {
     pub queued_bytes: usize,
     /// When the oldest message in its queue was stored (Unix time, to two seconds); `None` if there is none.
     pub oldest_message_at_ms: Option<u64>,
-    /// Messages lost because its queue was full.
+    /// Messages lost because its queue was full, or dropped by an administrator.
     pub dropped_messages: u64,
     /// The reason why its messages wait; `None` if there are none.
     pub waits_for: Option<WaitsFor>,
@@ -50,17 +50,18 @@ pub struct StoredSession {
 }
 
 impl StoredSession {
-    fn of(session: &Session, policy: &QueuePolicy) -> StoredSession {
+    pub(crate) fn of(session: &Session, policy: &QueuePolicy) -> StoredSession {
+        let waiting = session.durable.queue.waiting();
         StoredSession {
             client_id: session.client_id.clone(),
             connected: session.holder.is_some(),
             session_expiry_seconds: session.expiry_seconds,
             subscriptions: session.durable.subscriptions.len(),
-            queued_messages: session.durable.queue.len(),
-            queued_bytes: session.durable.queue.bytes(),
+            queued_messages: waiting.items,
+            queued_bytes: waiting.bytes,
             oldest_message_at_ms: session.durable.queue.oldest_at_ms(),
             dropped_messages: session.durable.dropped,
-            waits_for: WaitsFor::of(session),
+            waits_for: (waiting.items > 0).then(|| WaitsFor::of(session)),
             queue_class: policy.class(session.class).map(|class| class.name.clone()),
         }
     }
@@ -79,14 +80,12 @@ pub enum WaitsFor {
 }
 
 impl WaitsFor {
-    fn of(session: &Session) -> Option<WaitsFor> {
-        let queued = session.durable.queue.len();
-        Some(match (queued, &session.holder) {
-            (0, _) => return None,
-            (_, None) => WaitsFor::Client,
-            _ if queued >= usize::from(session.receive_maximum) => WaitsFor::Acknowledgements,
+    fn of(session: &Session) -> WaitsFor {
+        match session.holder {
+            None => WaitsFor::Client,
+            _ if session.durable.queue.len() >= usize::from(session.receive_maximum) => WaitsFor::Acknowledgements,
             _ => WaitsFor::Delivery,
-        })
+        }
     }
 }
 
@@ -315,7 +314,7 @@ impl Shard {
     pub fn shared_groups(&self, groups: &mut SharedGroups) {
         for session in self.sharing.iter().filter_map(|client_id| self.sessions.get(client_id)) {
             for filter in session.memberships() {
-                groups.add(filter, &session.client_id, session.holder.is_some(), session.durable.queue.len());
+                groups.add(filter, &session.client_id, session.holder.is_some(), session.durable.queue.waiting().items);
             }
         }
     }

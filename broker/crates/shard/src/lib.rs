@@ -42,9 +42,12 @@ pub use inspection::{
 };
 pub use queue::budget::QueueUsage;
 pub use queue::long_queues::LongQueue;
+pub use queue::peek::{PeekedMessage, QueuePlace, QueueRead, QueuedId};
+pub use queue::removal::Removal;
 pub use queue_policy::{Overflow, PolicyError, QueueClass, QueueLimits, QueuePolicy, ShardLimits};
 pub use retained::Page;
 pub use retained::newer_topics::NewerTopics;
+pub use session::ranking::{ListedSession, SessionOrder, SessionRanking, SessionsWanted};
 pub use session::shared_subscriptions::Unassigned;
 pub use session::{Attached, SessionPlace};
 pub use state_machine::{Shard, Totals};

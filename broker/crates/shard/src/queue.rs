@@ -5,8 +5,10 @@ pub(crate) mod block_deque;
 pub(crate) mod budget;
 pub(crate) mod long_queues;
 pub(crate) mod overflow;
+pub(crate) mod peek;
 pub(crate) mod refill;
 pub(crate) mod relief;
+pub(crate) mod removal;
 pub(crate) mod stored;
 pub(crate) mod sweep;
 mod totals;
@@ -236,9 +238,16 @@ impl Queue {
         &self.items
     }
 
+    /// The messages of the head from a number on, with their numbers.
+    pub(crate) fn numbered(&self, from: u64) -> impl Iterator<Item = (u64, &Queued)> {
+        let items = self.items.iter_from(self.places_below(from));
+        items.filter_map(|(place, item)| Some((self.first + place as u64, item.as_ref()?)))
+    }
+
     /// When the message that has been in the queue for longest was stored, or a little earlier.
     pub(crate) fn oldest_at_ms(&self) -> Option<u64> {
-        let in_head = self.items.iter().flatten().next().map(|queued| queued.message.stored_at_ms());
+        let first = self.items.iter().flatten().find(|queued| !queued.is_stub());
+        let in_head = first.map(|queued| queued.message.stored_at_ms());
         in_head.or_else(|| self.backlog.stored_at_ms(self.backlog.first()))
     }
 
@@ -294,6 +303,9 @@ impl Queue {
     pub(crate) fn replace(&mut self, number: u64, queued: Queued) {
         if let Some(Some(old)) = self.place(number).and_then(|place| self.items.get_mut(place)) {
             self.bytes = self.bytes - old.size() + queued.size();
+            self.shared =
+                self.shared + usize::from(queued.message.is_for_one()) - usize::from(old.message.is_for_one());
+            self.earliest_expiry_ms.0 = self.earliest_expiry_ms.0.min(queued.message.expires_at_ms());
             *old = queued;
         }
     }

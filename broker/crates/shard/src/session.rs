@@ -3,6 +3,7 @@
 pub(crate) mod connections;
 pub(crate) mod ended_incarnations;
 pub(crate) mod evictions;
+pub(crate) mod ranking;
 pub(crate) mod session_shares;
 pub(crate) mod shared_subscriptions;
 pub(crate) mod subscriptions;
@@ -65,7 +66,7 @@ pub(crate) struct Durable {
     pub exchanges: Sparse<OpenExchanges>,
     /// Retained messages that are not in the queue yet.
     pub retained_backlog: Sparse<RetainedBacklog>,
-    /// Messages lost because the queue was full.
+    /// Messages lost because the queue was full, or dropped by an administrator.
     pub dropped: u64,
     /// The user of the latest connection, if the session has no owner.
     pub user: Option<Arc<str>>,

@@ -18,6 +18,7 @@ use crate::message_queue::{Change, PartitionId};
 use crate::outbox::Requester;
 use crate::publish::{Broadcast, Publisher};
 use crate::queue::relief::{Relief, Shrink, Survey};
+use crate::queue::removal::Removing;
 use crate::queue::sweep::Sweep;
 use crate::session::SessionPlace;
 use crate::session::ended_incarnations::EndedIncarnation;
@@ -38,6 +39,7 @@ pub(crate) enum Rest {
     Survey(Survey),
     Relieve(Relief),
     Shrink(Shrink),
+    Remove(Removing),
     /// Due wills and expiries, up to this much work.
     PassTime(usize),
     /// A command that had to wait for room, or for the end of the incarnation before its own.
@@ -84,6 +86,7 @@ impl Shard {
             Rest::Survey(survey) => return self.survey(survey),
             Rest::Relieve(relief) => return self.relieve(relief),
             Rest::Shrink(shrink) => return self.shrink(shrink, effects),
+            Rest::Remove(removing) => return self.remove_some(removing, effects),
             Rest::PassTime(left) => return self.pass_time(left, effects),
             Rest::Command(numbered) => return self.next_command(numbered, effects),
         };

@@ -9,6 +9,7 @@ mod message_queues;
 mod model;
 mod overflow;
 mod queue_policy;
+mod removal;
 mod replicas;
 mod retained;
 mod session_shares;
@@ -843,6 +844,9 @@ fn any_command() -> impl Strategy<Value = (u8, Command)> {
             filters: vec![filter]
         }),
         prop::sample::select(vec!["t", "u", "t/a"]).prop_map(|topic| Command::Publish(message(topic, "x").into())),
+        (client.clone(), prop::sample::select(vec![Removal::First(None), Removal::All]))
+            .prop_map(|(client_id, removal)| Command::DropQueued { client_id, removal }),
+        Just(Command::SetVersion(mqtt_model::cluster_version::ClusterVersion::V4)),
         (client, 0..12_u64, 0..9_u64).prop_map(|(client_id, epoch, seq)| ack(&client_id, epoch, vec![Ack::Done(seq)])),
         (0..2_u64).prop_map(|node| Command::NodeGone(NodeIncarnation {
             node: NodeId(node + 1),

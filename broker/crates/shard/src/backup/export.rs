@@ -138,7 +138,7 @@ impl Shard {
             })
         };
         for (queued, number) in durable.queue.items().iter().zip(durable.queue.first()..) {
-            let Some(queued) = queued else { continue };
+            let Some(queued) = queued.as_ref().filter(|queued| queued.received || !queued.is_stub()) else { continue };
             let item = Item::of(number, queued, queued.message.stored_at_ms());
             records.extend(record(
                 item,

@@ -183,6 +183,9 @@ impl Shard {
                 self.expiries.insert((at, client_id.clone()));
             }
         }
+        if self.version >= ClusterVersion::V4 {
+            self.forget_stubs(client_id);
+        }
     }
 
     /// Deletes a session with its subscriptions and queue; a will that waits for its delay need not wait any more.

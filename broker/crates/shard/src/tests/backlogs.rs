@@ -10,13 +10,13 @@ use super::*;
 const MIB: u64 = 1 << 20;
 
 impl Replicas {
-    fn connect(&mut self, client_id: &str) -> u64 {
+    pub(super) fn connect(&mut self, client_id: &str) -> u64 {
         let open = Open { session_expiry_seconds: u32::MAX, ..durable(client_id, 1) };
         let Outcome::Opened { epoch, .. } = self.say(NODE_A, Command::Open(open)) else { panic!("not opened") };
         epoch
     }
 
-    fn leave_subscribed(&mut self, client_id: &str, filter: &str) {
+    pub(super) fn leave_subscribed(&mut self, client_id: &str, filter: &str) {
         let (epoch, options) =
             (self.connect(client_id), SubscriptionOptions { qos: QoS::AtLeastOnce, ..Default::default() });
         let subscriptions = vec![Subscription { filter: filter.into(), options }];
@@ -25,7 +25,7 @@ impl Replicas {
     }
 
     /// Publishes these numbers, and returns how many were refused.
-    fn publish_with(&mut self, numbers: Range<usize>, make: impl Fn(usize) -> Message) -> usize {
+    pub(super) fn publish_with(&mut self, numbers: Range<usize>, make: impl Fn(usize) -> Message) -> usize {
         let numbers: Vec<usize> = numbers.collect();
         let entries =
             numbers.chunks(16).map(|some| some.iter().map(|number| Command::Publish(make(*number).into())).collect());
@@ -33,12 +33,12 @@ impl Replicas {
         outcomes.iter().filter(|outcome| matches!(outcome, Outcome::Refused(_))).count()
     }
 
-    fn publish(&mut self, topic: &str, numbers: Range<usize>) -> usize {
+    pub(super) fn publish(&mut self, topic: &str, numbers: Range<usize>) -> usize {
         self.publish_with(numbers, |number| numbered(topic, number))
     }
 
     /// Connects, and takes the whole queue.
-    fn drain(&mut self, client_id: &str) -> Vec<usize> {
+    pub(super) fn drain(&mut self, client_id: &str) -> Vec<usize> {
         let (epoch, mut numbers) = (self.connect(client_id), Vec::new());
         loop {
             let deliveries = self.leader.deliveries(client_id, 0, 100, usize::MAX);
@@ -53,7 +53,7 @@ impl Replicas {
         }
     }
 
-    fn queued(&self, client_id: &str) -> usize {
+    pub(super) fn queued(&self, client_id: &str) -> usize {
         self.leader.stored_session(client_id).unwrap().queued_messages
     }
 }

@@ -22,6 +22,42 @@ fn stored_sessions_are_listed_in_order_page_by_page() {
 }
 
 #[test]
+fn the_fullest_of_many_sessions_are_found_in_steps_and_page_by_page() {
+    let mut given = Given::default();
+    for number in 0..8_000 {
+        given.open(NODE_A, durable(&format!("dev-{number:04}"), number));
+    }
+    for (client_id, count, payload) in [("x-old", 1, "x"), ("y-large", 2, &*"x".repeat(500)), ("z-many", 3, "x")] {
+        let (epoch, _) = given.open(NODE_A, durable(client_id, 1));
+        given.subscribe(client_id, epoch, client_id, QoS::AtLeastOnce);
+        given.now_ms += 10_000;
+        (0..count).for_each(|_| drop(given.publish(client_id, payload)));
+    }
+    let page = |wanted: &SessionsWanted| {
+        let (mut ranking, mut place, mut steps) =
+            (SessionRanking::new(wanted.clone()), Some(SessionPlace::default()), 0);
+        while let Some(from) = place {
+            (place, steps) = (given.shard.rank_sessions(from, &mut ranking), steps + 1);
+        }
+        assert!(steps > 1);
+        Vec::from_iter(
+            ranking.into_list().into_iter().map(|(rank, session)| (rank, session.stored.client_id.to_string())),
+        )
+    };
+    for (order, search, expected) in [
+        (SessionOrder::QueuedMessages, "", ["z-many", "y-large", "x-old", "dev-0000"]),
+        (SessionOrder::QueuedBytes, "", ["y-large", "z-many", "x-old", "dev-0000"]),
+        (SessionOrder::OldestMessageAtMs, "", ["x-old", "y-large", "z-many", "dev-0000"]),
+        (SessionOrder::ClientId, "777", ["dev-0777", "dev-1777", "dev-2777", "dev-3777"]),
+    ] {
+        let wanted = SessionsWanted { order, search: search.to_owned(), count: 2, ..Default::default() };
+        let first = page(&wanted);
+        let second = page(&SessionsWanted { after: first[1].clone(), ..wanted });
+        assert_eq!(Vec::from_iter(first.iter().chain(&second).map(|(_, client_id)| client_id)), expected);
+    }
+}
+
+#[test]
 fn a_session_tells_since_when_its_oldest_message_waits_also_after_a_snapshot() {
     let mut given = Given::default();
     let (epoch, _) = given.open(NODE_A, durable("c", 1));

@@ -1,0 +1,170 @@
+//! An administrator's look into the queue of a session, and the ids of the messages there. It changes nothing.
+
+use std::fmt;
+
+use bytes::Bytes;
+use mqtt_model::encoding::encoded;
+use mqtt_model::identity::stable_hash;
+use mqtt_model::message::{EncodedMessage, Message};
+use mqtt_model::queue_segment::SegmentRead;
+use serde::{Deserialize, Serialize};
+
+use crate::backlog::Part;
+use crate::backlog::run::{Item, Run};
+use crate::limits;
+use crate::message_queue::Start;
+use crate::state_machine::Shard;
+
+/// Bytes of a payload that count for its message's fingerprint.
+const FINGERPRINT_PAYLOAD_BYTES: usize = 256;
+
+/// Where a message is in a session's queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum QueuePlace {
+    /// In the head, under this queue number.
+    Head(u64),
+    /// In the backlog, at this offset.
+    Backlog(u64),
+}
+
+impl QueuePlace {
+    /// The place before all messages.
+    pub const FRONT: QueuePlace = QueuePlace::Head(0);
+
+    /// The place after this one.
+    pub fn next(self) -> QueuePlace {
+        match self {
+            QueuePlace::Head(number) => QueuePlace::Head(number.saturating_add(1)),
+            QueuePlace::Backlog(offset) => QueuePlace::Backlog(offset.saturating_add(1)),
+        }
+    }
+}
+
+/// The id of a message in a session's queue. A place alone is none: a new session or backlog uses the same places again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueuedId {
+    /// Where the message was seen.
+    pub place: QueuePlace,
+    fingerprint: u64,
+}
+
+impl QueuedId {
+    /// Replicas compare fingerprints, so their formula changes only with the cluster version.
+    fn of(place: QueuePlace, message: &EncodedMessage) -> QueuedId {
+        let view = message.view();
+        let payload = &view.payload[..view.payload.len().min(FINGERPRINT_PAYLOAD_BYTES)];
+        let fingerprint =
+            stable_hash(&encoded(&(view.serial, view.publisher, view.topic, view.payload.len(), payload)));
+        QueuedId { place, fingerprint }
+    }
+
+    /// Reads an id as it is displayed.
+    pub fn parse(text: &str) -> Option<QueuedId> {
+        let (kind, rest) = text.split_at_checked(1)?;
+        let (number, fingerprint) = rest.split_once('-')?;
+        let is_number = number.len() < 20 && number.bytes().all(|digit| digit.is_ascii_digit());
+        let is_fingerprint =
+            fingerprint.len() == 16 && fingerprint.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'));
+        let number = number.parse().ok().filter(|_| is_number && is_fingerprint)?;
+        let place = match kind {
+            "h" => QueuePlace::Head(number),
+            "b" => QueuePlace::Backlog(number),
+            _ => return None,
+        };
+        Some(QueuedId { place, fingerprint: u64::from_str_radix(fingerprint, 16).ok()? })
+    }
+
+    /// Whether this is the id of a message, which may have moved from the backlog into the head since.
+    pub(crate) fn names(self, place: QueuePlace, message: &EncodedMessage) -> bool {
+        let may_have_moved = matches!((self.place, place), (QueuePlace::Backlog(_), QueuePlace::Head(_)));
+        (self.place == place || may_have_moved) && self.fingerprint == QueuedId::of(place, message).fingerprint
+    }
+}
+
+impl fmt::Display for QueuedId {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.place {
+            QueuePlace::Head(number) => write!(formatter, "h{number}-{:016x}", self.fingerprint),
+            QueuePlace::Backlog(offset) => write!(formatter, "b{offset}-{:016x}", self.fingerprint),
+        }
+    }
+}
+
+/// A message in a session's queue.
+#[derive(Clone, Debug, PartialEq)]
+pub struct PeekedMessage {
+    /// Its id.
+    pub id: QueuedId,
+    /// The message, with the QoS and the RETAIN flag that it is sent with.
+    pub message: Message,
+    /// When it was stored, by the shard's clock, to two seconds.
+    pub stored_at_ms: u64,
+    /// It may have been sent, and is not acknowledged.
+    pub in_flight: bool,
+}
+
+impl PeekedMessage {
+    fn of(place: QueuePlace, item: &Item, in_flight: bool) -> PeekedMessage {
+        let mut message = item.message.decode();
+        let fields = message.fields_mut();
+        (fields.qos, fields.retain) = (item.qos, item.retain);
+        PeekedMessage { id: QueuedId::of(place, &item.message), message, stored_at_ms: item.at_ms, in_flight }
+    }
+}
+
+/// Consecutive messages of a queue as they were at one moment, which may still need the bytes of a queue segment.
+#[derive(Default)]
+pub struct QueueRead {
+    found: Vec<PeekedMessage>,
+    /// The run with the messages, and the offset of the first that is wanted.
+    run: Option<(Run, SegmentRead, u64)>,
+}
+
+impl QueueRead {
+    /// The read whose result [`QueueRead::finish`] needs, if any.
+    pub fn needs(&self) -> Option<&SegmentRead> {
+        self.run.as_ref().map(|(_, read, _)| read)
+    }
+
+    /// The messages; none at the end of the queue. `None` if `parts` are not what it needs.
+    pub fn finish(self, parts: &[Bytes]) -> Option<Vec<PeekedMessage>> {
+        let Some((run, _, from)) = self.run else { return Some(self.found) };
+        Some(of_backlog(&run.items(parts)?, from))
+    }
+}
+
+fn of_backlog(items: &[Item], from: u64) -> Vec<PeekedMessage> {
+    let wanted = items.iter().filter(|item| item.offset >= from);
+    wanted.map(|item| PeekedMessage::of(QueuePlace::Backlog(item.offset), item, false)).collect()
+}
+
+impl Shard {
+    /// Begins to read the next messages of a queue from a place on, about as many as a run has. The current connection was sent those
+    /// up to `sent_to`. `None` if there is no such session.
+    pub fn read_queue(&self, client_id: &str, from: QueuePlace, sent_to: u64) -> Option<QueueRead> {
+        let durable = &self.sessions.get(client_id)?.durable;
+        let (mut read, mut bytes) = (QueueRead::default(), 0);
+        let offset = match from {
+            QueuePlace::Backlog(offset) => offset,
+            QueuePlace::Head(from) => {
+                for (number, queued) in durable.queue.numbered(from).filter(|(_, queued)| !queued.is_stub()) {
+                    let item = Item::of(number, queued, queued.message.stored_at_ms());
+                    let in_flight = number <= sent_to.max(durable.sent_to);
+                    read.found.push(PeekedMessage::of(QueuePlace::Head(number), &item, in_flight));
+                    bytes += queued.size();
+                    if bytes >= limits::RUN_BYTES_MAX {
+                        break;
+                    }
+                }
+                0
+            }
+        };
+        if read.found.is_empty() {
+            match durable.queue.backlog.part_from(Start::Offset(offset)) {
+                Part::Run(run) => read.run = Some((run.clone(), self.queued.segments().read_of(run)?, offset)),
+                Part::Tail(items) => read.found = of_backlog(&items, offset),
+            }
+        }
+        Some(read)
+    }
+}
