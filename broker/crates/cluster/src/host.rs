@@ -20,6 +20,7 @@ mod origin;
 pub(super) mod ports;
 mod receiver;
 mod replicas;
+pub(super) mod session_queues;
 
 use std::cell::{RefCell, RefMut};
 use std::rc::Rc;
@@ -50,6 +51,7 @@ use self::origin::{Origin, OriginPort, Publisher, ReplyTo};
 use self::ports::{LocalFuture, ShardHostDeps, Shards};
 use self::receiver::{PageRequest, Reader, Receiver};
 use self::replicas::Replicas;
+use self::session_queues::SessionRequest;
 use crate::control::replica::Replica;
 use crate::control::status::Overflows;
 
@@ -388,6 +390,10 @@ impl Shards for ShardHost {
     fn stored_session(&self, client_id: &str) -> Option<StoredSession> {
         let shard = self.io.shard_of_client(client_id)?;
         self.leaders.with(shard, |leader| leader.read(|state| state.stored_session(client_id)))?
+    }
+
+    fn session_request(&self, request: SessionRequest) {
+        self.serve_session_request(request);
     }
 
     fn absent_subscribers(&self, wanted: &Subscriptions) -> Vec<Subscribed> {

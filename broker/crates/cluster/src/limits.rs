@@ -5,6 +5,8 @@ use std::time::Duration;
 /// Bytes of topics, properties and payloads of the retained messages on one page of the admin API, not counting the
 /// last few. At the limit, the page ends.
 pub const ADMIN_RETAINED_BYTES_MAX: usize = 4 << 20;
+/// Bytes of the messages that one look into a session's queue reads, not counting the last few. At the limit, the page ends.
+pub const PEEK_BYTES_MAX: usize = 4 << 20;
 /// Steps of searches for the workers that want forwarded messages, in one turn of the cluster thread. At the limit, further messages go to
 /// all workers.
 pub const WORKER_SEARCH_STEPS_MAX: usize = 32 * 1024;

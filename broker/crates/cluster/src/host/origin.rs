@@ -249,7 +249,14 @@ impl Origin {
             (ReplyTo::Administrator(key), outcome) => {
                 // Dropping the sender tells the requester that there is no answer.
                 if let Some(answer) = self.administrators.remove(&key)
-                    && matches!(outcome, Outcome::Done | Outcome::Stored(_) | Outcome::NotFound | Outcome::Restored(_))
+                    && matches!(
+                        outcome,
+                        Outcome::Done
+                            | Outcome::Stored(_)
+                            | Outcome::NotFound
+                            | Outcome::Restored(_)
+                            | Outcome::Dropped(_)
+                    )
                 {
                     answer(outcome);
                 }

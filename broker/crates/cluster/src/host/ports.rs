@@ -30,6 +30,7 @@ use tokio::sync::oneshot;
 
 use crate::control::replica::Replica;
 use crate::control::status::Overflows;
+use crate::host::session_queues::SessionRequest;
 use crate::links::tasks::Tasks;
 
 /// No link to the node is up.
@@ -155,6 +156,9 @@ pub(crate) trait Shards {
 
     /// The stored session of a client id, if this node leads its shard.
     fn stored_session(&self, client_id: &str) -> Option<StoredSession>;
+
+    /// Answers a request about the queues of sessions. A change is not answered if this incarnation ends before.
+    fn session_request(&self, request: SessionRequest);
 
     /// The subscriptions of sessions whose clients are away, in the shards that this node leads.
     fn absent_subscribers(&self, wanted: &Subscriptions) -> Vec<Subscribed>;

@@ -77,6 +77,7 @@ impl ClusterNode {
                 send(answer, groups);
             }
             ClusterRequest::Sessions { after, count, answer } => host.inspect(after.into(), count, answer),
+            ClusterRequest::SessionQueues(request) => host.session_request(request),
             ClusterRequest::EndSession { client_id, answer } => host.end_session(client_id.into(), answer),
             ClusterRequest::Retained { filter, after, count, answer } => {
                 host.list_retained(filter.into(), after.map(Into::into), count, answer);

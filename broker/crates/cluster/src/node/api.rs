@@ -26,6 +26,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use crate::control::status::Status;
 use crate::host::ShardHost;
+pub use crate::host::session_queues::{LedSessions, Peek, SessionRequest};
 use crate::links::net::Net;
 use crate::node::ClusterNode;
 use crate::node::recovery::RecoveryPlan;
@@ -239,6 +240,8 @@ pub enum ClusterRequest {
         /// Receives the sessions, ordered by client id.
         answer: oneshot::Sender<SessionList>,
     },
+    /// A request about the queues of sessions.
+    SessionQueues(SessionRequest),
     /// Deletes a session and closes the connection that holds it.
     EndSession {
         /// The client id.

@@ -140,6 +140,11 @@ impl Deliveries {
         self.cursors.get(client_id).map(|cursor| cursor.holder.origin.node)
     }
 
+    /// The highest number that was sent to the connection of a session; 0 if that is unknown.
+    pub(super) fn sent_to(&self, client_id: &str) -> u64 {
+        self.cursors.get(client_id).and_then(|cursor| cursor.next).map_or(0, |next| next.saturating_sub(1))
+    }
+
     /// The next action for a client.
     pub(super) fn next(&mut self, shard: &Shard, client_id: &ClientId, now_ms: u64) -> Vec<DeliveryAction> {
         let Some(attached) = shard.attached(client_id) else {
@@ -153,6 +158,17 @@ impl Deliveries {
         if cursor.unacknowledged.front().is_some_and(|oldest| *oldest <= doubtful_to) {
             cursor.unacknowledged.retain(|seq| *seq > doubtful_to || shard.is_queued(client_id, *seq));
         }
+        let may_have_expired = shard.may_have_expired(client_id, now_ms);
+        // Stubs count as expired. There may be a thousand, which need no room in the window.
+        let stubs = if may_have_expired { shard.needless_stubs(client_id, next) } else { Vec::new() };
+        if let Some(last) = stubs.last() {
+            cursor.next = Some(last + 1);
+            return vec![DeliveryAction::Expired(
+                client_id.clone(),
+                cursor.epoch,
+                stubs.into_iter().map(Ack::Done).collect(),
+            )];
+        }
         let room = cursor.receive_maximum.saturating_sub(cursor.unacknowledged.len());
         if room == 0 || next >= attached.send_bound {
             return Vec::new();
@@ -162,10 +178,14 @@ impl Deliveries {
         let Some(last_seq) = deliveries.last().map(|delivery| delivery.seq) else { return Vec::new() };
         cursor.next = Some(last_seq + 1);
         let has_expired = |delivery: &mut Delivery| {
-            // An exchange that the client has begun is completed even if the message has expired.
-            !delivery.dup && !delivery.received && delivery.message.view().expires_at_ms.is_some_and(|at| at <= now_ms)
+            match delivery.message.view().expires_at_ms {
+                // The stub of a dropped message: at most its PUBREL is sent.
+                Some(0) => !(delivery.dup && delivery.received),
+                // An exchange that the client has begun is completed even if the message has expired.
+                expires_at_ms => !delivery.dup && !delivery.received && expires_at_ms.is_some_and(|at| at <= now_ms),
+            }
         };
-        let expired: Vec<Delivery> = match shard.may_have_expired(client_id, now_ms) {
+        let expired: Vec<Delivery> = match may_have_expired {
             true => deliveries.extract_if(.., has_expired).collect(),
             false => Vec::new(),
         };
@@ -214,10 +234,11 @@ fn cursor(attached: &Attached) -> Cursor {
 
 #[cfg(test)]
 mod tests {
+    use mqtt_model::cluster_version::ClusterVersion;
     use mqtt_model::identity::{ConnectionId, Incarnation};
     use mqtt_model::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
     use mqtt_model::spill_buffer::SpillBuffer;
-    use mqtt_shard::{Command, Entry, Expected, Numbered, Open};
+    use mqtt_shard::{Command, Entry, Expected, Numbered, Open, Removal};
 
     use super::*;
 
@@ -390,6 +411,22 @@ mod tests {
         assert_eq!(given.sent(&mut deliveries), [1, 2]);
         deliveries.opened(&given.attached());
         assert!(given.sent(&mut deliveries).is_empty());
+    }
+
+    #[test]
+    fn purged_messages_are_passed_over_at_once_and_those_in_flight_fill_the_window_of_a_new_leader() {
+        let (mut given, mut deliveries) = (Given::session_with(2_000), Deliveries::default());
+        given.submit(Command::SetVersion(ClusterVersion::V4));
+        given.submit(Command::DropQueued { client_id: "c".into(), removal: Removal::All });
+        given.publish(None);
+        deliveries.ask(&given.attached());
+        deliveries.attached(&given.shard, &given.client_id, 1, 2);
+        let actions = deliveries.next(&given.shard, &given.client_id, 100);
+        let [DeliveryAction::Expired(_, 1, acks)] = &actions[..] else { panic!("{actions:?}") };
+        given.apply(acks);
+        assert!(given.sent(&mut deliveries).is_empty(), "the client has two");
+        deliveries.acknowledge(&given.client_id, 1, &[Ack::Done(2)]);
+        assert_eq!(given.sent(&mut deliveries), [2_001]);
     }
 
     #[test]

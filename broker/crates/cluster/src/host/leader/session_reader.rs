@@ -1,0 +1,60 @@
+//! The reads of a shard's sessions for administrators. They take steps, between which other tasks run.
+
+use mqtt_shard::{PeekedMessage, QueuePlace, SessionPlace, SessionRanking};
+
+use super::{Handle, Leader};
+use crate::host::session_queues::Peek;
+use crate::limits::PEEK_BYTES_MAX;
+
+/// Reads a shard while this node leads it.
+pub(crate) struct SessionReader(Handle);
+
+impl Leader {
+    pub(crate) fn session_reader(&self) -> SessionReader {
+        SessionReader(self.me.clone())
+    }
+}
+
+impl SessionReader {
+    /// Whether a majority confirms the leadership. Without one, the replica may be far behind.
+    pub(crate) async fn confirm(&self) -> bool {
+        self.0.confirm().await
+    }
+
+    /// Offers all sessions to a ranking. False if the leadership has ended meanwhile.
+    pub(crate) async fn rank(&self, ranking: &mut SessionRanking) -> bool {
+        let step = |leader: &mut Leader, place| leader.read(|state| state.rank_sessions(place, ranking));
+        self.0.in_steps(SessionPlace::default(), step).await;
+        self.0.with(|_| ()).is_some()
+    }
+
+    /// Reads up to `count` messages of a queue. `None` if the leadership has ended, or a queue segment cannot be read.
+    pub(crate) async fn peek(&self, client_id: &str, mut from: QueuePlace, count: usize) -> Option<Peek> {
+        let Some(session) = self.0.with(|leader| leader.read(|state| state.stored_session(client_id)))? else {
+            return Some(Peek::NoSession);
+        };
+        let (mut messages, mut bytes, mut has_more) = (Vec::new(), 0, count > 0);
+        // One message beyond the page shows that there are more.
+        while has_more && messages.len() <= count && (bytes < PEEK_BYTES_MAX || messages.len() < 2) {
+            let part = self.read(client_id, from).await?;
+            has_more = !part.is_empty();
+            from = part.last().map_or(from, |last| last.id.place.next());
+            bytes += part.iter().map(|peeked| peeked.message.size()).sum::<usize>();
+            messages.extend(part);
+            tokio::task::yield_now().await;
+        }
+        messages.truncate(count.min(messages.len() - usize::from(has_more)));
+        Some(Peek::Page { messages, has_more, queued_messages: session.queued_messages })
+    }
+
+    async fn read(&self, client_id: &str, from: QueuePlace) -> Option<Vec<PeekedMessage>> {
+        let (shard, replica, sent_to) =
+            self.0.with(|leader| (leader.shard.0, leader.group.clone(), leader.deliveries.sent_to(client_id)))?;
+        let read = replica.with(|state| state.read_queue(client_id, from, sent_to)).unwrap_or_default();
+        let parts = match read.needs() {
+            Some(needed) => replica.read_segment(needed).await,
+            None => Ok(Vec::new()),
+        };
+        read.finish(&parts.inspect_err(|error| tracing::debug!(shard, %error, "cannot read a queue segment")).ok()?)
+    }
+}

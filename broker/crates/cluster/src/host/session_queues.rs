@@ -1,0 +1,100 @@
+//! The requests of administrators about the queues of sessions. A node reads only the shards that it leads; it can change any.
+
+use futures_util::future::join_all;
+use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::identity::{ClientId, ShardId};
+use mqtt_shard::{Command, ListedSession, Outcome, PeekedMessage, QueuePlace, Removal, SessionRanking, SessionsWanted};
+use serde::{Deserialize, Serialize};
+use tokio::sync::oneshot;
+
+use super::ShardHost;
+use super::leader::SessionReader;
+
+/// An administrator's request about the queues of sessions.
+#[derive(Debug)]
+pub enum SessionRequest {
+    /// The first sessions of the shards that this node leads.
+    List(SessionsWanted, oneshot::Sender<LedSessions>),
+    /// One session, if this node leads its shard; without a confirmation of its leadership.
+    Describe(ClientId, oneshot::Sender<Option<ListedSession>>),
+    /// Up to so many messages of a session's queue, from a place on.
+    Peek(ClientId, QueuePlace, usize, oneshot::Sender<Peek>),
+    /// Drops messages from a session's queue. Fails with the cluster version if that is too old.
+    Remove(ClientId, Removal, oneshot::Sender<Result<Outcome, ClusterVersion>>),
+}
+
+/// The first sessions that one node has found.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LedSessions {
+    /// The shards that it has searched as their confirmed leader.
+    pub shards: Vec<ShardId>,
+    /// The sessions with their ranks, in order.
+    pub sessions: Vec<(u64, ListedSession)>,
+}
+
+/// The result of a look into a queue.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Peek {
+    /// This node does not lead the session's shard, or cannot read the queue now.
+    Unknown,
+    /// There is no such session.
+    NoSession,
+    /// Some of its messages.
+    Page {
+        /// The oldest first.
+        messages: Vec<PeekedMessage>,
+        /// Others follow them.
+        has_more: bool,
+        /// Messages in the whole queue.
+        queued_messages: usize,
+    },
+}
+
+impl ShardHost {
+    /// Every requester may have gone before its answer.
+    pub(super) fn serve_session_request(&self, request: SessionRequest) {
+        let reader = |shard| self.leaders.with(shard, |leader| leader.session_reader());
+        match request {
+            SessionRequest::List(wanted, answer) => {
+                let shards = (0..self.io.deps.directory.shards()).map(ShardId);
+                let led = shards.filter_map(|shard| Some((shard, reader(shard)?))).collect();
+                self.io.deps.tasks.spawn(list(led, wanted, answer));
+            }
+            SessionRequest::Describe(client_id, answer) => {
+                let read =
+                    |shard| self.leaders.with(shard, |leader| leader.read(|state| state.listed_session(&client_id)));
+                let _ = answer.send(self.io.shard_of_client(&client_id).and_then(read).flatten());
+            }
+            SessionRequest::Peek(client_id, from, count, answer) => {
+                let reader = self.io.shard_of_client(&client_id).and_then(reader);
+                self.io.deps.tasks.spawn(async move {
+                    let peek = match reader {
+                        Some(reader) if reader.confirm().await => reader.peek(&client_id, from, count).await,
+                        _ => None,
+                    };
+                    let _ = answer.send(peek.unwrap_or(Peek::Unknown));
+                });
+            }
+            SessionRequest::Remove(client_id, removal, answer) => match self.io.deps.directory.cluster_version() {
+                version if version < ClusterVersion::V4 => _ = answer.send(Err(version)),
+                _ => {
+                    let shard = self.io.shard_of_client(&client_id);
+                    self.origin().administer(shard, Command::DropQueued { client_id, removal }, answer, Ok);
+                }
+            },
+        }
+    }
+}
+
+/// Searches one shard after the other, so that a turn of the cluster thread has one step at most.
+async fn list(led: Vec<(ShardId, SessionReader)>, wanted: SessionsWanted, answer: oneshot::Sender<LedSessions>) {
+    let confirmed = join_all(led.iter().map(|(_, reader)| reader.confirm())).await;
+    let (mut ranking, mut shards) = (SessionRanking::new(wanted), Vec::new());
+    for ((shard, reader), is_confirmed) in led.iter().zip(confirmed) {
+        if is_confirmed && !answer.is_closed() && reader.rank(&mut ranking).await {
+            shards.push(*shard);
+        }
+        tokio::task::yield_now().await;
+    }
+    let _ = answer.send(LedSessions { shards, sessions: ranking.into_list() });
+}
