@@ -258,7 +258,7 @@ async fn answer(shared: &Arc<Shared>, question: Question) -> Result<Part, Respon
             Ok(Part::of(users.map(|(user, connections)| UserConnections { user, connections }).collect(), limit))
         }
         Question::Session(client_id) => {
-            let session = ask_cluster(shared, |answer| ClusterRequest::StoredSession { client_id, answer }).await?;
+            let session = sessions::stored_session(shared, client_id).await?;
             Ok(Part::of(session.into_iter().collect(), 1))
         }
         Question::Disconnect(client_id) => {

@@ -1,60 +1,98 @@
-//! `/api/v1/sessions`: lists the persistent sessions of the whole cluster, and deletes them.
+//! `/api/v1/sessions` and `/api/v1/session`: the persistent sessions of the whole cluster, and their queues.
+
+mod listing;
+mod queue;
 
 use std::sync::Arc;
 
+use axum::Router;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
-use axum::routing::{delete, get};
-use axum::{Json, Router};
-use mqtt_cluster::node::api::ClusterRequest;
-use mqtt_shard::SessionList;
-use serde_json::json;
+use axum::routing::{delete, get, post};
+use mqtt_cluster::node::api::{ClusterRequest, SessionRequest};
+use mqtt_shard::SessionsWanted;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tokio::sync::oneshot;
 
-use super::clients::{Page, not_utf8};
-use super::members::ask_cluster;
+pub(super) use self::listing::stored_session;
+use super::clients::not_utf8;
+use super::members::{List, Part, Question, ask_cluster, gather};
 use super::{Shared, refuse};
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
-    Router::new().route("/sessions", get(list)).route("/sessions/{client_id}", delete(end))
+    Router::new()
+        .route("/sessions", get(listing::list))
+        .route("/sessions/{client_id}", delete(end_by_path))
+        .route("/session", delete(end_by_query))
+        .route("/session/messages", get(queue::peek))
+        .route("/session/drop", post(queue::drop_first))
+        .route("/session/purge", post(queue::purge))
 }
 
-async fn list(State(shared): State<Arc<Shared>>, page: Result<Query<Page>, QueryRejection>) -> Response {
-    let (Page { after, .. }, limit) = match Page::bounded(page) {
-        Ok(bounded) => bounded,
-        Err(refusal) => return refusal,
-    };
-    let ask = |answer| ClusterRequest::Sessions { after, count: limit + 1, answer };
-    let SessionList { mut sessions, missing } = match ask_cluster(&shared, ask).await {
-        Ok(found) => found,
-        Err(refusal) => return refusal,
-    };
-    let more = sessions.len() > limit;
-    sessions.truncate(limit);
-    let next = sessions.last().filter(|_| more).map(|last| last.client_id.clone());
-    let missing: Vec<String> = missing.iter().map(|shard| format!("shard {}", shard.0)).collect();
-    Json(json!({ "sessions": sessions, "next": next, "missing": missing })).into_response()
+/// A question that every node answers about the shards that it leads, with one item at most.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum MemberQuestion {
+    /// Their first sessions.
+    List(SessionsWanted),
+    /// Messages of a session's queue.
+    Peek(queue::MessagesWanted),
 }
 
-pub(super) async fn end(State(shared): State<Arc<Shared>>, client_id: Result<Path<String>, PathRejection>) -> Response {
+/// What this node knows.
+pub(super) async fn answer(shared: &Arc<Shared>, question: MemberQuestion) -> Result<Part, Response> {
+    Ok(match question {
+        MemberQuestion::List(wanted) => {
+            Part::of(vec![ask_host(shared, |answer| SessionRequest::List(wanted, answer)).await?], 1)
+        }
+        MemberQuestion::Peek(wanted) => Part::of(Vec::from_iter(queue::read(shared, wanted).await?), 1),
+    })
+}
+
+/// The answers of all nodes that have one.
+async fn ask_leaders<T: DeserializeOwned>(shared: &Arc<Shared>, question: MemberQuestion) -> Result<Vec<T>, Response> {
+    let gathered = gather(shared, Question::Sessions(question), usize::MAX, List::by(|_| String::new())).await?;
+    Ok(gathered.items.into_iter().filter_map(|item| serde_json::from_value(item).ok()).collect())
+}
+
+async fn ask_host<T>(
+    shared: &Shared,
+    request: impl FnOnce(oneshot::Sender<T>) -> SessionRequest,
+) -> Result<T, Response> {
+    ask_cluster(shared, |answer| ClusterRequest::SessionQueues(request(answer))).await
+}
+
+/// The query `?client_id=ID`.
+#[derive(Deserialize)]
+struct Named {
+    client_id: String,
+}
+
+async fn end_by_path(State(shared): State<Arc<Shared>>, client_id: Result<Path<String>, PathRejection>) -> Response {
     let Ok(Path(client_id)) = client_id else { return not_utf8() };
-    match ask_cluster(&shared, |answer| ClusterRequest::EndSession { client_id, answer }).await {
+    end(&shared, client_id).await
+}
+
+async fn end_by_query(State(shared): State<Arc<Shared>>, query: Result<Query<Named>, QueryRejection>) -> Response {
+    let Ok(Query(Named { client_id })) = query else { return unnamed() };
+    end(&shared, client_id).await
+}
+
+async fn end(shared: &Shared, client_id: String) -> Response {
+    match ask_cluster(shared, |answer| ClusterRequest::EndSession { client_id, answer }).await {
         Ok(true) => StatusCode::NO_CONTENT.into_response(),
-        Ok(false) => refuse(StatusCode::NOT_FOUND, "there is no such session; GET /api/v1/sessions lists them"),
+        Ok(false) => no_session(),
         Err(refusal) => refusal,
     }
 }
 
-/// A question that every node answers about itself.
-#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum MemberQuestion {}
+fn unnamed() -> Response {
+    refuse(StatusCode::BAD_REQUEST, "write ?client_id=ID; GET /api/v1/sessions lists the sessions")
+}
 
-/// What this node knows.
-pub(super) async fn answer(
-    _: &Arc<Shared>,
-    question: MemberQuestion,
-) -> Result<super::members::Part, axum::response::Response> {
-    match question {}
+fn no_session() -> Response {
+    refuse(StatusCode::NOT_FOUND, "there is no such session; GET /api/v1/sessions lists them")
 }

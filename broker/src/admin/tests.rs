@@ -2,6 +2,7 @@
 
 mod message_queues;
 mod queue_cluster;
+mod sessions;
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -152,6 +153,7 @@ async fn start_beating(
                     groups.add("$share/g/a", &"away".into(), false, 7);
                     let _ = answer.send(groups);
                 }
+                ClusterRequest::SessionQueues(request) => sessions::answer(request, version),
                 ClusterRequest::EndSession { client_id, answer } => {
                     let _ = answer.send(client_id == "a");
                 }

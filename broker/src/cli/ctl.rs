@@ -125,7 +125,7 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
             limit,
             clients::CLIENT,
         )?,
-        Question::Sessions { limit } => list("sessions", "", limit, sessions::SESSION)?,
+        Question::Sessions { limit } => sessions::list(asked, broker, None, None, *limit)?,
         Question::Groups { limit } => list("groups", "", limit, GROUP)?,
         Question::Retained { filter, limit } => {
             list("retained", &format!("filter={}", encoded(filter)), limit, topics::RETAINED)?

@@ -214,6 +214,7 @@ impl Args for CtlArguments {
 impl FromArgMatches for CtlArguments {
     fn from_arg_matches(matches: &ArgMatches) -> Result<CtlArguments, clap::Error> {
         let CtlFlags { question, broker, output } = CtlFlags::from_arg_matches(matches)?;
+        let question = SessionListing::asked_by(matches).unwrap_or(question);
         Ok(CtlArguments { question: Replay::asked_by(matches).map_or(question, Question::Replay), broker, output })
     }
 
@@ -236,6 +237,7 @@ pub enum Question {
         limit: usize,
     },
     /// The persistent sessions, with what waits in their queues
+    #[command(args = SessionListing::flags())]
     Sessions {
         /// Show at most so many
         #[arg(long, value_name = "N", default_value_t = 1000, value_parser = at_least_one)]

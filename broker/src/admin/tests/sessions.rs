@@ -1,0 +1,78 @@
+//! The answers about sessions' queues, compared with their schemas.
+
+use mqtt_cluster::node::api::{LedSessions, Peek, SessionRequest};
+use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_shard::{ListedSession, Outcome, PeekedMessage, QueuedId, Removal};
+use serde_json::{Value, json};
+
+use super::*;
+
+const ID: &str = "h7-00000000000000ab";
+
+/// A node that leads all shards but the fourth. The session `a` has two messages.
+pub(super) fn answer(request: SessionRequest, version: ClusterVersion) {
+    let listed = |client_id: &str| ListedSession { stored: stored_session(client_id), expires_at_ms: Some(9_000) };
+    let id = QueuedId::parse(ID).unwrap();
+    match request {
+        SessionRequest::List(wanted, answer) => {
+            let after = ["a", "b", "c"].into_iter().filter(|client_id| **client_id > *wanted.after.1);
+            let sessions = after.take(wanted.count).map(|client_id| (0, listed(client_id))).collect();
+            let shards = (0..16).filter(|shard| *shard != 3).map(ShardId).collect();
+            answer.send(LedSessions { shards, sessions }).unwrap();
+        }
+        SessionRequest::Describe(client_id, answer) => answer.send((&*client_id == "a").then(|| listed("a"))).unwrap(),
+        SessionRequest::Peek(client_id, _, _, answer) => {
+            let message = Message::new(MessageFields { payload: vec![b'x'; 5_000].into(), ..Default::default() });
+            let messages = vec![PeekedMessage { id, message, stored_at_ms: 1_000, in_flight: true }];
+            let peek = match &*client_id {
+                "a" => Peek::Page { messages, has_more: true, queued_messages: 2 },
+                "without-leader" => Peek::Unknown,
+                _ => Peek::NoSession,
+            };
+            answer.send(peek).unwrap();
+        }
+        SessionRequest::Remove(_, _, answer) if version < ClusterVersion::V4 => answer.send(Err(version)).unwrap(),
+        SessionRequest::Remove(_, Removal::All, answer) => answer.send(Ok(Outcome::Done)).unwrap(),
+        SessionRequest::Remove(_, Removal::First(wanted), answer) => {
+            answer.send(Ok(Outcome::Dropped(wanted.is_none_or(|wanted| wanted == id).into()))).unwrap();
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_answers_about_the_queues_of_sessions_are_as_described() {
+    let address = start(Status { cluster_version: ClusterVersion::V4, ..healthy() }, None).await;
+    let call = async |request: &str| {
+        let (code, body) = ask(address, &request.replacen(" /", " /api/v1/", 1), "").await;
+        (code, serde_json::from_str::<Value>(&body).unwrap_or_default())
+    };
+    let (_, page) = call("GET /sessions?sort=queued_bytes&limit=1").await;
+    assert_eq!((&page["sessions"][0]["expires_at_ms"], &page["missing"]), (&json!(9_000), &json!(["shard 3"])));
+    let (_, page) = call("GET /session/messages?client_id=a&after=").await;
+    assert_eq!((&page["messages"][0]["truncated"], &page["next"]), (&json!(true), &json!(ID)));
+    let (_, page) = call(&format!("GET /session/messages?client_id=a&id={ID}")).await;
+    assert_eq!((&page["messages"][0]["truncated"], &page["next"]), (&json!(false), &Value::Null));
+    assert_eq!(call(&format!("POST /session/drop?client_id=a&id={ID}")).await, (200, json!({ "dropped": 1 })));
+    assert_eq!(call("POST /session/purge?client_id=a").await, (200, json!({ "purged": null })));
+    for (request, code) in [
+        ("GET /sessions?sort=size", 400),
+        ("GET /sessions?sort=queued_bytes&after=a", 404),
+        ("GET /session/messages", 400),
+        ("GET /session/messages?client_id=a&limit=1001", 400),
+        ("GET /session/messages?client_id=a&after=7", 400),
+        ("GET /session/messages?client_id=a&id=h7-00000000000000ac", 404),
+        ("GET /session/messages?client_id=z", 404),
+        ("POST /session/drop?client_id=a&id=", 400),
+        ("POST /session/drop?client_id=a&id=b9999999999999999999-00000000000000ab", 409),
+        ("POST /session/purge?client_id=without-leader", 503),
+        ("POST /session/purge", 400),
+        ("DELETE /session", 400),
+        ("DELETE /session?client_id=z", 404),
+        ("DELETE /session?client_id=a", 204),
+    ] {
+        assert_eq!(call(request).await.0, code, "{request}");
+    }
+
+    let (code, body) = ask(start(healthy(), None).await, "POST /api/v1/session/purge?client_id=a", "").await;
+    assert!(code == 409 && body.contains("ctl finalize"), "{body}");
+}
