@@ -11,6 +11,8 @@ pub const ADMIN_SEARCH_TIME: Duration = Duration::from_millis(500);
 pub const ADMIN_SEARCH_TOPICS_MAX: usize = 2_000;
 /// Bytes of these topics, not counting the last one; same policy.
 pub const ADMIN_SEARCH_BYTES_MAX: usize = 256 << 10;
+/// Bytes of the messages that one look into a session's queue reads, not counting the last few. At the limit, the page ends.
+pub const PEEK_BYTES_MAX: usize = 4 << 20;
 /// Steps of searches for the workers that want forwarded messages, in one turn of the cluster thread. At the limit, further messages go to
 /// all workers.
 pub const WORKER_SEARCH_STEPS_MAX: usize = 32 * 1024;
