@@ -137,7 +137,7 @@ pub(super) fn takeovers(shared: &Shared) -> Takeovers {
     let mut takeovers = Takeovers::new();
     for refusal in shared.node.client_log.refusals(None, None, FIGHT_REFUSALS_MAX) {
         if refusal.event == Happened::TakenOver {
-            *takeovers.entry(refusal.client_id).or_default() += refusal.times;
+            *takeovers.entry(refusal.client_id.clone()).or_default() += refusal.times;
         }
     }
     takeovers

@@ -82,7 +82,7 @@ impl Session<'_> {
             }
         };
         if !page["next"].is_null() {
-            eprintln!("these are the first {limit} of {} messages; --limit shows more", page["queued_messages"]);
+            note!("these are the first {limit} of {} messages; --limit shows more", page["queued_messages"]);
         }
         let text = table(MESSAGE, &messages.iter().map(row).collect());
         page["messages"] = messages.into();

@@ -7,8 +7,8 @@ use mqtt_model::protocol::{Connect, Explained, ReasonCode, Version};
 use mqtt_shard::ban::Ban;
 
 use super::Observers;
-use crate::connection::{Connection, ConnectionKey};
 use crate::client_log::{ClientEvent, Disconnect, Happened};
+use crate::connection::{Connection, ConnectionKey};
 use crate::limits::CLIENT_DENIED_INTERVAL_MS;
 use crate::listener::ListenerState;
 use crate::session::{ConnectParams, Session};
