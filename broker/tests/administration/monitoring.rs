@@ -129,6 +129,7 @@ fn a_drain_a_lost_node_and_a_lost_majority_are_told_truly_and_remembered() {
         });
     }
     first.until("it has a copy", || items(&get(first, "events?kind=drain")["events"]).len() == 1);
+    first.until("it has a copy of the request", || !events(first, "admin_action", "/drain").is_empty());
 
     let _third = cluster.brokers.remove(2).kill();
     let first = &cluster.brokers[0];

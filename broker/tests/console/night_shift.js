@@ -109,7 +109,7 @@ async function workWithMessageQueuesAndGroups({ operator }) {
   await operator.agrees("Redrive", "Redrove 0 dead letters");
   await operator.visit("trace", { filter: "plant/hall-a/#" });
   await operator.press("Start the trace");
-  await operator.sees("Trace", "node-0 → scada");
+  await operator.sees("Trace", "hall-a → node-0", "to scada");
   await operator.looks("trace");
 }
 
