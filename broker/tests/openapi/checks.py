@@ -28,7 +28,10 @@ def is_made_up(case, error):
     """Whether the request has invented what only the broker or `ctl` can write: a cursor, a part of a backup, a configuration."""
     has_cursor = any(name in (case.query or {}) and re.search(rf"\b({name}|cursor)\b", error) for name in CURSORS)
     bodies = case.operation.definition.raw.get("requestBody", {}).get("content", {})
-    return has_cursor or any("schema" not in body for body in bodies.values())
+    # Encoded MQTT properties, which `ctl import` copies from another broker.
+    messages = case.body.get("retained", []) if isinstance(case.body, dict) else []
+    has_properties = "propert" in error and any(message.get("properties") for message in messages)
+    return has_cursor or has_properties or any("schema" not in body for body in bodies.values())
 
 
 @schemathesis.check
