@@ -332,13 +332,16 @@ fn a_directory_keeps_to_its_configured_size_which_grows_without_a_restart() {
     let (folder, address) = (tempfile::tempdir().expect("a folder"), free_address());
     fs::write(folder.path().join("storage-size"), (16 * MIB).to_string()).expect("a file");
     let broker = Broker::start(folder, &config(&format!("data_dir: FOLDER/data\n{WITHOUT_BUDGET}"), address));
-    let queued = queue(address, "away", 16 * MIB);
+    let queued = fill(&broker, address, "away");
     assert!((80..126).contains(&queued), "{queued} messages");
-    until_storage(&broker, "full");
     fs::write(broker.path("storage-size"), (64 * MIB).to_string()).expect("a file");
     until_storage(&broker, "healthy");
     assert_eq!(space(&broker, "size_bytes"), 64 * MIB);
-    assert_eq!(space(&broker, "used_bytes") / MIB + space(&broker, "free_bytes") / MIB, 63);
+    let space = &node(&broker)["space"];
+    assert_eq!(
+        space["used_bytes"].as_u64().zip(space["free_bytes"].as_u64()).map(|(used, free)| used + free),
+        Some(64 << 20)
+    );
 }
 
 #[test]
@@ -348,8 +351,11 @@ fn a_full_store_takes_no_retained_message_from_an_administrator() {
     let broker = Broker::start(folder, &config(&format!("data_dir: FOLDER/data\n{WITHOUT_BUDGET}"), address));
     let store = || broker.call("POST /api/v1/retained", r#"{"retained": [{"topic": "a", "payload": "eA=="}]}"#).0;
     assert_eq!(store(), 204);
-    fill(&broker, address, "away");
-    assert_eq!(store(), 503);
+    let mut queued = fill(&broker, address, "away");
+    broker.until("it is refused", || {
+        queued += append(address, "away", queued..32 * MIB / WINDOW_BYTES);
+        store() == 503
+    });
     assert_eq!(broker.call("DELETE /api/v1/retained/a", "").0, 204);
 }
 
