@@ -267,8 +267,12 @@ async fn bound_body(request: Request, next: Next) -> Response {
 #[derive(Clone)]
 struct Audited(String);
 
+/// An extension of a response: the request has failed before its caller had proven who it is.
+#[derive(Clone, Copy)]
+struct Unproven;
+
 /// Logs each request that was to change something, and each that was not allowed, with the address that sent it. Anybody can send
-/// the latter, so they are limited.
+/// the latter, and those that end [`Unproven`], so they are limited.
 async fn audit(State(shared): State<Arc<Shared>>, request: Request, next: Next) -> Response {
     let reads = matches!(*request.method(), Method::GET | Method::HEAD) || request.uri().path() == backup::PARTS;
     let address = request.extensions().get::<RequestAddress>().map(|from| from.0);
@@ -286,7 +290,8 @@ async fn audit(State(shared): State<Arc<Shared>>, request: Request, next: Next) 
     let action = response.extensions().get::<Audited>().map(|action| action.0.as_str());
     let request = monitoring::AdminRequest { address, method: &method, path: &path, query, action, status };
     shared.node.monitor.audited(&request);
-    if let Some(left_out) = if is_denied { lock(&shared.denied).admit(Instant::now()) } else { Some(0) } {
+    let is_limited = is_denied || response.extensions().get::<Unproven>().is_some();
+    if let Some(left_out) = if is_limited { lock(&shared.denied).admit(Instant::now()) } else { Some(0) } {
         let (address, status) = (address.map(tracing::field::display), status.as_u16());
         let left_out = Some(left_out).filter(|left_out| *left_out > 0);
         tracing::info!(address, %method, path, status, query, action, left_out, "admin request");

@@ -28,7 +28,7 @@ use self::client::{Client, Refusal};
 use self::rates::Rates;
 use super::authorization::{BASIC_CHALLENGE, Caller};
 use super::server::RequestAddress;
-use super::{Audited, Shared, refuse};
+use super::{Audited, Shared, Unproven, refuse};
 use crate::limits::{ADMIN_BODY_BYTES_MAX, ADMIN_EXCHANGE, CLIENT_LOG_TEXT_BYTES_MAX, LARGEST_PACKET_BYTES};
 
 /// The path below `/api/v1`.
@@ -90,6 +90,7 @@ async fn publish(
     let mut attempt = Attempt::default();
     let result = attempt.run(&shared, &publishes, &caller, address, request.into_body());
     let result = timeout(ACKNOWLEDGEMENT_WAIT, result).await.unwrap_or_else(|_| Err(attempt.too_late()));
+    let is_proven = attempt.client.is_some() || matches!(caller, Caller::Administrator);
     if let Some(client) = attempt.client.take() {
         // Until its end, the connection counts for the limit of its user, whose next request may come at once.
         let _ = timeout(END_WAIT, client.disconnect()).await;
@@ -99,6 +100,9 @@ async fn publish(
         Err(failure) => failure.respond(&caller),
     };
     response.extensions_mut().insert(attempt.audited());
+    if !is_proven {
+        response.extensions_mut().insert(Unproven);
+    }
     response
 }
 

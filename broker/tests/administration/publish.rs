@@ -244,4 +244,10 @@ fn an_answer_means_stored_on_a_majority() {
         let (status, answer) = last.call(PUBLISH, &json!({ "topic": "nobody", "qos": qos }).to_string());
         assert!(status == 503 && answer["error"].as_str().unwrap().contains("majority"), "{status} {answer}");
     }
+    // No password is checked now, so anybody could fill the log.
+    for _ in 0..100 {
+        call(last.admin, PUBLISH, &basic("stranger", "any"), &json!({ "topic": "nobody" }));
+    }
+    let lines = std::fs::read_to_string(last.path("log")).unwrap().matches("publish as user stranger").count();
+    assert!((1..80).contains(&lines), "{lines}");
 }
