@@ -77,6 +77,9 @@ fn a_message_arrives_as_it_was_given_and_a_wrong_one_is_refused() {
     let broker = Broker::start(tempfile::tempdir().unwrap(), &config);
     let publish = |body: Value| broker.call(PUBLISH, &body.to_string());
     assert_eq!(publish(json!({ "topic": "a/b" })), (200, json!({ "reason_code": 16 })));
+    let publisher = broker.call("GET /api/v1/topic?topic=a/b", "").1["latest"]["publisher"].take();
+    let (status, known) = broker.call(&format!("GET /api/v1/client?client_id={}", publisher.as_str().unwrap()), "");
+    assert!(status == 200 && known["last_disconnect"].is_null(), "a request is not remembered as a client: {known}");
     let mut reader = connected(address, &Connect::clean(V5, "reader"));
     reader.subscribe("a/#", 2);
     for qos in 0..=2 {

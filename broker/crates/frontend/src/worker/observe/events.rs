@@ -93,7 +93,9 @@ impl Core {
             }
         };
         self.log(slot, happened, (&session.params).into(), why, "");
-        let Some(connection) = self.connections.at(slot) else { return };
+        // Each request of the admin API has a new client id, and would push out a real client.
+        let connection = self.connections.at(slot).filter(|connection| !connection.listener_state.is_of_requests());
+        let Some(connection) = connection else { return };
         let at_ms = self.connections.promises.clock().wall_ms();
         let end = Disconnect { at_ms, happened, why, address: connection.peer, user: connection.user.clone() };
         self.observers.client_log.record_disconnect(&session.params.client_id, end);
