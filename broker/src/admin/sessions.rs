@@ -16,11 +16,14 @@ use mqtt_shard::SessionsWanted;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
+use tokio::time::timeout;
 
 pub(super) use self::listing::stored_session;
 use super::clients::not_utf8;
+use super::cluster::has_contact;
 use super::members::{List, Part, Question, ask_cluster, gather};
 use super::{Shared, refuse};
+use crate::limits::MEMBER_ANSWER_WAIT;
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new()
@@ -78,6 +81,14 @@ async fn end_by_path(State(shared): State<Arc<Shared>>, client_id: Result<Path<S
 
 async fn end_by_query(State(shared): State<Arc<Shared>>, query: Result<Query<Named>, QueryRejection>) -> Response {
     let Ok(Query(Named { client_id })) = query else { return unnamed() };
+    // The command would wait for a majority however long it takes, and end the session when nobody expects it any more.
+    let mut status = shared.node.cluster.status.clone();
+    let is_in_contact = timeout(MEMBER_ANSWER_WAIT, status.wait_for(has_contact)).await.is_ok();
+    if !is_in_contact {
+        let what = "this node has no contact with a majority, and nothing is changed; `mqtt-broker ctl status` shows which \
+                    nodes to start";
+        return refuse(StatusCode::SERVICE_UNAVAILABLE, what);
+    }
     end(&shared, client_id).await
 }
 

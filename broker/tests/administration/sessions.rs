@@ -187,4 +187,8 @@ fn any_node_finds_the_fullest_and_purges_it_with_one_node_down_and_knows_nothing
         let (code, body) = call(&cluster.brokers[0], request);
         assert!(code == 503 && body["error"].as_str().unwrap().contains("ctl status"), "{request}: {body}");
     }
+    let broker = &cluster.brokers[0];
+    broker.until("it has no contact", || call(broker, "GET /cluster").1["members"][0]["state"] == "unknown");
+    let refusal = ctl(broker, &["session", "end", "dev-7", "--yes"]).unwrap_err();
+    assert!(refusal.contains("nothing is changed") && refusal.contains("ctl status"), "{refusal}");
 }
