@@ -134,5 +134,7 @@ pub(super) async fn read(
     after: Option<String>,
     count: usize,
 ) -> Result<mqtt_shard::Page, Response> {
-    ask_cluster(shared, |answer| ClusterRequest::Retained { filter, after, count, answer }).await
+    let what = "the retained messages are unknown: a shard has not answered in time; see `mqtt-broker ctl status`, and try again";
+    let page = ask_cluster(shared, |answer| ClusterRequest::Retained { filter, after, count, answer }).await;
+    page.map_err(|_| refuse(StatusCode::SERVICE_UNAVAILABLE, what))
 }

@@ -229,7 +229,9 @@ fn any_node_answers_for_all_also_with_one_down_and_none_guesses_without_a_majori
     cluster.brokers.pop().unwrap().kill();
     let broker = &cluster.brokers[0];
     broker.until("it has lost the majority", || broker.call("GET /api/v1/topics", "").0 == 503);
-    for request in ["GET topics/busiest", "GET topic?topic=a", "GET retained-count", "DELETE retained?filter=a"] {
+    for request in
+        ["GET topics/busiest", "GET topic?topic=a", "GET retained", "GET retained-count", "DELETE retained?filter=a"]
+    {
         let (status, body) = broker.call(&request.replace(' ', " /api/v1/"), "");
         assert!(status == 503 && body["error"].as_str().unwrap().contains("ctl status"), "{request}: {body}");
     }

@@ -88,13 +88,10 @@ pub(super) async fn describe(
         let what = "write ?topic=TOPIC, with a percent-encoded topic name without wildcards";
         return Err(refuse(StatusCode::BAD_REQUEST, what));
     };
-    let stored = async {
-        let what = "the shard of this topic has no leader that answers; see `mqtt-broker ctl status`, and try again";
-        let page = retained::read(&shared, topic.clone(), None, 1).await;
-        page.map(|mut page| page.messages.pop()).map_err(|_| refuse(StatusCode::SERVICE_UNAVAILABLE, what))
-    };
+    let stored = retained::read(&shared, topic.clone(), None, 1);
     let published = ask_nodes::<Option<Published>>(&shared, MemberQuestion::Topic(topic.clone()));
-    let ((published, missing), stored) = tokio::try_join!(published, stored)?;
+    let ((published, missing), mut page) = tokio::try_join!(published, stored)?;
+    let stored = page.messages.pop();
     let published = published.into_iter().flatten().reduce(Published::join);
     let retained = |bytes_max| {
         let mut shown = json!(ShownMessage::of(stored.as_ref()?, None, bytes_max, &shared.node.clock));
