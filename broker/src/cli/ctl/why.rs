@@ -1,8 +1,9 @@
 //! `mqtt-broker ctl why`: what is known of one client id.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 
 use anyhow::Result;
+use mqtt_shard::ban::Network;
 use serde_json::Value;
 
 use super::clients::refusal_table;
@@ -114,7 +115,8 @@ fn session(known: &Value, silent_shard: Option<&str>) -> Option<String> {
     let oldest = session["oldest_message_at_ms"].as_u64();
     let oldest = oldest.map(|at_ms| format!(" (the oldest for {})", ago(at_ms))).unwrap_or_default();
     let dropped = session["dropped_messages"].as_u64().filter(|dropped| *dropped > 0);
-    let dropped = dropped.map(|dropped| format!(" Its full queue has dropped {dropped}.")).unwrap_or_default();
+    let dropped =
+        dropped.map(|dropped| format!(" A full queue or an administrator has dropped {dropped}.")).unwrap_or_default();
     Some(format!("Its session has {queued} messages in its queue{oldest}{why}.{dropped}"))
 }
 
@@ -133,15 +135,7 @@ fn is_named(known: &Value, ban: &Value) -> bool {
 /// Whether an address, with or without a port, is in a network; `None` if one of them is malformed.
 fn is_within(address: &str, network: &str) -> Option<bool> {
     let address = address.parse::<SocketAddr>().map(|address| address.ip()).or(address.parse()).ok()?;
-    let (first, length) = network.split_once('/').unwrap_or((network, "128"));
-    let equal_bits = match (address, first.parse().ok()?) {
-        (IpAddr::V4(address), IpAddr::V4(first)) => {
-            (u128::from(address.to_bits() ^ first.to_bits()) << 96).leading_zeros()
-        }
-        (IpAddr::V6(address), IpAddr::V6(first)) => (address.to_bits() ^ first.to_bits()).leading_zeros(),
-        _ => return Some(false),
-    };
-    Some(equal_bits >= length.parse::<u32>().ok()?)
+    Some(Network::parse(network)?.has_in_family(address))
 }
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
@@ -171,6 +165,12 @@ mod tests {
     use super::*;
 
     #[test]
+    fn drops_are_not_blamed_on_a_full_queue_alone() {
+        let said = session(&json!({ "session": { "queued_messages": 3, "dropped_messages": 1 } }), None).unwrap();
+        assert!(said.ends_with("or an administrator has dropped 1."), "{said}");
+    }
+
+    #[test]
     fn a_ban_is_named_if_it_covers_the_id_the_user_or_the_address() {
         let mut known = json!({
             "client_id": "a",
@@ -182,6 +182,7 @@ mod tests {
             ("user", "ann", "a"),
             ("address", "10.1.2.3", "10.1.2.2"),
             ("address", "10.1.2.0/30", "10.1.2.0/31"),
+            ("address", "::ffff:10.1.2.0/120", "::ffff:10.1.3.0/120"),
             ("address", "2001:db8::/32", "2001:db9::/32"),
         ] {
             let named = [naming, other].map(|value| is_named(&known, &json!({ "kind": kind, "value": value })));

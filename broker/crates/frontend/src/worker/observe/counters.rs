@@ -83,7 +83,7 @@ counters! {
     dropped_expired,
     /// QoS 0: this node had no contact to a majority.
     dropped_not_serving,
-    /// The publisher may not publish to the topic (MQTT 3.1 and 3.1.1, which cannot be told).
+    /// The publisher may not publish to the topic.
     dropped_not_authorized,
     /// The stored message has a control character in its topic.
     dropped_control_character,
