@@ -61,11 +61,12 @@ pub fn ctl(asked: &CtlArguments) -> Result<()> {
 
 /// Prints a table or JSON. Hidden characters that are left in it get the escapes of JSON.
 fn say(text: &str) -> Result<()> {
-    say_unchanged(&printable_json(text))
+    say_unchanged(printable_json(text).as_bytes())
 }
 
-fn say_unchanged(text: &str) -> Result<()> {
-    match std::io::stdout().write_all(text.as_bytes()) {
+fn say_unchanged(bytes: &[u8]) -> Result<()> {
+    let mut output = std::io::stdout();
+    match output.write_all(bytes).and_then(|()| output.flush()) {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Err(OutputClosed.into()),
         written => written.context("cannot write to standard output"),
     }

@@ -3,6 +3,7 @@
 use clap::{Args, Subcommand};
 
 use super::at_least_one;
+use super::monitoring::seconds;
 
 /// What `mqtt-broker ctl` can do about bans.
 #[derive(Clone, Debug, Subcommand)]
@@ -49,18 +50,4 @@ pub struct Banned {
     /// All clients from this address, or from a network such as 192.0.2.0/24
     #[arg(long, value_name = "IP_OR_NETWORK")]
     pub address: Option<String>,
-}
-
-/// Reads a duration such as `1h30m`, or a number of seconds as other commands take it.
-fn seconds(text: &str) -> Result<u32, String> {
-    let part = |part: &str| {
-        let units = [('s', 1), ('m', 60), ('h', 3600), ('d', 86_400)];
-        let (number, unit) = units.into_iter().find_map(|(letter, unit)| Some((part.strip_suffix(letter)?, unit)))?;
-        number.parse::<u32>().ok()?.checked_mul(unit)
-    };
-    let mut parts = text.split_inclusive(|letter: char| !letter.is_ascii_digit()).map(part);
-    let seconds = text.parse().ok().or_else(|| parts.try_fold(0_u32, |sum, part| sum.checked_add(part?)));
-    seconds
-        .filter(|seconds| *seconds > 0)
-        .ok_or_else(|| "write a duration from 1s to 49710d, such as 90s, 1h30m or 7d".to_owned())
 }

@@ -33,10 +33,12 @@ pub enum MonitoringQuestion {
 }
 
 /// Reads a duration; a plain number is one of seconds.
-fn seconds(text: &str) -> Result<u32, String> {
+pub(super) fn seconds(text: &str) -> Result<u32, String> {
     let with_units = || text.parse::<Span>().ok()?.total((Unit::Second, SpanRelativeTo::days_are_24_hours())).ok();
-    let seconds = text.parse().ok().or_else(|| with_units().map(|seconds| seconds as u32));
-    seconds.filter(|seconds| *seconds > 0).ok_or_else(|| "write a duration such as 90s, 15m, 1h30m or 1d".to_owned())
+    let seconds = text.parse().ok().or_else(|| u32::try_from(with_units()? as i64).ok());
+    seconds
+        .filter(|seconds| *seconds > 0)
+        .ok_or_else(|| "write a duration from 1s to 49710d, such as 90s, 1h30m or 7d".to_owned())
 }
 
 #[cfg(test)]
@@ -46,6 +48,6 @@ mod tests {
     #[test]
     fn a_duration_has_units_or_is_one_of_seconds() {
         assert_eq!(["90", "15m", "1h30m", "1d"].map(seconds), [90, 900, 5_400, 86_400].map(Ok));
-        assert!(["", "0", "-5m", "soon"].into_iter().all(|wrong| seconds(wrong).is_err()));
+        assert!(["", "0", "-5m", "soon", "49711d"].into_iter().all(|wrong| seconds(wrong).is_err()));
     }
 }

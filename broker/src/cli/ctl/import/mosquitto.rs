@@ -94,7 +94,7 @@ pub(super) fn print(files: &MosquittoFiles, output: Output) -> Result<()> {
     note!("users: {}, notes that need a look: {}", users.len(), notes.len());
     match output {
         // In YAML, an escape means something only between double quotes.
-        Output::Table => say_unchanged(&yaml),
+        Output::Table => say_unchanged(yaml.as_bytes()),
         Output::Json => {
             let items =
                 serde_yaml::Deserializer::from_str(&yaml).map(Value::deserialize).collect::<Result<Vec<_>, _>>()?;

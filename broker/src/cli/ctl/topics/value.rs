@@ -1,15 +1,14 @@
 //! `mqtt-broker ctl topic`: the value of one topic, for people or exactly as it was published.
 
-use std::io::{ErrorKind, Write as _};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
 
 use crate::cli::ctl::table::{ago, duration, printable, time_of_day};
-use crate::cli::ctl::{OutputClosed, answer, encoded, tell_missing};
+use crate::cli::ctl::{answer, encoded, say_unchanged, tell_missing};
 use crate::cli::{AdminClient, CtlArguments, TopicArguments};
 
 pub(super) fn show(asked: &CtlArguments, broker: &AdminClient, wanted: &TopicArguments) -> Result<String> {
@@ -41,11 +40,7 @@ fn write_payload(message: &Value) -> Result<()> {
         message["payload_bytes"],
         payload.len()
     );
-    let mut output = std::io::stdout();
-    match output.write_all(&payload).and_then(|()| output.flush()) {
-        Err(error) if error.kind() == ErrorKind::BrokenPipe => Err(OutputClosed.into()),
-        written => written.context("cannot write to standard output"),
-    }
+    say_unchanged(&payload)
 }
 
 fn describe(known: &Value, message: &Value) -> String {
