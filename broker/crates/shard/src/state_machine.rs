@@ -88,9 +88,6 @@ pub struct Shard {
     pub(crate) spill_buffer: SpillBuffer,
 }
 
-/// The beginning of the topics of the probe.
-const PROBE_TOPICS: &str = "$SYS/broker/probe/";
-
 /// Figures of a shard.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
@@ -310,17 +307,6 @@ impl Shard {
             refused_retained_share: self.refused_retained_share,
             dropped_without_member: self.dropped_without_member,
         }
-    }
-
-    /// The same without the retained messages of the probe, of which each node has one in a shard.
-    pub fn totals_of_clients(&self) -> Totals {
-        let mut totals = self.totals();
-        let following = self.retained.after(Some(PROBE_TOPICS)).map(|(message, _)| message);
-        for message in following.take_while(|message| message.topic.starts_with(PROBE_TOPICS)) {
-            totals.retained_items -= 1;
-            totals.retained_bytes -= message.size();
-        }
-        totals
     }
 
     /// Whether a session has a subscription with this topic filter.

@@ -7,7 +7,7 @@ use mqtt_model::message::Message;
 use mqtt_model::trie::LevelPage;
 
 use crate::limits::RETAINED_PAGE_STEPS_MAX;
-use crate::state_machine::Shard;
+use crate::state_machine::{Shard, Totals};
 
 /// The broker's probe retains its messages below this topic.
 pub const PROBE_TOPIC: &str = "$SYS/broker/probe";
@@ -22,6 +22,17 @@ pub struct RetainedLevel {
 }
 
 impl Shard {
+    /// The figures of the shard without the retained messages of the probe, of which each node has one in it.
+    pub fn totals_of_clients(&self) -> Totals {
+        let mut totals = self.totals();
+        let following = self.retained.after(Some(PROBE_TOPIC)).map(|(message, _)| message);
+        for message in following.take_while(|message| is_of_probe(&message.topic)) {
+            totals.retained_items -= 1;
+            totals.retained_bytes -= message.size();
+        }
+        totals
+    }
+
     /// Adds the levels that follow `prefix`, which is empty or ends with `/`.
     pub fn retained_levels(&self, prefix: &str, page: &mut LevelPage<RetainedLevel>) {
         for (name, kept, has_children) in self.retained.messages.levels(prefix, page.after(), PROBE_TOPIC) {
@@ -42,8 +53,11 @@ impl Shard {
     ) -> Option<Arc<str>> {
         self.retained.messages.search(filter, after, RETAINED_PAGE_STEPS_MAX, |kept| {
             let topic = &kept.message.topic;
-            let is_of_probe = topic.strip_prefix(PROBE_TOPIC).is_some_and(|rest| rest.starts_with('/'));
-            if is_of_probe { ControlFlow::Continue(()) } else { visit(topic) }
+            if is_of_probe(topic) { ControlFlow::Continue(()) } else { visit(topic) }
         })
     }
+}
+
+fn is_of_probe(topic: &str) -> bool {
+    topic.strip_prefix(PROBE_TOPIC).is_some_and(|rest| rest.starts_with('/'))
 }
