@@ -64,10 +64,11 @@ export function chart({ title, series, format, bytes, alarming }, { points, step
       svg("svg", {},
         [0, top / 2, top].map((value) => [
           svg("line", { class: "grid", x1: 0, x2: "100%", y1: `${y(value)}%`, y2: `${y(value)}%` }),
-          svg("text", { class: "value", x: -8, y: `${y(value)}%` }, bytes ? format(value) : value.toLocaleString("en", { notation: "compact", maximumFractionDigits: 1 })),
+          shapes.length > 0 && svg("text", { class: "value", x: -8, y: `${y(value)}%` }, bytes ? format(value) : value.toLocaleString("en", { notation: "compact", maximumFractionDigits: 1 })),
         ]),
         timeMarks(end - span, end).map(([atMs, name]) => svg("text", { class: "time", x: `${x(atMs)}%`, y: "100%", dy: 18 }, name)),
         svg("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none" }, svg("path", { class: "lacking", d: lacking.join("") }), shapes),
+        !shapes.length && svg("text", { class: "time", x: "50%", y: "35%" }, "unknown"),
         cursor.atMs !== null && svg("line", { class: "cursor", x1: at, x2: at, y1: 0, y2: "100%" }),
         dots)));
 }

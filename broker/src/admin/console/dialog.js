@@ -1,7 +1,7 @@
 // Dialogs: the question before a destructive action, and details above a page.
 
 import { explain, isReadOnly, signOut } from "./requests.js";
-import { byId, h, show } from "./dom.js";
+import { byId, h, prose, show } from "./dom.js";
 import { refreshPage } from "./live.js";
 import { button, form, note } from "./parts.js";
 
@@ -48,7 +48,7 @@ export function confirm({ title, consequence, fields, action, act }) {
       dialog.close();
     } catch (error) {
       if (dialog.open) show(status, failure(error));
-      else toast(explain(error));
+      else toastFailure(error);
     }
     agree.disabled = false;
     refreshPage();
@@ -63,7 +63,7 @@ export function confirm({ title, consequence, fields, action, act }) {
  * @param {unknown} error
  */
 export const failure = (error) =>
-  note("critical", explain(error).slice(0, 600), isReadOnly(error) && [" ", button("Sign in again", signOut, { class: "link" })]);
+  note("critical", prose(explain(error)), isReadOnly(error) && [" ", button("Sign in again", signOut, { class: "link" })]);
 
 /**
  * Tells the result of an action for a while.
@@ -74,3 +74,6 @@ export function toast(result) {
   byId("toast").replaceChildren(element);
   setTimeout(() => element.remove(), TOAST_MS);
 }
+
+/** @param {unknown} error */
+export const toastFailure = (error) => toast(prose(explain(error)));

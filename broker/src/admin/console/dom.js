@@ -9,6 +9,7 @@
 /** Controls, changes of direction, and whatever else shows as nothing or as a plain space. */
 const INVISIBLE = /((?! )[\p{Cc}\p{Cf}\p{Cs}\p{Co}\p{Z}\p{Default_Ignorable_Code_Point}\p{Noncharacter_Code_Point}\u2800])/u;
 const ESCAPES = new Map([["\n", "\\n"], ["\r", "\\r"], ["\t", "\\t"]]);
+const PROSE_LENGTH_MAX = 600;
 /** The handlers that `show` carries over to the elements that it keeps. */
 const HANDLERS = ["onclick", "onkeydown", "onpointermove", "onpointerdown", "onpointerleave", "onblur"];
 
@@ -56,6 +57,13 @@ export function text(value, lengthMax = 80) {
 export function plain(value, lengthMax = 80) {
   return cut(value, lengthMax).split(INVISIBLE).map((part, place) => (place % 2 ? `‹${nameOf(part)}›` : part)).join("");
 }
+
+/**
+ * A sentence of the broker, with its commands in backticks as code. Other backticks may be a user's, and stay.
+ * @param {string} value
+ */
+export const prose = (value, quoted = /`(mqtt-broker [^`]*)`/) =>
+  h("bdi", { dir: "ltr", class: "prose" }, cut(value, PROSE_LENGTH_MAX).split(quoted).map((part, place) => (place % 2 ? h("code", { class: "command" }, part) : part)));
 
 /**
  * Text whose line feeds and tabs keep their meaning.

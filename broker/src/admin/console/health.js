@@ -2,15 +2,17 @@
 
 import { address } from "./address.js";
 import { ask, explain } from "./requests.js";
-import { byId, h, show, text } from "./dom.js";
+import { byId, h, prose, show, text } from "./dom.js";
 import { count, number, words } from "./format.js";
-import { notePopulation } from "./live.js";
+import { notePopulation, refreshPage } from "./live.js";
 import { badge, link, quiet } from "./parts.js";
 
 /** @import { Finding, Health } from "./answers.js" */
 
 const INTERVAL_MS = 2000;
-const FINDINGS_SHOWN_MAX = 5;
+const FINDINGS_SHOWN_MAX = 3;
+/** A next step has no text of users, so all its backticks are the broker's. */
+const QUOTED = /`([^`]*)`/;
 const STATUS = new Map([["ok", "Healthy"], ["warning", "Warning"], ["critical", "Critical"]]);
 
 /** @type {Health | null | undefined} Null if this node does not answer; undefined until it is asked. */
@@ -49,6 +51,7 @@ export function total(name) {
 
 export async function watchHealth() {
   if (!document.hidden) {
+    const before = health;
     try {
       /** @type {Health} */
       const answer = await ask("GET", "health");
@@ -62,6 +65,8 @@ export async function watchHealth() {
     byId("sign-out").hidden = !sessionStorage.getItem("token");
     draw();
     changed();
+    // The page must not contradict the sentence above it when a node goes or returns.
+    if (before !== undefined && JSON.stringify(before?.nodes) !== JSON.stringify(health?.nodes)) refreshPage();
   }
   setTimeout(watchHealth, INTERVAL_MS);
 }
@@ -71,28 +76,38 @@ export const stateBadge = (state, name = words(state)) =>
   badge(state === "active" ? "ok" : state === "unreachable" ? "critical" : state === "unknown" ? "unknown" : "warning", name);
 
 function draw() {
-  const status = health?.status ?? "unknown";
-  const findings = health?.findings ?? [];
-  const shown = showsAll ? findings : findings.slice(0, FINDINGS_SHOWN_MAX);
+  const [worst, ...others] = health?.findings ?? [];
+  // Without a majority the status is unknown, and its finding is critical.
+  const status = worst?.severity === "critical" ? "critical" : health?.status ?? "unknown";
+  const shown = showsAll ? others : others.slice(0, FINDINGS_SHOWN_MAX - 1);
   const showAll = () => {
     showsAll = true;
     draw();
   };
-  byId("health").className = status;
-  show(byId("health-words"), h("strong", {}, STATUS.get(status) ?? "Unknown"), " ", h("span", {}, health ? health.summary.slice(0, 600) : `${problem} Open the console of another node; this page keeps trying.`));
+  const sentence = worst?.what ?? health?.summary ?? `${problem} Open the console of another node; this page keeps trying.`;
+  byId("health").className = health === null ? "warning" : status;
+  show(byId("health-words"), h("strong", { class: "severity" }, STATUS.get(status) ?? "Unknown"), " ", prose(sentence));
   show(byId("findings"), isExpanded ? [
-    findings.length > 0 && h("ul", {}, shown.map(finding)),
-    shown.length < findings.length && h("button", { type: "button", class: "link", onclick: showAll }, `Show all ${findings.length} findings`),
+    worst && nextStep(worst),
+    shown.length > 0 && h("ul", {}, shown.map(finding)),
+    shown.length < others.length && h("button", { type: "button", class: "link", onclick: showAll }, `Show ${count(others.length - shown.length, "more finding")}`),
     health && h("a", { class: "nodes", href: "#nodes" }, health.nodes.map(({ name, state }) => stateBadge(state, `${name}: ${words(state).toLowerCase()}`))),
-  ] : findings.length > 0 && link("#overview", `${count(findings.length, "finding")}, with next steps`));
+  ] : worst && link("#overview", others.length ? count(others.length, "more finding") : "What to do"));
   byId("findings").className = isExpanded ? "expanded" : "";
 }
 
 /** @param {Finding} found */
-function finding({ kind, severity, what, next_step, node, client_id, queue }) {
+function finding(found) {
+  const { kind, severity, what, node, client_id, queue } = found;
+  return h("li", { "data-key": JSON.stringify([kind, node, client_id, queue]) },
+    h("p", {}, h("strong", { class: `severity ${severity}` }, words(severity)), " ", prose(what)), nextStep(found));
+}
+
+/** @param {Finding} found */
+function nextStep({ kind, next_step, node, client_id, queue }) {
   const target = queue ? link(address("message-queue", { name: queue }), "Open the queue")
     : client_id ? link(address("client", { id: client_id }), "Open the client")
+    : kind === "backlog_growing" ? link("#queues", "See the queues")
     : node && link("#nodes", "See the nodes");
-  return h("li", { "data-key": JSON.stringify([kind, node, client_id, queue]) }, badge(severity, words(severity)),
-    h("div", {}, h("p", {}, text(what, 600)), h("p", { class: "quiet" }, h("strong", {}, "Next step: "), text(next_step, 600), " ", target)));
+  return h("p", { class: "step" }, "Next step: ", prose(next_step, QUOTED), " ", target);
 }

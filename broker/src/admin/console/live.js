@@ -1,7 +1,7 @@
 // Parts of a page that keep themselves up to date. Each asks on its own, so one that fails or waits leaves the others alone.
 
 import { ask, explain, isBadInput } from "./requests.js";
-import { h, show } from "./dom.js";
+import { h, prose, show } from "./dom.js";
 import { note } from "./parts.js";
 
 /** @import { Query } from "./address.js" */
@@ -78,7 +78,7 @@ export function live(load, draw, { seconds = INTERVAL_SECONDS, costly = false } 
 }
 
 /** @param {unknown} error */
-export const failed = (error) => note("warning", h("strong", {}, isBadInput(error) ? "Not valid: " : "Unknown: "), explain(error).slice(0, 600));
+export const failed = (error) => note("warning", h("strong", {}, isBadInput(error) ? "Not valid: " : "Unknown: "), prose(explain(error)));
 
 /** How fast figures change from one reading to the next. */
 export class Slopes {

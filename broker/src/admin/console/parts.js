@@ -66,7 +66,7 @@ export const facts = (rows) =>
  */
 export function missing({ missing: names = [] }) {
   const others = names.length > MISSING_NAMED_MAX ? ` and ${names.length - MISSING_NAMED_MAX} more` : "";
-  return names.length > 0 && note("warning", `Incomplete: no answer from ${names.slice(0, MISSING_NAMED_MAX).join(", ")}${others}.`);
+  return names.length > 0 && h("p", { class: "incomplete" }, `Incomplete: no answer from ${names.slice(0, MISSING_NAMED_MAX).join(", ")}${others}.`);
 }
 
 /**

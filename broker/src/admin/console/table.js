@@ -69,7 +69,7 @@ export const from = (path, name, filter = () => ({})) => async (query) => {
  */
 export function table(columns, page, key, empty, head = (column) => h("th", { scope: "col", class: column.kind }, column.name)) {
   if (!page.rows.length) {
-    return [missing(page), h("p", { class: "empty" }, page.missing?.length ? "Unknown: nothing was found in what has answered." : empty)];
+    return [missing(page), h("p", { class: "empty" }, page.missing?.length ? "Nothing is known without the missing answers." : empty)];
   }
   const cells = (/** @type {Row} */ row) => columns.map(({ name, cell, kind }) => h("td", { class: kind, "data-name": name }, cell(row)));
   const body = page.rows.map((row) => h("tr", { "data-key": key(row) }, cells(row)));

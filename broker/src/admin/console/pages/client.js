@@ -9,7 +9,7 @@ import { live, read } from "../live.js";
 import { badge, button, card, facts, heading, link, missing, quiet } from "../parts.js";
 import { from, list, table } from "../table.js";
 import { openBan } from "./bans.js";
-import { sessionFacts } from "./queues.js";
+import { sessionFacts, unknownSession } from "./queues.js";
 import { refusalList } from "./refusals.js";
 import { traceCard } from "./trace.js";
 
@@ -33,7 +33,7 @@ export function clientPage() {
   const subscriptions = {
     load: from("subscriptions", "subscriptions", () => ({ client_id: id })),
     key: (one) => one.filter ?? "",
-    empty: () => "No subscriptions. One that was denied is among the refusals.",
+    empty: () => "No subscriptions. Denied ones are among the refusals.",
     rows: 10,
     columns: [
       { name: "Topic filter", cell: (one) => text(one.filter ?? "", 300), by: (one) => one.filter ?? "" },
@@ -41,7 +41,7 @@ export function clientPage() {
     ],
   };
   return [
-    heading(text(id, 300), [link("#clients", "Clients"), " / client"],
+    heading(text(id, 100), [link("#clients", "Clients"), " / client"],
       button("Disconnect", () => disconnect(id), { class: "danger" }), button("Ban", ban, { class: "danger" })),
     live(load, (known) => describe(id, known)).element,
     card("Subscriptions", null, list(subscriptions).element),
@@ -57,7 +57,7 @@ function describe(id, known) {
   const { client, session, refusals, last_disconnect: ended } = known;
   const isUnsure = known.missing.length > 0;
   const state = client ? badge("ok", "Connected") : isUnsure ? badge("unknown", "Unknown") : badge("unknown", "Client offline");
-  const noSession = isUnsure ? "Unknown: no persistent session was found in what has answered." : client ? "The session ends with the connection." : "No persistent session.";
+  const noSession = unknownSession(known) || (client ? "The session ends with the connection." : "No persistent session.");
   const { columns, key } = refusalList();
   return [
     missing(known),

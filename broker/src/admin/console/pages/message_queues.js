@@ -25,6 +25,7 @@ import { list, table } from "../table.js";
 
 /** A queue that is full sooner is shown as a warning. */
 const FULL_SOON_SECONDS = 3600;
+const YEAR_SECONDS = 365 * 86_400;
 
 /** @param {string} name */
 const pathOf = (name) => `message-queues/${encodeURIComponent(name)}`;
@@ -35,7 +36,8 @@ const readiness = (queue) => (queue.ready ? badge("ok", "Ready") : [badge("criti
 /** @param {Queue} queue */
 const stores = (queue) => text(queue.declaration.filters.join(", ") || "Dead letters", 300);
 /** @param {Queue} queue */
-const untilFull = ({ seconds_until_full: seconds }) => seconds !== null && h("span", { class: seconds < FULL_SOON_SECONDS ? "bad" : "" }, duration(seconds));
+const untilFull = ({ seconds_until_full: seconds }) =>
+  seconds !== null && h("span", { class: seconds < FULL_SOON_SECONDS ? "bad" : "" }, seconds > YEAR_SECONDS ? "over a year" : duration(seconds));
 
 /** @type {List<Queue>} */
 const QUEUES = {

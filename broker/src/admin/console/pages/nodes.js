@@ -67,7 +67,7 @@ function nodeList() {
       figure("Refused", (node) => node.connects_refused),
       figure("Memory", (node) => node.memory_bytes, size),
       { name: "Store", cell: ({ figures }) => (figures ? store(figures.space) : quiet("unknown")), kind: "long" },
-      { name: "May stop", cell: ({ member, isCurrent }) => (isCurrent && member.may_stop ? "Yes" : ["No", h("small", {}, member.why_not_stop)]), kind: "long" },
+      { name: "May stop", cell: ({ member, isCurrent }) => (!isCurrent ? quiet("unknown") : member.may_stop ? "Yes" : ["No", h("small", {}, member.why_not_stop)]), kind: "long" },
     ],
   });
 }

@@ -57,7 +57,9 @@ export function overviewPage() {
 /** @param {Point | undefined} point */
 function totals(point) {
   const health = currentHealth();
-  const partly = point && !point.complete ? "of the nodes that answer" : "";
+  const partly = point && !point.complete ? ", incomplete" : "";
+  // A part that is 0 says nothing of the whole.
+  const flow = (/** @type {Figure | undefined} */ value) => rate(partly && !value ? null : value);
   /**
    * @param {string} name
    * @param {string} href
@@ -69,9 +71,9 @@ function totals(point) {
       h("strong", { class: figure === "unknown" ? "quiet" : "" }, health === undefined ? "…" : figure), " ", h("small", {}, remark));
   const sessions = health?.totals.sessions;
   return [
-    tile("Clients", "#clients", number(health?.totals.clients), health?.missing.length ? "of the nodes that answer" : "connected"),
-    tile("Messages in", "#clients?sort=received_per_second", rate(point?.received_per_second), `per second ${partly}`),
-    tile("Messages out", "#clients?sort=sent_per_second", rate(point?.sent_per_second), `per second ${partly}`),
+    tile("Clients", "#clients", number(health?.totals.clients), health?.by_majority && health.missing.length ? "connected, incomplete" : "connected"),
+    tile("Messages in", "#clients?sort=received_per_second", flow(point?.received_per_second), `per second${partly}`),
+    tile("Messages out", "#clients?sort=sent_per_second", flow(point?.sent_per_second), `per second${partly}`),
     tile("Queued", "#queues", number(health?.totals.queued_messages), typeof sessions === "number" ? `in ${count(sessions, "session")}` : "messages"),
     tile("Retained", "#retained", number(health?.totals.retained_messages), "messages"),
   ];

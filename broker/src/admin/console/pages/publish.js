@@ -36,10 +36,7 @@ export function publishPage() {
   };
   const submit = async () => {
     show(result);
-    if (retain.checked && !payload.value) {
-      const title = ["Delete the retained message of ", text(topic.value), "?"];
-      return confirm({ title, consequence: "That is what an empty retained message does.", action: "Publish", act: publish });
-    }
+    if (retain.checked && !payload.value) return confirmEmpty(topic.value, publish);
     if (send.getAttribute("aria-disabled") === "true") return;
     send.setAttribute("aria-disabled", "true");
     show(result, await publish().then((words) => note("ok", words), failure));
@@ -55,6 +52,14 @@ export function publishPage() {
       send, result)),
   ];
 }
+
+/**
+ * Asks before an empty retained message is sent.
+ * @param {string} topic
+ * @param {() => Promise<import("../dom.js").Child>} act
+ */
+export const confirmEmpty = (topic, act) =>
+  confirm({ title: ["Delete the retained message of ", text(topic), "?"], consequence: "That is what an empty retained message does.", action: "Publish", act });
 
 /** @param {string} source */
 function userProperties(source) {

@@ -1,15 +1,15 @@
 // The queue of one session: what is in it, and ways to empty it.
 
 import { address, parameter, topicLink } from "../address.js";
-import { ask, explain, Failure } from "../requests.js";
-import { confirm, toast } from "../dialog.js";
+import { ask, Failure } from "../requests.js";
+import { confirm, toast, toastFailure } from "../dialog.js";
 import { h, text } from "../dom.js";
 import { ago, count, size } from "../format.js";
 import { live, read } from "../live.js";
 import { opener, openMessage, preview } from "../message.js";
-import { badge, button, card, facts, heading, link, missing } from "../parts.js";
+import { badge, button, card, facts, heading, link } from "../parts.js";
 import { from, list } from "../table.js";
-import { sessionFacts } from "./queues.js";
+import { sessionFacts, unknownSession } from "./queues.js";
 
 /** @import { Known, Message, Session } from "../answers.js" */
 /** @typedef {Message & { id: string, in_flight: boolean }} Queued */
@@ -18,10 +18,10 @@ export function queuePage() {
   const id = parameter("id") ?? "";
   const summary = live(() => /** @type {Promise<Known>} */ (read("client", { client_id: id })), (known) => {
     const { session } = known;
-    if (!session) return [missing(known), h("p", { class: "empty" }, known.missing.length ? "Unknown: the session was not found in what has answered." : "This client id has no persistent session.")];
+    if (!session) return h("p", { class: "empty" }, unknownSession(known) || "This client id has no persistent session.");
     return [facts(sessionFacts(session)), h("div", { class: "actions" },
       session.queued_messages > 0 && [
-        button("Drop the first message", () => dropFirst(id).catch((error) => toast(explain(error))), { class: "danger" }),
+        button("Drop the first message", () => dropFirst(id).catch(toastFailure), { class: "danger" }),
         button("Purge", () => purge(session), { class: "danger" }),
       ],
       button("End the session", () => end(session), { class: "danger" }))];
@@ -37,14 +37,14 @@ export function queuePage() {
     limit: 25,
     columns: [
       { name: "Topic", cell: (message) => [topicLink(message.topic), message.in_flight && [" ", badge("info", "In flight")]].flat() },
-      { name: "Payload", cell: (message) => opener(message, () => open(id, message).catch((error) => toast(explain(error)))), kind: "long" },
+      { name: "Payload", cell: (message) => opener(message, () => open(id, message).catch(toastFailure)), kind: "long" },
       { name: "QoS", cell: (message) => String(message.qos), kind: "number" },
       { name: "Size", cell: (message) => size(message.payload_bytes), kind: "number" },
       { name: "Stored", cell: (message) => ago(message.at_ms), kind: "number" },
     ],
   };
   return [
-    heading(text(id, 300), [link("#queues", "Session queues"), " / queue"]),
+    heading(text(id, 100), [link("#queues", "Session queues"), " / queue"]),
     card("Queue", link(address("client", { id }), "Open the client"), summary.element),
     card("Messages, oldest first", null, list(messages).element),
   ];

@@ -8,13 +8,19 @@ import { live, read, Slopes } from "../live.js";
 import { badge, card, heading, note, quiet, search } from "../parts.js";
 import { from, list } from "../table.js";
 
-/** @import { Cluster, Session } from "../answers.js" */
+/** @import { Cluster, Known, Session } from "../answers.js" */
 /** @import { Child } from "../dom.js" */
 /** @typedef {{ messages_max: number, bytes_max: number, per_shard: { queue_bytes_max: number } }} Policy */
 
 const NEVER_SECONDS = 0xffff_ffff;
 /** The value of a limit that stands for the disk. */
 const UNLIMITED = 1e15;
+
+/**
+ * Why there is no session, if that is because its shard has not answered. No other answer is needed for it.
+ * @param {Known} known
+ */
+export const unknownSession = ({ missing }) => missing.some((name) => name.startsWith("shard ")) && "Unknown: the shard of this session does not answer.";
 
 /** @param {Session} session */
 export function sessionState({ connected, waits_for, queued_messages }) {
@@ -100,7 +106,7 @@ function limits(policy) {
   const set = all.filter(({ value }) => value !== UNLIMITED).map(({ key, value }) => `${key} ${number(value)}`);
   const old = all.filter(({ value, before }) => value === before).map(({ key }) => key);
   return [
-    h("p", { class: "quiet" }, `Session queues are limited by: ${set.join(", ") || "the disk"}.`),
+    h("p", { class: "quiet" }, set.length ? `Limits of session queues: ${set.join(", ")}.` : "Only the disk limits session queues."),
     old.length > 0 && note("info", `Session queues still have the defaults of cluster version 3 for ${old.join(", ")}. To let them use the disk, `,
       "send the answer of GET /api/v1/queues without these keys to PUT /api/v1/queues; on Kubernetes, remove them from spec.queues."),
   ];

@@ -3,7 +3,7 @@
 import { parameter, topicLink } from "../address.js";
 import { ask, explain } from "../requests.js";
 import { confirm, toast } from "../dialog.js";
-import { h, text } from "../dom.js";
+import { h, prose, text } from "../dom.js";
 import { count, size, until } from "../format.js";
 import { read } from "../live.js";
 import { button, card, heading, search } from "../parts.js";
@@ -45,7 +45,7 @@ export async function deleteRetained(filter) {
     toast("Counting …");
     matches = /** @type {{ count: number }} */ (await read("retained-count", { filter })).count;
   } catch (error) {
-    return toast(`Nothing was deleted: ${explain(error)}`);
+    return toast(["Nothing was deleted: ", prose(explain(error))]);
   }
   toast(!matches && ["No retained message matches ", text(filter), "."]);
   if (!matches) return;

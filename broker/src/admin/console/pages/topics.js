@@ -26,7 +26,7 @@ export function topicsPage() {
     remember("topic", topic);
     reveal(topic);
     tree.redraw();
-    tree.refresh();
+    tree.refresh().then(() => showChosen(tree.element));
     details.refresh().then(() => details.element.scrollIntoView({ block: "nearest" }));
   };
   reveal(parameter("topic") ?? "");
@@ -36,6 +36,17 @@ export function topicsPage() {
     heading("Topics", "Topics with a retained or a recent message, and their latest values.", form(() => choose(wanted.value), wanted, h("button", {}, "Go"))),
     h("div", { class: "columns explorer" }, card("Topic tree", null, tree.element), details.element),
   ];
+}
+
+/**
+ * Scrolls the tree, and not the page, to the chosen topic.
+ * @param {Element} within
+ */
+function showChosen(within) {
+  const [tree, chosen] = [within.querySelector(".tree"), within.querySelector('[aria-current="true"]')];
+  if (!tree || !chosen) return;
+  const [frame, { top, bottom }] = [tree.getBoundingClientRect(), chosen.getBoundingClientRect()];
+  if (top < frame.top || bottom > frame.bottom) tree.scrollTop += top - frame.top - frame.height / 2;
 }
 
 /**
@@ -94,7 +105,7 @@ function topicTree(choose) {
     return [
       !isTold && missing(level),
       !prefix && !level.complete && !level.missing.length && note("info", "Some topics without a retained message may not be listed: there were too many to remember."),
-      rows.length || level.next !== null ? h("ul", {}, rows) : h("p", { class: "empty" }, level.missing.length ? "Unknown: no topic was found in what has answered." : "No topic has a retained or a recent message."),
+      rows.length || level.next !== null ? h("ul", {}, rows) : h("p", { class: "empty" }, level.missing.length ? "No topic is known without the missing answers." : "No topic has a retained or a recent message."),
       (trail.length > 0 || level.next !== null) && pager(`Page ${trail.length + 1}`, trail.length > 0 && turn(trail.slice(0, -1)), level.next !== null && turn([...trail, level.next])),
     ];
   };

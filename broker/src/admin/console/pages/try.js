@@ -1,11 +1,13 @@
 // An MQTT client in the browser. Its connection and its messages stay while other pages are shown.
 
+import { toastFailure } from "../dialog.js";
 import { h, plain, show, text } from "../dom.js";
 import { clock, count } from "../format.js";
 import { read } from "../live.js";
 import { opener } from "../message.js";
 import { Client } from "../mqtt.js";
 import { badge, button, card, field, form, heading, input, note, quiet, select } from "../parts.js";
+import { confirmEmpty } from "./publish.js";
 
 /** @import { Message, NodeFigures } from "../answers.js" */
 /** @import { Child, Leaf } from "../dom.js" */
@@ -60,7 +62,7 @@ function build() {
     if (!answer) return;
     const listeners = answer.nodes.flatMap((node) => node.listeners).filter((listener) => /^wss?:/.test(listener));
     const fits = listeners.find((listener) => listener.startsWith(location.protocol === "https:" ? "wss:" : "ws:")) ?? listeners[0];
-    show(advice, !fits && note("info", "No broker has a ws or wss listener. Add one to `listeners` of the configuration, or use Publish and Topics, which need none."));
+    show(advice, !fits && note("info", "No broker has a ws or wss listener. Add one to the configuration, or use Publish and Topics, which need none."));
     if (!fits) return;
     const at = new URL(fits);
     url.value ||= `${at.protocol}//${location.hostname}${at.port ? `:${at.port}` : ""}${at.pathname === "/" ? "/mqtt" : at.pathname}`;
@@ -85,7 +87,12 @@ function conversation(client) {
   const qos = select([["0", "0: at most once"], ["1", "1: at least once"]], "1");
   const retain = input({ type: "checkbox" });
   const filters = h("div", { class: "actions" });
-  const publish = () => client()?.publish(topic.value, payload.value, { qos: Number(qos.value), retain: retain.checked });
+  const send = async () => {
+    if (!client()?.isOpen) throw new Error("The connection has ended, so nothing was sent.");
+    client()?.publish(topic.value, payload.value, { qos: Number(qos.value), retain: retain.checked });
+    return "Sent the message.";
+  };
+  const publish = () => (retain.checked && !payload.value ? confirmEmpty(topic.value, send) : send().catch(toastFailure));
   const element = h("fieldset", { class: "columns" },
     card("Subscribe", null, form(() => client()?.subscribe(filter.value), field("Topic filter", filter, "wide"), h("button", {}, "Subscribe")), filters),
     card("Publish", null, form(publish, field("Topic", topic, "whole"), field("Payload", payload, "whole"), field("QoS", qos), field("Retain", retain, "check"), h("button", {}, "Publish"))));
