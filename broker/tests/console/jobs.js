@@ -37,6 +37,7 @@ async function readTopics({ operator, round }) {
   await page.getByLabel("Go to a topic").fill("plant/hall-b/vibration-7/raw");
   await operator.press("Go");
   await operator.sees("Latest message", "00 ff 10 80 41 42", "vibration-7");
+  await operator.sees(page.locator(".tree [aria-current=true]"), "raw");
   await operator.looks(`${round}-topic-binary`);
 }
 
@@ -122,11 +123,13 @@ async function removeRetainedMessages({ operator, plant, round }) {
 
 async function learnWhyItWasRefused({ operator, round }) {
   await operator.visit("refusals");
-  await operator.sees("Recent refusals", /oven-9 [^/]*password/i, "meter-x");
   await operator.looks(`${round}-refusals`);
+  await operator.page.getByLabel("Search refusals").fill("oven-9");
+  await operator.sees(operator.rows("Recent refusals").first(), /oven-9 Connect refused .*password/i);
+  await operator.page.getByLabel("Search refusals").fill("meter");
   await operator.card("Recent refusals").getByRole("link", { name: "meter-x" }).first().click();
   await operator.sees("Connection", "Keep alive");
-  await operator.sees("Recent refusals", "office/#", "factory/kwh");
+  await operator.sees("Recent refusals", "Subscribe denied Not authorized office/#", "Publish denied Not authorized factory/kwh");
 }
 
 async function publish({ operator, plant, round }) {

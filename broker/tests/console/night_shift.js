@@ -37,7 +37,8 @@ async function aFailedReloadIsAFinding({ operator, plant }) {
   await operator.looks("all-nodes");
 }
 
-async function usersTextStaysText({ operator }) {
+async function usersTextStaysText({ operator, plant }) {
+  await plant.connect("..");
   await operator.visit("clients");
   await operator.sees("Connected clients", "<img src=x onerror=alert(1)>", /U\+202E ?gnp.exe/, /long-x{75}…/, "1–25");
   await operator.looks("hostile-clients");
@@ -139,6 +140,11 @@ async function tryAsAClient({ operator, plant }) {
   await operator.sees(operator.dialog, "from = scada");
   await operator.press("Close");
   await operator.looks("try");
+  await page.getByLabel("Payload").fill("");
+  await page.getByLabel("Retain", { exact: true }).check();
+  await operator.press("Publish");
+  await operator.sees(operator.dialog, "Delete the retained message of try/own?");
+  await operator.press("Cancel");
   await operator.press("Clear");
   await operator.press("Unsubscribe from try/#");
   await operator.sees(log, /^\S+ Acknowledged: unsubscribe from try\/#$/);
@@ -163,6 +169,7 @@ async function loseOneNode({ operator, plant }) {
   await operator.sees("Health", "Warning", "node-2");
   await operator.sees(operator.rows("Nodes").last(), /node-2 .*Unreachable unknown unknown unknown/);
   await until("every shard has a leader", async () => (await plant.api("GET", "shards")).shards.every(({ leader }) => leader && leader !== "node-2"));
+  await operator.sees("Cluster", "No node may fail now");
   await operator.looks("one-down-nodes");
   await operator.visit("events");
   await operator.sees("Events", /(Warning|Critical) node-2/);
@@ -172,6 +179,8 @@ async function loseTheMajority({ operator, plant }) {
   plant.kill(1);
   await operator.visit("overview");
   await operator.sees("Health", "Critical", "majority", "node-1", "node-2", "Next step:");
+  await operator.sees(operator.page.locator("#health.critical code"), "mqtt-broker recover");
+  assert.equal((await operator.card("Health").innerText()).match(/No majority/g).length, 1);
   await operator.sees("Totals", "Queued unknown", "Retained unknown");
   await operator.sees("Fullest queues", "Unknown");
   await operator.sees("Recent events", "node-1");
@@ -183,7 +192,7 @@ async function loseTheMajority({ operator, plant }) {
     await operator.visit(page, query);
     await operator.sees(card, /Unknown|Incomplete/);
     await operator.looks(`two-down-${page}`);
-    assert.doesNotMatch(await operator.page.locator("#page").innerText(), /Not valid|There is no|No retained|No persistent|No message is queued/);
+    assert.doesNotMatch(await operator.page.locator("#page").innerText(), /`|Not valid|There is no|No retained|No persistent|No message is queued/);
   }
   await operator.visit("publish", { topic: "commands/late" });
   await operator.press("Publish");

@@ -109,6 +109,7 @@ class Operator {
     fs.mkdirSync(process.env.CONSOLE_SCREENSHOTS, { recursive: true });
     const fullPage = !(await this.dialog.count());
     if (fullPage) await this.page.evaluate(() => scrollTo(0, 0));
+    await this.page.evaluate(() => document.getElementById("toast").replaceChildren());
     await this.page.screenshot({ path: path.join(process.env.CONSOLE_SCREENSHOTS, `${name}.png`), fullPage });
   }
 }

@@ -100,6 +100,13 @@ class Plant {
     return until(`${clientId} connects`, () => this.dial(clientId, options));
   }
 
+  /** A client that returns, as devices do: on a busy machine, a node may lose its lease for a moment. */
+  async resident(clientId, options) {
+    const client = await this.connect(clientId, options);
+    Object.assign(client.options, { reconnectPeriod: 2000, reconnectOnConnackError: true });
+    return client;
+  }
+
   /** Leaves a session with a subscription and without its client. */
   async offlineSession(clientId, filter) {
     const client = await this.connect(clientId, { username: "service", clean: false, properties: { sessionExpiryInterval: 86_400 } });
@@ -118,7 +125,7 @@ class Plant {
     await Promise.all(Array.from({ length: 26 }, (_, number) => this.offlineSession(`archive-${number}`, "nothing")));
     await this.offlineSession("warehouse", "plant/+/+/telemetry");
     await Promise.all(HALLS.flatMap((hall, node) => MACHINES.flatMap((kind) => [1, 2].map((number) => this.device(hall, `${kind}-${number}`, node)))));
-    this.service = await this.connect("scada", { username: "service" });
+    this.service = await this.resident("scada", { username: "service" });
     await this.service.subscribeAsync(["plant/hall-a/#", "$share/alarms/plant/+/+/alarm"]);
     for (const number of [1, 2, 3]) await this.service.publishAsync("orders/new", `{"order":${number}}`, { qos: 1 });
     await this.misbehave();
@@ -126,21 +133,21 @@ class Plant {
 
   async device(hall, name, node) {
     const topic = `plant/${hall}/${name}`;
-    const client = await this.connect(`${name}.${hall}`, { node, will: { topic: `${topic}/will`, payload: "gone" } });
+    const client = await this.resident(`${name}.${hall}`, { node, will: { topic: `${topic}/will`, payload: "gone" } });
     await client.publishAsync(`${topic}/state`, "running", { qos: 1, retain: true });
     const reading = () => JSON.stringify({ celsius: Math.round(600 + Math.random() * 200) / 10, rpm: Math.round(Math.random() * 1500) });
     this.every(3000 + Math.random() * 3000, client, () => client.publish(`${topic}/telemetry`, reading(), { qos: 1 }, () => {}));
   }
 
   async misbehave() {
-    const flooder = await this.connect("vibration-7", { node: 1 });
+    const flooder = await this.resident("vibration-7", { node: 1 });
     this.every(25, flooder, () => flooder.publish("plant/hall-b/vibration-7/raw", Buffer.from([0, 255, 16, 128, 65, 66])));
     await until("a wrong password is refused", () => this.dial("oven-9", { node: 1, password: "wrong" }).catch((error) => error.code === 0x86));
-    const meter = await this.connect("meter-x", { node: 1 });
+    const meter = await this.resident("meter-x", { node: 1 });
     await meter.subscribeAsync("office/#").catch(() => {});
     await meter.publishAsync("factory/kwh", "1", { qos: 1 }).catch(() => {});
-    await Promise.all(["scada\u200b", LONG_ID, ".."].map((id) => this.connect(id)));
-    const hostile = await this.connect(HOSTILE_ID);
+    await Promise.all(["scada\u200b", LONG_ID].map((id) => this.resident(id)));
+    const hostile = await this.resident(HOSTILE_ID);
     const properties = { contentType: "application/json", userProperties: { "<i>site</i>": "north\u202e" } };
     await hostile.publishAsync("plant/serial", EXACT_JSON, { qos: 1, retain: true, properties });
     await hostile.publishAsync("plant/<script>alert(1)\u200b", "a\u202eb\r\nc", { qos: 1, retain: true });
