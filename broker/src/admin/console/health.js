@@ -86,7 +86,7 @@ function draw() {
   };
   const sentence = worst?.what ?? health?.summary ?? `${problem} Open the console of another node; this page keeps trying.`;
   byId("health").className = health === null ? "warning" : status;
-  show(byId("health-words"), h("strong", { class: "severity" }, STATUS.get(status) ?? "Unknown"), " ", prose(sentence));
+  show(byId("health-words"), h("strong", { class: "severity" }, STATUS.get(status) ?? "Unknown"), " ", text(sentence, 600));
   show(byId("findings"), isExpanded ? [
     worst && nextStep(worst),
     shown.length > 0 && h("ul", {}, shown.map(finding)),
@@ -100,7 +100,7 @@ function draw() {
 function finding(found) {
   const { kind, severity, what, node, client_id, queue } = found;
   return h("li", { "data-key": JSON.stringify([kind, node, client_id, queue]) },
-    h("p", {}, h("strong", { class: `severity ${severity}` }, words(severity)), " ", prose(what)), nextStep(found));
+    h("p", {}, h("strong", { class: `severity ${severity}` }, words(severity)), " ", text(what, 600)), nextStep(found));
 }
 
 /** @param {Finding} found */
