@@ -480,6 +480,7 @@ mod local {
     use std::net::TcpListener;
     use std::os::unix::process::CommandExt as _;
     use std::process::{Command, Stdio};
+    use std::sync::atomic::{AtomicU32, Ordering};
     use std::time::{Duration, Instant};
 
     use super::*;
@@ -502,11 +503,13 @@ mod local {
         built
     }
 
-    /// A free port; the ports that the text derives from it are free too.
+    /// A free port; the ports that the text derives from it are free too. All are below those of outgoing connections, and of the
+    /// broker's tests.
     fn free_port() -> u16 {
+        static TRIED: AtomicU32 = AtomicU32::new(0);
         (0..1000)
-            .map(|_| TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port())
-            .filter(|port| *port < 60_000)
+            .map(|_| std::process::id().wrapping_mul(211).wrapping_add(TRIED.fetch_add(3, Ordering::Relaxed)))
+            .map(|number| 20_000 + (number % 990) as u16)
             .find(|port| {
                 let distances = [0, 1, 2, 1000, 1001, 1002, 2000, 2001, 2002];
                 distances.iter().all(|distance| TcpListener::bind(("127.0.0.1", port + distance)).is_ok())
