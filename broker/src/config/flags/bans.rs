@@ -20,7 +20,7 @@ pub enum BanQuestion {
         #[arg(long = "for", value_name = "DURATION", value_parser = seconds)]
         seconds: Option<u32>,
         /// Do not ask first
-        #[arg(long)]
+        #[arg(long, short)]
         yes: bool,
     },
     /// The bans in force

@@ -37,7 +37,7 @@ pub enum SessionAction {
         #[arg(long, value_name = "MESSAGE")]
         id: Option<String>,
         /// Do not ask first
-        #[arg(long)]
+        #[arg(long, short)]
         yes: bool,
     },
     /// Drop all messages of its queue; its subscriptions stay
@@ -45,7 +45,7 @@ pub enum SessionAction {
         /// The client id
         client_id: String,
         /// Do not ask first
-        #[arg(long)]
+        #[arg(long, short)]
         yes: bool,
     },
     /// Delete it with its subscriptions and its queue, and disconnect its client
@@ -53,7 +53,7 @@ pub enum SessionAction {
         /// The client id
         client_id: String,
         /// Do not ask first
-        #[arg(long)]
+        #[arg(long, short)]
         yes: bool,
     },
 }
