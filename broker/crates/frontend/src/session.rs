@@ -239,6 +239,7 @@ impl Session {
 
     /// Whether a message can be sent now; `room` tells whether the connection's output has room. Uses the next packet
     /// id if so.
+    #[inline(always)]
     pub(crate) fn admit(&mut self, qos: QoS, room: bool) -> Admission {
         let behind = self.backlog.as_ref().is_some_and(|backlog| backlog.has_next(self.may_have_more_in_flight()));
         if !room || behind || self.is_held() {
@@ -254,6 +255,7 @@ impl Session {
         }
     }
 
+    #[inline(always)]
     fn may_have_more_in_flight(&self) -> bool {
         self.window.has_room(self.params.receive_maximum)
             && self.extras.leased.as_ref().is_none_or(|leased| !leased.is_full())

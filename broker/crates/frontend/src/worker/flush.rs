@@ -34,6 +34,7 @@ pub(crate) struct EndOfTurn {
 
 impl EndOfTurn {
     /// Adds a connection that has output or acknowledgements.
+    #[inline]
     pub(crate) fn mark(&mut self, slot: u32, connection: &mut Connection) {
         if !connection.dirty {
             connection.dirty = true;
