@@ -91,11 +91,7 @@ impl Broker {
     /// Starts the broker, or each node of its cluster, on free loopback ports, pinned to `core`, and waits until it accepts
     /// clients.
     pub fn start(&self, core: usize, scenario: &Scenario) -> Result<Running> {
-        let pinned = || {
-            let mut command = Command::new("taskset");
-            command.arg("-c").arg(core.to_string());
-            command
-        };
+        let pinned = || pinned(core);
         if scenario.cluster {
             return self.start_nodes(pinned);
         }
@@ -152,15 +148,7 @@ impl Broker {
             }
             Broker::Mosquitto => {
                 let config = folder.join("mosquitto.conf");
-                // Mosquitto's defaults of 20 messages in flight and 1,000 queued would not allow the windows of the
-                // scenarios.
-                fs::write(
-                    &config,
-                    format!(
-                        "listener {port} 127.0.0.1\nallow_anonymous true\npersistence false\nmax_inflight_messages 0\n\
-                         max_queued_messages 0\nset_tcp_nodelay true\n"
-                    ),
-                )?;
+                fs::write(&config, mosquitto_config(port))?;
                 command.arg(mosquitto()?).arg("-c").arg(config);
             }
             Broker::Floor => {
@@ -187,17 +175,34 @@ impl Broker {
                 command.arg("java").args(peers::HIVEMQ_JVM_ARGUMENTS).arg("-cp").arg(Peer::Hivemq.program()?);
                 command.arg("Main").arg(port.to_string()).arg(folder);
             }
-            Broker::Peer(Peer::Rabbitmq) => bail!("RabbitMQ is measured as a cluster only"),
+            Broker::Peer(Peer::Rabbitmq | Peer::RabbitmqConda | Peer::Nats) => {
+                bail!("{} is measured as a cluster only", self.name())
+            }
         }
         Ok(())
     }
 }
 
-fn free_port() -> Result<u16> {
+/// The beginning of a command that runs on `core`.
+pub(crate) fn pinned(core: usize) -> Command {
+    let mut command = Command::new("taskset");
+    command.arg("-c").arg(core.to_string());
+    command
+}
+
+pub(crate) fn free_port() -> Result<u16> {
     Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
 }
 
-fn mosquitto() -> Result<&'static Path> {
+/// Mosquitto's defaults of 20 messages in flight and 1,000 queued would not allow the windows of the scenarios.
+pub(crate) fn mosquitto_config(port: u16) -> String {
+    format!(
+        "listener {port} 127.0.0.1\nallow_anonymous true\npersistence false\nmax_inflight_messages 0\n\
+         max_queued_messages 0\nset_tcp_nodelay true\n"
+    )
+}
+
+pub(crate) fn mosquitto() -> Result<&'static Path> {
     ["/usr/sbin/mosquitto", "/usr/bin/mosquitto", "/usr/local/sbin/mosquitto"]
         .into_iter()
         .map(Path::new)

@@ -1,4 +1,4 @@
-//! Clusters of three nodes on loopback, with their data on disk.
+//! Clusters on loopback, with their data on disk.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -10,9 +10,9 @@ use anyhow::{Context as _, Result, ensure};
 
 use crate::peers::RABBITMQ_NODE;
 
-/// The number of nodes.
-const NODES: u16 = 3;
-/// Both brokers listen on the port for MQTT, and on those that are 1000 (HTTP) and 2000 (the other nodes) higher.
+/// The usual number of nodes.
+pub(crate) const NODES: u16 = 3;
+/// All brokers listen on the port for MQTT, and on those that are 1000 (HTTP) and 2000 (the other nodes) higher.
 const HTTP: u16 = 1000;
 const PEERS: u16 = 2000;
 /// Ports of clusters start between these, below those that the kernel gives to connections.
@@ -22,13 +22,23 @@ pub(crate) const WHOLE_MAX: Duration = Duration::from_secs(60);
 const HTTP_MAX: Duration = Duration::from_secs(10);
 
 /// What to run, and the addresses of the nodes.
-type Prepared = (Vec<Command>, Vec<SocketAddr>);
+pub(crate) type Prepared = (Vec<Command>, Vec<SocketAddr>);
 
 /// This project's broker, each node with one worker for its share of the core; `pinned` begins a command.
 pub(crate) fn ours(program: &Path, folder: &Path, pinned: impl Fn() -> Command) -> Result<Prepared> {
-    let port = free_ports()?;
+    ours_of_size(NODES, program, folder, pinned)
+}
+
+/// The same with `count` nodes.
+pub(crate) fn ours_of_size(
+    count: u16,
+    program: &Path,
+    folder: &Path,
+    pinned: impl Fn() -> Command,
+) -> Result<Prepared> {
+    let port = free_ports(count)?;
     let printed = Command::new(program)
-        .args(["local", "--print", "--nodes", &NODES.to_string(), "--port", &port.to_string(), "--data-dir"])
+        .args(["local", "--print", "--nodes", &count.to_string(), "--port", &port.to_string(), "--data-dir"])
         .arg(folder.join("data"))
         .output()?;
     ensure!(printed.status.success(), "mqtt-broker local: {}", String::from_utf8_lossy(&printed.stderr));
@@ -38,7 +48,7 @@ pub(crate) fn ours(program: &Path, folder: &Path, pinned: impl Fn() -> Command) 
         command.args(line.split_whitespace().skip(1)).args(["--workers", "1"]);
         command
     });
-    Ok((commands.collect(), addresses(port)))
+    Ok((commands.collect(), addresses(port, count)))
 }
 
 /// The data directory of a node of [`ours`].
@@ -63,10 +73,11 @@ pub(crate) fn admin(node: SocketAddr) -> SocketAddr {
 
 /// RabbitMQ with quorum queues, and the epmd that its nodes find each other by.
 pub(crate) fn rabbitmq(packages: &Path, folder: &Path, pinned: impl Fn() -> Command) -> Result<Prepared> {
-    let port = free_ports()?;
-    let nodes = addresses(port);
+    let port = free_ports(NODES)?;
+    let nodes = addresses(port, NODES);
     let mut commands = vec![pinned()];
-    commands[0].arg(packages.join("usr/bin/epmd"));
+    let is_conda = packages.join("conda-meta").exists();
+    commands[0].arg(packages.join(if is_conda { "bin/epmd" } else { "usr/bin/epmd" }));
     for number in 0..nodes.len() {
         let mut command = pinned();
         command.arg(RABBITMQ_NODE).arg(packages).arg(folder.join(format!("node-{number}"))).arg(number.to_string());
@@ -79,17 +90,51 @@ pub(crate) fn rabbitmq(packages: &Path, folder: &Path, pinned: impl Fn() -> Comm
     Ok((commands, nodes))
 }
 
-fn addresses(port: u16) -> Vec<SocketAddr> {
-    (port..port + NODES).map(|port| SocketAddr::from(([127, 0, 0, 1], port))).collect()
+/// NATS with three replicas of its streams. `jetstream` and `mqtt` are further lines for those blocks of its configuration.
+pub(crate) fn nats(
+    program: &Path,
+    folder: &Path,
+    jetstream: &str,
+    mqtt: &str,
+    pinned: impl Fn() -> Command,
+) -> Result<Prepared> {
+    let nodes = addresses(free_ports(NODES)?, NODES);
+    let route = |node: &SocketAddr| SocketAddr::new(node.ip(), node.port() + PEERS);
+    let routes = nodes.iter().map(|node| format!("\"nats://{}\"", route(node))).collect::<Vec<_>>().join(", ");
+    let mut commands = Vec::new();
+    for (number, node) in nodes.iter().enumerate() {
+        let config = format!(
+            "server_name: node-{number}\nlisten: \"{}\"\njetstream {{\nstore_dir: \"node-{number}\"\n{jetstream}\n}}\n\
+             cluster {{\nname: bench\nlisten: \"{}\"\nroutes: [{routes}]\n}}\n\
+             mqtt {{\nlisten: \"{node}\"\nstream_replicas: {NODES}\n{mqtt}\n}}\n",
+            admin(*node),
+            route(node)
+        );
+        let file = nats_config(folder, number);
+        std::fs::write(&file, config)?;
+        let mut command = pinned();
+        command.arg(program).arg("--config").arg(file);
+        commands.push(command);
+    }
+    Ok((commands, nodes))
+}
+
+/// The configuration file of a node of [`nats`].
+pub(crate) fn nats_config(folder: &Path, node: usize) -> PathBuf {
+    folder.join(format!("node-{node}.conf"))
+}
+
+fn addresses(port: u16, count: u16) -> Vec<SocketAddr> {
+    (port..port + count).map(|port| SocketAddr::from(([127, 0, 0, 1], port))).collect()
 }
 
 /// The first of the ports of a cluster, and one more, that nobody uses.
-fn free_ports() -> Result<u16> {
+fn free_ports(count: u16) -> Result<u16> {
     let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
     let all_free = |first: &u16| {
-        (*first..=first + NODES).all(|port| [0, HTTP, PEERS].into_iter().all(|more| is_free(port + more)))
+        (*first..=first + count).all(|port| [0, HTTP, PEERS].into_iter().all(|more| is_free(port + more)))
     };
-    PORTS.step_by(usize::from(NODES) + 1).find(all_free).context("no free ports for a cluster")
+    PORTS.step_by(usize::from(count) + 1).find(all_free).context("no free ports for a cluster")
 }
 
 /// Waits until every node of ours says that the cluster would survive the end of any one.
@@ -143,7 +188,7 @@ fn is_whole(said: &str) -> bool {
 
 fn all_lead(said: &str) -> bool {
     let led = numbers(said, "shards_led");
-    let share = led.iter().sum::<u16>() / NODES;
+    let share = led.iter().sum::<u16>() / (led.len() as u16).max(1);
     share > 0 && led.iter().all(|led| *led >= share)
 }
 

@@ -157,7 +157,7 @@ fn each<T>(rounds: &[Figure], of: impl Fn(&Figure) -> Option<T>) -> Option<Vec<T
     rounds.iter().map(of).collect()
 }
 
-fn middle(numbers: impl Iterator<Item = f64>) -> Option<f64> {
+pub(crate) fn middle(numbers: impl Iterator<Item = f64>) -> Option<f64> {
     let mut numbers: Vec<f64> = numbers.collect();
     numbers.sort_by(f64::total_cmp);
     numbers.get(numbers.len() / 2).copied()

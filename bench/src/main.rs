@@ -14,7 +14,7 @@ use mqtt_bench::running::Running;
 use mqtt_bench::scale::Growth;
 use mqtt_bench::scenario::{self, Kind, Scenario};
 use mqtt_bench::side_by_side::{self, LOAD_CORE, Plan};
-use mqtt_bench::{backlog, backup, bars, failover, floor, instructions, load, plot, running, scale, trie};
+use mqtt_bench::{backlog, backup, bars, failover, fleet, floor, instructions, load, plot, running, scale, trie};
 
 /// The allocator of the broker, since the trie is measured in this process.
 #[global_allocator]
@@ -31,6 +31,8 @@ struct Arguments {
 enum What {
     /// Compare brokers, each pinned to one core with the load on the other
     Run(Run),
+    /// Measure many devices that each send little, with several builds and other brokers in turn
+    Fleet(fleet::Options),
     /// Download and build the brokers that Debian does not have, into the user's cache
     Peers {
         /// Build only these
@@ -255,6 +257,7 @@ fn main() -> Result<()> {
     broker::allow_open_files()?;
     match Arguments::parse().command {
         What::Run(asked) => run(asked),
+        What::Fleet(asked) => fleet::run(&our_broker(asked.broker.clone())?, &asked),
         What::Peers { which } => peers::build(&which),
         What::Load { address, scenario, seconds } => {
             let [Scenario { kind: Kind::Closed(load), .. }] =

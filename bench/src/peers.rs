@@ -10,6 +10,7 @@ use anyhow::{Context as _, Result, bail};
 use clap::ValueEnum;
 
 const RMQTTD_VERSION: &str = "0.24.0";
+const RABBITMQ_CONDA_PACKAGE: &str = "rabbitmq-server=4.2.5";
 /// The directory `peers/`, with small programs for the brokers that need one.
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers");
 
@@ -59,6 +60,11 @@ pub enum Peer {
     Hivemq,
     /// RabbitMQ, from Debian; measured as a cluster of three
     Rabbitmq,
+    /// RabbitMQ 4.2, from conda-forge with micromamba; for `fleet`
+    #[value(name = "rabbitmq-4.2")]
+    RabbitmqConda,
+    /// NATS with JetStream, a Go module; for `fleet`
+    Nats,
 }
 
 impl Peer {
@@ -69,6 +75,8 @@ impl Peer {
             Peer::Mochi => "mochi-mqtt",
             Peer::Hivemq => "HiveMQ CE",
             Peer::Rabbitmq => "RabbitMQ",
+            Peer::RabbitmqConda => "RabbitMQ 4.2",
+            Peer::Nats => "NATS JetStream",
         }
     }
 
@@ -81,9 +89,9 @@ impl Peer {
     pub fn program(self) -> Result<PathBuf> {
         let folder = self.folder()?;
         Ok(match self {
-            Peer::Rmqttd | Peer::Mochi => folder.join(self.mark()),
+            Peer::Rmqttd | Peer::Mochi | Peer::Nats => folder.join(self.mark()),
             Peer::Hivemq => format!("{0}/classes:{0}/dependency/*", folder.display()).into(),
-            Peer::Rabbitmq => folder,
+            Peer::Rabbitmq | Peer::RabbitmqConda => folder,
         })
     }
 
@@ -115,6 +123,21 @@ impl Peer {
                 run(Command::new("apt-get").arg("download").args(RABBITMQ_PACKAGES).current_dir(&folder))?;
                 run(Command::new("sh").args(["-c", UNPACK]).current_dir(&folder))
             }
+            Peer::RabbitmqConda => {
+                // It refuses a folder that exists and is no environment yet.
+                fs::remove_dir_all(&folder)?;
+                run(Command::new("micromamba")
+                    .args(["create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge", "--prefix"])
+                    .arg(&folder)
+                    .arg(RABBITMQ_CONDA_PACKAGE))?;
+                Ok(fs::write(folder.join(self.mark()), "")?)
+            }
+            Peer::Nats => run(Command::new("go")
+                .args(["build", "-o"])
+                .arg(folder.join(self.mark()))
+                .arg("github.com/nats-io/nats-server/v2")
+                .env("CGO_ENABLED", "0")
+                .current_dir(Path::new(SOURCES).join("nats"))),
         }
     }
 
@@ -124,6 +147,8 @@ impl Peer {
             Peer::Mochi => "mochi",
             Peer::Hivemq => "hivemq",
             Peer::Rabbitmq => "rabbitmq",
+            Peer::RabbitmqConda => "rabbitmq-4.2",
+            Peer::Nats => "nats",
         };
         Ok(cache()?.join("mqtt-broker/peers").join(folder))
     }
@@ -134,7 +159,8 @@ impl Peer {
             Peer::Rmqttd => "bin/rmqttd",
             Peer::Mochi => "mochi",
             Peer::Hivemq => "dependency/hivemq-community-edition-embedded-2025.5.jar",
-            Peer::Rabbitmq => "unpacked",
+            Peer::Rabbitmq | Peer::RabbitmqConda => "unpacked",
+            Peer::Nats => "nats-server",
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::{client, wire};
 /// How long a broker, or all nodes of a cluster, may take to start.
 const START_MAX: Duration = Duration::from_secs(180);
 /// How long a broker may take to answer a CONNECT of [`Running::wait_until_all_accept`].
-const CONNACK_MAX: Duration = Duration::from_secs(2);
+pub(crate) const CONNACK_MAX: Duration = Duration::from_secs(2);
 /// How long a broker may take to end after SIGKILL.
 const STOP_MAX: Duration = Duration::from_secs(5);
 
@@ -37,7 +37,7 @@ impl Running {
         folder: TempDir,
     ) -> Result<Running> {
         let mut running = Running::spawn(name, commands, nodes, folder)?;
-        running.wait_until_all_accept(name)?;
+        running.wait_until_all_accept(name, try_connect)?;
         Ok(running)
     }
 
@@ -107,7 +107,12 @@ impl Running {
         Ok(id)
     }
 
-    fn wait_until_all_accept(&mut self, name: &str) -> Result<()> {
+    /// Waits until `try_connect` succeeds at every node.
+    pub(crate) fn wait_until_all_accept(
+        &mut self,
+        name: &str,
+        try_connect: impl Fn(SocketAddr) -> Result<()>,
+    ) -> Result<()> {
         let deadline = Instant::now() + START_MAX;
         for address in self.nodes.clone() {
             while let Err(why) = try_connect(address) {
@@ -128,6 +133,11 @@ impl Running {
     /// The id of the process with this number.
     pub(crate) fn process_id(&self, number: usize) -> u32 {
         self.processes[number].id()
+    }
+
+    /// The ids of all its processes.
+    pub(crate) fn process_ids(&self) -> impl Iterator<Item = u32> {
+        self.processes.iter().map(Child::id)
     }
 
     /// The folder that has its data.
@@ -197,7 +207,7 @@ fn anonymous_bytes(status: &str) -> Option<u64> {
 }
 
 /// Sends CONNECT and expects a successful CONNACK: a broker may listen before it accepts clients.
-fn try_connect(address: SocketAddr) -> Result<()> {
+pub(crate) fn try_connect(address: SocketAddr) -> Result<()> {
     let mut stream = TcpStream::connect(address)?;
     stream.set_read_timeout(Some(CONNACK_MAX))?;
     stream.write_all(&wire::connect("bench-start", false))?;

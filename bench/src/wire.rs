@@ -9,10 +9,14 @@ pub const RETAIN: u8 = 1;
 
 /// PUBLISH, as returned by [`kind`].
 pub const PUBLISH: u8 = 3;
+/// PUBACK, as returned by [`kind`].
+pub const PUBACK: u8 = 4;
 /// PUBREC, as returned by [`kind`].
 pub const PUBREC: u8 = 5;
 /// PUBREL, as returned by [`kind`].
 pub const PUBREL: u8 = 6;
+/// SUBACK, as returned by [`kind`].
+pub const SUBACK: u8 = 9;
 
 /// CONNECT without keep-alive; `persistent` asks for a persistent session.
 pub fn connect(client_id: &str, persistent: bool) -> Vec<u8> {
@@ -22,11 +26,27 @@ pub fn connect(client_id: &str, persistent: bool) -> Vec<u8> {
     packet(0x10, &body)
 }
 
+/// CONNECT to a persistent session, with user name and password.
+pub fn login(client_id: &str, user: &str, password: &str) -> Vec<u8> {
+    let mut body = vec![0, 4, b'M', b'Q', b'T', b'T', 4, 0b1100_0000, 0, 0];
+    for text in [client_id, user, password] {
+        string(&mut body, text);
+    }
+    packet(0x10, &body)
+}
+
 /// SUBSCRIBE to one filter.
 pub fn subscribe(packet_id: u16, filter: &str, qos: u8) -> Vec<u8> {
+    subscribe_all(packet_id, &[filter], qos)
+}
+
+/// SUBSCRIBE to several filters.
+pub fn subscribe_all(packet_id: u16, filters: &[impl AsRef<str>], qos: u8) -> Vec<u8> {
     let mut body = packet_id.to_be_bytes().to_vec();
-    string(&mut body, filter);
-    body.push(qos);
+    for filter in filters {
+        string(&mut body, filter.as_ref());
+        body.push(qos);
+    }
     packet(0x82, &body)
 }
 

@@ -78,6 +78,38 @@ fn a_small_backup_is_measured_and_its_restore_compared() {
 }
 
 #[test]
+fn a_small_fleet_is_measured_on_a_slow_disk_and_loses_nothing() {
+    let out = Path::new(env!("CARGO_TARGET_TMPDIR")).join("fleet");
+    let _ = fs::remove_dir_all(&out);
+    let run = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
+        .args([
+            "fleet",
+            "--only",
+            "fan-in,retained,storm",
+            "--devices",
+            "6",
+            "--storm-devices",
+            "6",
+            "--rates",
+            "10,20",
+        ])
+        .args(["--sync-delay-ms", "1", "--rounds", "1", "--warm-up", "0", "--seconds", "1", "--broker"])
+        .arg(broker())
+        .arg("--out")
+        .arg(&out)
+        .env("TMPDIR", env!("CARGO_TARGET_TMPDIR"))
+        .output()
+        .expect("mqtt-bench runs");
+    let (stdout, stderr) = (String::from_utf8_lossy(&run.stdout), String::from_utf8_lossy(&run.stderr));
+    assert!(run.status.success(), "{}: {stderr}", run.status);
+    for load in ["10 a second", "20 a second", "one SUBSCRIBE for all", "one SUBSCRIBE for each", "reconnect"] {
+        assert!(stdout.contains(&format!("| {load} | mqtt-broker |")), "{load}: {stdout}");
+    }
+    let picture = fs::read_to_string(out.join("fan-in-sync-1ms.svg")).expect("a chart");
+    assert!(picture.contains("<polyline") && !picture.contains("NaN") && !stdout.contains("NaN"), "{stdout}{picture}");
+}
+
+#[test]
 fn a_broker_that_is_not_there_is_an_error_that_says_what_to_do() {
     let run = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
         .args(["run", "--broker", "/nowhere/mqtt-broker"])

@@ -37,13 +37,7 @@ impl BackEnd {
     pub(crate) fn start(node: SocketAddr, devices: u32, prefetch: Option<u16>) -> Result<BackEnd> {
         let filter = match prefetch {
             None => FILTER.to_owned(),
-            Some(prefetch) => {
-                let body =
-                    format!(r#"{{"filters":["{FILTER}"],"groups":[{{"name":"{NAME}","prefetch":{prefetch}}}]}}"#);
-                let answer = cluster::ask(node, &format!("PUT /api/v1/message-queues/{NAME}"), &body)?;
-                ensure!(answer.contains(r#""ready":true"#), "declaring a message queue: {answer}");
-                format!("$share/{NAME}/{FILTER}")
-            }
+            Some(prefetch) => declare_queue(node, FILTER, prefetch)?,
         };
         client::open(&[node], &[Client { persistent: true, ..Client::subscriber(NAME.into(), filter, 1) }])?;
         let shared = Arc::new(Shared { away: AtomicBool::new(false), tally: Mutex::new(Tally::new(devices)) });
@@ -90,6 +84,14 @@ impl Shared {
     fn tally(&self) -> MutexGuard<'_, Tally> {
         self.tally.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Declares a message queue with one group, and returns the filter of its members.
+pub(crate) fn declare_queue(node: SocketAddr, filter: &str, prefetch: u16) -> Result<String> {
+    let body = format!(r#"{{"filters":["{filter}"],"groups":[{{"name":"{NAME}","prefetch":{prefetch}}}]}}"#);
+    let answer = cluster::ask(node, &format!("PUT /api/v1/message-queues/{NAME}"), &body)?;
+    ensure!(answer.contains(r#""ready":true"#), "declaring a message queue: {answer}");
+    Ok(format!("$share/{NAME}/{filter}"))
 }
 
 fn run(shared: &Arc<Shared>, node: SocketAddr) -> Result<()> {
