@@ -17,6 +17,7 @@ fn check(nodes: &Nodes) {
     requests::a_reply_reaches_a_client_that_did_not_wait_for_suback(nodes);
     requests::a_client_gets_what_it_publishes_between_subscribe_and_unsubscribe(nodes);
     retained::retained_messages_come_before_live_ones(nodes);
+    retained::retained_messages_of_many_topics_come_in_the_order_of_their_filters(nodes);
     levels::a_clean_session_gets_the_messages_of_a_publisher_in_order(nodes);
     levels::a_will_follows_the_messages_of_its_client(nodes);
 }

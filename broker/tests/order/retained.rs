@@ -22,3 +22,24 @@ pub(crate) fn retained_messages_come_before_live_ones(nodes: &Nodes) {
         assert_eq!(retained, usize::from(RETAINED), "{}", connect.client_id);
     }
 }
+
+/// Some topics have no message, and some have one that is larger than all that is read at once.
+pub(crate) fn retained_messages_of_many_topics_come_in_the_order_of_their_filters(nodes: &Nodes) {
+    let topics: Vec<String> = (0..RETAINED).map(|number| format!("sensor/{number}")).collect();
+    let stored: Vec<&String> = topics.iter().filter(|topic| !topic.ends_with('3')).collect();
+    let mut publisher = nodes.connect(0, &Connect::clean(V5, "sensors"));
+    for topic in &stored {
+        publisher.publishes(3, topic, &[], &"x".repeat(if topic.starts_with("sensor/4") { 70_000 } else { 1 }));
+    }
+    for (connect, qos) in sessions("dashboard") {
+        let mut reader = nodes.connect(1, &connect.clone().with(&two(RECEIVE_MAXIMUM, 20)));
+        let filters: Vec<(&str, u8)> = topics.iter().map(|topic| (topic.as_str(), qos)).collect();
+        reader.send(&subscribe(connect.version, 1, &[], &filters));
+        assert_eq!(reader.suback(1).len(), topics.len());
+        for topic in &stored {
+            let message = next_message(&mut reader);
+            assert_eq!((&message.topic, message.retain()), (*topic, true), "{}", connect.client_id);
+        }
+        reader.nothing();
+    }
+}

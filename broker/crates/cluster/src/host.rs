@@ -294,6 +294,7 @@ impl Shards for ShardHost {
             ToCluster::ReadRetained { connection, token, filter, place } => {
                 self.receiver().read_retained(Reader::Subscriber { connection, token }, filter, place);
             }
+            ToCluster::ReadRetainedTopics { connection, topics } => self.receiver().read_topics(connection, topics),
             ToCluster::Route { .. }
             | ToCluster::Settle { .. }
             | ToCluster::RoutesApplied { .. }

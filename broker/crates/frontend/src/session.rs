@@ -12,6 +12,7 @@ mod group_leases;
 mod leased;
 mod overlaps;
 mod postponed;
+mod read_ahead;
 mod receipts;
 pub(crate) mod request;
 mod retained_reads;
@@ -317,6 +318,7 @@ impl Session {
         let pages = self.retained_reads.iter().filter_map(|reads| reads.page.as_ref());
         let waiting = waiting.chain(pages.flat_map(|page| &page.messages));
         let waiting = waiting.chain(self.retained_reads.iter().flat_map(|reads| reads.postponed.messages()));
+        let waiting = waiting.chain(self.retained_reads.iter().flat_map(|reads| reads.ahead.messages()));
         waiting.chain(self.extras.leased.iter().flat_map(|leased| leased.messages()))
     }
 

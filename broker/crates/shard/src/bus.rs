@@ -288,6 +288,8 @@ pub enum ToCluster {
         /// Where to start.
         place: RetainedPosition,
     },
+    /// The same for several filters without wildcards, each with its token and its answer.
+    ReadRetainedTopics { connection: ConnectionId, topics: Vec<(u32, Arc<str>)> },
     /// Adds retained messages to the queue of a persistent session. Answered by [`ToWorker::Enqueued`].
     Enqueue {
         connection: ConnectionId,

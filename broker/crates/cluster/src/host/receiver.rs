@@ -84,9 +84,25 @@ impl Receiver {
 
     /// Reads a page of retained messages. A subscriber's first page waits for a barrier.
     pub(super) fn read_retained(&mut self, reader: Reader, filter: Arc<str>, place: RetainedPosition) {
-        if let Some(earlier) = self.reads.drop_earlier(&reader) {
-            self.barriers.leave(earlier);
+        if let Reader::Subscriber { connection, .. } = reader {
+            self.drop_reads(connection);
         }
+        self.begin_read(reader, filter, place);
+    }
+
+    /// Reads the retained messages of several topics of a subscriber at once.
+    pub(super) fn read_topics(&mut self, connection: ConnectionId, topics: Vec<(u32, Arc<str>)>) {
+        self.drop_reads(connection);
+        for (token, topic) in topics {
+            self.begin_read(Reader::Subscriber { connection, token }, topic, RetainedPosition::default());
+        }
+    }
+
+    fn drop_reads(&mut self, connection: ConnectionId) {
+        self.reads.drop_earlier(connection).into_iter().for_each(|earlier| self.barriers.leave(earlier));
+    }
+
+    fn begin_read(&mut self, reader: Reader, filter: Arc<str>, place: RetainedPosition) {
         let is_first = matches!(reader, Reader::Subscriber { .. }) && place == RetainedPosition::default();
         // Without a cluster the reader is dropped, which tells an administrator that there is no answer.
         let Some(request) = self.reads.begin(reader, filter, place, self.io.deps.directory.shards()) else { return };

@@ -456,6 +456,7 @@ fn work(message: &ToCluster) -> usize {
         ToCluster::Publish { message, targets, recipients, .. } => {
             (targets.len() + recipients.len()).max(1) * (1 + message.size() / BYTES_PER_WORK)
         }
+        ToCluster::ReadRetainedTopics { topics, .. } => topics.len() * REQUEST_WORK,
         _ => REQUEST_WORK,
     }
 }

@@ -7,10 +7,13 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use mqtt_model::identity::ConnectionId;
 use mqtt_model::message::{Message, SubscriptionOptions};
+use mqtt_shard::bus::ToCluster;
 use mqtt_shard::{NewerTopics, RetainedPosition};
 
 use super::postponed::Postponed;
+use super::read_ahead::ReadAhead;
 
 /// The pending reads of a session.
 #[derive(Debug, Default)]
@@ -26,11 +29,13 @@ pub(crate) struct RetainedReads {
     pub page: Option<Page>,
     /// Size of the messages that were last sent there.
     pub page_bytes: usize,
+    /// The requests for the next filters, and their answers.
+    pub ahead: ReadAhead,
     /// Live messages that wait for the retained ones.
     pub postponed: Postponed,
 }
 
-/// Retained messages for the queue of a persistent session.
+/// The answer to a request for retained messages.
 #[derive(Debug)]
 pub(crate) struct Page {
     /// Token of the request that has brought them.
@@ -94,9 +99,37 @@ impl RetainedReads {
         self.due.first_entry().map(|first| first.into_mut())
     }
 
-    /// The read to continue, unless a request is pending or its SUBACK was not sent yet.
-    pub(crate) fn next_request(&mut self) -> Option<&mut RetainedRead> {
-        self.first().filter(|reading| reading.after.is_none() && reading.asked.is_none())
+    /// The next request, unless one is pending or the SUBACK was not sent yet. `token` numbers requests.
+    pub(crate) fn next_request(
+        &mut self,
+        connection: ConnectionId,
+        mut token: impl FnMut() -> u32,
+    ) -> Option<ToCluster> {
+        let (number, first) = self.due.first_key_value()?;
+        if first.after.is_some() || first.asked.is_some() || self.ahead.is_asked(*number) {
+            return None;
+        }
+        let is_topic = |reading: &RetainedRead| reading.after.is_none() && !reading.filter.contains(['+', '#']);
+        let next = self.due.iter().take(self.ahead.end_round()).take_while(|(_, reading)| is_topic(reading));
+        if next.clone().nth(1).is_some() {
+            let ask = |(number, reading): (&u64, &RetainedRead)| {
+                let token = token();
+                self.ahead.ask(token, *number);
+                (token, reading.filter.clone())
+            };
+            return Some(ToCluster::ReadRetainedTopics { connection, topics: next.map(ask).collect() });
+        }
+        let (first, token) = (self.first()?, token());
+        first.asked = Some(token);
+        Some(ToCluster::ReadRetained { connection, token, filter: first.filter.clone(), place: first.place.clone() })
+    }
+
+    /// The answer for the first read, if it was read ahead.
+    pub(crate) fn take_read_ahead(&mut self) -> Option<Page> {
+        let mut first = self.due.first_entry()?;
+        let page = self.ahead.take(*first.key())?;
+        first.get_mut().asked = Some(page.token);
+        Some(page)
     }
 
     /// The read whose request had this token.
@@ -148,23 +181,53 @@ mod tests {
         RetainedRead { filter: filter.into(), options, place: RetainedPosition::default(), after, asked: None }
     }
 
+    /// The tokens and filters of the next request.
+    fn next(retained_reads: &mut RetainedReads, first_token: u32) -> Vec<(u32, String)> {
+        let mut tokens = first_token..;
+        match retained_reads.next_request(ConnectionId::default(), || tokens.next().unwrap()) {
+            None => Vec::new(),
+            Some(ToCluster::ReadRetained { token, filter, .. }) => vec![(token, filter.to_string())],
+            Some(ToCluster::ReadRetainedTopics { topics, .. }) => {
+                topics.into_iter().map(|(token, topic)| (token, topic.to_string())).collect()
+            }
+            Some(other) => panic!("{other:?}"),
+        }
+    }
+
     #[test]
     fn one_filter_is_read_after_another_and_none_before_its_suback() {
         let mut retained_reads = RetainedReads::default();
-        retained_reads.push(reading("a", Some(1)));
+        retained_reads.push(reading("a/#", Some(1)));
         retained_reads.push(reading("b", None));
-        assert_eq!(retained_reads.next_request(), None);
+        assert_eq!(next(&mut retained_reads, 5), []);
         retained_reads.subscribed(1);
-        retained_reads.next_request().unwrap().asked = Some(5);
-        assert_eq!(retained_reads.next_request(), None, "one question at a time");
+        assert_eq!(next(&mut retained_reads, 5), [(5, "a/#".into())]);
+        assert_eq!(next(&mut retained_reads, 6), [], "one question at a time");
         let place = RetainedPosition { shard: ShardId(3), after: None };
         retained_reads.advance(4, None);
         retained_reads.advance(5, Some(place.clone()));
-        assert_eq!(retained_reads.next_request().unwrap().place, place);
-        retained_reads.next_request().unwrap().asked = Some(6);
+        assert_eq!(next(&mut retained_reads, 6), [(6, "a/#".into())]);
+        assert_eq!(retained_reads.asked(6).unwrap().place, place);
         retained_reads.advance(6, None);
-        assert_eq!(&*retained_reads.next_request().unwrap().filter, "b");
+        assert_eq!(next(&mut retained_reads, 7), [(7, "b".into())]);
         retained_reads.remove("b");
         assert!(retained_reads.is_empty());
+    }
+
+    #[test]
+    fn topics_are_read_at_once_up_to_a_wildcard_or_an_unsent_suback_and_taken_in_order() {
+        for last in [reading("c/+", None), reading("c", Some(9))] {
+            let mut retained_reads = RetainedReads::default();
+            [reading("a", None), reading("b", None), last].into_iter().for_each(|read| retained_reads.push(read));
+            assert_eq!(next(&mut retained_reads, 1), [(1, "a".into()), (2, "b".into())]);
+            let page = |token| Page { token, messages: Vec::new(), next: None };
+            assert!(retained_reads.ahead.answered(page(2)).is_none());
+            assert!(retained_reads.take_read_ahead().is_none() && next(&mut retained_reads, 3).is_empty());
+            assert!(retained_reads.ahead.answered(page(1)).is_none());
+            for token in [1, 2] {
+                assert_eq!(retained_reads.take_read_ahead().unwrap().token, token);
+                retained_reads.advance(token, None);
+            }
+        }
     }
 }

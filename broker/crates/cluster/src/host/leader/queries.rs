@@ -10,6 +10,8 @@ use std::time::Duration;
 use mqtt_model::identity::NodeIncarnation;
 use mqtt_shard::limits::RETAINED_PAGE_ITEMS_MAX;
 use mqtt_shard::{Destination, Page, SessionPlace, Shard};
+use tokio::task::coop::consume_budget;
+use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Handle, Leader};
@@ -26,11 +28,18 @@ const CROWDED_PAUSE: Duration = Duration::from_millis(10);
 /// A node, and its number for a request.
 type Request = (NodeIncarnation, u64);
 
+/// What is answered after a confirmation of the leadership.
+#[derive(Debug, PartialEq)]
+enum Query {
+    Page(PageRequest),
+    Outboxes(Scope),
+}
+
 /// The unanswered requests. A repeated one counts once.
 #[derive(Default)]
 pub(super) struct Queries {
-    /// Requests for pages. All that arrive during one confirmation share the next.
-    pages: BTreeMap<Request, PageRequest>,
+    /// Requests that need a confirmation. All that arrive during one share the next.
+    unconfirmed: BTreeMap<Request, Query>,
     is_confirming: bool,
     /// Barriers that wait until these outboxes, up to these numbers, are empty.
     barriers: BTreeMap<Request, Vec<(Destination, u64)>>,
@@ -38,18 +47,18 @@ pub(super) struct Queries {
 }
 
 impl Queries {
-    /// Adds a request for a page, or drops it at the limit. True if a confirmation must start.
-    fn add_page(&mut self, from: NodeIncarnation, request: PageRequest) -> bool {
-        if self.pages.len() < RETAINED_QUESTIONS_MAX {
-            self.pages.insert((from, request.read), request);
+    /// Adds a request, or drops it at the limit. True if a confirmation must start.
+    fn add(&mut self, request: Request, query: Query) -> bool {
+        if self.unconfirmed.len() < RETAINED_QUESTIONS_MAX {
+            self.unconfirmed.insert(request, query);
         }
         !std::mem::replace(&mut self.is_confirming, true)
     }
 
     /// The requests that the confirmation starting now covers; if there are none, none starts.
-    fn next_round(&mut self) -> Option<BTreeMap<Request, PageRequest>> {
-        self.is_confirming = !self.pages.is_empty();
-        self.is_confirming.then(|| std::mem::take(&mut self.pages))
+    fn next_round(&mut self) -> Option<BTreeMap<Request, Query>> {
+        self.is_confirming = !self.unconfirmed.is_empty();
+        self.is_confirming.then(|| std::mem::take(&mut self.unconfirmed))
     }
 
     /// Called at intervals: drops the barriers of nodes without a link.
@@ -98,21 +107,32 @@ impl Handle {
 impl Leader {
     /// A node asks for a page of retained messages.
     pub(crate) fn asked_page(&mut self, from: NodeIncarnation, request: PageRequest) {
-        let is_delayed = self.shared.borrow().searches.delayed.contains(&(from, request.read));
-        if is_delayed || !self.queries.add_page(from, request) {
+        if !self.shared.borrow().searches.delayed.contains(&(from, request.read)) {
+            self.answer_when_confirmed((from, request.read), Query::Page(request));
+        }
+    }
+
+    /// A node asks to be told when the messages in the outboxes that are to be retained in `scope` have arrived.
+    pub(crate) fn asked_outboxes(&mut self, from: NodeIncarnation, number: u64, scope: Scope) {
+        self.answer_when_confirmed((from, number), Query::Outboxes(scope));
+    }
+
+    fn answer_when_confirmed(&mut self, request: Request, query: Query) {
+        if !self.queries.add(request, query) {
             return;
         }
         self.spawn(async |leader| {
-            while let Some(requests) = leader.with(|leader| leader.queries.next_round()).flatten() {
+            while let Some(queries) = leader.with(|leader| leader.queries.next_round()).flatten() {
                 if !leader.confirm().await {
                     continue;
                 }
                 let mut has_answered = false;
-                for ((from, _), request) in requests {
-                    if leader.with(|leader| leader.answer_page(from, request)) == Some(true) {
+                for (request, query) in queries {
+                    let is_search = matches!(&query, Query::Page(page) if page.filter.contains(['+', '#']));
+                    if leader.with(|leader| leader.answer(request, query)) == Some(true) {
                         has_answered = true;
-                        // Building a page takes a while: let other tasks run.
-                        tokio::task::yield_now().await;
+                        // A search takes a while: let other tasks run. One topic is found at once.
+                        if is_search { yield_now().await } else { consume_budget().await }
                     }
                 }
                 if !has_answered {
@@ -123,10 +143,22 @@ impl Leader {
     }
 
     /// False if the request has to wait for the next round.
+    fn answer(&mut self, request: Request, query: Query) -> bool {
+        match query {
+            Query::Page(page) => self.answer_page(request.0, page),
+            Query::Outboxes(scope) => {
+                let last = self.read(|state| state.to_be_kept(scope));
+                self.queries.barriers.entry(request).or_insert(last);
+                self.answer_barriers();
+                true
+            }
+        }
+    }
+
     fn answer_page(&mut self, to: NodeIncarnation, request: PageRequest) -> bool {
         // Thousands of clients may each ask for a large page.
         if self.io.deps.mesh.is_crowded(to.node) {
-            self.queries.add_page(to, request);
+            self.queries.add((to, request.read), Query::Page(request));
             return false;
         }
         let (PageRequest { read, filter, after, .. }, begun) = (request, Instant::now());
@@ -143,19 +175,6 @@ impl Leader {
             }),
         }
         true
-    }
-
-    /// A node asks to be told when the messages in the outboxes that are to be retained in `scope` have arrived.
-    pub(crate) fn asked_outboxes(&self, from: NodeIncarnation, number: u64, scope: Scope) {
-        self.spawn(async move |leader| {
-            if leader.confirm().await {
-                leader.with(|leader| {
-                    let last = leader.read(|state| state.to_be_kept(scope));
-                    leader.queries.barriers.entry((from, number)).or_insert(last);
-                    leader.answer_barriers();
-                });
-            }
-        });
     }
 
     /// Answers the barriers whose messages have left the outboxes.
@@ -196,7 +215,7 @@ mod tests {
 
     fn ask(queries: &mut Queries, read: u64) -> bool {
         let request = PageRequest { shard: ShardId(0), read, filter: "a".into(), after: None };
-        queries.add_page(NodeIncarnation::default(), request)
+        queries.add((NodeIncarnation::default(), read), Query::Page(request))
     }
 
     #[test]

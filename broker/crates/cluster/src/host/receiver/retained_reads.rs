@@ -1,7 +1,7 @@
 //! The reads of retained messages of this node's subscribers and administrators. Each asks a shard's leader for a page, repeatedly
 //! until it answers. Deliberately absent: time and the network; `receiver` sends.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use mqtt_model::identity::{ConnectionId, ShardId};
@@ -41,8 +41,8 @@ pub(super) enum ReadStep {
 pub(super) struct Reads {
     keys: Keys,
     waiting: BTreeMap<u64, Read>,
-    /// The current read of each connection, by worker and slot: a connection reads one filter at a time.
-    by_slot: BTreeMap<(u16, u32), u64>,
+    /// The reads of subscribers, by the worker and slot of their connection.
+    by_slot: BTreeSet<((u16, u32), u64)>,
 }
 
 #[derive(Debug)]
@@ -63,12 +63,11 @@ impl Reads {
         Reads { keys, ..Reads::default() }
     }
 
-    /// Drops and returns the earlier read of the same connection slot, which is no longer wanted: its client has
-    /// unsubscribed or gone. So the number of reads is limited by the number of connections (K9).
-    pub(super) fn drop_earlier(&mut self, reader: &Reader) -> Option<u64> {
-        let read = self.by_slot.remove(&reader.slot()?)?;
-        self.waiting.remove(&read);
-        Some(read)
+    /// Drops and returns the reads of a connection's slot. Its next request replaces them, so the number of reads is limited by the
+    /// number of connections (K9).
+    pub(super) fn drop_earlier(&mut self, ConnectionId { worker, slot, .. }: ConnectionId) -> Vec<u64> {
+        let earlier = self.by_slot.extract_if(((worker, slot), 0)..=((worker, slot), u64::MAX), |_| true);
+        earlier.map(|(_, read)| read).inspect(|read| drop(self.waiting.remove(read))).collect()
     }
 
     /// Starts to read messages that match `filter`, from `place` on. Returns the first request; `None` if there can be
@@ -106,9 +105,9 @@ impl Reads {
     }
 
     /// A leader has answered. `None` if the request was answered before.
-    pub(super) fn answered(&mut self, read: u64, Page { messages, next: after }: Page) -> Option<ReadStep> {
-        let read = self.waiting.remove(&read)?;
-        read.reader.slot().map(|slot| self.by_slot.remove(&slot));
+    pub(super) fn answered(&mut self, number: u64, Page { messages, next: after }: Page) -> Option<ReadStep> {
+        let read = self.waiting.remove(&number)?;
+        read.reader.slot().map(|slot| self.by_slot.remove(&(slot, number)));
         let next = match after {
             Some(_) => Some(RetainedPosition { shard: read.place.shard, after }),
             None if read.place.shard >= read.last => None,
@@ -230,29 +229,28 @@ mod tests {
     #[test]
     fn k9_a_connection_waits_for_what_it_asked_last_and_so_does_who_takes_its_place() {
         let mut reads = Reads::default();
-        let reader = |slot, generation| {
-            let connection = ConnectionId { worker: 1, slot, generation };
-            Reader::Subscriber { connection, token: 7 }
-        };
-        let mut ask = |reader, filter: &str| {
-            let earlier = reads.drop_earlier(&reader);
+        let connection = |slot, generation| ConnectionId { worker: 1, slot, generation };
+        let mut ask = |connection, filter: &str| {
+            let (earlier, reader) = (reads.drop_earlier(connection), Reader::Subscriber { connection, token: 7 });
             (
                 reads.begin(reader, filter.into(), RetainedPosition::default(), 3).unwrap().read,
                 earlier,
                 reads.waiting.len(),
             )
         };
-        let (first, _, _) = ask(reader(1, 1), "a");
-        let (second, earlier, waiting) = ask(reader(1, 1), "b/#");
-        assert_eq!((earlier, waiting), (Some(first), 1));
-        let (third, earlier, waiting) = ask(reader(1, 2), "c/#");
-        assert_eq!((earlier, waiting), (Some(second), 1));
-        let (_, earlier, waiting) = ask(reader(2, 1), "d");
-        assert_eq!((earlier, waiting), (None, 2), "another connection");
+        let (first, _, _) = ask(connection(1, 1), "a");
+        let (second, earlier, waiting) = ask(connection(1, 1), "b/#");
+        assert_eq!((earlier, waiting), (vec![first], 1));
+        let (third, earlier, waiting) = ask(connection(1, 2), "c/#");
+        assert_eq!((earlier, waiting), (vec![second], 1));
+        let (_, earlier, waiting) = ask(connection(2, 1), "d");
+        assert_eq!((earlier, waiting), (vec![], 2), "another connection");
         assert!(reads.answered(second, page(&[], None)).is_none());
         let fourth = after_empty_page(&mut reads, third).read;
-        assert_eq!(reads.drop_earlier(&reader(1, 2)), Some(fourth));
-        assert_eq!(reads.drop_earlier(&reader(1, 2)), None);
+        let beside = Reader::Subscriber { connection: connection(1, 2), token: 8 };
+        let fifth = reads.begin(beside, "e".into(), RetainedPosition::default(), 3).unwrap().read;
+        assert_eq!(reads.drop_earlier(connection(1, 2)), [fourth, fifth]);
+        assert!(reads.drop_earlier(connection(1, 2)).is_empty());
         assert_eq!((reads.waiting.len(), reads.by_slot.len()), (1, 1));
     }
 

@@ -70,8 +70,12 @@ impl Core {
         }
     }
 
-    /// Reads the next messages if the client has taken all previous ones.
+    /// Sends what was read ahead, and reads the next messages if the client has taken all previous ones.
     pub(crate) fn read_retained(&mut self, key: ConnectionKey) {
+        while let Some(page) = self.retained_reads(key).and_then(RetainedReads::take_read_ahead) {
+            self.send_page(key, page);
+        }
+        let connection = self.id_of(key);
         let Some(session) = self.connections.session(key) else { return };
         let idle = session.nothing_waits() && !session.is_held();
         if let Some(retained_reads) = session.retained_reads.as_mut().filter(|_| idle) {
@@ -86,15 +90,8 @@ impl Core {
             session.retained_reads = None;
             return;
         }
-        if !idle || retained_reads.next_request().is_none() {
-            return;
-        }
-        let token = self.ids.token();
-        let connection = self.id_of(key);
-        if let Some(reading) = self.retained_reads(key).and_then(|retained_reads| retained_reads.next_request()) {
-            reading.asked = Some(token);
-            let (filter, place) = (reading.filter.clone(), reading.place.clone());
-            self.tell(ToCluster::ReadRetained { connection, token, filter, place });
+        if idle && let Some(request) = retained_reads.next_request(connection, || self.ids.token()) {
+            self.tell(request);
         }
     }
 
@@ -106,6 +103,15 @@ impl Core {
         messages: Vec<Message>,
         next: Option<RetainedPosition>,
     ) {
+        let Some(retained_reads) = self.retained_reads(key) else { return };
+        if let Some(page) = retained_reads.ahead.answered(Page { token, messages, next }) {
+            self.send_page(key, page);
+        }
+        self.read_retained(key);
+    }
+
+    /// Sends the messages of the first read to the client, or to its persistent queue.
+    fn send_page(&mut self, key: ConnectionKey, Page { token, messages, next }: Page) {
         let Some(session) = self.connections.session(key) else { return };
         // Removed for now: the messages sent here must not count as newer than themselves.
         let Some(mut retained_reads) = session.retained_reads.take() else {
@@ -159,10 +165,8 @@ impl Core {
         if let Some(session) = self.connections.session(key) {
             session.retained_reads = Some(retained_reads);
         }
-        match storing {
-            true if waits => {}
-            true => self.enqueue_page(key),
-            false => self.read_retained(key),
+        if storing && !waits {
+            self.enqueue_page(key);
         }
     }
 
@@ -201,6 +205,8 @@ impl Core {
             retained_reads.advance(token, place);
             return self.read_retained(key);
         }
+        // What was read ahead would be old by the next attempt.
+        retained_reads.ahead.end_round();
         // The request stays pending until then, so that nothing else makes the session read sooner.
         let ticks = retained_reads.page_bytes * (retries + 1) / RETAINED_RETRY_BYTES;
         let ticks = u32::try_from(ticks).unwrap_or(u32::MAX).clamp(RETAINED_RETRY_TICKS, RETAINED_RETRY_TICKS_MAX);

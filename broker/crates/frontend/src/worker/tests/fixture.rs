@@ -317,6 +317,15 @@ impl Cluster {
                 let (connection, token) = (*connection, *token);
                 tell(connection.worker, ToWorker::Retained { connection, token, messages, next });
             }
+            ToCluster::ReadRetainedTopics { connection, topics } if !self.holds_retained => {
+                let answer = |(token, _): &(u32, _)| {
+                    let (messages, next) = self.retained.pop_front().unwrap_or_default();
+                    ToWorker::Retained { connection: *connection, token: *token, messages, next }
+                };
+                // Shards answer in any order.
+                let answers: Vec<_> = topics.iter().map(answer).collect();
+                answers.into_iter().rev().for_each(|answer| tell(connection.worker, answer));
+            }
             ToCluster::Enqueue { connection, token, next, .. } => {
                 let place = if self.has_no_room { Some(RetainedPosition::default()) } else { next.clone() };
                 let (connection, token, outcome) = (*connection, *token, Outcome::Pending(place));

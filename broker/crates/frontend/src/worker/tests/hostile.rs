@@ -225,10 +225,9 @@ fn k13_a_session_with_thousands_of_filters_comes_and_goes_in_several_turns() {
         assert_eq!((connack[0], &connack[2..4]), (0x20, &[1, 0][..]), "{connack:02x?}");
         other.publish(QoS::AtMostOnce, 0, "8999", "all are there").await;
         client.expect_payload("all are there").await;
-        let reads = |cluster: &mut Cluster| {
-            cluster.told.iter().filter(|what| matches!(what, ToCluster::ReadRetained { .. })).count()
-        };
-        node.until("both are read", |cluster| reads(cluster) == 2).await;
+        let reads_both =
+            |what: &ToCluster| matches!(what, ToCluster::ReadRetainedTopics { topics, .. } if topics.len() == 2);
+        node.until("both are read", |cluster| cluster.told.iter().any(reads_both)).await;
 
         drop(client);
         // Its place must not go to somebody else before the last of its subscriptions has gone.
