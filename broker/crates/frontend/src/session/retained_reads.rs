@@ -109,7 +109,11 @@ impl RetainedReads {
         if first.after.is_some() || first.asked.is_some() || self.ahead.is_asked(*number) {
             return None;
         }
-        let is_topic = |reading: &RetainedRead| reading.after.is_none() && !reading.filter.contains(['+', '#']);
+        let is_topic = |reading: &RetainedRead| {
+            reading.after.is_none()
+                && reading.place == RetainedPosition::default()
+                && !reading.filter.contains(['+', '#'])
+        };
         let next = self.due.iter().take(self.ahead.end_round()).take_while(|(_, reading)| is_topic(reading));
         if next.clone().nth(1).is_some() {
             let ask = |(number, reading): (&u64, &RetainedRead)| {
