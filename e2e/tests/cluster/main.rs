@@ -76,7 +76,7 @@ const TESTS: [Test; 42] = [
     Test("dashboard_and_alerts_name_metrics_that_exist", 60, Any, |cluster| {
         Box::pin(install::dashboard_and_alerts_name_metrics_that_exist(cluster))
     }),
-    Test("the_api_server_keeps_each_rule_and_their_namespace_goes", 180, Any, |cluster| {
+    Test("the_api_server_keeps_each_rule_and_their_namespace_goes", 480, Any, |cluster| {
         Box::pin(rules::the_api_server_keeps_each_rule(cluster))
     }),
     Test("what_is_wrong_is_said_in_words_and_mends", 300, Any, |cluster| {

@@ -9,7 +9,9 @@ use serde_json::{Value, json};
 
 /// The namespace of the examples.
 pub(crate) const NAMESPACE: &str = "mqtt-rules";
-const NAMESPACE_DEADLINE: Duration = Duration::from_secs(60);
+const NAMESPACE_DEADLINE: Duration = Duration::from_secs(150);
+/// How often a change is tried while the operator writes the status of the resource.
+const ATTEMPTS_MAX: usize = 10;
 
 pub(crate) async fn the_api_server_keeps_each_rule(cluster: &Cluster) -> Result<()> {
     let cases = rules::cases()?;
@@ -56,5 +58,12 @@ async fn verdict(cluster: &Cluster, example: &Example, name: &str) -> Result<()>
             ["replace", "--dry-run=server", "-f", "-"]
         }
     };
-    cluster.kubectl(ask).input(resource(&example.spec)).output().await.map(drop)
+    // `kubectl replace` reads the resource version first, and a conflict is no verdict.
+    for _ in 0..ATTEMPTS_MAX {
+        match cluster.kubectl(ask).input(resource(&example.spec)).output().await {
+            Err(error) if error.to_string().contains("the object has been modified") => {}
+            verdict => return verdict.map(drop),
+        }
+    }
+    anyhow::bail!("the resource has changed during each of {ATTEMPTS_MAX} attempts")
 }
