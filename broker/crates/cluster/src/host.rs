@@ -350,6 +350,8 @@ impl Shards for ShardHost {
     }
 
     fn settings_changed(&self) {
+        // Until the next tick, publishers could fill the small store of a new cluster.
+        self.leaders.shared().levels.measure(&self.io, &self.replicas);
         self.leaders.each(|leader| leader.propose_settings());
     }
 

@@ -31,7 +31,7 @@ pub(super) struct Levels {
 }
 
 impl Levels {
-    /// Called at intervals: finds this node's level, and announces it if it has changed.
+    /// Called at intervals, and when a setting changes: finds this node's level, and announces it if it has changed.
     pub(super) fn measure(&mut self, io: &Io, replicas: &Replicas) {
         let Some(room) = io.deps.log.queue_room().filter(|_| io.deps.directory.cluster_version() >= ClusterVersion::V4)
         else {

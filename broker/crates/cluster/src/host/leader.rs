@@ -380,7 +380,8 @@ impl Leader {
 
     /// Proposes the lowest level of the replicas that can be reached; also the same again, while the queues are beyond it.
     fn propose_budget(&self) {
-        if self.read(Shard::version) < ClusterVersion::V4 {
+        // The command follows that which raises the shard's version.
+        if self.read(Shard::version).max(self.io.deps.directory.cluster_version()) < ClusterVersion::V4 {
             return;
         }
         let budget = self.read(Shard::last_queue_budget);

@@ -9,6 +9,7 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::message::QoS;
 use mqtt_shard::bus::LeaseEnd;
 use mqtt_shard::limits::{MEMBER_LEASES_ITEMS_MAX, MEMBER_REDISTRIBUTED_ITEMS_MAX};
@@ -36,6 +37,16 @@ fn a_client_that_stays_connected_gets_each_message_once_over_changes_of_leader()
         tokio::time::sleep(Duration::from_secs(2)).await;
         assert_eq!(world.received(client), expected);
         assert!(world.leaders() >= 4, "leadership moved");
+    });
+}
+
+#[test]
+fn k14_a_shard_gets_its_disk_budget_with_the_version_that_has_one() {
+    simulate(1, async |world: &World| {
+        assert_eq!(world.queue_budget().await, None);
+        world.raise_version(ClusterVersion::V4);
+        tokio::time::sleep(super::TICK / 20).await;
+        assert!(world.queue_budget().await.is_some());
     });
 }
 

@@ -64,6 +64,8 @@ struct Inner {
     to_workers: RefCell<VecDeque<(NodeId, ToWorker)>>,
     leader: Cell<Option<(NodeId, u64)>>,
     leaders: Cell<u32>,
+    /// `None` is the oldest.
+    cluster_version: Cell<Option<ClusterVersion>>,
     /// The way to this node takes no more.
     crowded: Cell<Option<NodeId>>,
     /// Number of pages of retained messages that workers have got.
@@ -231,6 +233,7 @@ impl World {
             let tasks = Tasks::default();
             let disk = Rc::new(MemoryDisk::default());
             let (log, _) = Log::open(disk, Options { identity: id.0, limits: Default::default() }).await.unwrap();
+            log.keep_within(Default::default()).await;
             let wire = Rc::new(Wire { me: id, world: Rc::downgrade(&self.0) });
             let host = ShardHost::build(ShardHostDeps {
                 mesh: wire.clone(),
@@ -306,6 +309,17 @@ impl World {
     }
 
     /// The number of leaders so far.
+    pub(super) fn raise_version(&self, version: ClusterVersion) {
+        self.0.cluster_version.set(Some(version));
+        self.0.nodes.borrow().values().for_each(|node| node.host.settings_changed());
+    }
+
+    pub(super) async fn queue_budget(&self) -> Option<u64> {
+        let (leader, mut budget) = (self.leader().await, None);
+        self.0.node(leader).unwrap().host.read_led(SHARD, &mut |shard| budget = shard.last_queue_budget());
+        budget
+    }
+
     pub(super) fn leaders(&self) -> u32 {
         self.0.leaders.get()
     }
@@ -591,7 +605,7 @@ impl Directory for Wire {
     }
 
     fn cluster_version(&self) -> ClusterVersion {
-        ClusterVersion::OLDEST
+        self.world.upgrade().and_then(|world| world.cluster_version.get()).unwrap_or(ClusterVersion::OLDEST)
     }
 
     fn is_removed_user(&self, _user: Option<&str>) -> bool {
