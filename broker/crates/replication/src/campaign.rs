@@ -4,6 +4,7 @@
 //! which other nodes are alive, and one periodic check serves all its groups.
 
 use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use openraft::raft::{TransferLeaderRequest, VoteRequest};
 use tokio::time::Instant;
 
 use super::network::{Answer, Request};
-use super::raft::Vote;
+use super::raft::{LogId, Vote};
 use super::replica::Replica;
 use super::runtime::between;
 use super::status::{ReplicationStatus, leads_alone};
@@ -183,19 +184,62 @@ impl<S: StateMachine> Replica<S> {
         });
     }
 
+    /// See [`Group::peer_closed`](super::Group::peer_closed).
+    pub(super) async fn replace_leader(&self, closed: NodeId) {
+        let (raft, me) = (self.raft(), self.parts.node);
+        let (vote, mut survivors) = {
+            let metrics = raft.metrics();
+            let metrics = metrics.borrow_watched();
+            if metrics.current_leader != Some(closed.0) || closed == me {
+                return;
+            }
+            (metrics.vote, ReplicationStatus::read(&metrics).voters)
+        };
+        self.campaign.leader_ended(vote);
+        if !self.may_vouch().await {
+            return;
+        }
+        // From now on this replica grants its vote to others. Here and below, a group that has stopped elects nobody.
+        let _ = raft.handle_transfer_leader(TransferLeaderRequest::new(vote, closed.0, None)).await;
+        survivors.remove(&closed);
+        if !survivors.remove(&me) {
+            return;
+        }
+        let logs = self.last_entries(survivors, vote).await;
+        let latest = logs.values().max();
+        let candidates: Vec<NodeId> = logs.keys().copied().filter(|node| logs.get(node) == latest).collect();
+        // Every survivor makes the same choice, and the groups of one leader get different ones.
+        let place = usize::from(self.parts.id.0).checked_rem(candidates.len());
+        if place.is_some_and(|place| candidates[place] == me) {
+            let _ = raft.handle_transfer_leader(TransferLeaderRequest::new(vote, me.0, None)).await;
+        }
+    }
+
     /// Whether one of these members has a later log than this replica.
     async fn is_behind_one_of(&self, members: Vec<NodeId>, vote: Vote) -> bool {
-        let Ok(last) = self.raft().with_raft_state(|state| state.log_ids.last().copied()).await else { return false };
+        let logs = self.last_entries(members, vote).await;
+        logs.values().max() > logs.get(&self.parts.node)
+    }
+
+    /// The last entry of this replica and of each of these members. One that does not vote cannot lead either, and is left out.
+    async fn last_entries(
+        &self,
+        members: impl IntoIterator<Item = NodeId>,
+        vote: Vote,
+    ) -> BTreeMap<NodeId, Option<LogId>> {
+        let Ok(last) = self.raft().with_raft_state(|state| state.log_ids.last().copied()).await else {
+            return BTreeMap::new();
+        };
         // This question changes nothing at the member, which answers with its last entry.
         let question = encode(&Request::PreVote(VoteRequest::new(vote, last)));
         let (id, transport) = (self.parts.id, &self.parts.transport);
-        let ask = |member| transport.call(member, id, Urgency::Heartbeat, question.clone(), LAST_ENTRY);
+        let ask = async |member| {
+            let answer = transport.call(member, id, Urgency::Heartbeat, question.clone(), LAST_ENTRY).await.ok()?;
+            let Ok(Answer::Vote(answer)) = decode("answer", &answer) else { return None };
+            Some((member, answer.last_log_id))
+        };
         let answers = futures_util::future::join_all(members.into_iter().map(ask)).await;
-        answers.into_iter().flatten().any(|answer| match decode("answer", &answer) {
-            Ok(Answer::Vote(answer)) => answer.last_log_id > last,
-            // It does not vote, so it cannot lead either.
-            _ => false,
-        })
+        answers.into_iter().flatten().chain([(self.parts.node, last)]).collect()
     }
 
     /// Ends a leadership that can decide nothing (Raft dissertation, section 6.2). `openraft` ends one only when it hears of

@@ -12,7 +12,7 @@ use mqtt_model::queue_segment::SegmentRead;
 use mqtt_storage::{GroupLog, Reservation, SnapshotWriter};
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::{ClientWriteError, LinearizableReadError, RaftError};
-use openraft::raft::{SnapshotResponse, TransferLeaderRequest};
+use openraft::raft::SnapshotResponse;
 use openraft::{ChangeMembers, ReadPolicy};
 use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
@@ -34,6 +34,9 @@ use crate::StateMachine;
 
 /// A transfer of leadership has failed if it takes longer.
 const TRANSFER_TIMEOUT: Duration = Duration::from_millis(2_400);
+
+/// How long the next leader has to store the entries that it lacks, before the transfer begins.
+const SUCCESSOR_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// A snapshot whose next piece takes longer does not arrive any more.
 pub(super) const ARRIVING_FOR: Duration = Duration::from_secs(10);
@@ -316,14 +319,15 @@ impl<S: StateMachine> Group<S> {
         self.raft().change_membership(ChangeMembers::RemoveNodes(nodes), true).await.map(drop).map_err(ChangeError::of)
     }
 
-    /// Transfers the leadership to `to`. Does nothing unless `to` is a voter with a complete log: `openraft` itself
+    /// Transfers the leadership to `to`. Does nothing unless `to` is a voter that soon has all entries up to now: `openraft` itself
     /// would not check.
     pub async fn transfer_leader(&self, to: NodeId) -> Result<(), ChangeError> {
-        let replication_status = self.replication_status();
-        if !replication_status.voters.contains(&to) || !replication_status.in_sync(to, 0) {
+        let (raft, ReplicationStatus { voters, last_index, .. }) = (self.raft(), self.replication_status());
+        let has_log = |metrics: &_| ReplicationStatus::read(metrics).matched_by(to) >= last_index;
+        if !voters.contains(&to) || raft.wait(Some(SUCCESSOR_TIMEOUT)).metrics(has_log, "the successor").await.is_err()
+        {
             return Err(ChangeError(format!("node {to} is not in sync")));
         }
-        let raft = self.raft();
         let term = self.leadership().borrow().term;
         raft.trigger().transfer_leader(to.0).await.map_err(ChangeError::of)?;
         let group = Rc::downgrade(&self.inner);
@@ -343,28 +347,10 @@ impl<S: StateMachine> Group<S> {
         Ok(())
     }
 
-    /// Reports that the stream to a member has closed. If that member led the group, one of the others (the same one on
-    /// every node) asks for votes at once instead of after the election timeout. This is an ordinary election and
-    /// therefore safe; leader leases would not be.
+    /// Reports that the stream to a member has closed. If that member led the group, the other one with the latest log asks for votes
+    /// at once instead of after the election timeout. This is an ordinary election and therefore safe; leader leases would not be.
     pub async fn peer_closed(&self, node: NodeId) {
-        let (vote, voters) = {
-            let metrics = self.raft().metrics();
-            let metrics = metrics.borrow_watched();
-            if metrics.current_leader != Some(node.0) || node == self.inner.replica.parts.node {
-                return;
-            }
-            let voters: BTreeSet<u64> =
-                metrics.membership_config.membership().voter_ids().filter(|voter| *voter != node.0).collect();
-            (metrics.vote, voters)
-        };
-        self.inner.replica.campaign.leader_ended(vote);
-        if !self.inner.replica.may_vouch().await {
-            return;
-        }
-        let Some(place) = usize::from(self.id().0).checked_rem(voters.len()) else { return };
-        let Some(to) = voters.into_iter().nth(place) else { return };
-        // A group that has stopped cannot elect a leader.
-        let _ = self.raft().handle_transfer_leader(TransferLeaderRequest::new(vote, to, None)).await;
+        self.inner.replica.replace_leader(node).await;
     }
 
     /// Ends this replica's leadership if it reaches no majority. With [watched](super::Settings::watched) settings, also sends

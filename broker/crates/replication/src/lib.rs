@@ -5,6 +5,7 @@
 //!
 //! Handles are `!Send`: a group lives on the thread on which it was started.
 
+mod appends;
 mod campaign;
 mod capture;
 mod compaction;

@@ -7,6 +7,18 @@ pub const ENTRIES_WORK_MAX: usize = 512;
 /// The work of an entry beside its commands, and one more for every 64 bytes.
 pub const ENTRY_WORK: usize = 16;
 
+// Append requests.
+
+/// A follower that the majority does not need gets entries at this interval. It is also the longest that a commit waits for such a
+/// follower when another one stalls.
+pub const BATCH_INTERVAL: Duration = Duration::from_millis(10);
+/// After a request of this size the next follows at once.
+pub const BATCH_BYTES_MAX: usize = 64 << 10;
+/// While small entries follow each other, a follower gets a new commit index at this interval.
+pub const APPLY_INTERVAL: Duration = Duration::from_millis(20);
+/// How long a new commit index waits for the next entry, which takes it along: on its own it would cost as much.
+pub const COMMIT_INDEX_DELAY: Duration = Duration::from_millis(50);
+
 // Queue segments.
 
 /// Bytes of sealed segments that wait to be written. Beyond it, the replica applies no further entry.

@@ -1,6 +1,6 @@
 //! Calls between the members of a group, over any connection between nodes.
 
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 use std::future::Future;
 use std::pin::Pin;
 use std::rc::Rc;
@@ -20,9 +20,9 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
-use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use super::appends::{Appends, Quorum};
 use super::limits::OFFER_RENEWED_AFTER;
 use super::queue_segments::SegmentPiece;
 use super::raft::{LogId, Snapshot, SnapshotMeta, Types, Vote};
@@ -33,9 +33,6 @@ use super::wire::{decode, encode, entries_bytes};
 const PIPELINE_MAX: usize = 16;
 /// The longest that a follower takes to store entries before they are sent again.
 const ENTRIES_DEADLINE: Duration = Duration::from_secs(1);
-/// How long the news that an entry is committed waits for the next entry, which takes it along: on its own it would cost as much.
-/// Only the leader answers for its group, so the others need not know at once.
-const COMMIT_WAITS: Duration = Duration::from_millis(50);
 /// Entries from this size on give way to other groups.
 const BULK_BYTES_MIN: usize = 200 << 10;
 /// The largest snapshot that a node accepts.
@@ -147,6 +144,7 @@ pub(super) struct Network {
     pub(super) snapshots: Snapshots,
     /// Compaction waits for the purge of the entries below this index.
     pub(super) purge_below: Rc<Cell<u64>>,
+    pub(super) quorum: Rc<Quorum>,
 }
 
 impl RaftNetworkFactory<Types> for Network {
@@ -159,7 +157,7 @@ impl RaftNetworkFactory<Types> for Network {
             appending: Rc::default(),
             appends_in_bulk: Cell::new(false),
             acknowledged: Cell::new(None),
-            riders: RefCell::default(),
+            appends: Appends::new(target, self.quorum.clone()),
         }
     }
 }
@@ -174,8 +172,7 @@ pub(super) struct PeerClient {
     appends_in_bulk: Cell<bool>,
     /// The last entry that the member has said it has, to this leadership.
     acknowledged: Cell<Option<u64>>,
-    /// Requests without entries that wait for one with entries, and are answered when that is.
-    riders: RefCell<Vec<oneshot::Sender<()>>>,
+    appends: Appends,
 }
 
 impl PeerClient {
@@ -327,45 +324,27 @@ impl RaftNetworkV2<Types> for PeerClient {
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
         let peer: &'s PeerClient = self;
-        // A heartbeat is a stream of its own. The members of the control group have to know its state at once.
-        let (mut is_first, may_wait) = (true, peer.network.group.shard().is_some());
-        let results = input
+        // The members of the control group have to know its state at once.
+        let requests = match peer.network.group.shard() {
+            Some(_) => Either::Left(peer.appends.when_due(input)),
+            None => Either::Right(input),
+        };
+        let results = requests
             .then(move |rpc| peer.paced(rpc))
             .map(move |rpc| {
                 if peer.is_too_far_behind(&rpc) {
                     let error = NetworkError::from_string("the member is too far behind for the log");
                     return Either::Left(std::future::ready(Err(RPCError::Network(error))));
                 }
-                let prev = rpc.prev_log_id;
-                let last = rpc.entries.last().map(|entry| entry.log_id).or(prev);
-                let only_news = !std::mem::replace(&mut is_first, false) && rpc.entries.is_empty();
-                let request = if only_news && may_wait {
-                    let (rider, arrived) = oneshot::channel();
-                    peer.riders.borrow_mut().push(rider);
-                    Either::Left((rpc, arrived))
-                } else {
-                    let riders = if rpc.entries.is_empty() { Vec::new() } else { peer.riders.take() };
-                    Either::Right((peer.call(&Request::Append(rpc), option.hard_ttl()), riders))
-                };
-                let option = option.clone();
+                let (prev, last_entry) = (rpc.prev_log_id, rpc.entries.last().map(|entry| entry.log_id));
+                let last = last_entry.or(prev);
+                let call = peer.call(&Request::Append(rpc), option.hard_ttl());
                 Either::Right(async move {
-                    let (call, riders) = match request {
-                        Either::Right(sent) => sent,
-                        Either::Left((rpc, arrived)) => {
-                            if let Ok(Ok(())) = tokio::time::timeout(COMMIT_WAITS, arrived).await {
-                                return Ok((AppendEntriesResponse::Success.into_stream_result(prev, last), false));
-                            }
-                            (peer.call(&Request::Append(rpc), option.hard_ttl()), Vec::new())
-                        }
-                    };
                     let Answer::Append(answer) = call.await? else { return Err(unexpected()) };
                     peer.check(prev, last, &answer)?;
                     let partial = matches!(&answer, AppendEntriesResponse::PartialSuccess(reached) if *reached != last);
-                    if matches!(answer, AppendEntriesResponse::Success) {
-                        for rider in riders {
-                            // The stream of the request may be over, and nobody waits.
-                            let _ = rider.send(());
-                        }
+                    if let (AppendEntriesResponse::Success, Some(stored)) = (&answer, last_entry) {
+                        peer.appends.acknowledged(stored);
                     }
                     Ok((answer.into_stream_result(prev, last), partial))
                 })

@@ -18,6 +18,7 @@ use openraft::Raft;
 use openraft::async_runtime::WatchReceiver as _;
 use tokio::sync::{Mutex, watch};
 
+use super::appends::Quorum;
 use super::campaign::Campaign;
 use super::compaction::Compactor;
 use super::log::{RaftLog, purged};
@@ -78,6 +79,7 @@ impl<S: StateMachine> Parts<S> {
             log: self.log.clone(),
             snapshots: self.snapshots.clone(),
             purge_below,
+            quorum: Rc::new(Quorum::new(self.node.0, self.log.clone(), &self.applied)),
         };
         if let Some(purged) = purged(&self.log)?.filter(|purged| machine.last_applied() < Some(*purged)) {
             let reason = format!("the snapshot that has the entries up to {} is missing", purged.index());

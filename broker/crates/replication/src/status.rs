@@ -74,7 +74,8 @@ impl ReplicationStatus {
             && log.bytes_in(next(self.matched_by(node))..next(self.applied_index)) <= CAUGHT_UP_BYTES
     }
 
-    fn matched_by(&self, node: NodeId) -> Option<u64> {
+    /// On a leader: the last entry that `node` is known to have.
+    pub fn matched_by(&self, node: NodeId) -> Option<u64> {
         self.matched.iter().find(|(member, _)| *member == node)?.1
     }
 

@@ -1,5 +1,6 @@
 //! Raft groups on disks in memory with an in-memory transport, in one thread on paused time.
 
+mod appends;
 mod queue_segments;
 
 use std::cell::{Cell, RefCell};
@@ -72,6 +73,10 @@ struct Nodes {
     urgencies: Rc<RefCell<Vec<Urgency>>>,
     /// Bytes that were paced, by receiver.
     paced: Rc<RefCell<BTreeMap<NodeId, usize>>>,
+    /// How much longer than a millisecond a call takes to arrive, by receiver.
+    delays: Rc<RefCell<BTreeMap<NodeId, Duration>>>,
+    /// Calls that were no heartbeats, by receiver.
+    appends: Rc<RefCell<BTreeMap<NodeId, usize>>>,
 }
 
 struct Wire {
@@ -100,9 +105,11 @@ impl Transport for Wire {
         let (nodes, from) = (self.nodes.clone(), self.from);
         nodes.calls.set(nodes.calls.get() + 1);
         nodes.urgencies.borrow_mut().extend((urgency != Urgency::Heartbeat).then_some(urgency));
+        *nodes.appends.borrow_mut().entry(to).or_default() += usize::from(urgency != Urgency::Heartbeat);
+        let delay = nodes.delays.borrow().get(&to).copied().unwrap_or_default();
         let (answer, wait) = tokio::sync::oneshot::channel();
         tokio::task::spawn_local(async move {
-            tokio::time::sleep(Duration::from_millis(1)).await;
+            tokio::time::sleep(Duration::from_millis(1) + delay).await;
             let target = nodes.reach(from, to);
             let result = match target {
                 None => Err(TransportError::Unreachable(to)),
@@ -342,9 +349,7 @@ fn survivors_elect_at_once_when_the_stream_of_the_leader_closes() {
         nodes.kill(dead.0).await;
         let start = tokio::time::Instant::now();
         let survivors: Vec<_> = nodes.groups.borrow().values().cloned().collect();
-        for survivor in &survivors {
-            survivor.peer_closed(dead).await;
-        }
+        futures_util::future::join_all(survivors.iter().map(|survivor| survivor.peer_closed(dead))).await;
         nodes.leader().await;
         let took = start.elapsed();
         assert!(took < Duration::from_millis(Settings::default().election_timeout_min_ms), "took {took:?}");

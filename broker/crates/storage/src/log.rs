@@ -579,6 +579,13 @@ impl GroupLog {
         self.shared().state.borrow_mut().group(self.id).next()
     }
 
+    /// Whether the log has an entry, and has synced it.
+    pub fn is_durable(&self, index: u64) -> bool {
+        let mut state = self.shared().state.borrow_mut();
+        let place = state.group(self.id).slot(index).map(|slot| slot.place);
+        place.is_some_and(|place| state.queue.is_durable(place))
+    }
+
     /// How many bytes the entries of `range` have, about: of many, the first are measured.
     pub fn bytes_in(&self, range: Range<u64>) -> u64 {
         let mut state = self.shared().state.borrow_mut();

@@ -3,6 +3,7 @@
 //! Pure: from the replication status and the target to the next step. A voter is replaced only when its successor has
 //! the log, and a configuration is proposed only when a majority of it can be reached.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use mqtt_model::identity::NodeId;
@@ -97,7 +98,7 @@ pub(crate) fn step(
     successor(me, replication_status, &target.leader, usable).map_or(Step::None, Step::Transfer)
 }
 
-/// The voter among `candidates` that takes the leadership from `me`: usable, with a complete log.
+/// The voter among `candidates` that takes the leadership from `me`: the usable one with the longest log, if that is in sync.
 pub(crate) fn successor<'c>(
     me: NodeId,
     replication_status: &ReplicationStatus,
@@ -105,9 +106,10 @@ pub(crate) fn successor<'c>(
     usable: impl Fn(NodeId) -> bool,
 ) -> Option<NodeId> {
     let fit = |node: &NodeId| {
-        *node != me && replication_status.voters.contains(node) && usable(*node) && replication_status.in_sync(*node, 0)
+        let is_other_voter = *node != me && replication_status.voters.contains(node);
+        is_other_voter && usable(*node) && replication_status.in_sync(*node, IN_SYNC_ENTRIES)
     };
-    candidates.into_iter().copied().find(fit)
+    candidates.into_iter().copied().filter(fit).min_by_key(|node| Reverse(replication_status.matched_by(*node)))
 }
 
 #[cfg(test)]
@@ -219,7 +221,9 @@ mod tests {
         assert_eq!(next(&now, &target), Step::RemoveLearner(NodeId(9)));
         let now = replication_status(&[1, 2, 3], &[], &[(2, 1_000), (3, 1_000)]);
         assert_eq!(next(&now, &target), Step::Transfer(NodeId(2)));
-        let late = replication_status(&[1, 2, 3], &[], &[(2, 999), (3, 1_000)]);
+        let batched = replication_status(&[1, 2, 3], &[], &[(2, 990), (3, 1_000)]);
+        assert_eq!(next(&batched, &target), Step::Transfer(NodeId(2)));
+        let late = replication_status(&[1, 2, 3], &[], &[(2, 899), (3, 1_000)]);
         assert_eq!(next(&late, &target), Step::None);
     }
 
