@@ -45,6 +45,7 @@ const REPAIR_AFTER_SECONDS_DEFAULT: u16 = 300;
 const TAKE_OVER_AFTER_SECONDS_DEFAULT: u16 = 10;
 /// Half a day.
 const REPAIR_AFTER_SECONDS_MAX: u16 = 43_200;
+const COMMIT_DELAY_MS_MAX: u16 = 100;
 /// More shards would cost more than they gain.
 const SHARDS_MAX: u16 = 256;
 /// More workers have no use.
@@ -125,6 +126,8 @@ pub struct Config {
     pub repair_after_seconds: u16,
     /// Seconds for which a node may be missing before another one takes over the shards that only it had.
     pub take_over_after_seconds: u16,
+    /// Milliseconds for which the leader of a shard waits for more commands.
+    pub commit_delay_ms: u16,
     /// Limits of clients.
     pub limits: ClientLimits,
     /// `limits.packet_bytes_max` as written, if it had to be lowered.
@@ -297,6 +300,13 @@ impl Config {
             take_over_after_seconds: match replication.take_over_after_seconds {
                 None => TAKE_OVER_AFTER_SECONDS_DEFAULT,
                 Some(seconds) => within("replication.take_over_after_seconds", seconds, REPAIR_AFTER_SECONDS_MAX)?,
+            },
+            commit_delay_ms: match replication.commit_delay_ms.unwrap_or(0) {
+                delay if delay <= u64::from(COMMIT_DELAY_MS_MAX) => delay as u16,
+                delay => {
+                    let remedy = format!("choose from 0 to {COMMIT_DELAY_MS_MAX}");
+                    return Err(ConfigError::value("replication.commit_delay_ms", delay, &remedy));
+                }
             },
             excessive_packet_bytes_max: limits.excessive_packet_bytes_max(),
             limits: limits.resolve()?,

@@ -465,6 +465,7 @@ fn cluster_config(config: &Config, store: Store, Shared { memory, auth, spans }:
         factor: config.replication_factor,
         queues: config.queues.clone(),
         repair_after: Duration::from_secs(u64::from(config.repair_after_seconds)),
+        commit_delay: Duration::from_millis(u64::from(config.commit_delay_ms)),
         take_over: config.storage.is_shared().then(|| take_over(config)),
         settings: settings(config),
         spans,

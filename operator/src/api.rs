@@ -347,6 +347,12 @@ pub struct Replication {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 43200))]
     pub repair_after_seconds: Option<i32>,
+
+    /// Time for which a broker waits for more messages, to store them together. A fleet that sends many small messages then takes less
+    /// CPU, and each acknowledgement comes up to that much later. Defaults to 0. A change restarts the brokers one by one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 100))]
+    pub commit_delay_ms: Option<i32>,
 }
 
 /// CPU and memory of each broker.
@@ -392,7 +398,7 @@ impl std::fmt::Display for Amount {
 
 impl Default for Replication {
     fn default() -> Self {
-        Self { factor: None, shards: default_shards(), repair_after_seconds: None }
+        Self { factor: None, shards: default_shards(), repair_after_seconds: None, commit_delay_ms: None }
     }
 }
 

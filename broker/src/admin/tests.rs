@@ -858,6 +858,7 @@ async fn the_heart_of_a_running_node_beats() {
         factor: None,
         queues: Default::default(),
         repair_after: std::time::Duration::from_secs(300),
+        commit_delay: std::time::Duration::ZERO,
         take_over: None,
         settings: Default::default(),
         spans: None,

@@ -44,12 +44,13 @@ cluster:
   peers: [\"dns://peers:7883\", \"other:7883\"]
   bootstrap: mqtt-0
   tls: { ca_file: /ca, cert_file: /cert, key_file: /key }
-replication: { factor: 3, shards: 4 }
+replication: { factor: 3, shards: 4, commit_delay_ms: 2 }
 limits: { packet_bytes_max: 1000 }
 ",
     )
     .unwrap();
     assert_eq!((config.node_name.as_str(), config.workers, config.shards), ("mqtt-0", 2, 4));
+    assert_eq!(config.commit_delay_ms, 2);
     assert_eq!(config.queue_memory_bytes, 1_000_000);
     let cluster = config.cluster.unwrap();
     assert_eq!((cluster.advertise.as_str(), cluster.peers.len()), ("mqtt-0.peers:7883", 2));
@@ -196,6 +197,7 @@ fn a_value_out_of_range_is_named_with_its_place_and_what_to_write() {
     assert!(error.starts_with("broker.yaml:2: storage.url: mysql:…: write ") && !error.contains("secret"), "{error}");
     refused("replication:\n  shards: 1\n  factor: 2", &["broker.yaml:3: replication.factor: 2: choose 1, 3 or 5"]);
     refused("replication: {factor: 259}", &["replication.factor: 259: choose 1, 3 or 5"]);
+    refused("replication: {commit_delay_ms: 101}", &["replication.commit_delay_ms: 101: choose from 0 to 100"]);
     refused("replication: {shards: 0}", &["broker.yaml:1: replication.shards: 0: choose from 1 to 256"]);
     refused("\nlimits:\n  receive_maximum: 0", &["broker.yaml:3: limits.receive_maximum: 0: choose from 1 to 65535"]);
     refused("limits: {receive_maximum: 65536}", &["limits.receive_maximum: 65536: choose from 1 to 65535"]);

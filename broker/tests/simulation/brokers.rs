@@ -324,6 +324,7 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         factor: None,
         queues: QueuePolicy::unlimited(),
         repair_after: Duration::from_secs(300),
+        commit_delay: Duration::ZERO,
         take_over: None,
         settings: Settings {
             snapshot_entries: brokers.snapshot_entries.get(),

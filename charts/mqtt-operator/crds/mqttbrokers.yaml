@@ -1601,6 +1601,15 @@ spec:
                   shards: 16
                 description: Replication of sessions, queues and retained messages.
                 properties:
+                  commitDelayMs:
+                    description: |-
+                      Time for which a broker waits for more messages, to store them together. A fleet that sends many small messages then takes less
+                      CPU, and each acknowledgement comes up to that much later. Defaults to 0. A change restarts the brokers one by one.
+                    format: int32
+                    maximum: 100.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
                   factor:
                     description: 'Number of replicas of each shard: 1, 3 or 5. Defaults to one with fewer than three brokers, otherwise to three.'
                     format: int32

@@ -114,6 +114,9 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
     if let Some(seconds) = spec.replication.repair_after_seconds {
         replication["repair_after_seconds"] = json!(seconds);
     }
+    if let Some(delay) = spec.replication.commit_delay_ms.filter(|delay| *delay > 0) {
+        replication["commit_delay_ms"] = json!(delay);
+    }
 
     let mut content: BTreeMap<String, Value> = spec.config.clone().into_iter().collect();
     if let Some((database, _)) = spec.database() {

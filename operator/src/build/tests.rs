@@ -142,7 +142,7 @@ auth:
     timeoutMs: 500
     cacheSeconds: 10
     withoutAnswer: AllowKnown
-replication: {factor: 5, shards: 32, repairAfterSeconds: 60}
+replication: {factor: 5, shards: 32, repairAfterSeconds: 60, commitDelayMs: 2}
 persistence: {size: 10Gi, storageClassName: fast, deletionPolicy: Delete}
 resources: {requests: {cpu: 2, memory: 1Gi}, limits: {memory: 2Gi}}
 limits: {connectionsMax: 1000, memoryBytes: 1000000000}

@@ -30,6 +30,7 @@ pub(crate) fn hash(
     let fixed_limit = spec.limits.peer_batches_max;
     let queue_memory = spec.queues.memory_bytes;
     let repair_after = spec.replication.repair_after_seconds;
+    let commit_delay = spec.replication.commit_delay_ms.filter(|delay| *delay > 0);
     let allow_anonymous = spec.auth.anonymous().then_some(true);
     let auth = Auth {
         allow_anonymous,
@@ -51,6 +52,7 @@ pub(crate) fn hash(
         ("queueMemory", json!(queue_memory), queue_memory.is_none()),
         ("askedAt", json!(asked_at), asked_at.is_none()),
         ("repairAfter", json!(repair_after), repair_after.is_none()),
+        ("commitDelay", json!(commit_delay), commit_delay.is_none()),
         ("config", json!(spec.config), spec.config.is_empty()),
         ("storage", json!([spec.storage, database]), spec.storage.is_none()),
         ("secrets", json!(mounted), mounted.is_empty()),
@@ -126,6 +128,7 @@ mod tests {
             "{image: i, limits: {peerBatchesMax: 1}}",
             "{image: i, queues: {memoryBytes: 1}}",
             "{image: i, replication: {repairAfterSeconds: 1}}",
+            "{image: i, replication: {commitDelayMs: 2}}",
             "{image: i, config: {sys_interval_seconds: 1}}",
             "{image: i, listeners: [{name: mqtt, type: ws}]}",
             "{image: i, listeners: [{name: mqtt, type: mqtt}, {name: b, type: mqtt}]}",

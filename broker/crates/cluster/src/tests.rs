@@ -153,6 +153,7 @@ impl Cluster {
             factor: self.factor,
             queues: Default::default(),
             repair_after: Duration::from_secs(10),
+            commit_delay: Duration::ZERO,
             take_over: self.database.as_ref().map(|database| database.take_over(name)),
             settings: Settings::default(),
             spans: None,

@@ -241,6 +241,7 @@ data:
         sessions_bytes_max: 4294967296
         sessions_max: 4000000
     replication:
+      commit_delay_ms: 2
       factor: 5
       repair_after_seconds: 60
       shards: 32
@@ -493,7 +494,7 @@ spec:
     metadata:
       annotations:
         mqttbroker.dev/image: registry.example:5000/mqtt-broker:0.1.0
-        mqttbroker.dev/restart-hash: 230f966d9e926a1c
+        mqttbroker.dev/restart-hash: d04f77906db9a210
       labels:
         app.kubernetes.io/instance: mqtt
         app.kubernetes.io/managed-by: mqtt-operator

@@ -82,8 +82,8 @@ pub(super) struct Shared {
     pub levels: Levels,
     /// The shards that are doing what has fallen due.
     pub expiring: BTreeSet<ShardId>,
-    /// Delayed acknowledgements will be proposed soon; those of all shards together, so that one write to the log has them all.
-    pub has_ack_timer: bool,
+    /// Delayed commands will be proposed soon; those of all shards together, so that one write to the log has them all.
+    pub has_delay_timer: bool,
     gathering: Gathering,
     searches: SearchThrottle,
 }
@@ -120,6 +120,7 @@ impl Leader {
         tracing::info!(shard = shard.0, term, sessions = totals.persistent_sessions, "became leader of the shard");
         let leader = Rc::new_cyclic(|me| {
             RefCell::new(Leader {
+                proposals: Proposals::new(io.deps.commit_delay.is_some()),
                 io,
                 origin,
                 shared,
@@ -127,7 +128,6 @@ impl Leader {
                 shard,
                 term,
                 group,
-                proposals: Proposals::default(),
                 deliveries: Deliveries::default(),
                 postponed: BTreeMap::new(),
                 slow_readers: None,

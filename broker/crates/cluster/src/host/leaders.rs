@@ -157,14 +157,15 @@ impl Leaders {
     }
 
     /// Proposes the collected commands. Those that nobody waits for follow after a while, if nothing else has taken them along.
+    /// With a commit delay, all do.
     pub(super) fn end_turn(self: &Rc<Self>) {
         let mut is_delaying = false;
         self.each(|leader| is_delaying |= leader.end_turn());
-        if is_delaying && !std::mem::replace(&mut self.shared().has_ack_timer, true) {
+        if is_delaying && !std::mem::replace(&mut self.shared().has_delay_timer, true) {
             let leaders = self.clone();
             self.io.deps.tasks.spawn(async move {
-                sleep(ACK_BATCH_DELAY).await;
-                leaders.shared().has_ack_timer = false;
+                sleep(leaders.io.deps.commit_delay.unwrap_or(ACK_BATCH_DELAY)).await;
+                leaders.shared().has_delay_timer = false;
                 leaders.each(Leader::hurry);
                 leaders.io.end_of_turn.ask();
             });

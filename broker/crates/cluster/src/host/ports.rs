@@ -247,6 +247,8 @@ pub(crate) struct ShardHostDeps {
     pub log: Log,
     /// Timing of the Raft groups.
     pub settings: Settings,
+    /// How long a leader waits for more commands before it proposes an entry, if at all.
+    pub commit_delay: Option<Duration>,
     /// The process's clock.
     pub clock: Clock,
     /// Receives the spans of messages that their publishers trace, if they are wanted.

@@ -17,7 +17,7 @@ use mqtt_shard::{Outcome, Refusal};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 
-use self::world::{SHARED, World, node, simulate};
+use self::world::{SHARED, World, node, simulate, simulate_with};
 
 #[test]
 fn a_client_that_stays_connected_gets_each_message_once_over_changes_of_leader() {
@@ -38,6 +38,20 @@ fn a_client_that_stays_connected_gets_each_message_once_over_changes_of_leader()
         assert_eq!(world.received(client), expected);
         assert!(world.leaders() >= 4, "leadership moved");
     });
+}
+
+#[test]
+fn a_publish_waits_for_the_commit_delay_and_without_one_for_nothing() {
+    for (delay_ms, expected_ms) in [(None, 0..15), (Some(30), 30..45)] {
+        simulate_with(1, delay_ms.map(Duration::from_millis), async |world: &World| {
+            let client = world.open("c", node(1)).await;
+            world.subscribe(client, "t").await;
+            let begun = tokio::time::Instant::now();
+            world.publish(node(2), "t", "message");
+            world.all_are_stored().await;
+            assert!(expected_ms.contains(&begun.elapsed().as_millis()), "{delay_ms:?}: {:?}", begun.elapsed());
+        });
+    }
 }
 
 #[test]

@@ -25,6 +25,8 @@ pub(crate) struct Proposals {
     gathered_bytes: usize,
     /// Somebody waits for one of them, or they have waited long enough.
     is_urgent: bool,
+    /// There is a commit delay: no command is urgent before [`Proposals::hurry`].
+    delays_all: bool,
     entries: Window<IN_FLIGHT_MAX>,
 }
 
@@ -40,6 +42,10 @@ pub(crate) enum Accepted {
 }
 
 impl Proposals {
+    pub(crate) fn new(delays_all: bool) -> Proposals {
+        Proposals { delays_all, ..Proposals::default() }
+    }
+
     /// Accepts commands of an origin, in order. A command that was already applied is proposed again to produce its
     /// answer. `deliveries` learns of acknowledgements and closed connections at once.
     pub(crate) fn accept(
@@ -68,7 +74,7 @@ impl Proposals {
                 continue;
             }
             let (command, bytes) = carried(command);
-            self.is_urgent |= !is_unhurried(&command);
+            self.is_urgent |= !self.delays_all && !is_unhurried(&command);
             self.gathered_bytes += bytes;
             self.gathered.push_back((Numbered { origin, seq, command }, bytes));
         }
@@ -212,6 +218,19 @@ mod tests {
         assert_eq!(proposals.next_entry(0).unwrap().commands.len(), 1);
         proposals.applied();
         accept(&mut proposals, &shard, vec![(5, acknowledge(Ack::Received(10)))]);
+        assert!(proposals.next_entry(0).is_some());
+    }
+
+    #[test]
+    fn with_a_commit_delay_every_command_waits_until_the_entry_is_full() {
+        let (mut proposals, shard) = (Proposals::new(true), Shard::default());
+        accept(&mut proposals, &shard, ticks([1, 2]));
+        assert!(proposals.next_entry(0).is_none() && proposals.is_waiting());
+        proposals.hurry();
+        assert_eq!(proposals.next_entry(0).unwrap().commands.len(), 2);
+        proposals.applied();
+        let large = Message::new(MessageFields { payload: vec![0; ENTRY_BYTES_MAX].into(), ..Default::default() });
+        accept(&mut proposals, &shard, vec![(3, Command::Publish(large.into()))]);
         assert!(proposals.next_entry(0).is_some());
     }
 

@@ -42,11 +42,15 @@ fn incarnation_of(node: NodeId) -> NodeIncarnation {
 
 /// Runs `test` with three nodes that share one shard.
 pub(super) fn simulate(seed_value: u64, test: impl AsyncFnOnce(&World)) {
+    simulate_with(seed_value, None, test);
+}
+
+pub(super) fn simulate_with(seed_value: u64, commit_delay: Option<Duration>, test: impl AsyncFnOnce(&World)) {
     seed(seed_value);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
     LocalSet::new().block_on(&runtime, async {
         let world = World(Rc::new(Inner::default()));
-        world.bootstrap().await;
+        world.bootstrap(commit_delay).await;
         test(&world).await;
         for node in world.0.nodes.borrow().values() {
             node.tasks.end();
@@ -228,7 +232,7 @@ impl Inner {
 }
 
 impl World {
-    async fn bootstrap(&self) {
+    async fn bootstrap(&self, commit_delay: Option<Duration>) {
         for id in [1, 2, 3].map(node) {
             let tasks = Tasks::default();
             let disk = Rc::new(MemoryDisk::default());
@@ -244,6 +248,7 @@ impl World {
                 transport: wire,
                 log,
                 settings: Settings::default(),
+                commit_delay,
                 clock: clock_for_test(),
                 spans: None,
                 tasks: tasks.clone(),
