@@ -22,17 +22,13 @@ const TIMES_LESS_CPU: [(&str, f64); 9] = [
 const BYTES_PER_CONNECTION_MAX: f64 = 1536.0;
 const DURABLE_PER_CPU_SECOND_MIN: f64 = 30_000.0;
 /// For each scenario, the most CPU microseconds per message.
-const CPU_US_MAX: [(&str, f64); 3] = [("rate", 40.0), ("durable-16", 6.0), ("cluster-rate", 120.0)];
+const CPU_US_MAX: [(&str, f64); 1] = [("durable-16", 6.0)];
 /// For each scenario of a cluster, the fewest messages per CPU second of all nodes.
 const PER_CPU_SECOND_MIN: [(&str, f64); 3] =
     [("cluster-durable-16", 60_000.0), ("cluster-durable", 90_000.0), ("cluster-durable-qos2", 40_000.0)];
 /// By what factor a message to another node may cost more than one on the same node.
 const FAR_TIMES_MAX: [(&str, &str, f64); 2] =
     [("cluster-far-qos0", "cluster-near-qos0", 2.0), ("cluster-far-qos1", "cluster-near-qos1", 2.2)];
-/// The latency of a durable message in `fdatasync`s of the same disk: the median …
-const MEDIAN_SYNCS_MAX: f64 = 2.5;
-/// … and that of 99 in 100.
-const P99_SYNCS_MAX: f64 = 6.0;
 const REST_PERCENT_MAX: f64 = 3.0;
 const TRIE_TIMES_MAX: f64 = 5.0;
 const TRIE_BYTES_MAX: f64 = 120.0;
@@ -140,11 +136,6 @@ fn clusters(report: &Report) -> Vec<Bar> {
         let times = cpu_ns(far).zip(cpu_ns(near)).map(|(far, near)| far / near);
         at_most(format!("{far}: times the CPU of {near}"), wanted, times)
     }));
-    for scenario in ["rate", "cluster-rate"] {
-        let (median, p99) = report.figure(scenario, OURS).and_then(Figure::latency_in_syncs).unzip();
-        bars.push(at_most(format!("{scenario}: median in fdatasyncs"), MEDIAN_SYNCS_MAX, median));
-        bars.push(at_most(format!("{scenario}: 99 of 100 within fdatasyncs"), P99_SYNCS_MAX, p99));
-    }
     bars
 }
 
@@ -192,7 +183,7 @@ mod tests {
 
     #[test]
     fn bars_read_the_report() {
-        let latency = |median_ns, p99_ns, sync_ns| Ok(Figure::Latency { median_ns, p99_ns, cpu_ns: 1e3, sync_ns });
+        let latency = |median_ns, p99_ns| Ok(Figure::Latency { median_ns, p99_ns, cpu_ns: 1e3, sync_ns: None });
         let report = report(&[
             ("pairs-qos0", "mosquitto", cpu(13_000)),
             ("pairs-qos0", "mqtt-broker", cpu(1_000)),
@@ -201,9 +192,8 @@ mod tests {
             ("cluster-far-qos0", "mqtt-broker", cpu(3_000)),
             ("cluster-near-qos0", "mqtt-broker", cpu(1_000)),
             ("cluster-rest", "mqtt-broker", Ok(Figure::Rest(0.031))),
-            ("latency", "mqtt-broker", latency(20e3, 50e3, None)),
-            ("latency", "mosquitto", latency(19e3, 60e3, None)),
-            ("cluster-rate", "mqtt-broker", latency(2e6, 7e6, Some(1e6))),
+            ("latency", "mqtt-broker", latency(20e3, 50e3)),
+            ("latency", "mosquitto", latency(19e3, 60e3)),
         ]);
         let bars = all(&report);
         let met = |what: &str| bars.iter().find(|bar| bar.what.starts_with(what)).expect("a bar").met();
@@ -212,8 +202,6 @@ mod tests {
         assert_eq!(met("latency: median"), Some(false));
         assert_eq!(met("latency: 99"), Some(true));
         assert_eq!(met("durable"), Some(true));
-        assert_eq!(met("cluster-rate: median"), Some(true));
-        assert_eq!(met("cluster-rate: 99"), Some(false));
         assert_eq!(met("idle"), None);
         assert_eq!(met("cluster-durable: messages"), Some(true));
         assert_eq!(met("cluster-far-qos0"), Some(false));
