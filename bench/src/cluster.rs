@@ -59,9 +59,14 @@ pub(crate) fn data_dir(folder: &Path, node: usize) -> PathBuf {
 /// Has the nodes of [`ours`], which have not started yet, restore the backup `file`.
 pub(crate) fn restore_from(folder: &Path, file: &Path) -> Result<()> {
     let quoted = file.display().to_string().replace('\'', "''");
-    for node in 0..usize::from(NODES) {
+    configure(folder, NODES, &format!("restore_from: '{quoted}'"))
+}
+
+/// Adds a line to the configuration of each node of [`ours_of_size`].
+pub(crate) fn configure(folder: &Path, nodes: u16, line: &str) -> Result<()> {
+    for node in 0..usize::from(nodes) {
         let mut config = std::fs::File::options().append(true).open(data_dir(folder, node).with_extension("yaml"))?;
-        writeln!(config, "restore_from: '{quoted}'")?;
+        writeln!(config, "{line}")?;
     }
     Ok(())
 }

@@ -31,7 +31,10 @@ pub(super) struct Contender {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Program {
     /// A build of this project's broker.
-    Ours(PathBuf),
+    Ours {
+        path: PathBuf,
+        commit_delay_ms: u16,
+    },
     Rival(Rival),
 }
 
@@ -57,17 +60,21 @@ pub(super) struct Cluster {
     pub(super) access: Option<Access>,
 }
 
-/// The baselines and `ours` for each size, and then the other brokers.
+/// The baselines and `ours` for each size and commit delay, and then the other brokers.
 pub(super) fn all(ours: &Path, options: &Options) -> Result<Vec<Contender>> {
-    let baselines = options.baseline.iter().map(|path| (path.as_path(), format!("baseline {}", short(path)), true));
-    let builds: Vec<_> = baselines.chain([(ours, "mqtt-broker".into(), false)]).collect();
+    let baselines = options.baseline.iter().map(|path| (path.as_path(), format!("baseline {}", short(path)), 0, true));
+    let settings = options.commit_delay_ms.iter().map(|delay_ms| match *delay_ms {
+        0 => (ours, "mqtt-broker".into(), 0, false),
+        delay_ms => (ours, format!("mqtt-broker, commit delay {delay_ms} ms"), delay_ms, false),
+    });
+    let builds: Vec<_> = baselines.chain(settings).collect();
     let mut all = Vec::new();
     for nodes in options.nodes.iter().copied() {
-        for (path, name, is_baseline) in builds.iter().cloned() {
+        for (path, name, commit_delay_ms, is_baseline) in builds.iter().cloned() {
             let path =
                 path.canonicalize().with_context(|| Broker::Ours(path.into()).missing().unwrap_or(name.clone()))?;
             let name = if options.nodes == [NODES] { name } else { format!("{name}, {nodes} nodes") };
-            all.push(Contender { name, program: Program::Ours(path), nodes, is_baseline });
+            all.push(Contender { name, program: Program::Ours { path, commit_delay_ms }, nodes, is_baseline });
         }
     }
     all.extend(options.peers.iter().map(|rival| {
@@ -121,7 +128,7 @@ impl Contender {
             Some(access) => storm::try_login(node, access),
             None => running::try_connect(node),
         })?;
-        let is_ours = matches!(self.program, Program::Ours(_));
+        let is_ours = matches!(self.program, Program::Ours { .. });
         if is_ours {
             cluster::wait_until_all_lead(&running.nodes)?;
         }
@@ -132,8 +139,13 @@ impl Contender {
         let pinned = || broker::pinned(BROKER_CORE);
         let [cert, key, passwords] = access::FILES.map(|file| folder.join(file).display().to_string());
         match &self.program {
-            Program::Ours(path) => {
+            Program::Ours { path, commit_delay_ms } => {
                 let (mut commands, nodes) = cluster::ours_of_size(self.nodes, path, folder, pinned)?;
+                // Earlier builds do not know the key.
+                if *commit_delay_ms > 0 {
+                    let line = format!("replication: {{ commit_delay_ms: {commit_delay_ms} }}");
+                    cluster::configure(folder, self.nodes, &line)?;
+                }
                 for (command, node) in commands.iter_mut().zip(&nodes).filter(|_| access.is_some()) {
                     command.args(["--listen", &format!("mqtts://{node}"), "--tls-cert", &cert, "--tls-key", &key]);
                     command.args(["--password-file", &passwords]);

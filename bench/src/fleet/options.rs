@@ -36,6 +36,9 @@ pub struct Options {
     /// Milliseconds that are added to each fsync and fdatasync of every broker; `0,2` measures both
     #[arg(long, value_delimiter = ',', value_parser = value_parser!(u16).range(..=1000), default_value = "0")]
     pub(super) sync_delay_ms: Vec<u16>,
+    /// Values of `replication.commit_delay_ms` for this project's broker, each with turns of its own
+    #[arg(long, value_delimiter = ',', value_parser = value_parser!(u16).range(..=100), default_value = "0")]
+    pub(super) commit_delay_ms: Vec<u16>,
     /// Number of rounds; the median counts
     #[arg(long, value_parser = value_parser!(u16).range(1..), default_value_t = 5)]
     pub(super) rounds: u16,

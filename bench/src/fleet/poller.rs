@@ -30,11 +30,11 @@ impl Poller {
             .map(drop)
     }
 
-    /// The numbers of sockets with input; none if `patience` has passed.
-    pub(super) fn wait(&self, patience: Duration) -> io::Result<impl Iterator<Item = usize> + use<>> {
+    /// The numbers of sockets with input; none if `wait` has passed.
+    pub(super) fn wait(&self, wait: Duration) -> io::Result<impl Iterator<Item = usize> + use<>> {
         let mut events = [libc::epoll_event { events: 0, u64: 0 }; READY_MAX];
         let mut count = 0;
-        if patience.is_zero() || readable(&self.epoll, patience)? {
+        if wait.is_zero() || readable(&self.epoll, wait)? {
             // SAFETY: `events` has room for so many, and outlives the call.
             count =
                 check(unsafe { libc::epoll_wait(self.epoll.as_raw_fd(), events.as_mut_ptr(), READY_MAX as i32, 0) })?;
@@ -50,10 +50,10 @@ impl Drop for Poller {
     }
 }
 
-/// Whether there is something to read within `patience`.
-pub(super) fn readable(descriptor: &OwnedFd, patience: Duration) -> io::Result<bool> {
+/// Whether there is something to read within `wait`.
+pub(super) fn readable(descriptor: &OwnedFd, wait: Duration) -> io::Result<bool> {
     let mut wanted = libc::pollfd { fd: descriptor.as_raw_fd(), events: libc::POLLIN, revents: 0 };
-    let timeout = libc::timespec { tv_sec: patience.as_secs() as _, tv_nsec: patience.subsec_nanos().into() };
+    let timeout = libc::timespec { tv_sec: wait.as_secs() as _, tv_nsec: wait.subsec_nanos().into() };
     // SAFETY: `wanted` and `timeout` outlive the call.
     match check(unsafe { libc::ppoll(&mut wanted, 1, &timeout, std::ptr::null()) }) {
         Err(error) if error.kind() != io::ErrorKind::Interrupted => Err(error),

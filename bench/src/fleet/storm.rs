@@ -82,15 +82,10 @@ fn sample(load: String, before: Reading, cluster: &Cluster, connected: &[Connect
     Ok(sample)
 }
 
-/// Connects one device every `interval`, to the nodes in turn. All must be in within `patience` after the last was due.
-async fn connect_all(
-    cluster: &Cluster,
-    devices: u32,
-    interval: Duration,
-    patience: Duration,
-) -> Result<Vec<Connected>> {
+/// Connects one device every `interval`, to the nodes in turn. All must be in within `timeout` after the last was due.
+async fn connect_all(cluster: &Cluster, devices: u32, interval: Duration, timeout: Duration) -> Result<Vec<Connected>> {
     let (begin, mut tasks) = (Instant::now(), JoinSet::new());
-    let deadline = begin + interval * devices + patience;
+    let deadline = begin + interval * devices + timeout;
     for (number, node) in (0..devices).zip(cluster.running.nodes.iter().copied().cycle()) {
         let access = cluster.access.clone();
         tasks.spawn(async move {

@@ -153,7 +153,12 @@ mod tests {
     use super::*;
 
     fn entry(name: &str, is_baseline: bool, cpu_us: &[f64]) -> Entry {
-        let contender = Contender { name: name.into(), program: Program::Ours(name.into()), nodes: 3, is_baseline };
+        let contender = Contender {
+            name: name.into(),
+            program: Program::Ours { path: name.into(), commit_delay_ms: 0 },
+            nodes: 3,
+            is_baseline,
+        };
         let sample = |cpu_us: &f64| Sample { values: [(Column::Cpu, *cpu_us)].into(), ..Sample::new("some".into()) };
         Entry { samples: cpu_us.iter().map(sample).collect(), ..Entry::new(contender, None) }
     }

@@ -79,8 +79,8 @@ struct Device {
 
 impl Traffic {
     /// Connects the clients to the nodes in turn; each receiver is one node further than the device with its number.
-    pub(super) fn connect(nodes: &[SocketAddr], layout: &Layout, patience: Duration) -> Result<Traffic> {
-        let deadline = Instant::now() + patience;
+    pub(super) fn connect(nodes: &[SocketAddr], layout: &Layout, timeout: Duration) -> Result<Traffic> {
+        let deadline = Instant::now() + timeout;
         let mut further = nodes.to_vec();
         further.rotate_left(1);
         let receivers = open(&further, &layout.receivers, deadline).context("connecting the receivers")?;
@@ -178,12 +178,12 @@ impl Traffic {
             if before.replace(open) != Some(open) {
                 progress = Instant::now();
             }
-            let Some(patience) = STALL_MAX.checked_sub(progress.elapsed()) else {
+            let Some(timeout) = STALL_MAX.checked_sub(progress.elapsed()) else {
                 bail!(
                     "LOST: {deliveries} of {expected} deliveries and {pubacks} PUBACKs did not come within {STALL_MAX:?}"
                 );
             };
-            self.receive(patience, scratch)?;
+            self.receive(timeout, scratch)?;
         }
     }
 
@@ -219,8 +219,8 @@ impl Traffic {
         self.connections[number].stream.write_all(&device.publish).context("publishing")
     }
 
-    fn receive(&mut self, patience: Duration, scratch: &mut [u8]) -> Result<()> {
-        for number in self.poller.wait(patience)? {
+    fn receive(&mut self, timeout: Duration, scratch: &mut [u8]) -> Result<()> {
+        for number in self.poller.wait(timeout)? {
             let role = if number < self.devices.len() { "device" } else { "receiver" };
             let connection = &mut self.connections[number];
             let length = connection.stream.read(scratch).with_context(|| format!("reading as a {role}"))?;
