@@ -19,6 +19,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use crate::limits::{APPLY_INTERVAL, BATCH_BYTES_MAX, BATCH_INTERVAL, COMMIT_INDEX_DELAY};
 use crate::raft::{LogId, Types};
 use crate::state_machine::Applied;
+use crate::status::is_majority;
 use crate::wire::entries_bytes;
 
 type Append = AppendEntriesRequest<Types>;
@@ -27,7 +28,7 @@ type Append = AppendEntriesRequest<Types>;
 pub(super) struct Quorum {
     leader: u64,
     log: GroupLog,
-    /// For the voters. The state machine has stopped when it is the last to hold this.
+    /// Has the voters. Weak, since a replica is not opened again while anything else holds this.
     applied: Weak<RefCell<Applied>>,
     acknowledged: RefCell<BTreeMap<u64, LogId>>,
 }
@@ -44,7 +45,7 @@ impl Quorum {
             true => self.log.is_durable(entry.index()),
             false => acknowledged.get(&voter).is_some_and(|last| *last >= entry),
         };
-        self.applied.upgrade().is_some_and(|applied| applied.borrow().is_majority(has_entry))
+        self.applied.upgrade().is_some_and(|applied| is_majority(&applied.borrow().membership, has_entry))
     }
 }
 
@@ -84,7 +85,7 @@ impl Appends {
         previous: Option<Sent>,
     ) -> Option<(Append, Sent)> {
         if previous.is_some_and(|previous| previous.is_small) && self.is_redundant.get() {
-            // Either ends the batch.
+            // The timeout is the usual end of a batch.
             let _ = timeout(BATCH_INTERVAL, self.needed.notified()).await;
         }
         let mut request = requests.next().await?;
@@ -107,11 +108,12 @@ impl Appends {
     }
 }
 
-/// What the timing of a request depends on, of the one before it.
+/// The previous request to a follower.
 #[derive(Clone, Copy)]
 struct Sent {
     /// See [`is_current_and_small`].
     is_small: bool,
+    /// Its commit index, and when that was first sent.
     commit: Option<LogId>,
     commit_sent_at: Instant,
 }

@@ -17,7 +17,7 @@ use super::network::{Answer, Request};
 use super::raft::{LogId, Vote};
 use super::replica::Replica;
 use super::runtime::between;
-use super::status::{ReplicationStatus, leads_alone};
+use super::status::{ReplicationStatus, is_majority, leads_alone};
 use super::wire::{decode, encode};
 use crate::{StateMachine, Urgency};
 
@@ -103,11 +103,7 @@ impl<S: StateMachine> Replica<S> {
             let metrics = metrics.borrow_watched();
             let membership = metrics.membership_config.membership();
             let is_voter = membership.voter_ids().any(|voter| voter == me.0);
-            let reached = |voter: &&u64| **voter == me.0 || alive(NodeId(**voter));
-            let has_majority = membership
-                .get_joint_config()
-                .iter()
-                .all(|voters| 2 * voters.iter().filter(reached).count() > voters.len());
+            let has_majority = is_majority(&metrics.membership_config, |voter| voter == me.0 || alive(NodeId(voter)));
             let alone = membership.voter_ids().eq([me.0]);
             let asked_lately = self.campaign.asked.get().is_some_and(|asked| asked.elapsed() < ASKED_LATELY);
             // Learners, too, hear from their leader. The only voter confirms its leadership without a word to them.

@@ -1,7 +1,6 @@
 //! The state machine of a group, and its adapter for `openraft`.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::io;
 use std::rc::Rc;
 use std::time::Duration;
@@ -55,7 +54,7 @@ pub(super) struct Machine<S: StateMachine> {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Applied {
     pub last: Option<LogId>,
-    membership: Membership,
+    pub membership: Membership,
     /// Number of entries applied since the last snapshot.
     entries: u64,
     log_bytes: u64,
@@ -65,13 +64,6 @@ impl Applied {
     /// The index of the first entry that is not applied.
     pub(super) fn next_index(&self) -> u64 {
         self.last.map_or(0, |last| last.index() + 1)
-    }
-
-    /// Whether the voters for which `counts` is true are a majority, in both configurations of a membership change.
-    pub(super) fn is_majority(&self, counts: impl Fn(u64) -> bool) -> bool {
-        let configurations = self.membership.membership().get_joint_config();
-        let has_majority = |voters: &BTreeSet<u64>| 2 * voters.iter().filter(|id| counts(**id)).count() > voters.len();
-        !configurations.is_empty() && configurations.iter().all(has_majority)
     }
 }
 

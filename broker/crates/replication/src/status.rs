@@ -6,7 +6,7 @@ use mqtt_model::identity::NodeId;
 use mqtt_storage::GroupLog;
 use openraft::{RaftMetrics, ServerState};
 
-use crate::raft::Types;
+use crate::raft::{Membership, Types};
 
 /// A member has caught up while its log is at most this many entries behind.
 const CAUGHT_UP_ENTRIES: u64 = 1_000;
@@ -105,6 +105,13 @@ impl Leadership {
             failed: None,
         }
     }
+}
+
+/// Whether the voters for which `counts` is true are a majority, in both configurations of a membership change.
+pub(super) fn is_majority(membership: &Membership, counts: impl Fn(u64) -> bool) -> bool {
+    let configurations = membership.membership().get_joint_config();
+    let has_majority = |voters: &BTreeSet<u64>| 2 * voters.iter().filter(|id| counts(**id)).count() > voters.len();
+    !configurations.is_empty() && configurations.iter().all(has_majority)
 }
 
 /// Whether this replica alone decides what is committed, now and according to its log.

@@ -72,7 +72,9 @@ fn the_survivor_with_the_latest_log_leads_at_once_whichever_it_is() {
     for far in [2, 3] {
         simulate(1, async |nodes| {
             let (leader, near, far) = near_and_far(&nodes, far).await;
+            let deadline = Instant::now() + 10 * BATCH_INTERVAL;
             while leader.replication_status().in_sync(far, 2) {
+                assert!(Instant::now() < deadline, "the far follower never lags");
                 write(&leader, 1).await;
             }
             nodes.cut.borrow_mut().insert(NodeId(1));
