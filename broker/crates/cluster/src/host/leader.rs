@@ -380,7 +380,7 @@ impl Leader {
 
     /// Proposes the lowest level of the replicas that can be reached; also the same again, while the queues are beyond it.
     fn propose_budget(&self) {
-        // The command follows that which raises the shard's version.
+        // If the shard has an older version, `SetVersion` is ahead of this command in the same stream.
         if self.read(Shard::version).max(self.io.deps.directory.cluster_version()) < ClusterVersion::V4 {
             return;
         }

@@ -68,8 +68,7 @@ struct Inner {
     to_workers: RefCell<VecDeque<(NodeId, ToWorker)>>,
     leader: Cell<Option<(NodeId, u64)>>,
     leaders: Cell<u32>,
-    /// `None` is the oldest.
-    cluster_version: Cell<Option<ClusterVersion>>,
+    cluster_version: Cell<ClusterVersion>,
     /// The way to this node takes no more.
     crowded: Cell<Option<NodeId>>,
     /// Number of pages of retained messages that workers have got.
@@ -313,9 +312,8 @@ impl World {
         self.within(10, || self.0.leader.get()).await.0
     }
 
-    /// The number of leaders so far.
     pub(super) fn raise_version(&self, version: ClusterVersion) {
-        self.0.cluster_version.set(Some(version));
+        self.0.cluster_version.set(version);
         self.0.nodes.borrow().values().for_each(|node| node.host.settings_changed());
     }
 
@@ -325,6 +323,7 @@ impl World {
         budget
     }
 
+    /// The number of leaders so far.
     pub(super) fn leaders(&self) -> u32 {
         self.0.leaders.get()
     }
@@ -610,7 +609,7 @@ impl Directory for Wire {
     }
 
     fn cluster_version(&self) -> ClusterVersion {
-        self.world.upgrade().and_then(|world| world.cluster_version.get()).unwrap_or(ClusterVersion::OLDEST)
+        self.world.upgrade().map(|world| world.cluster_version.get()).unwrap_or_default()
     }
 
     fn is_removed_user(&self, _user: Option<&str>) -> bool {
