@@ -490,7 +490,7 @@ pub struct Replication {
     /// Range: 1 to 43200.
     pub take_over_after_seconds: Option<u64>,
     /// Time for which the leader of a shard waits for more messages, to store them together. A fleet that sends many small messages then
-    /// takes less CPU and fewer syncs, and each PUBACK, CONNACK and SUBACK comes up to that much later.
+    /// takes less CPU and fewer syncs, and each commit takes up to that much longer. A PUBACK waits for one commit; QoS 2 may take several.
     /// Default: `0`.
     /// Range: 0 to 100.
     pub commit_delay_ms: Option<u64>,
