@@ -5,6 +5,7 @@ pub(super) mod command_stream;
 mod publish;
 mod publishes;
 mod refusals;
+mod sequence_map;
 mod shortage;
 pub(super) mod slow_shards;
 

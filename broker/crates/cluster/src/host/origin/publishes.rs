@@ -3,18 +3,15 @@
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use hashbrown::hash_map::Entry;
-use mqtt_model::identity::{ConnectionId, Map};
+use mqtt_model::identity::ConnectionId;
 use mqtt_model::message::Message;
 use mqtt_runtime::spans::{Parent, Span, What, now};
 use mqtt_shard::limits::ANSWER_WITHIN;
 use mqtt_shard::{Outcome, Refusal};
 
 use super::Refusals;
+use super::sequence_map::SequenceMap;
 use crate::host::ticks_of;
-
-/// The table of pending publishes keeps room for so many after a burst.
-const ROOM_MIN: usize = 256;
 
 /// The connection that waits for the answer to a publish, and its token for the publish.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -41,7 +38,7 @@ impl Receipt {
 /// The pending publishes by their keys, which grow with time.
 #[derive(Default)]
 pub(super) struct Publishes {
-    pending: Map<u64, Pending>,
+    pending: SequenceMap<Pending>,
     /// Number of calls of [`Publishes::tick`].
     ticks: u32,
 }
@@ -65,17 +62,17 @@ impl Publishes {
     pub(super) fn begin(&mut self, key: u64, receipt: Receipt, outstanding: u32, traced: Option<&Message>) {
         let properties = traced.map(|message| &message.properties).filter(|properties| !properties.is_empty());
         let trace = properties.and_then(|properties| Some(Box::new((Parent::of(properties)?, now()))));
-        self.pending.insert(key, Pending { receipt, outstanding, held: 0, result: Ok(0), since: self.ticks, trace });
+        self.pending.push(key, Pending { receipt, outstanding, held: 0, result: Ok(0), since: self.ticks, trace });
     }
 
     /// The span of a part that ends now.
     pub(super) fn span(&self, key: u64, what: What) -> Option<Span> {
-        let (parent, start) = **self.pending.get(&key)?.trace.as_ref()?;
+        let (parent, start) = **self.pending.get(key)?.trace.as_ref()?;
         Some(Span { parent, start, end: now(), what })
     }
 
     pub(super) fn set_held(&mut self, key: u64, is_held: bool) {
-        if let Some(Pending { held, .. }) = self.pending.get_mut(&key) {
+        if let Some(Pending { held, .. }) = self.pending.get_mut(key) {
             *held = if is_held { *held + 1 } else { held.saturating_sub(1) };
         }
     }
@@ -87,32 +84,36 @@ impl Publishes {
         result: Result<u32, Refusal>,
         refusals: &mut Refusals,
     ) -> Option<(Receipt, Outcome)> {
-        let Entry::Occupied(mut entry) = self.pending.entry(key) else { return None };
-        let pending = entry.get_mut();
+        let pending = self.pending.get_mut(key)?;
         if let Ok(stored) = pending.result {
             pending.result = result.map(|more| stored + more).inspect_err(|why| refusals.add(&pending.receipt, *why));
         }
         pending.outstanding -= 1;
-        let Pending { receipt, result, .. } = (pending.outstanding == 0).then(|| entry.remove())?;
+        if pending.outstanding > 0 {
+            return None;
+        }
+        let Pending { receipt, result, .. } = self.pending.remove(key)?;
         Some((receipt, result.map_or_else(Outcome::Refused, Outcome::Stored)))
     }
 
     /// The key of the oldest publish that has not arrived everywhere; the largest number if there is none.
     pub(super) fn oldest_in_flight(&self) -> u64 {
-        let in_flight = self.pending.iter().filter(|(_, pending)| pending.outstanding > pending.held);
-        in_flight.map(|(key, _)| *key).min().unwrap_or(u64::MAX)
+        self.in_flight().next().map_or(u64::MAX, |(key, _)| key)
     }
 
     /// Called at intervals: removes the publishes that have waited too long, and returns them in order.
     pub(super) fn tick(&mut self) -> Vec<(u64, Receipt)> {
         self.ticks = self.ticks.wrapping_add(1);
-        self.pending.shrink_to((4 * self.pending.len()).max(ROOM_MIN));
+        self.pending.shrink();
         // Publishers wait for subscribers that take what they are sent, however slowly.
-        let overdue = self.pending.extract_if(|_, pending| {
-            self.ticks.wrapping_sub(pending.since) >= ticks_of(ANSWER_WITHIN) && pending.outstanding > pending.held
-        });
-        let mut overdue: Vec<_> = overdue.map(|(key, pending)| (key, pending.receipt)).collect();
-        overdue.sort_unstable_by_key(|(key, _)| *key);
-        overdue
+        let is_overdue = |pending: &Pending| self.ticks.wrapping_sub(pending.since) >= ticks_of(ANSWER_WITHIN);
+        let overdue: Vec<u64> =
+            self.in_flight().map_while(|(key, pending)| is_overdue(pending).then_some(key)).collect();
+        overdue.into_iter().filter_map(|key| Some((key, self.pending.remove(key)?.receipt))).collect()
+    }
+
+    /// The publishes that have not arrived everywhere, oldest first.
+    fn in_flight(&self) -> impl Iterator<Item = (u64, &Pending)> {
+        self.pending.iter().filter(|(_, pending)| pending.outstanding > pending.held)
     }
 }
