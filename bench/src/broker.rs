@@ -33,6 +33,11 @@ pub enum Broker {
     Peer(Peer),
 }
 
+/// The error of a build that is older than this feature.
+#[derive(Debug, thiserror::Error)]
+#[error("this build has no {0}")]
+pub(crate) struct Unsupported(pub(crate) &'static str);
+
 impl Broker {
     /// Name of the broker in reports.
     pub fn name(&self) -> &'static str {

@@ -24,7 +24,7 @@ use std::time::Instant;
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::broker;
+use crate::broker::{self, Unsupported};
 use crate::side_by_side::LOAD_CORE;
 
 use contender::Contender;
@@ -80,7 +80,11 @@ fn compare(scenario: Scenario, delay_ms: u16, contenders: &[Contender], options:
                 let measured = scenario.measure(&cluster, options, &mut record);
                 measured.with_context(|| format!("the log ends with {:?}", cluster.running.last_words()))
             });
-            if let Err(error) = result {
+            let Err(error) = result else { continue };
+            if let Some(why) = error.downcast_ref::<Unsupported>().filter(|_| entry.contender.is_baseline) {
+                eprintln!("{turn}: SKIPPED: {why}");
+                entry.skipped = Some(why.to_string());
+            } else {
                 eprintln!("{turn}: FAILED: {error:#}");
                 entry.failed = Some(format!("{error:#}"));
             }

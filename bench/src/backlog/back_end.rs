@@ -11,6 +11,7 @@ use std::time::Duration;
 use anyhow::{Result, bail, ensure};
 
 use super::tally::{Counts, FILTER, Tally};
+use crate::broker::Unsupported;
 use crate::client::{self, Client};
 use crate::{cluster, wire};
 
@@ -90,8 +91,14 @@ impl Shared {
 pub(crate) fn declare_queue(node: SocketAddr, filter: &str, prefetch: u16) -> Result<String> {
     let body = format!(r#"{{"filters":["{filter}"],"groups":[{{"name":"{NAME}","prefetch":{prefetch}}}]}}"#);
     let answer = cluster::ask(node, &format!("PUT /api/v1/message-queues/{NAME}"), &body)?;
-    ensure!(answer.contains(r#""ready":true"#), "declaring a message queue: {answer}");
+    check_declared(&answer)?;
     Ok(format!("$share/{NAME}/{filter}"))
+}
+
+fn check_declared(answer: &str) -> Result<()> {
+    ensure!(answer.split(' ').nth(1) != Some("404"), Unsupported("message queues"));
+    ensure!(answer.contains(r#""ready":true"#), "declaring a message queue: {answer}");
+    Ok(())
 }
 
 fn run(shared: &Arc<Shared>, node: SocketAddr) -> Result<()> {
@@ -142,4 +149,16 @@ fn receive(shared: &Shared, mut stream: TcpStream) -> Result<()> {
     stream.set_read_timeout(Some(CLOSE_MAX))?;
     io::copy(&mut stream, &mut io::sink())?;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_missing_route_means_that_a_build_has_no_queues() {
+        let is_unsupported = |answer| check_declared(answer).unwrap_err().context("a turn").is::<Unsupported>();
+        assert!(is_unsupported("HTTP/1.1 404 Not Found"));
+        assert!(!is_unsupported("HTTP/1.1 503 Service Unavailable"));
+    }
 }
