@@ -102,7 +102,7 @@ impl Input {
                     return Poll::Ready(Ok(Chunk::End));
                 }
                 *received += count;
-                buffer.extend_from_slice(&scratch[..count]);
+                append(buffer, &scratch[..count], *total);
                 if buffer.len() < *total {
                     return Poll::Ready(Ok(Chunk::Part));
                 }
@@ -121,9 +121,8 @@ impl Input {
         }
         self.0 = Some(Box::new(match total {
             Some(total) if total >= LARGE_PACKET_BYTES_MIN => {
-                // The buffer grows with the data: announcing a large packet must not be enough to use memory.
-                let mut buffer = Vec::with_capacity(total.min(2 * LARGE_PACKET_BYTES_MIN));
-                buffer.extend_from_slice(bytes);
+                let mut buffer = Vec::new();
+                append(&mut buffer, bytes, total);
                 Buffered::Large { buffer, total }
             }
             _ => Buffered::Partial(bytes.into()),
@@ -145,5 +144,46 @@ impl Input {
             }
             _ => None,
         }
+    }
+}
+
+/// Appends a part to the buffer of a packet of `total` bytes.
+///
+/// The buffer grows with the data: announcing a large packet must not be enough to use memory. It never outgrows the packet, whose
+/// payload keeps it alive.
+fn append(buffer: &mut Vec<u8>, part: &[u8], total: usize) {
+    let length = buffer.len() + part.len();
+    if length > buffer.capacity() {
+        buffer.reserve_exact(total.min(2 * length) - buffer.len());
+    }
+    buffer.extend_from_slice(part);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::limits::SCRATCH_BYTES;
+
+    /// The capacities that the buffer has while a packet arrives in parts of this size.
+    fn capacities(total: usize, part_bytes: usize) -> Vec<usize> {
+        let packet: Vec<u8> = (0..251).cycle().take(total).collect();
+        let (mut buffer, mut capacities) = (Vec::new(), Vec::new());
+        for part in packet.chunks(part_bytes) {
+            append(&mut buffer, part, total);
+            capacities.push(buffer.capacity());
+        }
+        assert_eq!(buffer, packet);
+        capacities.dedup();
+        capacities
+    }
+
+    #[test]
+    fn a_packet_of_two_reads_is_allocated_once() {
+        assert_eq!(capacities(SCRATCH_BYTES + 20, SCRATCH_BYTES), [SCRATCH_BYTES + 20]);
+    }
+
+    #[test]
+    fn a_buffer_grows_to_twice_the_received_bytes_and_ends_at_the_size_of_the_packet() {
+        assert_eq!(capacities(20_000, 1000), [2000, 6000, 14_000, 20_000]);
     }
 }
