@@ -12,6 +12,10 @@ use crate::wire;
 const BATCH: usize = 50;
 /// How long an answer may take.
 const ANSWER_MAX: Duration = Duration::from_secs(20);
+/// How often a refused SUBSCRIBE is repeated. NATS refuses one whose JetStream request has timed out.
+const SUBSCRIBE_RETRIES_MAX: usize = 3;
+/// The return code of a refused subscription.
+const REFUSED: u8 = 0x80;
 
 /// The parameters of a client.
 #[derive(Clone, Debug)]
@@ -57,8 +61,8 @@ pub fn open(nodes: &[SocketAddr], clients: &[Client]) -> Result<Vec<TcpStream>> 
             }
         }
         for (stream, client) in opened.iter_mut().zip(batch) {
-            if let Some((_, qos)) = client.subscription {
-                suback(stream, qos).context("SUBSCRIBE")?;
+            if let Some((filter, qos)) = &client.subscription {
+                wait_until_granted(stream, filter, *qos).context("SUBSCRIBE")?;
             }
         }
         streams.append(&mut opened);
@@ -74,17 +78,28 @@ pub fn connack(stream: &mut TcpStream) -> Result<()> {
     }
 }
 
-fn suback(stream: &mut TcpStream, qos: u8) -> Result<()> {
+/// Reads the answer to a SUBSCRIBE, which is repeated if it was refused.
+fn wait_until_granted(stream: &mut TcpStream, filter: &str, qos: u8) -> Result<()> {
+    let mut retries = 0;
+    loop {
+        match suback(stream)? {
+            granted if granted == qos => return Ok(()),
+            REFUSED if retries < SUBSCRIBE_RETRIES_MAX => stream.write_all(&wire::subscribe(1, filter, qos))?,
+            granted => bail!("asked for QoS {qos}, granted {granted:02x}"),
+        }
+        retries += 1;
+    }
+}
+
+/// Reads a SUBACK, and returns its code.
+fn suback(stream: &mut TcpStream) -> Result<u8> {
     match answer(stream)? {
         [0x90, 3, 0, 1] => {}
         other => bail!("answered {other:02x?}"),
     }
     let mut granted = [0];
     stream.read_exact(&mut granted)?;
-    if granted[0] != qos {
-        bail!("asked for QoS {qos}, granted {:02x}", granted[0]);
-    }
-    Ok(())
+    Ok(granted[0])
 }
 
 fn answer(stream: &mut TcpStream) -> Result<[u8; 4]> {
@@ -96,7 +111,7 @@ fn answer(stream: &mut TcpStream) -> Result<[u8; 4]> {
 #[cfg(test)]
 mod tests {
     use std::io;
-    use std::net::TcpListener;
+    use std::net::{Shutdown, TcpListener};
 
     use super::*;
 
@@ -128,5 +143,22 @@ mod tests {
         assert!(open(&[lower], &[Client::subscriber("x".into(), "a".into(), 2)]).is_err());
         let same = answering(&[0x20, 2, 0, 0, 0x90, 3, 0, 1, 2]).expect("loopback");
         assert!(open(&[same], &[Client::subscriber("x".into(), "a".into(), 2)]).is_ok());
+    }
+
+    #[test]
+    fn a_refused_subscription_is_repeated_up_to_a_limit() -> Result<()> {
+        for (refusals, is_granted) in [(SUBSCRIBE_RETRIES_MAX, true), (SUBSCRIBE_RETRIES_MAX + 1, false)] {
+            let listener = TcpListener::bind("127.0.0.1:0")?;
+            let mut client = TcpStream::connect(listener.local_addr()?)?;
+            let (mut broker, _) = listener.accept()?;
+            broker.write_all(&[0x90, 3, 0, 1, REFUSED].repeat(refusals))?;
+            broker.write_all(&[0x90, 3, 0, 1, 1])?;
+            assert_eq!(wait_until_granted(&mut client, "a", 1).is_ok(), is_granted);
+            client.shutdown(Shutdown::Write)?;
+            let mut sent = Vec::new();
+            broker.read_to_end(&mut sent)?;
+            assert_eq!(sent, wire::subscribe(1, "a", 1).repeat(SUBSCRIBE_RETRIES_MAX));
+        }
+        Ok(())
     }
 }
