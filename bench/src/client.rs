@@ -87,6 +87,7 @@ fn wait_until_granted(stream: &mut TcpStream, filter: &str, qos: u8) -> Result<(
             REFUSED if retries < SUBSCRIBE_RETRIES_MAX => stream.write_all(&wire::subscribe(1, filter, qos))?,
             granted => bail!("asked for QoS {qos}, granted {granted:02x}"),
         }
+        eprintln!("the subscription to {filter} was refused, and is repeated");
         retries += 1;
     }
 }
