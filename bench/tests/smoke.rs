@@ -6,8 +6,11 @@ use std::process::Command;
 
 use mqtt_bench::scenario::{self, Kind, Scenario};
 
-/// `mqtt-broker` of the same build, built if it isn't there.
+/// The program in `BROKER`, or `mqtt-broker` of the same build, built if it isn't there.
 fn broker() -> std::path::PathBuf {
+    if let Some(named) = std::env::var_os("BROKER") {
+        return named.into();
+    }
     let path = Path::new(env!("CARGO_BIN_EXE_mqtt-bench")).with_file_name("mqtt-broker");
     if !path.exists() {
         let built = Command::new(env!("CARGO")).args(["build", "-p", "mqtt-broker"]).status().expect("cargo runs");
@@ -40,6 +43,7 @@ fn every_scenario_gives_a_figure_and_every_figure_a_line() {
     let (stdout, stderr) = (String::from_utf8_lossy(&run.stdout), String::from_utf8_lossy(&run.stderr));
     assert!(run.status.success(), "{}: {stderr}", run.status);
     assert!(!stdout.contains("Not measured:"), "{stdout}");
+    assert!(!stderr.contains("was refused"), "{stderr}");
     for scenario in scenarios() {
         assert!(stdout.contains(&format!("| {} | mqtt-broker |", scenario.title)), "{}: {stdout}", scenario.name);
     }
