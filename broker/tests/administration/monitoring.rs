@@ -45,6 +45,15 @@ fn until_status_says(broker: &Broker, words: &str) {
     broker.until(words, || ctl(broker, &["status"]).is_ok_and(|said| said.contains(words)));
 }
 
+/// While the node of an event answers, no route tells a copy from the original. But the task that sends copies twice a second also
+/// takes the samples, so this waits for a later sample of every node.
+#[track_caller]
+fn until_copied(broker: &Broker, event: &Value) {
+    let sent_at_ms = event["at_ms"].as_u64().unwrap() + 1_000;
+    let is_later = |point: &Value| point["complete"] == true && point["at_ms"].as_u64().unwrap() > sent_at_ms;
+    broker.until("the event is copied", || items(&get(broker, "history?seconds=60")["points"]).iter().any(is_later));
+}
+
 fn connected(address: SocketAddr, connect: &Connect) -> Client {
     let mut client = Client::dial(address, V5);
     client.send(&connect.bytes());
@@ -128,8 +137,8 @@ fn a_drain_a_lost_node_and_a_lost_majority_are_told_truly_and_remembered() {
             ctl(asked, &["status"]).is_ok_and(|said| said.contains("node-2  draining") && !said.contains("unreachable"))
         });
     }
-    first.until("it has a copy", || items(&get(first, "events?kind=drain")["events"]).len() == 1);
-    first.until("it has a copy of the request", || !events(first, "admin_action", "/drain").is_empty());
+    first.until("the drain is an event", || items(&get(first, "events?kind=drain")["events"]).len() == 1);
+    until_copied(first, &events(first, "admin_action", "/drain")[0]);
 
     let _third = cluster.brokers.remove(2).kill();
     let first = &cluster.brokers[0];
@@ -149,7 +158,7 @@ fn a_drain_a_lost_node_and_a_lost_majority_are_told_truly_and_remembered() {
     assert_eq!(get(first, "cluster")["members"][1]["state"], "unknown");
     assert!(first.ask("GET /metrics").contains("\nmqtt_broker_shards_without_leader 4\n"));
     first.until("the outage is an event", || !events(first, "node_lost", "node-1").is_empty());
-    assert!(!events(first, "majority_lost", "node-0").is_empty());
+    first.until("the lost majority is an event", || !events(first, "majority_lost", "node-0").is_empty());
 
     let second = cluster.spawn(1, second);
     first.until("the return is an event", || !events(first, "node_back", "node-1").is_empty());
