@@ -138,6 +138,7 @@ fn a_drain_a_lost_node_and_a_lost_majority_are_told_truly_and_remembered() {
         });
     }
     first.until("the drain is an event", || items(&get(first, "events?kind=drain")["events"]).len() == 1);
+    first.until("the request is an event", || !events(first, "admin_action", "/drain").is_empty());
     until_copied(first, &events(first, "admin_action", "/drain")[0]);
 
     let _third = cluster.brokers.remove(2).kill();
@@ -158,7 +159,7 @@ fn a_drain_a_lost_node_and_a_lost_majority_are_told_truly_and_remembered() {
     assert_eq!(get(first, "cluster")["members"][1]["state"], "unknown");
     assert!(first.ask("GET /metrics").contains("\nmqtt_broker_shards_without_leader 4\n"));
     first.until("the outage is an event", || !events(first, "node_lost", "node-1").is_empty());
-    first.until("the lost majority is an event", || !events(first, "majority_lost", "node-0").is_empty());
+    assert!(!events(first, "majority_lost", "node-0").is_empty());
 
     let second = cluster.spawn(1, second);
     first.until("the return is an event", || !events(first, "node_back", "node-1").is_empty());
