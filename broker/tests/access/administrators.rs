@@ -2,10 +2,11 @@
 
 use std::process::Command;
 
-use crate::broker::{Broker, free_address};
-use crate::mosquitto::{end, mosquitto};
+use crate::access::broker::{Broker, free_address};
+use crate::access::mosquitto::{end, mosquitto};
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn retained_messages_are_found_read_and_ended() {
     let address = free_address();
     let config =
@@ -45,6 +46,7 @@ fn retained_messages_are_found_read_and_ended() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn check_config_warns_of_an_admin_port_beyond_loopback_without_a_token() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("broker.yaml");

@@ -2,15 +2,16 @@
 
 use std::process::Command;
 
-use crate::broker::{Broker, free_address, program};
-use crate::mosquitto::{end, mosquitto};
-use crate::openssl::{Listener, certificates, check, files};
+use crate::access::broker::{Broker, free_address, program};
+use crate::access::mosquitto::{end, mosquitto};
+use crate::access::openssl::{Listener, certificates, check, files};
 
 fn pair(cert_file: &str, key_file: &str, more: &str) -> String {
     format!("{{cert_file: FOLDER/{cert_file}, key_file: FOLDER/{key_file}, {more}}}")
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_recipe_of_mosquitto_works_for_server_and_device() {
     let folder = files(
         "rm ca.*; openssl genrsa -out ca.key 2048; openssl genrsa -out rsa.key 2048; ca ca
@@ -40,6 +41,7 @@ fn the_recipe_of_mosquitto_works_for_server_and_device() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn files_load_however_they_were_saved() {
     let folder = files(
         r"openssl x509 -in server.crt -outform DER -out der.crt
@@ -58,6 +60,7 @@ fn files_load_however_they_were_saved() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_file_that_cannot_be_used_is_named_with_its_cause() {
     let folder = files(
         "openssl pkcs12 -export -in server.crt -inkey server.key -passout pass: -out all.pfx
@@ -90,6 +93,7 @@ fn a_file_that_cannot_be_used_is_named_with_its_cause() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn an_encrypted_key_is_decrypted_or_called_so() {
     let folder = files(
         r#"printf 'se cret\r\n' > password; echo other > wrong

@@ -2,10 +2,10 @@
 
 use std::net::SocketAddr;
 
-use crate::broker::{Broker, free_address};
-use crate::client::Client;
-use crate::mosquitto::{end, mosquitto};
-use crate::wire::*;
+use crate::access::broker::{Broker, free_address};
+use crate::access::client::Client;
+use crate::access::mosquitto::{end, mosquitto};
+use crate::access::wire::*;
 
 fn start(folder: tempfile::TempDir, more: &str) -> (Broker, SocketAddr) {
     let address = free_address();
@@ -25,6 +25,7 @@ fn connected(address: SocketAddr, connect: &Connect) -> Client {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn they_are_refused_wherever_a_subscriber_would_get_them() {
     let (broker, address) = start(tempfile::tempdir().unwrap(), "");
     let is_explained = |client_id: &str| {
@@ -70,6 +71,7 @@ fn they_are_refused_wherever_a_subscriber_would_get_them() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn messages_that_were_stored_while_they_were_allowed_trap_no_subscriber() {
     let (broker, address) =
         start(tempfile::tempdir().unwrap(), "data_dir: FOLDER/data\nallow_control_characters: true");

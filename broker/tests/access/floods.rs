@@ -5,9 +5,9 @@ use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-use crate::broker::{Broker, free_address};
-use crate::client::Client;
-use crate::wire::*;
+use crate::access::broker::{Broker, free_address};
+use crate::access::client::Client;
+use crate::access::wire::*;
 
 /// The maximum delay of another client's message meanwhile, on a busy machine.
 const SERVED_WITHIN: Duration = Duration::from_secs(5);
@@ -61,6 +61,7 @@ fn served_during(broker: &Broker, address: SocketAddr, hostile: impl FnOnce() + 
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_million_subscriptions_are_refused_from_the_limit_on() {
     const SUBSCRIPTIONS: usize = 1_000_000;
     const AT_ONCE: usize = 10_000;
@@ -92,6 +93,7 @@ fn a_million_subscriptions_are_refused_from_the_limit_on() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_storm_of_connects_keeps_nobody_waiting() {
     let (broker, address) = start("connect_ms: 2000");
     let growth = served_during(&broker, address, || {
@@ -129,6 +131,7 @@ fn a_storm_of_connects_keeps_nobody_waiting() {
 
 /// Publishes as fast as possible to a subscriber that reads nothing, and to a topic without subscribers.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_flood_to_one_who_does_not_read_keeps_nobody_waiting() {
     let (broker, address) = start("");
     for (round, (qos, version)) in [(0, V5), (1, V5), (0, V3)].into_iter().enumerate() {

@@ -8,13 +8,14 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
-use crate::broker::PATIENCE;
-use crate::openssl::{Listener, VERSIONS, certificates, files, of};
-use crate::wire::{Connect, Version};
+use crate::access::broker::PATIENCE;
+use crate::access::openssl::{Listener, VERSIONS, certificates, files, of};
+use crate::access::wire::{Connect, Version};
 
 const WEAK: &str = "-cipher DEFAULT:@SECLEVEL=0";
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_certificate_of_version_1_names_its_user_through_any_chain() {
     let folder = files(
         r"v1 ann ca; intermediate middle ca; v1 bob middle
@@ -35,6 +36,7 @@ fn a_certificate_of_version_1_names_its_user_through_any_chain() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_certificate_of_version_1_is_verified_like_any_other() {
     let folder = files(
         "sign expired ca -days 0; ca other; v1 stranger other; CN=ca ca twin; v1 forged twin
@@ -75,6 +77,7 @@ fn connects_with_key(listener: &Listener, version: &'static rustls::SupportedPro
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn each_client_gets_a_certificate_that_it_can_verify() {
     // Each certificate has its own CA, so the one that the client trusts shows which it got.
     let folder = files(
@@ -102,6 +105,7 @@ fn each_client_gets_a_certificate_that_it_can_verify() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_log_names_what_a_client_lacks() {
     let listener = Listener::start(files("ca other"), &certificates(&["server"]));
     for (options, cause) in [
@@ -122,6 +126,7 @@ fn the_log_names_what_a_client_lacks() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_log_names_what_is_wrong_with_a_client_certificate() {
     let folder = files(
         "openssl genrsa -out small.key 1024; v3 small ca; v3 sha1 ca -sha1; v1 old-sha1 ca -sha1; v3 ann ca

@@ -6,15 +6,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::authority::Authority;
-use crate::broker::{Broker, PATIENCE, free_address};
-use crate::mosquitto::{end, mosquitto};
+use crate::access::authority::Authority;
+use crate::access::broker::{Broker, PATIENCE, free_address};
+use crate::access::mosquitto::{end, mosquitto};
 
 /// The maximum duration of another client's publish meanwhile: the start of a process and three round trips, on a busy
 /// machine.
 const SERVED_WITHIN: Duration = Duration::from_secs(10);
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn slow_silent_and_storming_clients_keep_nobody_waiting() {
     let folder = tempfile::tempdir().unwrap();
     let authority = Authority::new(folder.path(), "ca");
@@ -100,6 +101,7 @@ listeners:
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_handshake_that_never_ends_is_ended() {
     let (plain, web) = (free_address(), free_address());
     let broker = Broker::start(

@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::broker::{Broker, free_address};
-use crate::client::Client;
-use crate::users::passwd;
-use crate::wire::*;
+use crate::access::broker::{Broker, free_address};
+use crate::access::client::Client;
+use crate::access::users::passwd;
+use crate::access::wire::*;
 
 /// Accepts `ann` with the password `right`.
 #[derive(Default)]
@@ -79,6 +79,7 @@ fn login(address: SocketAddr, client_id: &str, user: &str, password: &str) -> Cl
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_server_decides_once_for_each_login_and_holds_nobody_up_when_it_is_dead() {
     let (address, web, folder) = (free_address(), free_address(), tempfile::tempdir().unwrap());
     let server = Server::start(web);
@@ -129,6 +130,7 @@ fn start(http: &str, listener: &str) -> (Arc<Server>, Broker, SocketAddr) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn only_an_outage_admits_a_known_client_and_never_after_a_refusal() {
     let (server, _broker, address) = start("cache_seconds: 0", "");
     let large_page = "x".repeat(20_000);
@@ -153,6 +155,7 @@ fn only_an_outage_admits_a_known_client_and_never_after_a_refusal() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_client_is_known_for_a_limited_time() {
     let (server, broker, address) = start("cache_seconds: 0, known_seconds: 1", "");
     login(address, "door", "ann", "right").accepted();
@@ -161,6 +164,7 @@ fn a_client_is_known_for_a_limited_time() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn an_answer_is_valid_for_one_address() {
     let (server, _broker, address) =
         start("cache_seconds: 600", "proxy_protocol: true, proxy_protocol_from: [127.0.0.1]");
@@ -179,6 +183,7 @@ fn an_answer_is_valid_for_one_address() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn zero_values_in_an_answer_leave_each_client_its_user_and_its_session() {
     let (server, _broker, address) = start("cache_seconds: 0", "");
     server.answers(200, r#"{"allow":true,"user":"","rules":null,"seconds":0}"#);

@@ -6,7 +6,7 @@ use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use crate::broker::{Broker, PATIENCE, free_address, program};
+use crate::access::broker::{Broker, PATIENCE, free_address, program};
 
 /// What the program says when it refuses these arguments, with endless zeros as its standard input.
 fn refusal(folder: &Path, arguments: &str) -> String {
@@ -19,6 +19,7 @@ fn refusal(folder: &Path, arguments: &str) -> String {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn every_file_has_a_limit_that_its_error_names() {
     let folder = tempfile::tempdir().unwrap();
     let write = |name: &str, text: &str| fs::write(folder.path().join(name), text).unwrap();
@@ -57,6 +58,7 @@ fn every_file_has_a_limit_that_its_error_names() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn ctl_refuses_an_answer_that_is_too_large_or_too_deep() {
     for (body, words) in [(" ".repeat(17 << 20), "limit of 16777216 bytes"), ("[".repeat(200_000), "recursion limit")] {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -73,6 +75,7 @@ fn ctl_refuses_an_answer_that_is_too_large_or_too_deep() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_running_broker_refuses_them_at_a_reload_and_in_a_body() {
     let config = format!("node: {{ workers: 1 }}\nlisteners: [{{ url: \"mqtt://{}\" }}]", free_address());
     let broker = Broker::start(tempfile::tempdir().unwrap(), &config);
@@ -100,6 +103,7 @@ fn a_running_broker_refuses_them_at_a_reload_and_in_a_body() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn files_of_many_users_and_a_configuration_from_a_windows_pipe_are_read() {
     let folder = tempfile::tempdir().unwrap();
     let hash = "$argon2id$v=19$m=19456,t=2,p=1$bm9zdWNodXNlcm5vc3U$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";

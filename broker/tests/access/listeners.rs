@@ -8,11 +8,12 @@ use std::time::Duration;
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, ServerName};
 
-use crate::authority::Authority;
-use crate::broker::{Broker, PATIENCE, free_address};
-use crate::mosquitto::{end, mosquitto, receives};
+use crate::access::authority::Authority;
+use crate::access::broker::{Broker, PATIENCE, free_address};
+use crate::access::mosquitto::{end, mosquitto, receives};
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn tls_asks_for_certificates_knows_users_by_them_and_renews_its_own() {
     let folder = tempfile::tempdir().unwrap();
     let authority = Authority::new(folder.path(), "ca");
@@ -68,6 +69,7 @@ listeners:
 
 /// As the operator has it where pods have addresses of IPv6, alone or beside those of IPv4.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_listener_on_all_addresses_takes_clients_of_both_kinds() {
     let (port, folder) = (free_address().port(), tempfile::tempdir().unwrap());
     let broker = Broker::start(folder, &format!("listeners: [{{ url: 'mqtt://[::]:{port}', allow_anonymous: true }}]"));
@@ -107,6 +109,7 @@ fn connect_by_tls(
 
 /// TLS gives the broker nothing until a record is whole.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_tls_record_that_comes_slowly_is_no_silence() {
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let folder = tempfile::tempdir().unwrap();
@@ -131,6 +134,7 @@ fn a_tls_record_that_comes_slowly_is_no_silence() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_name_chooses_its_certificate() {
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let folder = tempfile::tempdir().unwrap();
@@ -169,6 +173,7 @@ const CONNECT: &[u8] = b"\x10\x0d\x00\x04MQTT\x04\x02\x00\x3c\x00\x01w";
 const SUBSCRIBE: &[u8] = b"\x82\x06\x00\x01\x00\x01a\x01";
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn mqtt_over_websocket_comes_in_any_cut_of_frames() {
     let (plain, web) = (free_address(), free_address());
     let config = format!("listeners: [{{ url: \"mqtt://{plain}\" }}, {{ url: \"ws://{web}/mqtt\" }}]");
@@ -219,6 +224,7 @@ fn mqtt_over_websocket_comes_in_any_cut_of_frames() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_balancer_says_whom_it_speaks_for() {
     let proxied = free_address();
     let config =
@@ -248,6 +254,7 @@ fn a_balancer_says_whom_it_speaks_for() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_proxy_header_counts_only_from_a_listed_balancer() {
     let (listed, unlisted, no_list) = (free_address(), free_address(), free_address());
     let listener = |address, more| format!("{{ url: 'mqtt://{address}', proxy_protocol: true, {more} }}");

@@ -7,8 +7,8 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::broker::{Broker, free_address, program};
-use crate::wire::{Connect, Version};
+use crate::access::broker::{Broker, free_address, program};
+use crate::access::wire::{Connect, Version};
 
 /// `NAME CA [OPTION…]` writes `NAME.crt`, and `NAME.key` unless it exists. `CN` sets another name.
 const FUNCTIONS: &str = r#"

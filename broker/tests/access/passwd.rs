@@ -33,6 +33,7 @@ impl Person {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_password_that_is_typed_is_asked_for_twice_and_never_shown() {
     for (repeated, same) in [("s3cret", true), ("s3crets", false)] {
         let folder = tempfile::tempdir().unwrap();
@@ -78,6 +79,7 @@ fn a_password_that_is_typed_is_asked_for_twice_and_never_shown() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_link_at_the_place_of_the_new_file_is_not_followed() {
     let folder = tempfile::tempdir().unwrap();
     let [users, unfinished, victim] = ["users", "users.unfinished", "victim"].map(|name| folder.path().join(name));

@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use crate::broker::{Broker, free_address};
-use crate::client::Client;
-use crate::users::passwd;
-use crate::wire::*;
+use crate::access::broker::{Broker, free_address};
+use crate::access::client::Client;
+use crate::access::users::passwd;
+use crate::access::wire::*;
 
 /// A counter or gauge of the broker.
 fn metric(broker: &Broker, name: &str) -> u64 {
@@ -15,6 +15,7 @@ fn metric(broker: &Broker, name: &str) -> u64 {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn who_sends_too_much_is_slowed_down_and_loses_nothing() {
     let (listener, users, folder) = (free_address(), free_address(), tempfile::tempdir().unwrap());
     passwd(&folder.path().join("users"), "ann", "secret", &[]);

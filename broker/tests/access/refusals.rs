@@ -5,10 +5,10 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::broker::{Broker, free_address};
-use crate::client::Client;
-use crate::users::passwd;
-use crate::wire::*;
+use crate::access::broker::{Broker, free_address};
+use crate::access::client::Client;
+use crate::access::users::passwd;
+use crate::access::wire::*;
 
 fn as_ann(connect: Connect, password: &str) -> Connect {
     Connect { user: Some("ann".into()), password: Some(password.into()), ..connect }
@@ -36,6 +36,7 @@ fn ctl(broker: &Broker, words: &[&str]) -> String {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn each_refusal_has_its_line_and_is_remembered() {
     let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
     passwd(&folder.path().join("users"), "ann", "right", &[]);
@@ -116,6 +117,7 @@ fn each_refusal_has_its_line_and_is_remembered() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn k13_a_storm_of_refused_connects_costs_few_lines_which_say_how_many_were_left_out() {
     let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
     passwd(&folder.path().join("users"), "ann", "right", &[]);

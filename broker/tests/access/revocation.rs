@@ -1,11 +1,12 @@
 //! Revocation lists: in the file of the CAs and in their own, at the start and while clients are connected.
 
-use crate::openssl::{Listener, VERSIONS, certificates, check, files, of};
-use crate::wire::{Connect, Version, subscribe};
+use crate::access::openssl::{Listener, VERSIONS, certificates, check, files, of};
+use crate::access::wire::{Connect, Version, subscribe};
 
 const REVOKED: &str = "on a revocation list";
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn lists_are_obeyed_in_every_form() {
     let folder = files(
         "v3 ann ca; v3 first ca -set_serial 1; v1 old ca -set_serial 0x80; v3 released ca; ca other; v3 unlisted other -set_serial 1
@@ -31,6 +32,7 @@ fn lists_are_obeyed_in_every_form() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_revoked_ca_takes_its_devices_along() {
     let folder = files(
         "intermediate sent ca; v1 ann sent; intermediate known ca; intermediate below known; v3 bob below
@@ -46,6 +48,7 @@ fn a_revoked_ca_takes_its_devices_along() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_new_list_ends_connections_and_tls_sessions() {
     let folder = files("v3 ann ca; v1 eve ca; list ca > list.pem");
     let listener = Listener::with_client_ca(folder, "ca.crt", "crl_file: FOLDER/list.pem");
@@ -83,6 +86,7 @@ fn a_new_list_ends_connections_and_tls_sessions() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_list_that_cannot_be_used_is_refused() {
     let folder = files("CN=ca ca twin; list twin > twin.pem; list ca | sed 3d > cut.pem");
     for (more, cause) in [

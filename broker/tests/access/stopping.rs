@@ -7,7 +7,7 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::broker::PATIENCE;
+use crate::access::broker::PATIENCE;
 
 /// SIGTERM's bit in the masks of `/proc/PID/status`.
 const SIGTERM_BIT: u64 = 1 << (libc::SIGTERM - 1);
@@ -40,6 +40,7 @@ fn ended(process: &mut Child) -> ExitStatus {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn sigterm_is_heard_before_the_configuration_is_read() {
     let folder = tempfile::tempdir().unwrap();
     let config = folder.path().join("broker.yaml");
@@ -63,6 +64,7 @@ fn sigterm_is_heard_before_the_configuration_is_read() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn sigterm_at_any_moment_of_the_start_ends_the_process_at_once() {
     for round in 0..20 {
         let folder = tempfile::tempdir().unwrap();

@@ -11,11 +11,11 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use serde_json::json;
 
-use crate::authority::Authority;
-use crate::broker::{Broker, free_address};
-use crate::client::Client;
-use crate::token::{TokenKey, at, key_set};
-use crate::wire::*;
+use crate::access::authority::Authority;
+use crate::access::broker::{Broker, free_address};
+use crate::access::client::Client;
+use crate::access::token::{TokenKey, at, key_set};
+use crate::access::wire::*;
 
 /// Counts as an address of the internet, but a connection to it stays on this machine.
 const PUBLIC_HOST: &str = "0.0.0.0";
@@ -128,6 +128,7 @@ fn log(broker: &Broker) -> String {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_first_token_of_a_new_key_is_admitted_and_made_up_keys_share_one_request() {
     let [old, new, newer] = ["old", "new", "newer"].map(TokenKey::new);
     let server = KeyServer::start(&[&old], None);
@@ -152,6 +153,7 @@ fn the_first_token_of_a_new_key_is_admitted_and_made_up_keys_share_one_request()
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn without_keys_a_token_is_told_to_come_again_and_a_silent_server_holds_nobody_else_up() {
     let key = TokenKey::new("one");
     let (server, silent) = (KeyServer::start(&[], None), TcpListener::bind("127.0.0.1:0").unwrap());
@@ -174,6 +176,7 @@ fn without_keys_a_token_is_told_to_come_again_and_a_silent_server_holds_nobody_e
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn redirects_are_followed_but_not_out_of_tls_and_not_forever() {
     let (key, folder) = (TokenKey::new("one"), tempfile::tempdir().unwrap());
     let (secure, plain) = (KeyServer::start_with_tls(&[&key], folder.path()), KeyServer::start(&[&key], None));
@@ -190,6 +193,7 @@ fn redirects_are_followed_but_not_out_of_tls_and_not_forever() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn keys_come_through_the_proxy_of_the_environment_unless_their_server_is_local_or_excepted() {
     let key = TokenKey::new("one");
     for (name, password, exceptions, is_proxy_asked, is_tunnelled) in [

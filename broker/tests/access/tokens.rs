@@ -6,11 +6,11 @@ use std::sync::{Arc, Mutex};
 
 use serde_json::{Value, json};
 
-use crate::broker::{Broker, free_address};
-use crate::client::Client;
-use crate::token::{TokenKey, at, key_set};
-use crate::users::passwd;
-use crate::wire::*;
+use crate::access::broker::{Broker, free_address};
+use crate::access::client::Client;
+use crate::access::token::{TokenKey, at, key_set};
+use crate::access::users::passwd;
+use crate::access::wire::*;
 
 const METHOD: &str = "OAUTH2-JWT";
 
@@ -35,6 +35,7 @@ fn was_refused_for(broker: &Broker, client_id: &str, words: &str) -> bool {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_token_is_a_password_and_hostile_ones_are_refused_alike() {
     let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
     let (key, other) = (TokenKey::new("one"), TokenKey::new("one"));
@@ -95,6 +96,7 @@ fn a_token_is_a_password_and_hostile_ones_are_refused_alike() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn an_expired_token_ends_the_connection_unless_a_new_one_comes() {
     let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
     let key = TokenKey::new("one");
@@ -148,6 +150,7 @@ fn key_server(address: SocketAddr) -> Arc<Mutex<String>> {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn keys_are_fetched_again_when_a_token_has_a_new_one_and_a_dead_server_takes_none_away() {
     let (address, web) = (free_address(), free_address());
     let (old, new) = (TokenKey::new("old"), TokenKey::new("new"));

@@ -3,11 +3,11 @@
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-use crate::authority::Authority;
-use crate::broker::{Broker, free_address};
-use crate::client::Client;
-use crate::mosquitto::{end, mosquitto, receives};
-use crate::wire::*;
+use crate::access::authority::Authority;
+use crate::access::broker::{Broker, free_address};
+use crate::access::client::Client;
+use crate::access::mosquitto::{end, mosquitto, receives};
+use crate::access::wire::*;
 
 pub(crate) fn passwd(file: &std::path::Path, user: &str, password: &str, more: &[&str]) {
     let mut child = Command::new(env!("CARGO_BIN_EXE_mqtt-broker"))
@@ -23,6 +23,7 @@ pub(crate) fn passwd(file: &std::path::Path, user: &str, password: &str, more: &
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn users_get_in_by_their_passwords_and_may_what_the_rules_say() {
     let address = free_address();
     let folder = tempfile::tempdir().unwrap();
@@ -80,6 +81,7 @@ fn users_get_in_by_their_passwords_and_may_what_the_rules_say() {
 /// The exchange of a QoS 2 message that the rules deny ends as its protocol version requires, and nobody receives the
 /// message.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_denied_publish_of_qos_2_is_over_and_nobody_has_it() {
     let address = free_address();
     let folder = tempfile::tempdir().unwrap();
@@ -120,6 +122,7 @@ fn a_denied_publish_of_qos_2_is_over_and_nobody_has_it() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_broker_reports_under_sys() {
     let address = free_address();
     let config = format!("listeners: [{{ url: \"mqtt://{address}\" }}]");
@@ -134,6 +137,7 @@ fn the_broker_reports_under_sys() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn with_optional_certificates_a_removed_user_loses_the_connections_that_came_by_password() {
     let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
     let authority = Authority::new(folder.path(), "ca");
@@ -175,6 +179,7 @@ listeners:
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn an_empty_user_name_is_anonymous() {
     let (open, closed, folder) = (free_address(), free_address(), tempfile::tempdir().unwrap());
     passwd(&folder.path().join("users"), "ann", "right", &[]);

@@ -3,7 +3,7 @@
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 
-use crate::broker::{Broker, PATIENCE, free_address};
+use crate::access::broker::{Broker, PATIENCE, free_address};
 
 const BEGIN: &str = "GET /mqtt HTTP/1.1\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n\
                      Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Protocol: mqtt\r\n";
@@ -28,6 +28,7 @@ fn status(address: SocketAddr, headers: &str) -> String {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_library_may_name_the_broker_as_its_origin_and_a_browser_may_not() {
     let (_broker, address) = start();
     for (host, origin, more, expected) in [
@@ -49,6 +50,7 @@ fn a_library_may_name_the_broker_as_its_origin_and_a_browser_may_not() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_head_may_have_32_kib_and_a_longer_one_is_answered() {
     let (_broker, address) = start();
     let of = |bytes: usize| format!("Cookie: {}", "c".repeat(bytes - BEGIN.len() - "Cookie: \r\n\r\n".len()));

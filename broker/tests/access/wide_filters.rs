@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 
 use serde_json::json;
 
-use crate::broker::{Broker, free_address};
-use crate::client::Client;
-use crate::token::{TokenKey, key_set};
-use crate::wire::*;
+use crate::access::broker::{Broker, free_address};
+use crate::access::client::Client;
+use crate::access::token::{TokenKey, key_set};
+use crate::access::wire::*;
 
 const RULES: &str =
     "client root\ntopic #\nclient reader\ntopic read a/#\ntopic deny a/secret\ntopic read $SYS/broker/version\n";
@@ -37,6 +37,7 @@ fn reload(broker: &Broker, address: SocketAddr, rules: &str) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn live_retained_and_queued_messages_and_wills_are_each_checked() {
     let (broker, address) = start(&format!("{RULES}client dying\ntopic #"), "");
     let mut root = connected(address, &Connect::clean(V5, "root"));
@@ -74,6 +75,7 @@ fn live_retained_and_queued_messages_and_wills_are_each_checked() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn reports_under_sys_are_each_checked() {
     let (_broker, address) = start(RULES, "");
     let mut reader = connected(address, &Connect::clean(V5, "reader"));
@@ -85,6 +87,7 @@ fn reports_under_sys_are_each_checked() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_subscription_follows_rules_that_become_narrower_and_wider() {
     let everything = "client root\ntopic #\nclient reader\ntopic #";
     let (broker, address) = start(everything, "");
@@ -107,6 +110,7 @@ fn a_subscription_follows_rules_that_become_narrower_and_wider() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_new_token_with_fewer_rights_narrows_a_subscription() {
     let (address, folder, key) = (free_address(), tempfile::tempdir().unwrap(), TokenKey::new("one"));
     std::fs::write(folder.path().join("keys"), key_set(&[&key])).unwrap();
@@ -131,6 +135,7 @@ fn a_new_token_with_fewer_rights_narrows_a_subscription() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_shared_group_loses_nothing_to_a_member_that_may_not_read_it() {
     let (broker, address) = start(&format!("{RULES}client member\ntopic #\nclient other\ntopic #"), "");
     let mut root = connected(address, &Connect::clean(V5, "root"));
@@ -162,6 +167,7 @@ fn a_shared_group_loses_nothing_to_a_member_that_may_not_read_it() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_strict_mode_refuses_what_is_not_readable_as_a_whole() {
     let (_broker, address) = start(RULES, "acl_mode: strict");
     let mut reader = connected(address, &Connect::clean(V5, "reader"));
@@ -169,6 +175,7 @@ fn the_strict_mode_refuses_what_is_not_readable_as_a_whole() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_list_with_a_share_rule_and_cr_line_ends_is_in_force_with_a_warning() {
     let (broker, address) = start("# rules\rtopic read $share/g/a\rtopic read a\r", "");
     assert_eq!(connected(address, &Connect::clean(V5, "c")).subscribe("$share/g/a", 1), 1);

@@ -12,7 +12,7 @@ use mqtt_test_support::token::{TokenKey, at, key_set};
 use mqtt_test_support::wire::{Connect, V3, V5};
 use serde_json::{Value, json};
 
-use crate::ctl;
+use crate::administration::ctl;
 
 const BANNED: u8 = 0x8a;
 const NOT_AUTHORIZED_OF_V3: u8 = 5;
@@ -42,6 +42,7 @@ fn values(page: &Value) -> Vec<&str> {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_banned_client_is_thrown_out_without_its_will_and_finds_its_session_after_the_ban() {
     let (broker, address) = start(tempfile::tempdir().unwrap(), "", "");
     let (mut other, _) = connected(address, &Connect::clean(V5, "pump-2"));
@@ -84,6 +85,7 @@ fn a_banned_client_is_thrown_out_without_its_will_and_finds_its_session_after_th
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_banned_user_is_refused_before_its_password_and_after_its_token_and_takes_nothing_over() {
     let (folder, key) = (tempfile::tempdir().unwrap(), TokenKey::new("one"));
     std::fs::write(folder.path().join("keys"), key_set(&[&key])).unwrap();
@@ -111,6 +113,7 @@ fn a_banned_user_is_refused_before_its_password_and_after_its_token_and_takes_no
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_network_is_banned_by_the_address_in_the_proxy_header() {
     let (broker, address) =
         start(tempfile::tempdir().unwrap(), "proxy_protocol: true, proxy_protocol_from: [127.0.0.1]", "");
@@ -136,6 +139,7 @@ fn a_network_is_banned_by_the_address_in_the_proxy_header() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn bans_are_listed_in_pages_and_wrong_requests_are_explained() {
     let (broker, _) = start(tempfile::tempdir().unwrap(), "", "");
     for (kind, value) in [("user", "a"), ("client_id", "b:1"), ("client_id", ".."), ("address", "::1"), ("user", "a")] {
@@ -165,6 +169,7 @@ fn bans_are_listed_in_pages_and_wrong_requests_are_explained() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_ban_holds_on_all_nodes_after_their_restart_and_in_a_cluster_that_is_restored() {
     let mut cluster = Cluster::start(3, "");
     cluster.until_replicated();

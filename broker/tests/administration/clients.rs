@@ -10,7 +10,7 @@ use mqtt_test_support::cluster::Cluster;
 use mqtt_test_support::wire::*;
 use serde_json::{Value, json};
 
-use crate::ctl;
+use crate::administration::ctl;
 
 fn dial(address: SocketAddr, connect: &Connect) -> Client {
     let mut client = Client::dial(address, connect.version);
@@ -68,6 +68,7 @@ fn login(client_id: &str, user: &str, password: &str) -> Connect {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn each_reason_is_listed_and_only_the_administrator_learns_that_a_user_is_unknown() {
     let (broker, address) = guarded();
     let told = [("typo", "ann"), ("stranger", "bob")]
@@ -95,6 +96,7 @@ fn each_reason_is_listed_and_only_the_administrator_learns_that_a_user_is_unknow
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn every_kind_of_disconnect_is_remembered() {
     let (broker, address) = guarded();
     let ann = |client_id: &str| login(client_id, "ann", "right");
@@ -121,6 +123,7 @@ fn every_kind_of_disconnect_is_remembered() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn any_node_names_the_flooder_merges_refusals_and_says_what_is_unknown() {
     let mut cluster = Cluster::start(3, "");
     cluster.until_replicated();

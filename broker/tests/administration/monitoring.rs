@@ -8,7 +8,7 @@ use mqtt_test_support::cluster::Cluster;
 use mqtt_test_support::wire::{Connect, V5};
 use serde_json::{Value, json};
 
-use crate::ctl;
+use crate::administration::ctl;
 
 fn get(broker: &Broker, path: &str) -> Value {
     let (status, answer) = broker.call(&format!("GET /api/v1/{path}"), "");
@@ -69,6 +69,7 @@ fn single(more: &str) -> (Broker, SocketAddr) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_failed_reload_is_a_finding_until_it_is_mended_and_stays_an_event() {
     let (broker, address) = single("auth: { acl_file: FOLDER/acl }\nprobe_interval_seconds: 1");
     until_status_says(&broker, "All is well. Single node: no failover");
@@ -100,6 +101,7 @@ fn a_failed_reload_is_a_finding_until_it_is_mended_and_stays_an_event() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_growing_queue_its_drops_and_a_fight_are_found_and_the_traffic_is_in_the_history() {
     let (broker, address) = single("queues: { messages_max: 1100 }");
     let mut away = connected(address, &Connect::kept(V5, "away"));
@@ -126,6 +128,7 @@ fn a_growing_queue_its_drops_and_a_fight_are_found_and_the_traffic_is_in_the_his
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_drain_a_lost_node_and_a_lost_majority_are_told_truly_and_remembered() {
     let mut cluster = Cluster::start(3, "");
     cluster.until_replicated();

@@ -13,7 +13,7 @@ use mqtt_test_support::token::{TokenKey, at, key_set};
 use mqtt_test_support::wire::{self, Connect, V5};
 use serde_json::{Value, json};
 
-use crate::ctl;
+use crate::administration::ctl;
 
 const PUBLISH: &str = "POST /api/v1/publish";
 const RULES: &str = "user ann\ntopic readwrite home/#\ntopic read office/#\nlimit connections 2\n\
@@ -71,6 +71,7 @@ fn broker_with_users(key: &TokenKey, more: &str) -> (Broker, SocketAddr) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_message_arrives_as_it_was_given_and_a_wrong_one_is_refused() {
     let address = free_address();
     let config = format!("listeners: [{{ url: \"mqtt://{address}\" }}]\nreplication: {{ shards: 2 }}");
@@ -134,6 +135,7 @@ fn a_message_arrives_as_it_was_given_and_a_wrong_one_is_refused() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_user_obeys_its_rules_and_an_administrator_needs_none() {
     let key = TokenKey::new("one");
     let (broker, address) = broker_with_users(&key, "");
@@ -188,6 +190,7 @@ fn a_user_obeys_its_rules_and_an_administrator_needs_none() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn with_tokens_a_user_may_only_publish_and_a_reader_may_not() {
     let tokens = "admin: { token_file: FOLDER/writes, read_token_file: FOLDER/reads }";
     let (broker, _) = broker_with_users(&TokenKey::new("one"), tokens);
@@ -205,6 +208,7 @@ fn with_tokens_a_user_may_only_publish_and_a_reader_may_not() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn an_answer_means_stored_on_a_majority() {
     let mut cluster = Cluster::start(3, "");
     cluster.until_replicated();

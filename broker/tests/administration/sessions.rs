@@ -60,6 +60,7 @@ fn column(items: &Value, key: &str) -> Value {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_connected_client_goes_on_after_its_message_in_flight_is_dropped_or_purged() {
     let (broker, address) = start(tempfile::tempdir().unwrap());
     for qos in [1, 2] {
@@ -95,6 +96,7 @@ fn a_connected_client_goes_on_after_its_message_in_flight_is_dropped_or_purged()
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_message_that_a_client_chokes_on_is_not_sent_again_after_ctl_has_dropped_it() {
     let (broker, address) = start(tempfile::tempdir().unwrap());
     for (name, qos) in [("..", 1), ("historian", 2)] {
@@ -126,6 +128,7 @@ fn a_message_that_a_client_chokes_on_is_not_sent_again_after_ctl_has_dropped_it(
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_queue_on_disk_is_read_page_by_page_and_its_files_go_with_a_purge() {
     let (broker, address) = start(tempfile::tempdir().unwrap());
     subscribed(address, "away", 1).disconnect();
@@ -148,6 +151,7 @@ fn a_queue_on_disk_is_read_page_by_page_and_its_files_go_with_a_purge() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn any_node_finds_the_fullest_and_purges_it_with_one_node_down_and_knows_nothing_with_two() {
     let mut cluster = Cluster::start(3, "");
     cluster.until_replicated();

@@ -10,7 +10,7 @@ use mqtt_test_support::wire::{Connect, V5};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use serde_json::{Value, json};
 
-use crate::ctl;
+use crate::administration::ctl;
 
 /// A broker with `more` configuration, and a client of it.
 fn start(client_id: &str, more: &str) -> (Broker, Client) {
@@ -32,6 +32,7 @@ fn program(broker: &Broker, arguments: &str) -> Command {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn hidden_characters_reach_no_terminal() {
     let hidden = "a\u{200b}\u{202e}\u{2028}";
     let (broker, mut client) = start(hidden, "log: { format: json }");
@@ -53,6 +54,7 @@ fn hidden_characters_reach_no_terminal() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn no_command_panics_on_a_closed_pipe() {
     let (broker, _client) = start("a", "");
     for (arguments, code) in [
@@ -73,6 +75,7 @@ fn no_command_panics_on_a_closed_pipe() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn an_address_may_be_a_url_and_a_missing_token_is_named() {
     let (broker, _client) = start("a", "admin: { token_file: FOLDER/token }");
     let run = |more: &str| program(&broker, &format!("ctl --admin http://{}/ {more}", broker.admin)).output().unwrap();
@@ -81,6 +84,7 @@ fn an_address_may_be_a_url_and_a_missing_token_is_named() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn destructive_commands_ask_first_only_at_a_terminal() {
     let (broker, mut client) = start("a", "");
     let typed = |arguments: &str, reply: &str| {

@@ -65,6 +65,7 @@ fn retain(broker: &Broker, topics: impl Iterator<Item = String>) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_tree_joins_retained_messages_with_the_latest_ones_that_passed_the_rules() {
     let (broker, address) = start();
     broker.until("the probe has published", || get(&broker, "retained?filter=$SYS/%23")["retained"][0].is_object());
@@ -114,6 +115,7 @@ fn the_tree_joins_retained_messages_with_the_latest_ones_that_passed_the_rules()
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_value_is_shown_with_its_properties_and_written_exactly() {
     let (broker, address) = start();
     let mut client = connect(address, "sensor");
@@ -147,6 +149,7 @@ fn a_value_is_shown_with_its_properties_and_written_exactly() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_first_request_knows_every_topic_of_a_plant_and_the_busiest() {
     let (broker, address) = start();
     let mut client = connect(address, "gateway");
@@ -171,6 +174,7 @@ fn the_first_request_knows_every_topic_of_a_plant_and_the_busiest() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn retained_messages_are_counted_first_and_deleted_by_filter_without_telling_subscribers() {
     let (broker, address) = start();
     broker.until("the probe has published", || get(&broker, "retained?filter=$SYS/%23")["retained"][0].is_object());
@@ -202,6 +206,7 @@ fn retained_messages_are_counted_first_and_deleted_by_filter_without_telling_sub
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn any_node_answers_for_all_also_with_one_down_and_none_guesses_without_a_majority() {
     let mut cluster = Cluster::start(3, "");
     cluster.until_replicated();

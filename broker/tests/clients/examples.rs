@@ -14,7 +14,7 @@ use mqtt_test_support::client::Client;
 use mqtt_test_support::cluster::Cluster;
 use mqtt_test_support::wire::{Connect, PUBACK, V3, publish};
 
-use crate::{here, installed, run};
+use crate::clients::{here, installed, run};
 
 /// One address in front of the nodes, like a Kubernetes Service.
 struct Balancer {
@@ -148,6 +148,7 @@ fn is_acknowledged(address: SocketAddr, topic: &str, payload: &str) -> bool {
 }
 
 #[test]
+#[ignore = "e2e/soak libraries"]
 fn the_examples_of_the_manual_survive_a_failover() -> Result<()> {
     let mut examples = start_examples()?;
     let mut cluster = Cluster::start(3, "");

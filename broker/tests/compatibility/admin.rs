@@ -9,7 +9,7 @@ use mqtt_test_support::cluster::Cluster;
 use mqtt_test_support::wire::{self, Connect, V5};
 use serde_json::{Value, json};
 
-use crate::{check_config, connected, start, until_logged};
+use crate::compatibility::{check_config, connected, start, until_logged};
 
 /// Status and body of the answer to a request with this `Host` header.
 fn ask_as(broker: &Broker, host: &str, request: &str) -> (u16, Value) {
@@ -25,6 +25,7 @@ fn ask(broker: &Broker, request: &str) -> (u16, Value) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn all_subscriptions_of_a_connected_client_come_in_one_answer() {
     let (broker, address) = start(&[], "");
     let request = "GET /api/v1/clients/hall%2F1/subscriptions";
@@ -44,6 +45,7 @@ fn all_subscriptions_of_a_connected_client_come_in_one_answer() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_scope_node_limits_a_request_to_the_clients_of_the_node_that_is_asked() {
     let cluster = Cluster::start(2, "");
     let [own, other] = &cluster.brokers[..] else { unreachable!() };
@@ -68,6 +70,7 @@ fn the_scope_node_limits_a_request_to_the_clients_of_the_node_that_is_asked() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_setting_opens_the_api_without_a_token_under_any_host_name() {
     let by_name = |broker: &Broker| ask_as(broker, "mqtt.example.com:8080", "GET /api/v1/cluster");
     let (status, body) = by_name(&start(&[], "").0);
@@ -91,6 +94,7 @@ fn ctl_status(broker: &Broker) -> Command {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn limits_of_queues_at_their_old_defaults_stay_and_the_status_says_how_to_raise_them() {
     let (broker, _) = start(&[], "queues: { messages_max: 100000, bytes_max: 1000 }");
     let status = || String::from_utf8(ctl_status(&broker).output().unwrap().stdout).unwrap();
@@ -100,6 +104,7 @@ fn limits_of_queues_at_their_old_defaults_stay_and_the_status_says_how_to_raise_
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn ctl_ends_quietly_when_nobody_reads_its_output() {
     let (broker, _) = start(&[], "");
     let (reader, writer) = std::io::pipe().unwrap();

@@ -9,7 +9,7 @@ use mqtt_test_support::broker::{Broker, free_address};
 use mqtt_test_support::client::Client;
 use mqtt_test_support::wire::{self, Connect, PACKET_MAXIMUM, PUBACK, V5};
 
-use crate::{check_config, connack, connected, has_logged, start, until_logged};
+use crate::compatibility::{check_config, connack, connected, has_logged, start, until_logged};
 
 /// A line of a password file, without its end: the password `secret` as a fast argon2id hash of so many bytes.
 fn password_line(user: &str, bytes: usize) -> String {
@@ -36,11 +36,13 @@ fn reload(broker: &Broker, file: &str, from: &str, to: &str) -> String {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_defaults_cause_no_warning() {
     assert_eq!(check_config(""), (true, "the configuration is valid\n".to_owned()));
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_full_queue_refuses_the_publish_if_overflow_says_so() {
     for (overflow, last_reason, first_delivered) in [("", 0, "1"), ("overflow: refuse", 0x97, "0")] {
         let (broker, address) = start(
@@ -66,6 +68,7 @@ fn a_full_queue_refuses_the_publish_if_overflow_says_so() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_largest_packet_size_of_mqtt_is_lowered_with_a_warning() {
     let (broker, address) = start(&[], "limits: { packet_bytes_max: 268435455 }");
     until_logged(&broker, &["WARN", "limits.packet_bytes_max: 268435455: lowered to 16777216"]);
@@ -76,6 +79,7 @@ fn the_largest_packet_size_of_mqtt_is_lowered_with_a_warning() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_large_connect_needs_a_raised_limit() {
     let large = Connect::clean(V5, "a").with(&wire::user("k", &"v".repeat(60_000)).repeat(5));
     let (broker, address) = start(&[], "");
@@ -99,6 +103,7 @@ fn granted(address: SocketAddr, connect: &Connect, filters: &[String]) -> usize 
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn many_shared_groups_on_one_filter_need_a_raised_limit() {
     let groups: Vec<String> = (0..100).map(|number| format!("$share/{number}/a")).collect();
     let (broker, address) = start(&[], "");
@@ -113,6 +118,7 @@ fn many_shared_groups_on_one_filter_need_a_raised_limit() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn many_long_filters_need_a_raised_limit() {
     let filters: Vec<String> = (0..1100).map(|number| format!("{number:04000}")).collect();
     let (broker, address) = start(&[], "");
@@ -125,6 +131,7 @@ fn many_long_filters_need_a_raised_limit() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn peers_with_certificates_of_any_name_link_if_a_wildcard_allows_it() {
     let pki = tempfile::tempdir().unwrap();
     Authority::new(pki.path(), "ca").sign("node", &["unrelated.example"]);
@@ -158,6 +165,7 @@ fn peers_with_certificates_of_any_name_link_if_a_wildcard_allows_it() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_proxy_header_counts_from_anywhere_if_all_addresses_are_listed() {
     for (from, is_believed, warning) in [
         ("", false, "ignored the address in a PROXY header"),
@@ -178,6 +186,7 @@ fn a_proxy_header_counts_from_anywhere_if_all_addresses_are_listed() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn another_user_takes_over_a_session_only_if_any_client_id_is_allowed() {
     let take_over = |rule: &str| {
         let auth = format!("auth: {{ password_file: FOLDER/users, {rule} }}");
@@ -216,6 +225,7 @@ fn revoke(setting: &str) -> (Broker, SocketAddr, Client) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn messages_of_a_revoked_publisher_are_withheld_until_a_reload_allows_them() {
     let (broker, address, mut ann) = revoke("allow_revoked_publishers: false");
     for client_id in ["bob", "cat", "dan"] {
@@ -233,6 +243,7 @@ fn messages_of_a_revoked_publisher_are_withheld_until_a_reload_allows_them() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn messages_of_a_revoked_publisher_are_delivered_if_that_is_allowed_from_the_start() {
     let (broker, _, mut ann) = revoke("allow_revoked_publishers: true");
     let mut wills = [(); 3].map(|()| ann.message().payload);
@@ -244,6 +255,7 @@ fn messages_of_a_revoked_publisher_are_delivered_if_that_is_allowed_from_the_sta
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_password_file_may_end_in_a_short_hash_without_a_line_break() {
     let file = format!("{}\n{}", password_line("ann", 32), password_line("bob", 16));
     let (broker, address) = start(&[("users", &file)], "auth: { password_file: FOLDER/users }");

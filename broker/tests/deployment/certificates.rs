@@ -2,7 +2,7 @@
 
 use mqtt_test_support::broker::free_address;
 
-use crate::shell::Shell;
+use crate::deployment::shell::Shell;
 
 const MAKE: &str = "mqtt-broker certificates --dir pki";
 const CHECK: &str = "mqtt-broker --config a.yaml --check-config";
@@ -20,6 +20,7 @@ fn with_node() -> Shell {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn files_are_added_and_never_overwritten() {
     let shell = with_node();
     shell.run(&format!("sha256sum pki/* > sums; {MAKE} a=127.0.0.1 b=b.example,::1; sha256sum -c sums"));
@@ -36,6 +37,7 @@ fn files_are_added_and_never_overwritten() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn what_cannot_be_made_is_named() {
     let shell = with_node();
     for (nodes, words) in
@@ -50,6 +52,7 @@ fn what_cannot_be_made_is_named() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_check_names_the_real_cause() {
     let shell = with_node();
     assert_eq!(shell.run(CHECK), "the configuration is valid\n");
@@ -63,6 +66,7 @@ fn the_check_names_the_real_cause() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_certificate_that_fails_the_check_is_a_warning_at_the_start() {
     let mut shell = with_node();
     shell.fails(&format!("rm pki/a.crt; {MAKE} a; {CHECK}"), "peers demand 127.0.0.1");

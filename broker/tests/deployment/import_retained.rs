@@ -11,7 +11,7 @@ use mqtt_test_support::client::Message;
 use mqtt_test_support::wire::*;
 use serde_json::json;
 
-use crate::old_broker::{Mosquitto, Way, connected, mosquitto_passwd};
+use crate::deployment::old_broker::{Mosquitto, Way, connected, mosquitto_passwd};
 
 /// QoS, properties and payload by topic.
 type Messages = BTreeMap<String, (u8, Vec<u8>, Vec<u8>)>;
@@ -99,6 +99,7 @@ fn has_none(broker: &Broker, filter: &str) -> bool {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn thousands_of_messages_come_from_mosquitto_as_they_are_and_no_live_one_does() {
     let (broker, address) = start("");
     let old = Mosquitto::start(broker.folder.path(), "");
@@ -144,6 +145,7 @@ fn thousands_of_messages_come_from_mosquitto_as_they_are_and_no_live_one_does() 
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn an_older_broker_with_a_short_queue_gives_all_its_messages_with_their_qos() {
     let (broker, address) = start("");
     let old = Mosquitto::start(broker.folder.path(), "max_queued_messages 30");
@@ -156,6 +158,7 @@ fn an_older_broker_with_a_short_queue_gives_all_its_messages_with_their_qos() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn messages_that_mosquitto_drops_for_a_slow_reader_are_missed_and_the_remedy_helps() {
     let (broker, _) = start("");
     let (folder, messages) = (broker.folder.path(), numbered(400, 40_000));
@@ -169,6 +172,7 @@ fn messages_that_mosquitto_drops_for_a_slow_reader_are_missed_and_the_remedy_hel
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_message_that_is_deleted_meanwhile_is_named_and_stops_nothing() {
     let (broker, _) = start("");
     let old = Mosquitto::start(broker.folder.path(), "");
@@ -180,6 +184,7 @@ fn a_message_that_is_deleted_meanwhile_is_named_and_stops_nothing() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn tls_a_password_and_filters_are_used_and_each_mistake_is_named() {
     let (broker, address) = start("");
     let (folder, port) = (broker.folder.path(), free_address().port());
@@ -211,6 +216,7 @@ fn tls_a_password_and_filters_are_used_and_each_mistake_is_named() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn what_no_broker_here_could_hold_is_named_and_the_rest_is_copied() {
     let (broker, _) = start("");
     let old = Mosquitto::start(broker.folder.path(), "");
@@ -225,6 +231,7 @@ fn what_no_broker_here_could_hold_is_named_and_the_rest_is_copied() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_broker_of_this_kind_is_a_source_too_and_a_full_cluster_says_so() {
     let ((_old, from), (broker, address)) = (start(""), start(""));
     let messages = numbered(300, 0);
@@ -238,6 +245,7 @@ fn a_broker_of_this_kind_is_a_source_too_and_a_full_cluster_says_so() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_request_with_one_invalid_message_stores_none() {
     let (broker, _) = start("");
     let store = |messages: Vec<serde_json::Value>| {

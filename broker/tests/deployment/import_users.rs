@@ -12,7 +12,7 @@ use mqtt_test_support::wire::*;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use crate::old_broker::mosquitto_passwd;
+use crate::deployment::old_broker::mosquitto_passwd;
 
 const ACL: &str = "topic read news/#
 pattern readwrite dev/%u/#
@@ -102,6 +102,7 @@ fn noted<'n>(notes: &'n str, yaml: &str) -> Vec<&'n str> {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn users_of_any_name_keep_their_passwords() {
     let (folder, address) = (tempfile::tempdir().unwrap(), free_address());
     let long = "x-".repeat(60);
@@ -142,6 +143,7 @@ fn users_of_any_name_keep_their_passwords() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn rules_come_along_and_each_line_that_needs_a_look_is_named() {
     let folder = tempfile::tempdir().unwrap();
     let (folder, words) = (folder.path(), "--password-file old --acl-file acl");
@@ -176,6 +178,7 @@ fn rules_come_along_and_each_line_that_needs_a_look_is_named() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn too_many_rules_never_allow_more_and_a_wrong_file_gives_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();

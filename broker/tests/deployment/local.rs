@@ -4,7 +4,7 @@ use std::net::TcpListener;
 
 use mqtt_test_support::broker::free_address;
 
-use crate::shell::Shell;
+use crate::deployment::shell::Shell;
 
 /// Distance of the WebSocket ports from those for TCP.
 const WEB: u16 = 10;
@@ -19,6 +19,7 @@ fn free_ports() -> u16 {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_cluster_with_users_rules_and_websocket_works_when_it_says_ready() {
     let (mut shell, port) = (Shell::new(), free_ports());
     let (web, admin) = (port + WEB, port + 1000);
@@ -47,6 +48,7 @@ fn a_cluster_with_users_rules_and_websocket_works_when_it_says_ready() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn print_keeps_an_edited_file_and_has_only_commands_on_standard_output() {
     let shell = Shell::new();
     let print = "mqtt-broker local --print --data-dir cluster > commands";

@@ -6,7 +6,7 @@ use std::fs;
 use mqtt_test_support::broker::free_address;
 use serde_yaml::Value;
 
-use crate::shell::Shell;
+use crate::deployment::shell::Shell;
 
 const PAGE: &str = include_str!("../../../docs/src/operating/without-kubernetes.md");
 const UNIT: &str = include_str!("../../deploy/mqtt-broker.service");
@@ -50,6 +50,7 @@ fn until_all_run(shell: &Shell, status: &str) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn three_machines_that_follow_the_page_pass_a_message() {
     let (mut shell, network) = (Shell::new(), Network::new());
     let on = |machine: u8, text: &str| {
@@ -78,6 +79,7 @@ fn three_machines_that_follow_the_page_pass_a_message() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_services_of_the_compose_file_pass_a_message() {
     let (mut shell, network) = (Shell::new(), Network::new());
     let mut compose: Value = serde_yaml::from_str(COMPOSE).unwrap();

@@ -9,8 +9,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::client::{self, Identity};
-use crate::world::dial;
+use crate::faults::client::{self, Identity};
+use crate::faults::world::dial;
 
 /// The bearer token of our admin API.
 pub(crate) const TOKEN: &str = "faults";

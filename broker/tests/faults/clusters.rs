@@ -6,9 +6,9 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::admin::{ADMIN_PORT, Broker, TOKEN};
-use crate::node::{MQTT_PORT, Node, compile_shim, data_dir};
-use crate::world::{FOUNDERS, NODES, ip};
+use crate::faults::admin::{ADMIN_PORT, Broker, TOKEN};
+use crate::faults::node::{MQTT_PORT, Node, compile_shim, data_dir};
+use crate::faults::world::{FOUNDERS, NODES, ip};
 
 const PEER_PORT: u16 = 7000;
 /// An arbitrary port: it is replaced in the files of `mqtt-broker local`.

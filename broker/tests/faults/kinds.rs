@@ -8,8 +8,8 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use tokio::time::{Instant, sleep};
 
-use crate::node::{Node, until_whole};
-use crate::world::{self, FOUNDERS, NODES};
+use crate::faults::node::{Node, until_whole};
+use crate::faults::world::{self, FOUNDERS, NODES};
 
 /// A fault of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::admin::{Admin, Broker};
-use crate::world::{ip, shell};
+use crate::faults::admin::{Admin, Broker};
+use crate::faults::world::{ip, shell};
 
 /// The port of every node for MQTT clients.
 pub(crate) const MQTT_PORT: u16 = 1883;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-use crate::history::{At, History, MessageId, Violation};
+use crate::faults::history::{At, History, MessageId, Violation};
 
 /// One fault, from its start until the cluster has recovered.
 #[derive(Clone, Debug)]
@@ -199,7 +199,7 @@ fn first_sent(message: &MessageId, history: &History) -> Option<At> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{Delivered, Published, Subscribed};
+    use crate::faults::history::{Delivered, Published, Subscribed};
 
     fn at(seconds: u64) -> At {
         Duration::from_secs(seconds)

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use anyhow::{Result, ensure};
 use tokio::net::TcpStream;
 
-use crate::client::{Dial, Wire};
+use crate::faults::client::{Dial, Wire};
 
 /// The maximum number of nodes; those from [`FOUNDERS`] on are started when the cluster grows.
 pub(crate) const NODES: usize = 5;

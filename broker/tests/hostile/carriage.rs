@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use crate::client::Client;
-use crate::scene::*;
-use crate::wire::*;
+use crate::hostile::client::Client;
+use crate::hostile::scene::*;
+use crate::hostile::wire::*;
 
 /// Sends the last byte of each at one moment, as after a failover; the clients then have what was sent.
 fn at_one_moment(address: SocketAddr, packets: &[Vec<u8>]) -> Vec<Client> {
@@ -17,6 +17,7 @@ fn at_one_moment(address: SocketAddr, packets: &[Vec<u8>]) -> Vec<Client> {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn large_wills_that_come_at_one_moment_are_carried() {
     const WILLS: usize = 290;
     let brokers = Brokers::three("");
@@ -46,6 +47,7 @@ fn large_wills_that_come_at_one_moment_are_carried() {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn large_wills_that_come_at_one_moment_hold_nobody_up() {
     const WILLS: usize = 100;
     let brokers = Brokers::three("");
@@ -65,6 +67,7 @@ fn large_wills_that_come_at_one_moment_hold_nobody_up() {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn clients_that_return_together_with_large_filters_hold_nobody_up() {
     const CLIENTS: usize = 16;
     let brokers = Brokers::three("");
@@ -87,6 +90,7 @@ fn clients_that_return_together_with_large_filters_hold_nobody_up() {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn more_filters_than_a_frame_can_have_reach_a_node_that_returns() {
     let mut brokers = Brokers::three("");
     let before: Vec<u64> = brokers.nodes.iter().map(memory_bytes).collect();
@@ -114,6 +118,7 @@ fn more_filters_than_a_frame_can_have_reach_a_node_that_returns() {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn a_burst_for_another_node_breaks_no_link_and_expels_nobody() {
     const PUBLISHERS: usize = 150;
     const BYTES: usize = 1_000_000;
@@ -154,6 +159,7 @@ fn a_burst_for_another_node_breaks_no_link_and_expels_nobody() {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn one_client_that_publishes_as_fast_as_it_can_costs_no_node_its_lease() {
     let brokers = Brokers::three("");
     let [first, second, _] = brokers.addresses[..] else { unreachable!() };
@@ -183,6 +189,7 @@ fn one_client_that_publishes_as_fast_as_it_can_costs_no_node_its_lease() {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn large_messages_of_many_connections_for_every_shard_keep_no_other_command_out() {
     let brokers = Brokers::three("queues: { messages_max: 2 }");
     let address = brokers.addresses[0];

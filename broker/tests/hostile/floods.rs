@@ -4,9 +4,9 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-use crate::client::Client;
-use crate::scene::*;
-use crate::wire::*;
+use crate::hostile::client::Client;
+use crate::hostile::scene::*;
+use crate::hostile::wire::*;
 
 /// How long each flood lasts.
 pub(crate) const FLOOD: Duration = Duration::from_secs(2);
@@ -51,6 +51,7 @@ fn web_socket(address: SocketAddr, client_id: &str) -> TcpStream {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn web_socket_frames_without_end_leave_time_for_others() {
     let brokers = Brokers::one("");
     let web = brokers.web.unwrap();
@@ -79,6 +80,7 @@ fn web_socket_frames_without_end_leave_time_for_others() {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn clients_that_go_on_sending_after_their_disconnection_leave_time_for_others() {
     let brokers = Brokers::one("");
     // The first packet is of a type that does not exist, and each byte has a frame of its own.
@@ -95,6 +97,7 @@ fn clients_that_go_on_sending_after_their_disconnection_leave_time_for_others() 
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn packets_that_ask_for_little_leave_time_for_others() {
     let brokers = Brokers::one("");
     brokers.serve_others_during(|| {
@@ -107,6 +110,7 @@ fn packets_that_ask_for_little_leave_time_for_others() {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn filters_that_come_and_go_leave_time_for_others_on_all_nodes() {
     let brokers = Brokers::three("");
     brokers.serve_others_during(|| {
@@ -127,6 +131,7 @@ fn filters_that_come_and_go_leave_time_for_others_on_all_nodes() {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn queues_of_clients_that_acknowledge_nothing_leave_time_for_others() {
     let brokers = Brokers::one("replication: { shards: 4 }\nlimits: { stall_ms: 500 }");
     let address = brokers.addresses[0];

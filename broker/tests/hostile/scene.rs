@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use crate::authority::Authority;
-use crate::broker::{Broker, PATIENCE, free_address};
-use crate::client::Client;
-use crate::wire::*;
+use crate::hostile::authority::Authority;
+use crate::hostile::broker::{Broker, PATIENCE, free_address};
+use crate::hostile::client::Client;
+use crate::hostile::wire::*;
 
 /// One node, or a cluster of them; where clients reach each.
 pub(crate) struct Brokers {

@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use crate::client::Client;
-use crate::scene::*;
-use crate::wire::*;
+use crate::hostile::client::Client;
+use crate::hostile::scene::*;
+use crate::hostile::wire::*;
 
 /// Filters of fourteen levels that all match `a/a/…`.
 fn overlapping(count: usize) -> Vec<String> {
@@ -28,6 +28,7 @@ fn subscribe_all(client: &mut Client, filters: &[String], qos: u8) -> usize {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn filters_that_all_match_are_few_and_their_messages_come_once() {
     let brokers = Brokers::one("");
     let address = brokers.addresses[0];
@@ -63,6 +64,7 @@ fn filters_that_all_match_are_few_and_their_messages_come_once() {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn messages_that_match_much_in_many_sessions_cost_no_leader_its_shards() {
     let brokers = Brokers::three("");
     let sessions = 20;
@@ -90,6 +92,7 @@ fn messages_that_match_much_in_many_sessions_cost_no_leader_its_shards() {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn properties_for_many_who_do_not_read_are_in_memory_once() {
     let brokers = Brokers::one("");
     let (node, address) = (&brokers.nodes[0], brokers.addresses[0]);
@@ -119,6 +122,7 @@ fn properties_for_many_who_do_not_read_are_in_memory_once() {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn queues_that_refuse_what_is_too_much_leave_room_for_those_of_others() {
     for overflow in ["refuse", "drop_newest"] {
         let queues = format!("overflow: {overflow}, bytes_max: 67108864, per_shard: {{ queue_bytes_max: 268435456 }}");
@@ -154,6 +158,7 @@ fn is_subscription_granted(address: SocketAddr) -> bool {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn scarce_memory_refuses_what_would_be_stored_and_comes_back() {
     // The snapshot of a shard takes as much memory at once as its state: of many shards, none takes much.
     let brokers = Brokers::one("replication: { shards: 16 }\nlimits: { memory_bytes: 400000000 }");
@@ -195,6 +200,7 @@ fn scarce_memory_refuses_what_would_be_stored_and_comes_back() {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn scarce_memory_is_taken_back_from_packets_that_are_never_finished() {
     const LIMIT: u64 = 300_000_000;
     let brokers = Brokers::one(&format!("limits: {{ memory_bytes: {LIMIT} }}"));
@@ -212,6 +218,7 @@ fn scarce_memory_is_taken_back_from_packets_that_are_never_finished() {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn searches_for_retained_messages_that_find_nothing_leave_time_for_others() {
     let brokers = Brokers::one("replication: { shards: 2 }");
     let address = brokers.addresses[0];
@@ -249,6 +256,7 @@ fn searches_for_retained_messages_that_find_nothing_leave_time_for_others() {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn sessions_that_expire_together_leave_time_for_others() {
     const SESSIONS: usize = 2_000;
     let brokers = Brokers::one("replication: { shards: 1 }");

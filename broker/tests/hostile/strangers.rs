@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
 use socket2::{Domain, Socket, Type};
 
-use crate::floods::{FLOOD, many};
-use crate::scene::*;
+use crate::hostile::floods::{FLOOD, many};
+use crate::hostile::scene::*;
 
 /// A connection from another address than that of the bystanders. When it is dropped, it is gone at once and leaves no port in use.
 fn from_elsewhere(address: SocketAddr, number: usize) -> TcpStream {
@@ -33,6 +33,7 @@ fn hello() -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn handshakes_without_end_leave_time_for_others() {
     let brokers = Brokers::one("");
     let (secure, balanced) = (brokers.secure.unwrap(), brokers.balanced.unwrap());
@@ -66,6 +67,7 @@ fn handshakes_without_end_leave_time_for_others() {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn who_stops_in_the_middle_of_a_handshake_takes_little_memory_and_is_let_go() {
     const COUNT: usize = 1_000;
     let brokers = Brokers::one("limits: { connect_ms: 4000 }");
@@ -103,6 +105,7 @@ fn who_stops_in_the_middle_of_a_handshake_takes_little_memory_and_is_let_go() {
 }
 
 #[test]
+#[ignore = "e2e/soak floods"]
 fn slow_requests_at_the_admin_port_keep_nobody_out() {
     let brokers = Brokers::one("");
     let (node, admin) = (&brokers.nodes[0], brokers.nodes[0].admin);

@@ -22,7 +22,7 @@ const RENEW: &str =
     "UPDATE_INSTRUCTIONS=1 cargo test --profile simulation -p mqtt-broker --test instructions -- --ignored";
 
 #[test]
-#[ignore = "needs valgrind, and the record holds only for --profile simulation"]
+#[ignore = "e2e/soak instructions"]
 fn no_part_costs_more_instructions_than_recorded() {
     let counts: record::Counts = PARTS.into_iter().map(|part| (part.to_owned(), count(part))).collect();
     let text = record::to_text(&counts);

@@ -13,7 +13,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::client::{Dial, Wire};
+use crate::ledger::client::{Dial, Wire};
 
 /// How long a node may take until it is ready.
 pub(crate) const READY_TIMEOUT: Duration = Duration::from_secs(30);

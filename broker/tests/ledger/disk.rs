@@ -13,8 +13,8 @@ use mqtt_broker::message::QoS;
 use mqtt_broker::protocol::{ReasonCode, Version};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::client::{Dial, Event, Identity, Receiver, Sender, connect};
-use crate::cluster::{self, Node, READY_TIMEOUT};
+use crate::ledger::client::{Dial, Event, Identity, Receiver, Sender, connect};
+use crate::ledger::cluster::{self, Node, READY_TIMEOUT};
 
 const STORED: &str = "disk/stored";
 const PASSING: &str = "disk/passing";

@@ -11,8 +11,8 @@ use mqtt_broker::protocol::Version;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
-use crate::client::{ANSWER_TIMEOUT, Dial, Identity, Receiver, Sender, connect};
-use crate::cluster::Node;
+use crate::ledger::client::{ANSWER_TIMEOUT, Dial, Identity, Receiver, Sender, connect};
+use crate::ledger::cluster::Node;
 
 /// What K2 allows.
 pub(crate) const RESUMED_MAX: Duration = Duration::from_secs(2);

@@ -7,8 +7,8 @@ use mqtt_broker::message::QoS;
 use mqtt_broker::protocol::Version;
 use tokio::time::timeout;
 
-use crate::client::{self, Event, Identity, connect};
-use crate::cluster::{self, Node, READY_TIMEOUT};
+use crate::ledger::client::{self, Event, Identity, connect};
+use crate::ledger::cluster::{self, Node, READY_TIMEOUT};
 
 /// The limit of K3.
 const ANSWERED_MAX: Duration = Duration::from_secs(3);

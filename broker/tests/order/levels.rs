@@ -1,7 +1,7 @@
 //! One publisher uses several QoS levels, as Sparkplug does: data at 0, its death at 1.
 
-use crate::nodes::{Nodes, next_message};
-use crate::wire::*;
+use crate::order::nodes::{Nodes, next_message};
+use crate::order::wire::*;
 
 /// Every level follows every other.
 const LEVELS: [u8; 9] = [0, 0, 1, 0, 2, 1, 1, 2, 2];

@@ -2,10 +2,10 @@
 
 use std::net::SocketAddr;
 
-use crate::authority::Authority;
-use crate::broker::{Broker, free_address};
-use crate::client::Client;
-use crate::wire::*;
+use crate::order::authority::Authority;
+use crate::order::broker::{Broker, free_address};
+use crate::order::client::Client;
+use crate::order::wire::*;
 
 /// One node or a cluster, and where clients reach each node.
 pub(crate) struct Nodes {
@@ -84,7 +84,7 @@ pub(crate) fn sessions(name: &str) -> Vec<(Connect, u8)> {
 
 /// The next message, which is acknowledged. Answers to the client's own packets are passed over, except that PUBREL is completed.
 #[track_caller]
-pub(crate) fn next_message(client: &mut Client) -> crate::client::Message {
+pub(crate) fn next_message(client: &mut Client) -> crate::order::client::Message {
     loop {
         let got = client.next();
         assert_ne!(got.first, 0xe0, "{got:?} instead of a message");

@@ -1,7 +1,7 @@
 //! A client does not wait for SUBACK or UNSUBACK before it publishes.
 
-use crate::nodes::{Nodes, next_message, sessions};
-use crate::wire::*;
+use crate::order::nodes::{Nodes, next_message, sessions};
+use crate::order::wire::*;
 
 pub(crate) fn a_reply_reaches_a_client_that_did_not_wait_for_suback(nodes: &Nodes) {
     let mut server = nodes.connect(1, &Connect::clean(V5, "server"));

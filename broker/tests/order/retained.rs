@@ -1,7 +1,7 @@
 //! Tools take the first live message of a subscription as the sign that they have all retained ones.
 
-use crate::nodes::{Nodes, next_message, sessions};
-use crate::wire::*;
+use crate::order::nodes::{Nodes, next_message, sessions};
+use crate::order::wire::*;
 
 /// Every shard has some, and the window of a 5.0 client below is filled several times.
 const RETAINED: u16 = 100;

@@ -16,6 +16,7 @@ fn jobs_with(more: Value) -> Value {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_full_queue_refuses_whatever_other_queues_do_until_it_has_room() {
     let scene = Scene::start();
     declare(&scene.broker, "jobs", jobs_with(json!({"messages_max": 2})));
@@ -41,6 +42,7 @@ fn a_full_queue_refuses_whatever_other_queues_do_until_it_has_room() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_full_queue_drops_if_it_is_declared_so() {
     let scene = Scene::start();
     for overflow in ["drop_oldest", "drop_newest"] {
@@ -54,6 +56,7 @@ fn a_full_queue_drops_if_it_is_declared_so() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_purge_empties_one_group_or_the_whole_queue() {
     let scene = Scene::start();
     let groups = json!([{"name": "a"}, {"name": "b"}]);
@@ -69,6 +72,7 @@ fn a_purge_empties_one_group_or_the_whole_queue() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_group_is_set_back_to_an_id_or_a_time_within_what_the_queue_keeps() {
     const ALL: [&str; 4] = ["1", "2", "3", "4"];
     let scene = Scene::start();
@@ -91,6 +95,7 @@ fn a_group_is_set_back_to_an_id_or_a_time_within_what_the_queue_keeps() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_wrong_declaration_names_its_field_and_changes_nothing() {
     let scene = Scene::start();
     declare(&scene.broker, "jobs", jobs_with(json!({})));
@@ -120,6 +125,7 @@ fn a_wrong_declaration_names_its_field_and_changes_nothing() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_queue_with_messages_is_deleted_only_on_purpose_and_its_ids_never_return() {
     let (scene, mut ids) = (Scene::start(), BTreeSet::new());
     for life in ["first", "second"] {
@@ -141,6 +147,7 @@ fn a_queue_with_messages_is_deleted_only_on_purpose_and_its_ids_never_return() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_declaration_without_keep_ends_a_history_only_on_request() {
     let scene = Scene::start();
     let plain = json!({"filters": ["jobs/#"], "groups": [{"name": "workers"}]});
@@ -170,6 +177,7 @@ fn run(broker: &Broker, words: &str) -> Result<String, String> {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn ctl_declares_shows_purges_and_deletes_a_queue() {
     let scene = Scene::start();
     let run = |words| run(&scene.broker, words);
@@ -195,6 +203,7 @@ impl Drop for Killed {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn ctl_sub_gives_the_history_and_then_live_messages_without_gap_or_repetition() {
     const HISTORY: usize = 150;
     const ALL: usize = 300;

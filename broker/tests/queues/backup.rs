@@ -113,6 +113,7 @@ fn with_a_queue(count: usize) -> (Scene, Numbered, std::path::PathBuf) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn k16_a_restore_serves_nobody_until_it_is_complete_outlasts_a_kill_and_happens_once() {
     const COUNT: usize = 600;
     let (_old, queue, file) = with_a_queue(COUNT);
@@ -134,6 +135,7 @@ fn k16_a_restore_serves_nobody_until_it_is_complete_outlasts_a_kill_and_happens_
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn k16_a_backup_that_is_damaged_or_cut_short_is_refused_with_the_place() {
     let (old, _, file) = with_a_queue(100);
     let whole = fs::read(&file).unwrap();
@@ -150,6 +152,7 @@ fn k16_a_backup_that_is_damaged_or_cut_short_is_refused_with_the_place() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn k10_a_damaged_snapshot_is_not_backed_up() {
     let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
     let settings = "storage: { size_bytes: 16777216 }\nreplication: { shards: 1 }\ndata_dir: FOLDER/data";

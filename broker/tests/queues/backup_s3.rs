@@ -98,6 +98,7 @@ fn large() -> String {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn k16_a_backup_goes_to_s3_is_restored_from_there_and_deleted() {
     let (mut server, old) = (Server::start(), Scene::start());
     let mut queue = Numbered::subscribe(old.address, "back-end", 1000);
@@ -125,6 +126,7 @@ fn k16_a_backup_goes_to_s3_is_restored_from_there_and_deleted() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn transfers_outlast_a_short_outage_and_fail_clearly_in_a_long_one() {
     let mut server = Server::start();
     // Only the relay goes down, since this server forgets its uploads when it ends.
@@ -149,6 +151,7 @@ fn transfers_outlast_a_short_outage_and_fail_clearly_in_a_long_one() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn an_upload_that_fails_leaves_no_object_and_keeps_an_earlier_one() {
     let mut server = Server::start();
     server.pass(MIDDLE);
@@ -168,6 +171,7 @@ fn an_upload_that_fails_leaves_no_object_and_keeps_an_earlier_one() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_wrong_key_or_a_missing_bucket_is_named_with_its_remedy() {
     let server = Server::start();
     let wrong = [("AWS_SECRET_ACCESS_KEY", "a-wrong-secret")];
@@ -181,6 +185,7 @@ fn a_wrong_key_or_a_missing_bucket_is_named_with_its_remedy() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn what_is_no_backup_is_not_deleted() {
     let server = Server::start();
     for (key, content) in [("notes", "some notes that somebody wants to keep"), ("empty", "")] {
@@ -198,6 +203,7 @@ fn what_is_no_backup_is_not_deleted() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn k16_a_damaged_object_is_refused_before_the_cluster_takes_anything() {
     let (mut server, (broker, _)) = (Server::start(), awaiting(tempfile::tempdir().unwrap(), ""));
     server.admin = broker.admin;

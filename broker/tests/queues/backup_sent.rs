@@ -59,6 +59,7 @@ fn store(shard: u16, first_number: u64) -> RestoreRequest {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn k16_any_node_of_a_cluster_that_awaits_a_backup_takes_it_and_only_once() {
     let cluster = Cluster::spawn_all(3, 4, "awaits_restore: true\nqueues: { messages_max: 777 }");
     for broker in &cluster.brokers {
@@ -94,6 +95,7 @@ fn k16_any_node_of_a_cluster_that_awaits_a_backup_takes_it_and_only_once() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn k16_a_restore_waits_for_its_broker_and_resumes_after_ctl_or_the_node_was_killed() {
     const MESSAGES: usize = 40;
     const BYTES: usize = 100_000;
@@ -125,6 +127,7 @@ fn k16_a_restore_waits_for_its_broker_and_resumes_after_ctl_or_the_node_was_kill
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_largest_message_is_restored() {
     const BYTES: usize = (16 << 20) - 100;
     let (broker, address) = awaiting(tempfile::tempdir().unwrap(), "limits: { packet_bytes_max: 16777216 }");
@@ -134,6 +137,7 @@ fn the_largest_message_is_restored() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_cluster_that_awaits_no_restore_takes_none() {
     let scene = Scene::start();
     let file = packed(scene.broker.folder.path(), 1, 10);
@@ -147,6 +151,7 @@ fn a_cluster_that_awaits_no_restore_takes_none() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn requests_out_of_turn_and_invalid_records_are_refused() {
     let (broker, _) = awaiting(tempfile::tempdir().unwrap(), "");
     let begin = RestoreRequest::Begin { backup: 1, queues: None, message_queues: Vec::new() };
@@ -166,6 +171,7 @@ fn requests_out_of_turn_and_invalid_records_are_refused() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_configuration_names_one_way_to_restore() {
     for (config, words) in [
         ("restore_from: s3://bucket/key", "awaits_restore: true"),

@@ -9,6 +9,7 @@ use super::scene::*;
 use super::*;
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_queue_without_members_stores_each_message_once_and_each_group_gets_all_after_a_kill() {
     const TOPIC: &str = "jobs/x/a";
     const ALL: [&str; 5] = ["QoS 0", "QoS 1", "QoS 2", "QoS 2 of a session", "will"];
@@ -48,6 +49,7 @@ fn a_queue_without_members_stores_each_message_once_and_each_group_gets_all_afte
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_persistent_member_keeps_its_own_queue_and_holds_no_job_while_it_is_away() {
     for version in [V3, V5] {
         let scene = Scene::start();
@@ -80,6 +82,7 @@ fn a_persistent_member_keeps_its_own_queue_and_holds_no_job_while_it_is_away() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_topic_is_at_one_member_at_a_time_unless_the_group_wants_no_order() {
     let scene = Scene::start();
     let groups = json!([{"name": "ordered", "prefetch": 2}, {"name": "any", "prefetch": 2, "order": "none"}]);
@@ -97,6 +100,7 @@ fn a_topic_is_at_one_member_at_a_time_unless_the_group_wants_no_order() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_stuck_member_is_disconnected_after_the_timeout_and_another_gets_its_messages_in_order() {
     let scene = Scene::start();
     let groups = json!([{"name": "workers", "ack_timeout_seconds": 1}]);
@@ -111,6 +115,7 @@ fn a_stuck_member_is_disconnected_after_the_timeout_and_another_gets_its_message
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_message_that_is_rejected_or_fails_too_often_is_a_dead_letter_and_is_redriven_to_its_group_alone() {
     let scene = Scene::start();
     let broker = &scene.broker;

@@ -18,6 +18,7 @@ fn start_with(folder: tempfile::TempDir, more: &str) -> (Broker, SocketAddr) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn with_default_settings_an_absent_session_gets_all_of_a_long_queue_after_a_kill() {
     const COUNT: usize = 130_000;
     let (broker, address) = start_with(tempfile::tempdir().unwrap(), "");
@@ -32,6 +33,7 @@ fn with_default_settings_an_absent_session_gets_all_of_a_long_queue_after_a_kill
 
 /// Each node, and so also the leader, has one segment with a flipped byte and lacks another.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_replaced_disk_and_damaged_or_deleted_segments_are_mended_from_other_nodes() {
     const COUNT: usize = 420;
     // In a small store the log is soon purged, so a new replica needs a snapshot and its segments.
@@ -65,6 +67,7 @@ fn a_replaced_disk_and_damaged_or_deleted_segments_are_mended_from_other_nodes()
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn in_a_small_store_a_forgotten_session_loses_its_oldest_messages_and_stops_nobody() {
     const STORE_BYTES: usize = 32 << 20;
     const ROUNDS: usize = 20;
@@ -90,6 +93,7 @@ fn in_a_small_store_a_forgotten_session_loses_its_oldest_messages_and_stops_nobo
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn limits_that_are_set_hold_for_queues_in_segments() {
     const LIMIT: usize = 100;
     let settings = format!(

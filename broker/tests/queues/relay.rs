@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::broker::PATIENCE;
+use crate::queues::broker::PATIENCE;
 
 pub(crate) struct Relay {
     pub address: SocketAddr,

@@ -34,6 +34,7 @@ fn refusals(address: SocketAddr, retain: bool, topics: impl IntoIterator<Item = 
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn classes_and_limits_of_shards_change_at_run_time_and_survive_a_kill() {
     let (broker, address) = start_with_class(tempfile::tempdir().unwrap());
     let ann = Connect { user: Some("ann".into()), password: Some("secret".into()), ..Connect::kept(V5, "invoices") };

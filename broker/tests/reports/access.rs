@@ -6,13 +6,14 @@ use std::net::TcpStream;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use crate::broker::{Broker, free_address};
-use crate::client::Client;
-use crate::connecting::{as_user, connected, counted, start, start_in};
-use crate::wire::*;
+use crate::reports::broker::{Broker, free_address};
+use crate::reports::client::Client;
+use crate::reports::connecting::{as_user, connected, counted, start, start_in};
+use crate::reports::wire::*;
 
 /// eclipse-mosquitto/mosquitto#948 and #1505, emqx/emqx#253, CVE-2017-7652: at the limit on descriptors the broker stops for good.
 #[test]
+#[ignore = "e2e/test processes"]
 fn clients_that_take_every_descriptor_stop_nothing() {
     let (broker, address) = start("data_dir: FOLDER/data");
     let process = broker.process_id().to_string();
@@ -53,6 +54,7 @@ fn clients_that_take_every_descriptor_stop_nothing() {
 
 /// The same with a limit that the broker knows from its start: it keeps the reserve free.
 #[test]
+#[ignore = "e2e/test processes"]
 fn clients_never_get_the_last_descriptors() {
     let address = free_address();
     let folder = tempfile::tempdir().unwrap();
@@ -84,10 +86,11 @@ fn clients_never_get_the_last_descriptors() {
 
 /// WeBankFinTech/DeFiBus#33 behind one address: after a restart, hundreds of clients with passwords come at once.
 #[test]
+#[ignore = "e2e/test processes"]
 fn many_clients_of_one_address_log_in_at_once_and_none_is_refused_for_it() {
     let folder = tempfile::tempdir().unwrap();
     // Quick hashes, as Mosquitto writes them, so that the test is quick: what is tried is the queue.
-    crate::quick_passwords(folder.path(), 300);
+    crate::reports::quick_passwords(folder.path(), 300);
     let (broker, address) = start_in(folder, "auth: { password_file: FOLDER/users }");
     let clients: Vec<(usize, Client)> = (0..300)
         .map(|number| {
@@ -106,9 +109,10 @@ fn many_clients_of_one_address_log_in_at_once_and_none_is_refused_for_it() {
 
 /// emqx/emqx#13184 and #18218: one bad device locks out all who share its address.
 #[test]
+#[ignore = "e2e/test processes"]
 fn wrong_passwords_of_one_user_keep_no_right_password_out() {
     let folder = tempfile::tempdir().unwrap();
-    crate::quick_passwords(folder.path(), 30);
+    crate::reports::quick_passwords(folder.path(), 30);
     let (_broker, address) = start_in(folder, "auth: { password_file: FOLDER/users }");
     let wrong = |number: usize| {
         let mut client = Client::dial(address, V5);
@@ -129,9 +133,10 @@ fn wrong_passwords_of_one_user_keep_no_right_password_out() {
 
 /// A user's name cannot be told by SCRAM's salt, nor by what a refusal says.
 #[test]
+#[ignore = "e2e/test processes"]
 fn scram_gives_users_and_others_a_salt_that_stays() {
     let folder = tempfile::tempdir().unwrap();
-    crate::passwords(folder.path(), &["ann"]);
+    crate::reports::passwords(folder.path(), &["ann"]);
     let (_broker, address) = start_in(folder, "auth: { password_file: FOLDER/users }");
     let challenge = |user: &str| {
         let mut client = Client::dial(address, V5);
@@ -152,9 +157,10 @@ fn scram_gives_users_and_others_a_salt_that_stays() {
 
 /// A guesser can begin any number of exchanges before the first one fails.
 #[test]
+#[ignore = "e2e/test processes"]
 fn scram_exchanges_that_begin_together_are_delayed_by_each_others_failures() {
     let folder = tempfile::tempdir().unwrap();
-    crate::passwords(folder.path(), &["ann"]);
+    crate::reports::passwords(folder.path(), &["ann"]);
     let (_broker, address) = start_in(folder, "auth: { password_file: FOLDER/users }");
     let with = |data: &str| [string(AUTH_METHOD, "SCRAM-SHA-256"), string(AUTH_DATA, data)].concat();
     let begin = |_| {
@@ -176,6 +182,7 @@ fn scram_exchanges_that_begin_together_are_delayed_by_each_others_failures() {
 
 /// The kubelet restarts a pod whose probe is not answered: silent neighbours must not be able to starve it.
 #[test]
+#[ignore = "e2e/test processes"]
 fn silent_connections_to_the_admin_port_starve_no_probe() {
     let (broker, _) = start("");
     let _silent: Vec<TcpStream> = (0..300).filter_map(|_| TcpStream::connect(broker.admin).ok()).collect();
@@ -189,9 +196,10 @@ fn silent_connections_to_the_admin_port_starve_no_probe() {
 /// hassio-addons/addon-mqtt#17, eclipse-mosquitto/mosquitto#1584: a password file that is half written or empty puts everybody out;
 /// #1566: one that was saved on Windows lets its first user in no more.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_password_file_is_taken_when_it_is_whole() {
     let folder = tempfile::tempdir().unwrap();
-    crate::passwords(folder.path(), &["ann", "bob"]);
+    crate::reports::passwords(folder.path(), &["ann", "bob"]);
     let whole = std::fs::read_to_string(folder.path().join("users")).unwrap();
     std::fs::write(folder.path().join("users"), format!("\u{feff}{whole}")).unwrap();
     let (broker, address) = start_in(folder, "auth: { password_file: FOLDER/users }");
@@ -215,6 +223,7 @@ fn a_password_file_is_taken_when_it_is_whole() {
 /// shamblett/mqtt_client#383: MQTT on the WebSocket port, or TLS on a plain one, is met with silence. nori0428/mod_websocket#42:
 /// a browser takes its sub-protocol only as it spelled it.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_websocket_port_tells_at_once_what_is_no_websocket() {
     let address = free_address();
     let config = format!(
@@ -247,6 +256,7 @@ fn a_websocket_port_tells_at_once_what_is_no_websocket() {
 
 /// eclipse-mosquitto/mosquitto#2040: an environment variable that a composition file left empty.
 #[test]
+#[ignore = "e2e/test processes"]
 fn an_empty_variable_means_unset() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("broker.yaml"), "listeners: [{ url: \"mqtt://127.0.0.1:0\" }]\n").unwrap();
@@ -261,6 +271,7 @@ fn an_empty_variable_means_unset() {
 
 /// eclipse-mosquitto/mosquitto#2460: `localhost` is two addresses, and a client takes the one that nobody listens on.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_host_with_several_addresses_is_listened_on_at_all() {
     use std::net::ToSocketAddrs as _;
     let port = free_address().port();

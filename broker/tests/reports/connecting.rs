@@ -2,9 +2,9 @@
 
 use std::net::SocketAddr;
 
-use crate::broker::{Broker, free_address};
-use crate::client::Client;
-use crate::wire::*;
+use crate::reports::broker::{Broker, free_address};
+use crate::reports::client::Client;
+use crate::reports::wire::*;
 
 /// A node with two workers and these additional lines of configuration; also returns its address.
 pub(crate) fn start(more: &str) -> (Broker, SocketAddr) {
@@ -29,6 +29,7 @@ pub(crate) fn connected(address: SocketAddr, connect: &Connect) -> Client {
 
 /// eclipse-mosquitto/mosquitto#1088, iegomez/mosquitto-go-auth#154: a denied publish leaves its client hanging.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_denied_publish_is_answered_at_once() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("acl"), "topic readwrite ok/#\n").unwrap();
@@ -52,6 +53,7 @@ fn a_denied_publish_is_answered_at_once() {
 /// cannot connect. They say what they are by the highest bit of the protocol level. emqx/emqx#2288, mosquitto#2697: and they
 /// report in `$SYS` whether they are connected, by their will too.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_bridge_connects_hears_no_echo_and_gets_retained_as_published() {
     let (_broker, address) = start("");
     let mut watcher = connected(address, &Connect::clean(V5, "watcher"));
@@ -88,6 +90,7 @@ fn a_bridge_connects_hears_no_echo_and_gets_retained_as_published() {
 
 /// mqttjs/MQTT.js#1493, knolleary/pubsubclient: a large PUBLISH over a slow line is cut off by keep alive.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_large_packet_that_comes_slowly_is_no_silence_and_all_its_bytes_are_counted() {
     let (broker, address) = start("");
     for size in [2_000, 60_000] {
@@ -117,6 +120,7 @@ pub(crate) fn counted(broker: &Broker, name: &str) -> u64 {
 
 /// LabOverWire/mqtt-lib#129, eclipse-mosquitto/mosquitto#3503: packets above the client's Maximum Packet Size.
 #[test]
+#[ignore = "e2e/test processes"]
 fn connack_is_no_larger_than_the_client_takes() {
     let (_broker, address) = start("");
     for (id, maximum, fits) in
@@ -136,6 +140,7 @@ fn connack_is_no_larger_than_the_client_takes() {
 
 /// eclipse-mosquitto/mosquitto#424, mqtt/mqtt.org#23: statistics in $SYS are wrong, since clients publish there.
 #[test]
+#[ignore = "e2e/test processes"]
 fn nobody_writes_to_sys_by_publish_or_will() {
     let (_broker, address) = start("");
     let mut watcher = connected(address, &Connect::clean(V5, "watcher"));
@@ -161,6 +166,7 @@ fn nobody_writes_to_sys_by_publish_or_will() {
 
 /// 3.1.1 and 5.0, [MQTT-4.3.2-3] and [MQTT-4.3.3-3]: an answer of the wrong kind was ignored, and its message never over.
 #[test]
+#[ignore = "e2e/test processes"]
 fn an_acknowledgement_of_the_wrong_kind_ends_the_connection() {
     let (_broker, address) = start("");
     let mut publisher = connected(address, &Connect::clean(V5, "publisher"));
@@ -182,9 +188,10 @@ fn an_acknowledgement_of_the_wrong_kind_ends_the_connection() {
 /// eclipse-mosquitto/mosquitto#3553, emqx/emqx#3340, moquette-io/moquette#689: another user takes a client id and reads
 /// what was queued for it.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_session_belongs_to_its_user() {
     let folder = tempfile::tempdir().unwrap();
-    crate::passwords(folder.path(), &["alice", "bob"]);
+    crate::reports::passwords(folder.path(), &["alice", "bob"]);
     std::fs::write(folder.path().join("acl"), "pattern readwrite %u/#\n").unwrap();
     let (broker, address) = start_in(folder, "auth: { acl_file: FOLDER/acl, password_file: FOLDER/users }");
     for version in [V3, V5] {
@@ -217,12 +224,13 @@ fn a_session_belongs_to_its_user() {
     assert!(counted(&broker, "mqtt_broker_refused_total{reason=\"client_id\"}") >= 6, "{}", broker.ask("GET /metrics"));
 }
 
-/// With the password from [`crate::passwords`].
+/// With the password from [`crate::reports::passwords`].
 /// A fleet goes from one shared user, or from none, to a user for each device.
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_client_ids_of_a_removed_user_become_free_without_their_sessions() {
     let folder = tempfile::tempdir().unwrap();
-    crate::quick_passwords(folder.path(), 2);
+    crate::reports::quick_passwords(folder.path(), 2);
     let more = "data_dir: FOLDER/data\nauth: { password_file: FOLDER/users }";
     let (broker, address) = start_in(folder, more);
     let (removed, new) = ("device-1", "device-0");
@@ -242,7 +250,7 @@ fn the_client_ids_of_a_removed_user_become_free_without_their_sessions() {
     connected(address, &Connect::clean(V5, "publisher")).publishes(2, "secret", &[], "1234");
     attempt(address, devices[0]).refused(0x87, 5);
 
-    crate::quick_passwords(&broker.path(""), 1);
+    crate::reports::quick_passwords(&broker.path(""), 1);
     assert!(broker.ask("POST /api/v1/reload").contains(" 200 "));
     let begins_empty = |mut client: Client| {
         assert!(!client.accepted(), "the session of another user is never continued");
@@ -262,9 +270,10 @@ pub(crate) fn as_user(connect: Connect, user: &str) -> Connect {
 
 /// moquette-io/moquette#689, CVE-2021-34434: what was allowed once is still delivered and published after it was revoked.
 #[test]
+#[ignore = "e2e/test processes"]
 fn what_is_revoked_is_neither_delivered_nor_published() {
     let folder = tempfile::tempdir().unwrap();
-    crate::passwords(folder.path(), &["alice", "bob"]);
+    crate::reports::passwords(folder.path(), &["alice", "bob"]);
     let rules = "user alice\ntopic readwrite #\nuser bob\ntopic readwrite bob/#\n";
     std::fs::write(folder.path().join("acl"), rules).unwrap();
     let (broker, address) = start_in(folder, "auth: { acl_file: FOLDER/acl, password_file: FOLDER/users }");
@@ -298,9 +307,10 @@ fn what_is_revoked_is_neither_delivered_nor_published() {
 
 /// CVE-2018-12546: a retained message outlives its publisher's right to publish it.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_retained_message_is_delivered_while_its_publisher_may_publish_it() {
     let folder = tempfile::tempdir().unwrap();
-    crate::passwords(folder.path(), &["alice", "bob"]);
+    crate::reports::passwords(folder.path(), &["alice", "bob"]);
     let rules = |of_bob: &str| format!("user alice\ntopic readwrite #\nuser bob\ntopic readwrite {of_bob}/#\n");
     std::fs::write(folder.path().join("acl"), rules("home")).unwrap();
     let (broker, address) = start_in(folder, "auth: { acl_file: FOLDER/acl, password_file: FOLDER/users }");
@@ -348,6 +358,7 @@ fn a_retained_message_is_delivered_while_its_publisher_may_publish_it() {
 /// eclipse-mosquitto/mosquitto#1566 and users of containers: the descriptors of clients and their first bytes. A socket on
 /// which something else is spoken is closed at once, and the log says what it was.
 #[test]
+#[ignore = "e2e/test processes"]
 fn what_is_no_connect_is_closed_at_once_and_named_in_the_log() {
     let (broker, address) = start("");
     let tls = [&[0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3][..], &[7; 100]].concat();
@@ -363,9 +374,10 @@ fn what_is_no_connect_is_closed_at_once_and_named_in_the_log() {
 
 /// SlowITe (CVE-2020-13849): a connection that goes on with what comes before CONNACK is never over.
 #[test]
+#[ignore = "e2e/test processes"]
 fn one_deadline_counts_from_accept_to_connack() {
     let folder = tempfile::tempdir().unwrap();
-    crate::passwords(folder.path(), &["alice"]);
+    crate::reports::passwords(folder.path(), &["alice"]);
     let more = "auth: { password_file: FOLDER/users }\nlimits: { connect_ms: 1500, connect_bytes_max: 2000 }";
     let (_broker, address) = start_in(folder, more);
     // Byte by byte: no byte extends the deadline.

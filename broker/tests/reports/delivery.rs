@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use mqtt_test_support::cluster::Cluster;
 
-use crate::broker::{Broker, PATIENCE};
-use crate::client::Client;
-use crate::connecting::{connected, counted, start};
-use crate::wire::*;
+use crate::reports::broker::{Broker, PATIENCE};
+use crate::reports::client::Client;
+use crate::reports::connecting::{connected, counted, start};
+use crate::reports::wire::*;
 
 /// One node with two workers, or three nodes; and their addresses for clients.
 pub(crate) struct Brokers {
@@ -204,11 +204,13 @@ fn changing_a_subscription_loses_nothing(brokers: &Brokers) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn changing_a_subscription_loses_nothing_on_two_workers() {
     undisturbed(1, "", changing_a_subscription_loses_nothing);
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn changing_a_subscription_loses_nothing_on_three_nodes() {
     undisturbed(3, "", changing_a_subscription_loses_nothing);
 }
@@ -273,11 +275,13 @@ fn a_slow_reader_loses_nothing(brokers: &Brokers) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_slow_reader_loses_nothing_on_two_workers() {
     undisturbed(1, "", a_slow_reader_loses_nothing);
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_slow_reader_loses_nothing_on_three_nodes() {
     undisturbed(3, "", a_slow_reader_loses_nothing);
 }
@@ -311,11 +315,13 @@ fn a_subscriber_that_takes_nothing_is_disconnected(brokers: &Brokers) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_subscriber_that_takes_nothing_is_disconnected_in_words_on_two_workers() {
     undisturbed(1, "limits: { congestion_ms: 300 }", a_subscriber_that_takes_nothing_is_disconnected);
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_subscriber_that_takes_nothing_is_disconnected_in_words_on_three_nodes() {
     undisturbed(3, "limits: { congestion_ms: 300 }", a_subscriber_that_takes_nothing_is_disconnected);
 }
@@ -368,11 +374,13 @@ fn offline_never_follows_online(brokers: &Brokers, takeovers: usize) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn offline_never_follows_online_on_two_workers() {
     undisturbed(1, "", |brokers| offline_never_follows_online(brokers, 150));
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn offline_never_follows_online_on_three_nodes() {
     undisturbed(3, "", |brokers| offline_never_follows_online(brokers, 60));
 }

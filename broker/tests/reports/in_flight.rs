@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use crate::connecting::{connected, start};
-use crate::delivery::{Brokers, undisturbed};
-use crate::wire::*;
+use crate::reports::connecting::{connected, start};
+use crate::reports::delivery::{Brokers, undisturbed};
+use crate::reports::wire::*;
 
 /// eclipse-mosquitto/mosquitto#3188, emqx/emqx#16296: a client leaves one message unacknowledged, and is sent no more after a
 /// while.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_message_that_is_acknowledged_late_holds_up_none_behind_it() {
     const COUNT: u16 = 1_300;
     let (_broker, address) = start("");
@@ -34,6 +35,7 @@ fn a_message_that_is_acknowledged_late_holds_up_none_behind_it() {
 /// emqx/emqx#17698 and #17702: a message that was sent expires while its client is away. Its delivery
 /// has begun, and is brought to its end ([MQTT-4.4.0-1]); what was not sent expires ([MQTT-3.3.2-5]).
 #[test]
+#[ignore = "e2e/test processes"]
 fn what_was_sent_is_sent_again_though_it_has_expired_meanwhile() {
     let (_broker, address) = start("");
     let mut subscriber = connected(address, &Connect::kept(V5, "away"));
@@ -76,11 +78,13 @@ fn a_subscriber_that_stops_half_way_holds_up_no_publisher(brokers: &Brokers) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_subscriber_that_stops_half_way_holds_up_no_publisher_on_two_workers() {
     undisturbed(1, "limits: { congestion_ms: 5000 }", a_subscriber_that_stops_half_way_holds_up_no_publisher);
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_subscriber_that_stops_half_way_holds_up_no_publisher_on_three_nodes() {
     undisturbed(3, "limits: { congestion_ms: 5000 }", a_subscriber_that_stops_half_way_holds_up_no_publisher);
 }

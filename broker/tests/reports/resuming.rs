@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use mqtt_test_support::cluster::Cluster;
 
-use crate::connecting::{connected, start};
-use crate::delivery::undisturbed;
-use crate::wire::*;
+use crate::reports::connecting::{connected, start};
+use crate::reports::delivery::undisturbed;
+use crate::reports::wire::*;
 
 /// vernemq/vernemq#167: a client that reconnects to another node gets each message twice.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_client_that_moves_from_node_to_node_gets_each_message_once() {
     undisturbed(3, "", |brokers| {
         let mut publisher = connected(brokers.address(0), &Connect::clean(V5, "publisher"));
@@ -41,6 +42,7 @@ fn a_client_that_moves_from_node_to_node_gets_each_message_once() {
 
 /// vernemq/vernemq#58, #595: after the restart of a node, messages pass in one direction only, or miss shared subscriptions.
 #[test]
+#[ignore = "e2e/test processes"]
 fn messages_pass_in_all_directions_after_the_restart_of_a_node() {
     let mut cluster = Cluster::start(3, "");
     cluster.until_replicated();
@@ -69,6 +71,7 @@ fn messages_pass_in_all_directions_after_the_restart_of_a_node() {
 
 /// emqx/emqx#8527: a takeover hands the unacknowledged messages of a shared subscription to other members.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_takeover_keeps_the_shared_messages_in_flight() {
     let (_broker, address) = start("");
     let mut member = connected(address, &Connect::kept(V5, "member"));
@@ -90,6 +93,7 @@ fn a_takeover_keeps_the_shared_messages_in_flight() {
 
 /// aws/aws-iot-device-sdk-python-v2#146: subscribing to everything again after a reconnect fails.
 #[test]
+#[ignore = "e2e/test processes"]
 fn five_hundred_filters_are_granted_in_one_packet_and_in_many() {
     let (_broker, address) = start("");
     let topics: Vec<String> = (0..500).map(|number| format!("device/{number}")).collect();
@@ -111,6 +115,7 @@ fn five_hundred_filters_are_granted_in_one_packet_and_in_many() {
 
 /// domoticz/domoticz#6754: of more than a thousand retained messages, not all are delivered.
 #[test]
+#[ignore = "e2e/test processes"]
 fn more_than_a_thousand_retained_messages_pass_a_small_receive_maximum() {
     const COUNT: u16 = 1_200;
     let (_broker, address) = start("");

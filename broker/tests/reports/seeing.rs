@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::broker::{Broker, PATIENCE, free_address};
-use crate::client::Client;
-use crate::connecting::connected;
-use crate::wire::*;
+use crate::reports::broker::{Broker, PATIENCE, free_address};
+use crate::reports::client::Client;
+use crate::reports::connecting::connected;
+use crate::reports::wire::*;
 
 /// Three nodes of one cluster, by the configuration of `mqtt-broker local`, at addresses of their own.
 pub(crate) struct Nodes {
@@ -90,6 +90,7 @@ impl Drop for Nodes {
 
 /// emqx/emqx#230: an administrator has to know on which node a client is.
 #[test]
+#[ignore = "e2e/test processes"]
 fn any_node_tells_about_the_clients_of_all_and_names_those_that_are_silent() {
     let folder = tempfile::tempdir().unwrap();
     let mut nodes = Nodes::start(folder.path());
@@ -168,13 +169,14 @@ fn browse(broker: &Broker, page: &str) -> String {
 
 /// eclipse-mosquitto/mosquitto#548 and #2254: there is no console, so people install another broker.
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_console_shows_in_a_browser_who_is_there_and_who_was_refused() {
     let address = free_address();
     let folder = tempfile::tempdir().unwrap();
-    crate::passwords(folder.path(), &["ann"]);
+    crate::reports::passwords(folder.path(), &["ann"]);
     let config = format!("listeners: [{{ url: \"mqtt://{address}\" }}]\nauth: {{ password_file: FOLDER/users }}");
     let broker = Broker::start(folder, &config);
-    let as_ann = |client_id: &str| crate::connecting::as_user(Connect::kept(V5, client_id), "ann");
+    let as_ann = |client_id: &str| crate::reports::connecting::as_user(Connect::kept(V5, client_id), "ann");
     // Text from a client is never markup.
     let mut client = connected(address, &as_ann("<b>bold</b>"));
     client.publishes(3, "kitchen/lamp", &[], "on");
@@ -201,8 +203,9 @@ fn the_console_shows_in_a_browser_who_is_there_and_who_was_refused() {
 
 /// "Acknowledged and gone" is what most reports about brokers begin with; here the broker itself never stops looking.
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_probe_notices_a_message_that_was_acknowledged_and_is_gone() {
-    let (broker, _) = crate::connecting::start("probe_interval_seconds: 1");
+    let (broker, _) = crate::reports::connecting::start("probe_interval_seconds: 1");
     let figure = |name: &str| {
         let metrics = broker.ask("GET /metrics");
         let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<f64>().ok());
@@ -220,8 +223,9 @@ fn the_probe_notices_a_message_that_was_acknowledged_and_is_gone() {
 
 /// What people type to see whether a broker works, without another program.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_message_goes_from_one_command_to_another() {
-    let (broker, address) = crate::connecting::start("");
+    let (broker, address) = crate::reports::connecting::start("");
     let ctl = |words: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_mqtt-broker"));
         command.arg("ctl").args(words).arg("--config").arg(broker.path("broker.yaml"));
@@ -242,8 +246,9 @@ fn a_message_goes_from_one_command_to_another() {
 
 /// In a container, environment variables complete the configuration file, also for the commands that run there.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_command_in_the_container_of_a_broker_understands_its_configuration() {
-    let (broker, _) = crate::connecting::start("");
+    let (broker, _) = crate::reports::connecting::start("");
     let file = broker.path("container.yaml");
     let text = std::fs::read_to_string(broker.path("broker.yaml")).unwrap();
     let tls = "{ ca_file: ca.pem, cert_file: peer.pem, key_file: peer.key }";
@@ -261,8 +266,9 @@ fn a_command_in_the_container_of_a_broker_understands_its_configuration() {
 
 /// eclipse-mosquitto/mosquitto#3401, nats-io/nats-server#5042: nobody is told that a device has come or gone.
 #[test]
+#[ignore = "e2e/test processes"]
 fn who_comes_and_who_goes_is_told_on_sys_topics() {
-    let (_broker, address) = crate::connecting::start("sys_client_events: true");
+    let (_broker, address) = crate::reports::connecting::start("sys_client_events: true");
     let mut watcher = connected(address, &Connect::clean(V5, "watcher"));
     assert_eq!(watcher.subscribe("$SYS/broker/clients/+/+", 0), 0);
     connected(address, &Connect::clean(V5, "a/b")).disconnect();
@@ -280,6 +286,7 @@ fn who_comes_and_who_goes_is_told_on_sys_topics() {
 
 /// "Does it really lose nothing?" is what people ask before they choose: they can try it on their own cluster.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_drill_finds_everything_that_was_acknowledged_while_a_node_is_killed() {
     let folder = tempfile::tempdir().unwrap();
     let mut nodes = Nodes::start(folder.path());

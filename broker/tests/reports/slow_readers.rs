@@ -5,11 +5,11 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use crate::broker::PATIENCE;
-use crate::client::Client;
-use crate::connecting::{connected, counted, start};
-use crate::delivery::{Brokers, undisturbed};
-use crate::wire::*;
+use crate::reports::broker::PATIENCE;
+use crate::reports::client::Client;
+use crate::reports::connecting::{connected, counted, start};
+use crate::reports::delivery::{Brokers, undisturbed};
+use crate::reports::wire::*;
 
 /// Publishers wait from 10 waiting messages on, and 160 are beyond a client's own limit. Nobody is disconnected for a pause.
 const SHORT_BACKLOG: &str = "limits: { waiting_items_max: 20, congestion_ms: 60000 }";
@@ -59,16 +59,19 @@ fn a_persistent_publisher_of_qos_2_waits(brokers: &Brokers) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_persistent_publisher_of_qos_2_waits_for_a_slow_reader_on_two_workers() {
     undisturbed(1, SHORT_BACKLOG, a_persistent_publisher_of_qos_2_waits);
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_persistent_publisher_of_qos_2_waits_for_a_slow_reader_on_three_nodes() {
     undisturbed(3, SHORT_BACKLOG, a_persistent_publisher_of_qos_2_waits);
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_slow_reader_loses_nothing_of_many_publishers_that_send_at_one_moment() {
     let (_broker, address) = start(SHORT_BACKLOG);
     let mut subscriber = connected(address, &one_at_a_time("slow"));
@@ -85,6 +88,7 @@ fn a_slow_reader_loses_nothing_of_many_publishers_that_send_at_one_moment() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_slow_member_gets_all_that_another_member_leaves() {
     let (_broker, address) = start(SHORT_BACKLOG);
     let mut leaving = connected(address, &Connect::clean(V5, "leaving"));
@@ -102,6 +106,7 @@ fn a_slow_member_gets_all_that_another_member_leaves() {
 
 /// A full socket takes more only after a third of its megabytes were read, which takes longer than `congestion_ms`.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_slow_reader_of_large_messages_makes_progress_by_its_acknowledgements() {
     let (_broker, address) = start("limits: { congestion_ms: 1000 }");
     let mut subscriber = connected(address, &Connect::clean(V5, "slow"));
@@ -121,6 +126,7 @@ fn a_slow_reader_of_large_messages_makes_progress_by_its_acknowledgements() {
 
 /// Before 5.0 the broker stops reading a client that has many unacknowledged messages, and so does not see its acknowledgements.
 #[test]
+#[ignore = "e2e/test processes"]
 fn an_old_client_that_sends_itself_a_burst_gets_all_of_it() {
     let (_broker, address) = start("limits: { waiting_items_max: 20, receive_maximum: 50, in_flight_max: 10 }");
     let mut client = connected(address, &Connect::clean(V3, "loop"));
@@ -190,16 +196,19 @@ fn publishers_wait_for_a_persistent_reader(brokers: &Brokers) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn publishers_wait_for_a_slow_reader_with_a_persistent_session_on_one_node() {
     undisturbed(1, SHORT_QUEUES, publishers_wait_for_a_persistent_reader);
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn publishers_wait_for_a_slow_reader_with_a_persistent_session_on_three_nodes() {
     undisturbed(3, SHORT_QUEUES, publishers_wait_for_a_persistent_reader);
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn publishers_do_not_wait_for_a_persistent_reader_that_has_stopped_or_gone() {
     for (congestion_ms, goes) in [(500, false), (60_000, true)] {
         let (_broker, address) = start(&SHORT_QUEUES.replace("60000", &congestion_ms.to_string()));
@@ -275,11 +284,13 @@ fn a_pause_loses_nothing_and_a_bystander_does_not_wait(brokers: &Brokers) {
 const LONG_STALL: &str = "queues: { messages_max: 200 }\nlimits: { stall_ms: 600000 }";
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_pause_loses_nothing_and_a_bystander_does_not_wait_on_two_workers() {
     undisturbed(1, LONG_STALL, a_pause_loses_nothing_and_a_bystander_does_not_wait);
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_pause_loses_nothing_and_a_bystander_does_not_wait_on_three_nodes() {
     undisturbed(3, LONG_STALL, a_pause_loses_nothing_and_a_bystander_does_not_wait);
 }
@@ -297,6 +308,7 @@ fn raw_subscriber(address: SocketAddr, client_id: &str, topic: &str) -> TcpStrea
 
 /// One such message takes it longer than `congestion_ms`, and so does a third of its socket's buffer.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_reader_on_a_slow_line_makes_progress_by_its_bytes() {
     let (broker, address) = start("limits: { congestion_ms: 1000 }");
     let mut reader = raw_subscriber(address, "raw", "large");
@@ -312,6 +324,7 @@ fn a_reader_on_a_slow_line_makes_progress_by_its_bytes() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_stuck_subscriber_with_a_full_socket_is_told_its_loss_when_it_reads_again() {
     let (broker, address) = start("limits: { linger_ms: 100, stall_ms: 1000 }");
     let mut stuck = connected(address, &Connect::clean(V5, "stuck"));
@@ -337,6 +350,7 @@ fn send_buffer_bytes(address: SocketAddr) -> u64 {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_send_buffers_of_subscribers_that_do_not_read_are_limited_and_counted() {
     const LIMIT: u64 = 200 << 20;
     let (broker, address) = start(&format!("limits: {{ memory_bytes: {LIMIT}, congestion_ms: 1 }}"));

@@ -4,9 +4,9 @@ use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-use crate::broker::{Broker, PATIENCE, free_address};
-use crate::connecting::{connected, start};
-use crate::wire::*;
+use crate::reports::broker::{Broker, PATIENCE, free_address};
+use crate::reports::connecting::{connected, start};
+use crate::reports::wire::*;
 
 fn dial(address: SocketAddr) -> TcpStream {
     let stream = TcpStream::connect(address).unwrap();
@@ -57,6 +57,7 @@ pub(crate) fn connected_websocket(address: SocketAddr, connect: &Connect) -> Tcp
 
 /// eclipse-mosquitto/mosquitto#74: idle WebSocket clients are never disconnected.
 #[test]
+#[ignore = "e2e/test processes"]
 fn keep_alive_ends_an_idle_websocket() {
     let (_broker, address) = start_with_websocket();
     let begun = Instant::now();
@@ -67,6 +68,7 @@ fn keep_alive_ends_an_idle_websocket() {
 
 /// nanomq/nanomq#2099: the WebSocket listener stops answering after clients have vanished.
 #[test]
+#[ignore = "e2e/test processes"]
 fn silent_websockets_keep_no_new_client_out() {
     let (_broker, address) = start_with_websocket();
     let _silent: Vec<TcpStream> = (0..150).flat_map(|_| [dial(address), websocket(address)]).collect();
@@ -77,6 +79,7 @@ fn silent_websockets_keep_no_new_client_out() {
 
 /// eclipse-mosquitto/mosquitto#2807: one core stays busy after a client has gone.
 #[test]
+#[ignore = "e2e/test processes"]
 fn connections_that_have_ended_use_no_processor_time() {
     let (broker, address) = start("");
     let mut watcher = connected(address, &Connect::clean(V5, "watcher"));
@@ -108,6 +111,7 @@ fn connections_that_have_ended_use_no_processor_time() {
 
 /// rabbitmq/rabbitmq-mqtt#36, apache/bifromq#167: the health checks of a load balancer fill the log.
 #[test]
+#[ignore = "e2e/test processes"]
 fn connections_that_send_nothing_are_not_logged() {
     let (broker, address) = start("");
     for _ in 0..25 {
@@ -127,6 +131,7 @@ fn connections_that_send_nothing_are_not_logged() {
 
 /// eclipse-mosquitto/mosquitto#282: two clients that write fast disconnect each other.
 #[test]
+#[ignore = "e2e/test processes"]
 fn two_clients_that_publish_to_each_other_in_bursts_stay_connected() {
     let (_broker, address) = start("");
     let [a, b] = ["a", "b"].map(|name| {

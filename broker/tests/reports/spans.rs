@@ -12,10 +12,10 @@ use opentelemetry_proto::tonic::common::v1::{KeyValue, any_value::Value};
 use opentelemetry_proto::tonic::trace::v1::span::SpanKind;
 use prost::Message as _;
 
-use crate::broker::{Broker, DISGUISED_LOOPBACK, free_address};
-use crate::connecting::{connected, start};
-use crate::seeing::Nodes;
-use crate::wire::*;
+use crate::reports::broker::{Broker, DISGUISED_LOOPBACK, free_address};
+use crate::reports::connecting::{connected, start};
+use crate::reports::seeing::Nodes;
+use crate::reports::wire::*;
 
 /// The publisher's span in all of these traces.
 const PARENT: &str = "00f067aa0ba902b7";
@@ -129,6 +129,7 @@ fn telemetry(collector: SocketAddr) -> String {
 
 /// eclipse-mosquitto/mosquitto#2888, emqx/emqx#12752: a trace has a gap where the broker is, or between its nodes.
 #[test]
+#[ignore = "e2e/test processes"]
 fn each_node_tells_opentelemetry_what_it_did_with_a_traced_message() {
     let (folder, collector) = (tempfile::tempdir().unwrap(), Collector::start());
     let nodes = Nodes::start_with(folder.path(), &telemetry(collector.address));
@@ -205,6 +206,7 @@ fn each_node_tells_opentelemetry_what_it_did_with_a_traced_message() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_variables_of_opentelemetry_and_of_a_proxy_are_enough_and_none_stops_the_start() {
     let collector = Collector::start();
     let (direct, proxy) = (format!("http://{}", collector.address), format!("ann:p%40ss@{}", collector.address));
@@ -236,11 +238,12 @@ fn the_variables_of_opentelemetry_and_of_a_proxy_are_enough_and_none_stops_the_s
 
 /// The publisher of a trace sees why its message went nowhere.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_span_says_how_a_publish_was_answered_and_is_sent_before_the_broker_ends() {
     let (folder, collector) = (tempfile::tempdir().unwrap(), Collector::start());
     std::fs::write(folder.path().join("acl"), "topic readwrite plant/#\n").unwrap();
     let more = format!("auth: {{ acl_file: FOLDER/acl }}\n{}", telemetry(collector.address));
-    let (broker, address) = crate::connecting::start_in(folder, &more);
+    let (broker, address) = crate::reports::connecting::start_in(folder, &more);
     let mut member = connected(address, &Connect::clean(V5, "member"));
     assert_eq!(member.subscribe("$share/jobs/plant/b", 1), 1);
     let mut publisher = connected(address, &Connect::clean(V5, "publisher"));
@@ -265,6 +268,7 @@ fn a_span_says_how_a_publish_was_answered_and_is_sent_before_the_broker_ends() {
 
 /// What watches the broker must not stop it.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_collector_that_is_dead_silent_or_endless_delays_nobody() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let endless = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use crate::changes::{Change, Changes, TOPICS, faults};
-use crate::client::{Client, Received};
-use crate::connecting::connected;
-use crate::delivery::{Brokers, undisturbed};
-use crate::wire::*;
+use crate::reports::changes::{Change, Changes, TOPICS, faults};
+use crate::reports::client::{Client, Received};
+use crate::reports::connecting::connected;
+use crate::reports::delivery::{Brokers, undisturbed};
+use crate::reports::wire::*;
 
 /// How long messages flow.
 const FLOWING: Duration = Duration::from_millis(1_500);
@@ -134,11 +134,13 @@ fn random_changes_lose_nothing(brokers: &Brokers, seed: u64) {
 /// emqx/emqx#53, #6402, eclipse-mosquitto/mosquitto#944, faststream-community/zMQTT#35: messages are lost or doubled where
 /// subscriptions overlap, are replaced, or stand beside a shared one.
 #[test]
+#[ignore = "e2e/test processes"]
 fn random_changes_of_subscriptions_lose_and_double_nothing_on_two_workers() {
     undisturbed(1, "", |brokers| (1..=2).for_each(|seed| random_changes_lose_nothing(brokers, seed)));
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn random_changes_of_subscriptions_lose_and_double_nothing_on_three_nodes() {
     undisturbed(3, "", |brokers| random_changes_lose_nothing(brokers, 3));
 }

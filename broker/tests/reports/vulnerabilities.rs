@@ -4,11 +4,11 @@ use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::{Duration, Instant};
 
-use crate::broker::{Broker, free_address};
-use crate::client::Client;
-use crate::connecting::{connected, start, start_in};
-use crate::sockets::{connected_websocket, frame};
-use crate::wire::*;
+use crate::reports::broker::{Broker, free_address};
+use crate::reports::client::Client;
+use crate::reports::connecting::{connected, start, start_in};
+use crate::reports::sockets::{connected_websocket, frame};
+use crate::reports::wire::*;
 
 /// The broker's resident memory, without mapped files.
 fn memory_bytes(broker: &Broker) -> u64 {
@@ -19,6 +19,7 @@ fn memory_bytes(broker: &Broker) -> u64 {
 
 /// CVE-2017-7654, CVE-2021-34431, CVE-2023-3592 (Mosquitto): what was read of an invalid CONNECT is never freed.
 #[test]
+#[ignore = "e2e/test processes"]
 fn an_invalid_connect_leaves_neither_memory_nor_a_will_behind() {
     let (broker, address) = start("");
     let mut watcher = connected(address, &Connect::clean(V5, "watcher"));
@@ -54,6 +55,7 @@ fn an_invalid_connect_leaves_neither_memory_nor_a_will_behind() {
 
 /// CVE-2025-56352 (tinyMQTT): a CONNECT without a client id is refused, and its socket stays open.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_refused_client_that_never_closes_loses_its_socket() {
     let (broker, address) = start("limits: { linger_ms: 200 }");
     let mut client = Client::dial(address, V3);
@@ -65,6 +67,7 @@ fn a_refused_client_that_never_closes_loses_its_socket() {
 
 /// CVE-2017-9868 (Mosquitto): every user of the machine can read the stored messages.
 #[test]
+#[ignore = "e2e/test processes"]
 fn only_the_brokers_user_can_read_what_is_stored() {
     let (broker, address) = start("data_dir: FOLDER/data");
     connected(address, &Connect::kept(V5, "publisher")).publishes(3, "secret", &[], "1234");
@@ -85,6 +88,7 @@ fn only_the_brokers_user_can_read_what_is_stored() {
 
 /// CVE-2021-41039 (Mosquitto): very many user properties take excessive time.
 #[test]
+#[ignore = "e2e/test processes"]
 fn as_many_user_properties_as_fit_into_a_packet_take_little_time() {
     let (_broker, address) = start("");
     // Five bytes each: almost `limits.connect_bytes_max`, and almost `limits.packet_bytes_max`.
@@ -103,6 +107,7 @@ fn as_many_user_properties_as_fit_into_a_packet_take_little_time() {
 /// CVE-2024-8376 (Mosquitto): UNSUBSCRIBE confuses a shared subscription with an ordinary one of the same filter, and the
 /// next PUBLISH meets freed memory.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_shared_and_an_ordinary_subscription_of_one_filter_end_separately() {
     let (_broker, address) = start("");
     let mut publisher = connected(address, &Connect::clean(V5, "publisher"));
@@ -132,6 +137,7 @@ fn a_shared_and_an_ordinary_subscription_of_one_filter_end_separately() {
 
 /// CVE-2026-25627 (NanoMQ): a packet announces more bytes than its WebSocket frame has, and they are read from beyond it.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_packet_that_is_longer_than_its_websocket_frame_is_not_published() {
     let (address, web) = (free_address(), free_address());
     let config = format!("listeners: [{{ url: \"mqtt://{address}\" }}, {{ url: \"ws://{web}\" }}]");
@@ -148,6 +154,7 @@ fn a_packet_that_is_longer_than_its_websocket_frame_is_not_published() {
 
 /// CVE-2017-7650 (Mosquitto): a client id with a wildcard gets the rights of all clients under a `pattern` rule.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_wildcard_as_client_id_fills_in_no_pattern() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("acl"), "pattern readwrite dev/%c/#\n").unwrap();

@@ -57,6 +57,7 @@ fn search(bug: Bug) -> Option<u64> {
 }
 
 #[test]
+#[ignore = "e2e/soak bugs"]
 fn planted_bugs_are_found() {
     let asked = std::env::var("BUGS").ok();
     let is_asked = |bug: &Bug| match asked.as_deref() {

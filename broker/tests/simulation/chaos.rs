@@ -126,6 +126,7 @@ pub(crate) fn run(seed: u64) -> (History, Vec<String>) {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn brokers_keep_the_contract_under_faults_of_every_kind() {
     try_all("chaos::brokers_keep_the_contract_under_faults_of_every_kind", 4, |seed| {
         assert_kept_among(&run(seed).0, ACKNOWLEDGED_MIN);
@@ -133,6 +134,7 @@ fn brokers_keep_the_contract_under_faults_of_every_kind() {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn the_same_seed_gives_brokers_the_same_history_twice() {
     assert_same(&run(11).1, &run(11).1);
 }

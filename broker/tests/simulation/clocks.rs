@@ -52,6 +52,7 @@ pub(crate) fn jumps_of_clocks(seed: u64) {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn k1_a_clock_that_jumps_ends_no_session() {
     seeds(2).for_each(jumps_of_clocks);
 }

@@ -393,16 +393,19 @@ pub(crate) fn vote_of_a_node_without_its_disk(seed: u64) {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn a_node_votes_once_in_a_term_however_often_it_dies() {
     seeds(2).for_each(votes_of_a_node_that_dies);
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn a_node_that_lost_its_disk_does_not_help_another_to_lead() {
     seeds(2).for_each(vote_of_a_node_without_its_disk);
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn groups_keep_what_they_acknowledged() {
     try_all("groups::groups_keep_what_they_acknowledged", 3, |seed| {
         faults_on_groups(seed);
@@ -410,6 +413,7 @@ fn groups_keep_what_they_acknowledged() {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn the_same_seed_gives_groups_the_same_history_twice() {
     let first = faults_on_groups(7);
     assert_same(&first, &faults_on_groups(7));

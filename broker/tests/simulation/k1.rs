@@ -97,6 +97,7 @@ pub(crate) fn deaths_of_borrowers(seed: u64) {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn k1_what_an_ephemeral_member_has_not_acknowledged_a_persistent_one_gets_when_its_node_dies() {
     seeds(1).for_each(deaths_of_borrowers);
 }
@@ -139,6 +140,7 @@ fn sharing_with_borrowers(seed: u64) -> anyhow::Result<()> {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn k1_what_is_shared_with_sessions_that_end_with_their_connections_reaches_a_member_under_faults() {
     for seed in seeds(3) {
         println!("SIMULATION_SEED={seed}");

@@ -82,11 +82,13 @@ pub(crate) fn damage_to_a_log(seed: u64) {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn k10_a_broker_with_a_damaged_log_is_rebuilt_and_nothing_acknowledged_is_lost() {
     seeds(1).for_each(damage_to_a_log);
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn k10_a_broker_with_a_damaged_snapshot_is_rebuilt_and_nothing_acknowledged_is_lost() {
     for seed in seeds(1) {
         println!("SIMULATION_SEED={seed}");
@@ -95,6 +97,7 @@ fn k10_a_broker_with_a_damaged_snapshot_is_rebuilt_and_nothing_acknowledged_is_l
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn disks_that_lie_about_their_syncs_are_found_out() {
     let lost = |seed| {
         let ((ledger, damaged), _) = simulate(seed, async |world| {

@@ -29,6 +29,7 @@ fn a_founder_without_its_volume(seed: u64) {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn k11_a_founder_that_lost_its_volume_joins_its_cluster() {
     seeds(3).for_each(a_founder_without_its_volume);
 }

@@ -55,6 +55,7 @@ async fn check(world: &World, brokers: &Brokers, load: Load) {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn backlogs_arrive_under_faults_of_every_kind() {
     try_all("k14::backlogs_arrive_under_faults_of_every_kind", 1, |seed| {
         simulate(seed, async |world| {
@@ -88,12 +89,14 @@ async fn until_snapshots(load: &Load) {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn a_backlog_survives_a_blackout() {
     seeds(1).for_each(blackout_with_a_backlog);
 }
 
 /// One host gets an empty volume and fetches all segments. Then each host has another segment damaged, so any one of them needs another.
 #[test]
+#[ignore = "e2e/test simulation"]
 fn damaged_and_missing_segments_come_from_other_replicas() {
     for seed in seeds(1) {
         println!("SIMULATION_SEED={seed}");

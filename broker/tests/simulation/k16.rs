@@ -60,6 +60,7 @@ fn restore_each(seed: u64, backups: &[Backup]) {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn backups_under_faults_of_every_kind_are_restored() {
     try_all("k16::backups_under_faults_of_every_kind_are_restored", 2, |seed| {
         let (backups, _) = simulate(seed, async |world| {
@@ -77,6 +78,7 @@ fn backups_under_faults_of_every_kind_are_restored() {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn backups_of_queues_in_segments_are_restored() {
     try_all("k16::backups_of_queues_in_segments_are_restored", 1, |seed| {
         let (backups, _) = simulate(seed, async |world| {
@@ -103,12 +105,14 @@ pub(crate) fn cuts_between_busy_shards(seed: u64) {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn a_message_between_shards_is_in_a_backup_once() {
     try_all("k16::a_message_between_shards_is_in_a_backup_once", 1, cuts_between_busy_shards);
 }
 
 /// A shard may get a message of a shared subscription before another one gets the member for it.
 #[test]
+#[ignore = "e2e/test simulation"]
 fn unassigned_messages_wait_until_their_members_are_restored() {
     let message = MessageId { publisher: 1, sequence: 1 };
     let readers: Vec<_> =

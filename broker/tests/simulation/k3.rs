@@ -79,6 +79,7 @@ pub(crate) fn brokers_that_stood_still(seed: u64) {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn k3_a_broker_that_stood_still_acknowledges_nothing_by_old_routes() {
     seeds(2).for_each(brokers_that_stood_still);
 }
@@ -163,6 +164,7 @@ async fn answered(
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn k3_every_request_is_answered_in_time_in_a_network_that_is_cut_in_part() {
     for seed in seeds(1) {
         println!("SIMULATION_SEED={seed}");

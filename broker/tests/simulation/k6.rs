@@ -35,6 +35,7 @@ pub(crate) fn messages_for_brokers_out_of_reach(seed: u64) {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn k6_messages_for_subscribers_that_cannot_be_reached_are_not_acknowledged() {
     seeds(2).for_each(messages_for_brokers_out_of_reach);
 }
@@ -78,6 +79,7 @@ pub(crate) fn messages_right_after_a_suback(seed: u64) {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn k6_a_suback_waits_until_every_broker_knows_the_filter() {
     seeds(2).for_each(messages_right_after_a_suback);
 }

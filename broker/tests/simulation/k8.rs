@@ -39,6 +39,7 @@ fn partings_of_brokers(seed: u64) {
 }
 
 #[test]
+#[ignore = "e2e/test simulation"]
 fn k8_what_is_late_because_brokers_do_not_reach_each_other_takes_no_newer_place() {
     seeds(1).for_each(partings_of_brokers);
 }

@@ -134,6 +134,7 @@ async fn publish_until(dial: client::Dial, number: usize, end: Rc<Cell<bool>>, p
 
 /// [MQTT-3.8.4-4]
 #[test]
+#[ignore = "e2e/test simulation"]
 fn k1_random_changes_of_subscriptions_lose_and_double_nothing() {
     for seed in seeds(2) {
         println!("SIMULATION_SEED={seed}");

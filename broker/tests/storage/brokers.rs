@@ -13,8 +13,8 @@ use mqtt_test_support::wire::{Connect, PUBACK, V5};
 use tokio::net::TcpStream;
 use tokio::time::sleep;
 
-use crate::proxy::Proxy;
-use crate::servers::{Postgres, Redis, Server};
+use crate::storage::proxy::Proxy;
+use crate::storage::servers::{Postgres, Redis, Server};
 
 /// A broker in a folder of its own: each is on another machine.
 pub(crate) fn start(url: &str, address: SocketAddr) -> Broker {
@@ -42,11 +42,13 @@ pub(crate) async fn beside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn k1_brokers_and_their_postgres_are_killed_and_nothing_acknowledged_is_lost() {
     brokers_and_their_database_are_killed::<Postgres>();
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn k1_brokers_and_their_redis_are_killed_and_nothing_acknowledged_is_lost() {
     brokers_and_their_database_are_killed::<Redis>();
 }
@@ -89,6 +91,7 @@ fn brokers_and_their_database_are_killed<S: Server>() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn k3_while_the_database_does_not_answer_clients_are_refused_in_time_and_later_served_again() {
     const SUCCESS: u8 = 0;
     let server = Postgres::start();

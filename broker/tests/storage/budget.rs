@@ -13,8 +13,8 @@ use mqtt_test_support::client::Client;
 use mqtt_test_support::wire::{Connect, PUBACK, V5};
 use serde_json::Value;
 
-use crate::clusters::{Cluster, signal, until_led, until_whole};
-use crate::servers::{Redis, Server};
+use crate::storage::clusters::{Cluster, signal, until_led, until_whole};
+use crate::storage::servers::{Redis, Server};
 
 const MIB: usize = 1 << 20;
 const SUCCESS: u8 = 0;
@@ -248,6 +248,7 @@ fn passes_through_volumes(size: usize, times: usize, message_bytes: usize, away:
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn delivered_messages_never_fill_a_volume() {
     let volume = Volume::of(16 * MIB);
     passes_through_one(&volume.place(), 16 * MIB, 4, 100_000);
@@ -256,12 +257,14 @@ fn delivered_messages_never_fill_a_volume() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn delivered_messages_never_fill_redis() {
     let (_server, place) = redis(32 * MIB);
     passes_through_one(&place, 32 * MIB, 3, 20_000);
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn delivered_messages_never_fill_a_volume_while_a_broker_is_away() {
     passes_through_volumes(8 * MIB, 3, 50_000, "-KILL");
 }
@@ -279,25 +282,25 @@ mod twenty_times {
     }
 
     #[test]
-    #[ignore = "long: e2e/soak runs it"]
+    #[ignore = "e2e/soak stores"]
     fn a_single_broker() {
         with_each_size(|bytes| passes_through_one(&Volume::of(256 * MIB).place(), 256 * MIB, 20, bytes));
     }
 
     #[test]
-    #[ignore = "long: e2e/soak runs it"]
+    #[ignore = "e2e/soak stores"]
     fn volumes_of_256_mib_while_a_broker_stands_still() {
         with_each_size(|bytes| passes_through_volumes(256 * MIB, 20, bytes, "-STOP"));
     }
 
     #[test]
-    #[ignore = "long: e2e/soak runs it"]
+    #[ignore = "e2e/soak stores"]
     fn volumes_of_1_gib_while_a_broker_is_killed() {
         with_each_size(|bytes| passes_through_volumes(1_024 * MIB, 20, bytes, "-KILL"));
     }
 
     #[test]
-    #[ignore = "long: e2e/soak runs it"]
+    #[ignore = "e2e/soak stores"]
     fn one_redis_of_256_mb_while_a_broker_is_killed() {
         with_each_size(|bytes| {
             let (_server, place) = redis(256_000_000);
@@ -307,6 +310,7 @@ mod twenty_times {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn live_data_is_refused_before_a_write_fails_and_can_be_taken_or_deleted() {
     let (volume, (_server, in_redis)) = (Volume::of(32 * MIB), redis(32 * MIB));
     for place in [volume.place(), in_redis] {
@@ -328,6 +332,7 @@ fn live_data_is_refused_before_a_write_fails_and_can_be_taken_or_deleted() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_directory_keeps_to_its_configured_size_which_grows_without_a_restart() {
     let (folder, address) = (tempfile::tempdir().expect("a folder"), free_address());
     fs::write(folder.path().join("storage-size"), (16 * MIB).to_string()).expect("a file");
@@ -345,6 +350,7 @@ fn a_directory_keeps_to_its_configured_size_which_grows_without_a_restart() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_full_store_takes_no_retained_message_from_an_administrator() {
     let (folder, address) = (tempfile::tempdir().expect("a folder"), free_address());
     fs::write(folder.path().join("storage-size"), (16 * MIB).to_string()).expect("a file");
@@ -379,6 +385,7 @@ fn frees_itself(place: &str, queued: usize) {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_broker_on_a_full_volume_starts_and_frees_itself() {
     let volume = Volume::of(128 * MIB);
     let queued = leave_a_long_log(&volume.place());
@@ -387,6 +394,7 @@ fn a_broker_on_a_full_volume_starts_and_frees_itself() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_broker_without_a_reserve_needs_little_space_to_free_itself() {
     let volume = Volume::of(128 * MIB);
     let queued = leave_a_long_log(&volume.place());
@@ -400,6 +408,7 @@ fn a_broker_without_a_reserve_needs_little_space_to_free_itself() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_broker_on_a_full_redis_starts_and_frees_itself() {
     let (server, place) = redis(0);
     let queued = leave_a_long_log(&place);

@@ -10,8 +10,8 @@ use mqtt_test_support::broker::{Broker, PATIENCE, free_address};
 use mqtt_test_support::ledger::load::{Load, Shape};
 use tokio::time::sleep;
 
-use crate::brokers::{beside, dial};
-use crate::servers::{Postgres, Redis, Server};
+use crate::storage::brokers::{beside, dial};
+use crate::storage::servers::{Postgres, Redis, Server};
 
 const NODES: usize = 3;
 const SHAPE: Shape = Shape { publishers: 3, persistent: 4, passing: 0, contended: 0, pace: Duration::from_millis(10) };
@@ -111,11 +111,13 @@ async fn until_more_is_acknowledged(load: &Load, when: &str) {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn k1_the_only_replicas_of_a_broker_in_postgres_are_taken_over_when_it_is_killed_or_stands_still() {
     the_only_replicas_are_taken_over::<Postgres>();
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn k1_the_only_replicas_of_a_broker_in_redis_are_taken_over_when_it_is_killed_or_stands_still() {
     the_only_replicas_are_taken_over::<Redis>();
 }
@@ -177,6 +179,7 @@ fn the_only_replicas_are_taken_over<S: Server>() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn k1_a_cluster_moves_from_files_to_a_database_and_back_one_broker_at_a_time() {
     run(async {
         let server = Postgres::start();

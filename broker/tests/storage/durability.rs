@@ -7,9 +7,9 @@ use mqtt_broker::identity::GroupId;
 use mqtt_broker::storage::{Health, Log, Store};
 use mqtt_test_support::broker::{PATIENCE, free_address};
 
-use crate::engines::{NODE, append, database, open, run};
-use crate::servers::{Postgres, Redis, Server, programs, until_it_answers};
-use crate::urls::Start;
+use crate::storage::engines::{NODE, append, database, open, run};
+use crate::storage::servers::{Postgres, Redis, Server, programs, until_it_answers};
+use crate::storage::urls::Start;
 
 /// A write waits, for a reason with these words, until `correct` has run.
 async fn waits_for(log: &Log, words: &str, correct: impl FnOnce()) {
@@ -24,6 +24,7 @@ async fn waits_for(log: &Log, words: &str, correct: impl FnOnce()) {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_redis_with_a_weaker_setting_is_refused_at_the_start_and_waited_for_later() {
     let server = Redis::start();
     let place = database(&Redis::url(server.address()));
@@ -47,6 +48,7 @@ fn a_redis_with_a_weaker_setting_is_refused_at_the_start_and_waited_for_later() 
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_broker_waits_for_a_redis_that_loads_its_data() {
     let mut server = Redis::start();
     assert!(
@@ -71,6 +73,7 @@ impl Drop for Standby {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_postgres_that_returns_without_fsync_is_waited_for_unless_it_commits_as_neon_does() {
     let mut server = Postgres::start();
     run(async {

@@ -11,8 +11,8 @@ use mqtt_broker::storage::{GroupLog, Health, Log, Options, Place, Recovered, Sto
 use rustix::thread::{CapabilitySet, CapabilitySets, capabilities, set_capabilities};
 use tokio::sync::oneshot;
 
-use crate::proxy::Proxy;
-use crate::servers::{Postgres, Redis, Server};
+use crate::storage::proxy::Proxy;
+use crate::storage::servers::{Postgres, Redis, Server};
 
 pub(crate) const NODE: NodeId = NodeId(7);
 
@@ -113,12 +113,14 @@ pub(crate) async fn a_life(place: &Place, life: u64) {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn everything_durable_comes_back_from_a_directory() {
     let folder = tempfile::tempdir().expect("a folder");
     a_node_finds_everything_that_was_durable(&directory(&folder.path().join("data")));
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_directory_is_made_and_opened_in_a_parent_that_cannot_be_read() {
     let parent = tempfile::tempdir().expect("a folder");
     let set_mode = |mode| std::fs::set_permissions(parent.path(), PermissionsExt::from_mode(mode)).expect("a mode");
@@ -142,6 +144,7 @@ fn a_directory_is_made_and_opened_in_a_parent_that_cannot_be_read() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn everything_durable_comes_back_from_postgres() {
     let server = Postgres::start();
     a_node_finds_everything_that_was_durable(&database(&server.own_url()));
@@ -150,12 +153,14 @@ fn everything_durable_comes_back_from_postgres() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn everything_durable_comes_back_from_redis() {
     let server = Redis::start();
     a_node_finds_everything_that_was_durable(&database(&Redis::url(server.address())));
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn damage_in_postgres_is_found_and_never_read() {
     let server = Postgres::start();
     let third =
@@ -181,11 +186,13 @@ fn damage_in_postgres_is_found_and_never_read() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_node_in_postgres_has_one_process_and_an_older_one_can_write_nothing_more() {
     a_node_has_one_process(&Postgres::start());
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_node_in_redis_has_one_process_and_an_older_one_can_write_nothing_more() {
     a_node_has_one_process(&Redis::start());
 }
@@ -215,11 +222,13 @@ fn a_node_has_one_process<S: Server>(server: &S) {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn another_node_takes_the_place_of_one_in_postgres_that_can_write_nothing_more() {
     another_node_takes_its_place(&Postgres::start());
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn another_node_takes_the_place_of_one_in_redis_that_can_write_nothing_more() {
     another_node_takes_its_place(&Redis::start());
 }
@@ -257,11 +266,13 @@ fn another_node_takes_its_place<S: Server>(server: &S) {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn writes_to_postgres_wait_while_it_is_away_and_are_made_once() {
     writes_wait(Postgres::start());
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn writes_to_redis_wait_while_it_is_away_and_are_made_once() {
     writes_wait(Redis::start());
 }
@@ -306,6 +317,7 @@ fn writes_wait<S: Server>(mut server: S) {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_postgres_that_has_lost_what_it_confirmed_is_not_written_to() {
     let server = Postgres::start();
     let proxy = Proxy::start(server.address());
@@ -323,6 +335,7 @@ fn a_postgres_that_has_lost_what_it_confirmed_is_not_written_to() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_postgres_without_fsync_is_refused_unless_that_is_accepted() {
     let server = Postgres::start();
     server.set("fsync", "off");
@@ -335,6 +348,7 @@ fn a_postgres_without_fsync_is_refused_unless_that_is_accepted() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_redis_that_confirms_before_it_writes_is_refused_unless_that_is_accepted() {
     let server = Redis::start_with(&["--appendfsync", "everysec"]);
     let url = Redis::url(server.address());
@@ -347,11 +361,13 @@ fn a_redis_that_confirms_before_it_writes_is_refused_unless_that_is_accepted() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn postgres_is_reached_with_tls_under_the_name_in_its_certificate_only() {
     a_server_is_known_by_its_certificate(&Postgres::start_with_tls());
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn redis_is_reached_with_tls_under_the_name_in_its_certificate_only() {
     a_server_is_known_by_its_certificate(&Redis::start_with_tls());
 }
@@ -374,11 +390,13 @@ fn a_server_is_known_by_its_certificate<S: Server>(server: &S) {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_full_postgres_refuses_writes_and_later_takes_them_again() {
     a_full_server_refuses(&Postgres::start());
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_full_redis_refuses_writes_and_later_takes_them_again() {
     a_full_server_refuses(&Redis::start());
 }

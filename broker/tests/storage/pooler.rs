@@ -7,8 +7,8 @@ use std::process::Child;
 use mqtt_broker::identity::GroupId;
 use mqtt_test_support::broker::free_address;
 
-use crate::engines::{a_life, append, database, open, place, run};
-use crate::servers::{Postgres, Server as _, log, psql, unprivileged, until_it_answers};
+use crate::storage::engines::{a_life, append, database, open, place, run};
+use crate::storage::servers::{Postgres, Server as _, log, psql, unprivileged, until_it_answers};
 
 pub(crate) struct Pooler {
     pub address: SocketAddr,
@@ -52,6 +52,7 @@ impl Drop for Pooler {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_transaction_pooler_serves_the_broker_and_its_session_stays_as_it_was() {
     let server = Postgres::start();
     server.set("synchronous_commit", "off");
@@ -78,6 +79,7 @@ fn a_transaction_pooler_serves_the_broker_and_its_session_stays_as_it_was() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn everything_durable_comes_back_through_a_transaction_pooler() {
     let server = Postgres::start();
     let pooler = Pooler::start(&server, "transaction", 2);
@@ -89,6 +91,7 @@ fn everything_durable_comes_back_through_a_transaction_pooler() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_server_that_takes_over_behind_a_pooler_without_the_last_write_is_not_written_to() {
     let mut server = Postgres::start();
     let pooler = Pooler::start(&server, "transaction", 2);

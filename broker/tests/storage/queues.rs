@@ -3,12 +3,13 @@
 use mqtt_test_support::broker::free_address;
 use mqtt_test_support::numbered::Numbered;
 
-use crate::brokers::start;
-use crate::servers::{Postgres, Redis, Server};
+use crate::storage::brokers::start;
+use crate::storage::servers::{Postgres, Redis, Server};
 
 const COUNT: usize = 250;
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn k14_a_queue_in_segments_in_postgres_survives_kills_and_is_deleted_when_it_is_consumed() {
     a_long_queue(Postgres::start(), |server| {
         server.ask("SELECT count(DISTINCT file) FROM mqtt_broker.pieces WHERE file LIKE 'queue-%'") != "0"
@@ -16,6 +17,7 @@ fn k14_a_queue_in_segments_in_postgres_survives_kills_and_is_deleted_when_it_is_
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn k14_a_queue_in_segments_in_redis_survives_kills_and_is_deleted_when_it_is_consumed() {
     a_long_queue(Redis::start(), |server| server.ask("KEYS *queue-*").expect("an answer") != "*0");
 }

@@ -8,14 +8,15 @@ use mqtt_broker::identity::{GroupId, Incarnation, NodeIncarnation};
 use mqtt_broker::limits::DATABASE_HEARTBEAT_TIMEOUT;
 use mqtt_broker::storage::Store;
 
-use crate::engines::{append, entries, open, place, run};
-use crate::pooler::Pooler;
-use crate::proxy::Proxy;
-use crate::servers::{Postgres, Redis, Server};
+use crate::storage::engines::{append, entries, open, place, run};
+use crate::storage::pooler::Pooler;
+use crate::storage::proxy::Proxy;
+use crate::storage::servers::{Postgres, Redis, Server};
 
 type Url = fn(SocketAddr) -> String;
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_living_process_keeps_its_node_and_a_silent_one_is_replaced_within_seconds_and_fenced() {
     let (postgres, redis) = (Postgres::start(), Redis::start());
     let (sessions, transactions) =

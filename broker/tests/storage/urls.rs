@@ -8,8 +8,8 @@ use mqtt_broker::identity::GroupId;
 use mqtt_test_support::broker::{Broker, free_address};
 
 use self::Outcome::{Refused, Unverified, Verified};
-use crate::engines::{append, database, open, run};
-use crate::servers::{Postgres, Redis, Server};
+use crate::storage::engines::{append, database, open, run};
+use crate::storage::servers::{Postgres, Redis, Server};
 
 const WARNING: &str = "the server is not verified";
 
@@ -90,6 +90,7 @@ fn expect_all(server: &Postgres, cases: &[(&str, Option<&str>, Outcome)]) {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn each_sslmode_verifies_what_libpq_verifies_and_warns_of_the_rest() {
     let mut server = Postgres::start();
     make_certificates(server.folder());
@@ -131,6 +132,7 @@ fn each_sslmode_verifies_what_libpq_verifies_and_warns_of_the_rest() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn the_broker_logs_in_as_the_server_demands_and_keeps_to_a_certificate_that_it_has_verified() {
     let mut server = Postgres::start();
     make_certificates(server.folder());
@@ -168,6 +170,7 @@ fn the_broker_logs_in_as_the_server_demands_and_keeps_to_a_certificate_that_it_h
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_redis_may_be_its_own_authority() {
     let mut server = Redis::start_with_tls();
     server.kill();
@@ -189,6 +192,7 @@ fn a_redis_may_be_its_own_authority() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn hosts_that_are_silent_or_closed_are_passed_over() {
     let server = Postgres::start();
     // The kernel accepts its connections.

@@ -9,9 +9,9 @@ use mqtt_test_support::client::Client;
 use mqtt_test_support::wire::*;
 use tempfile::{TempDir, tempdir};
 
-use crate::nodes::{Alone, FILES, Nodes, files, json, ready};
-use crate::releases::{self, FIRST, PREVIOUS, unpack};
-use crate::state::{self, QOS_1, QOS_2, RETAIN, connect, session};
+use crate::upgrades::nodes::{Alone, FILES, Nodes, files, json, ready};
+use crate::upgrades::releases::{self, FIRST, PREVIOUS, unpack};
+use crate::upgrades::state::{self, QOS_1, QOS_2, RETAIN, connect, session};
 
 /// Has the folders of three nodes, `data/0` to `data/2`. Node 2 was killed before any client came, and the others during a flood,
 /// which has left messages in outboxes.
@@ -26,6 +26,7 @@ const FLOOD_ACKNOWLEDGED: u16 = 100;
 const FLOOD_WINDOW: u16 = 30;
 
 #[test]
+#[ignore = "e2e/soak upgrades"]
 fn a_node_with_a_snapshot_is_stopped_exported_and_restored() {
     let Some(first) = releases::broker(FIRST) else { return };
     let alone = Alone::new(FILES);
@@ -58,6 +59,7 @@ fn a_node_with_a_snapshot_is_stopped_exported_and_restored() {
 }
 
 #[test]
+#[ignore = "e2e/soak upgrades"]
 fn any_majority_of_a_killed_cluster_has_every_acknowledged_message_once() {
     let Some(_) = releases::broker(FIRST) else { return };
     let cluster = unpack(CLUSTER);
@@ -69,6 +71,7 @@ fn any_majority_of_a_killed_cluster_has_every_acknowledged_message_once() {
 }
 
 #[test]
+#[ignore = "e2e/soak upgrades"]
 fn directories_that_may_lack_something_are_refused() {
     let Some(_) = releases::broker(FIRST) else { return };
     let (cluster, other, later) = (unpack(CLUSTER), unpack(FIRST), unpack(PREVIOUS));
@@ -83,7 +86,7 @@ fn directories_that_may_lack_something_are_refused() {
 }
 
 #[test]
-#[ignore = "adds the data directories of a cluster"]
+#[ignore = "e2e/releases/record"]
 fn record_a_cluster() {
     let (first, nodes) = (releases::broker(FIRST).unwrap(), Nodes::new(3));
     let spawn = |number| nodes.spawn(number, &first, tempdir().unwrap(), 3, "replication: { shards: 4 }");

@@ -12,9 +12,9 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tempfile::{TempDir, tempdir};
 
-use crate::nodes::{Alone, FILES, Nodes, files, log};
-use crate::releases::{FIRST, PREVIOUS, unpack};
-use crate::servers::{Postgres, Redis, Server};
+use crate::storage::servers::{Postgres, Redis, Server};
+use crate::upgrades::nodes::{Alone, FILES, Nodes, files, log};
+use crate::upgrades::releases::{FIRST, PREVIOUS, unpack};
 
 const START_THE_NEWER: &str = "start the newer release on it again";
 
@@ -39,6 +39,7 @@ fn is_refused_and_untouched(folder: TempDir, words: &[&str]) {
 }
 
 #[test]
+#[ignore = "e2e/test upgrade"]
 fn the_data_of_the_first_release_is_named_and_left_untouched() {
     let words = ["written by release 73a1992", "start 73a1992 on it again", "e2e/releases/export-73a1992 BACKUP_FILE"];
     is_refused_and_untouched(unpack(FIRST), &words);
@@ -63,6 +64,7 @@ fn checksum(node: u64, parts: &[&[u8]]) -> [u8; 4] {
 }
 
 #[test]
+#[ignore = "e2e/test upgrade"]
 fn a_node_file_of_a_newer_format_is_not_mended_from_its_copy() {
     for name in ["node", "node-copy"] {
         let line = "format 2 and whatever follows";
@@ -74,6 +76,7 @@ fn a_node_file_of_a_newer_format_is_not_mended_from_its_copy() {
 }
 
 #[test]
+#[ignore = "e2e/test upgrade"]
 fn an_identity_of_a_newer_format_is_left_untouched() {
     const COPIES: [&str; 2] = ["identity", "identity-copy"];
     let folder = with_changed(&COPIES, |bytes, _| bytes[6] = 9);
@@ -87,6 +90,7 @@ fn an_identity_of_a_newer_format_is_left_untouched() {
 }
 
 #[test]
+#[ignore = "e2e/test upgrade"]
 fn a_segment_of_a_newer_format_is_not_taken_for_a_torn_write() {
     let folder = with_changed(&["log-0000000000000001"], |bytes, node| {
         bytes[7] = b'2';
@@ -110,6 +114,7 @@ fn store_a_newer_vote(place: &Place) {
 }
 
 #[test]
+#[ignore = "e2e/test upgrade"]
 fn a_log_of_a_newer_format_is_left_untouched() {
     let folder = unpack(PREVIOUS);
     store_a_newer_vote(&Place::Directory(folder.path().join("data")));
@@ -117,6 +122,7 @@ fn a_log_of_a_newer_format_is_left_untouched() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn a_newer_schema_or_log_in_postgres_is_left_untouched() {
     let server = Postgres::start();
     let alone = Alone::new(&format!("storage: {{ url: \"{}\" }}", server.own_url()));
@@ -135,6 +141,7 @@ fn a_newer_schema_or_log_in_postgres_is_left_untouched() {
 }
 
 #[test]
+#[ignore = "e2e/test databases"]
 fn keys_of_a_newer_format_in_redis_are_left_untouched() {
     const KEY: &str = "{mqtt_broker:node}:node";
     let server = Redis::start();
@@ -145,12 +152,14 @@ fn keys_of_a_newer_format_in_redis_are_left_untouched() {
 }
 
 #[test]
+#[ignore = "e2e/test upgrade"]
 fn a_peer_of_the_first_release_is_named() {
     // Protocol 4, cluster 7, node 2 in its run 3; its name, address and version.
     is_named(b"\x04\x01\x07\x02\x03\x05other\x03a:7\x050.1.0", "no link to other at a:7: it runs release 73a1992");
 }
 
 #[test]
+#[ignore = "e2e/test upgrade"]
 fn a_peer_of_a_newer_protocol_is_named() {
     // Protocols 99 and from 98, no cluster, node 2 in its run 3, process 4; its name, address and version; a field of the future.
     is_named(

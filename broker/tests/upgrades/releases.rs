@@ -6,8 +6,8 @@ use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::nodes::{Alone, FILES};
-use crate::state;
+use crate::upgrades::nodes::{Alone, FILES};
+use crate::upgrades::state;
 
 /// The release from which this build is upgraded.
 pub(crate) const PREVIOUS: &str = "507781e";
@@ -60,7 +60,7 @@ fn tar(arguments: &[&str], release: &str, folder: &Path) {
 }
 
 #[test]
-#[ignore = "adds the data directory of the release in UPDATE_RELEASE"]
+#[ignore = "e2e/releases/record"]
 fn record_a_data_directory() {
     let release = std::env::var("UPDATE_RELEASE").expect("the commit of a release in UPDATE_RELEASE");
     let alone = Alone::new(FILES);

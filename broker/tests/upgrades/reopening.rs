@@ -12,26 +12,29 @@ use mqtt_broker::storage::{Disk, GroupLog, Log, Options, Place, Store};
 use mqtt_test_support::broker::program;
 use mqtt_test_support::golden::hexadecimal;
 
-use crate::nodes::{Alone, FILES};
-use crate::releases::{self, PREVIOUS};
-use crate::servers::{Postgres, Redis, Server};
-use crate::state;
+use crate::storage::servers::{Postgres, Redis, Server};
+use crate::upgrades::nodes::{Alone, FILES};
+use crate::upgrades::releases::{self, PREVIOUS};
+use crate::upgrades::state;
 
 /// The releases whose data directory is kept, and opens.
 const READABLE: [&str; 1] = ["507781e"];
 
 #[test]
+#[ignore = "e2e/test upgrade"]
 fn the_previous_release_is_killed_and_its_files_open() {
     is_killed_and_reopened(FILES);
 }
 
 #[test]
+#[ignore = "e2e/test upgrade"]
 fn the_previous_release_is_killed_and_its_postgres_opens() {
     let server = Postgres::start();
     is_killed_and_reopened(&format!("storage: {{ url: \"{}\" }}", server.own_url()));
 }
 
 #[test]
+#[ignore = "e2e/test upgrade"]
 fn the_previous_release_is_killed_and_its_redis_opens() {
     let server = Redis::start();
     is_killed_and_reopened(&format!("storage: {{ url: \"{}\" }}", Redis::url(server.address())));
@@ -51,6 +54,7 @@ fn is_killed_and_reopened(place: &str) {
 
 /// The previous release sends no heartbeats, and looks for none.
 #[test]
+#[ignore = "e2e/test upgrade"]
 fn a_running_broker_keeps_its_node_in_a_database_from_one_of_the_other_release() {
     let Some(previous) = releases::broker(PREVIOUS) else { return };
     let (postgres, redis) = (Postgres::start(), Redis::start());

@@ -15,9 +15,9 @@ use tempfile::tempdir;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
-use crate::nodes::{Nodes, files, json, log, ready};
-use crate::releases::{self, PREVIOUS};
-use crate::state;
+use crate::upgrades::nodes::{Nodes, files, json, log, ready};
+use crate::upgrades::releases::{self, PREVIOUS};
+use crate::upgrades::state;
 
 const NODES: usize = 3;
 const SHAPE: Shape = Shape { publishers: 2, persistent: 4, passing: 0, contended: 0, pace: Duration::from_millis(20) };
@@ -33,6 +33,7 @@ fn number(variable: &str, default: usize) -> usize {
 }
 
 #[test]
+#[ignore = "e2e/test upgrade"]
 fn a_cluster_is_upgraded_rolled_back_and_finalized_under_load_and_loses_nothing() {
     let Some(previous) = releases::broker(PREVIOUS) else { return };
     let (report, acknowledged) = watch::channel(0);
@@ -183,6 +184,7 @@ fn dial(address: SocketAddr) -> Dial {
 
 /// The only replica of a shard moves from this build to the previous release, and on to this build.
 #[test]
+#[ignore = "e2e/test upgrade"]
 fn snapshots_travel_in_both_directions() {
     const ONE_REPLICA: &str = "replication: { shards: 1, factor: 1 }";
     let Some(previous) = releases::broker(PREVIOUS) else { return };

@@ -10,7 +10,7 @@ use crate::{
 };
 
 #[test]
-#[ignore = "needs e2e/kube/build and the repository's history; e2e/test runs it"]
+#[ignore = "e2e/soak api-server"]
 fn the_chart_installs_where_people_are() {
     let mut server = Server::start("chart");
     server.aggregate_roles();

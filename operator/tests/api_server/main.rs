@@ -6,7 +6,9 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod chart;
+mod many_users;
 mod process;
+mod rules;
 mod server;
 mod survival;
 mod waiting;
@@ -20,7 +22,7 @@ use serde_json::{Value, json};
 use self::server::{Server, root};
 
 #[test]
-#[ignore = "needs e2e/kube/build and the repository's history; e2e/test runs it"]
+#[ignore = "e2e/soak api-server"]
 fn release_507781e_is_upgraded_and_its_brokers_can_read_the_configuration() {
     let mut server = Server::start("507781e");
     let release = install(&server, "507781e");
@@ -37,7 +39,7 @@ fn release_507781e_is_upgraded_and_its_brokers_can_read_the_configuration() {
 }
 
 #[test]
-#[ignore = "needs e2e/kube/build and the repository's history; e2e/test runs it"]
+#[ignore = "e2e/soak api-server"]
 fn release_73a1992_is_upgraded_and_its_cluster_keeps_running() {
     let mut server = Server::start("73a1992");
     let release = install(&server, "73a1992");

@@ -21,7 +21,7 @@ use super::{
 };
 
 #[test]
-#[ignore = "needs e2e/kube/build; e2e/test runs it"]
+#[ignore = "e2e/soak api-server"]
 fn passwords_survive_a_restore_and_the_operator_an_outage() {
     let server = Server::start("survival");
     server.run(

@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::{has_status, resource, server::Server};
 
 #[test]
-#[ignore = "needs e2e/kube/build; e2e/test runs it"]
+#[ignore = "e2e/soak api-server"]
 fn helm_waits_for_resources_that_no_operator_has_seen() {
     let mut server = Server::start("waiting");
     server.run(

@@ -48,7 +48,7 @@ networkPolicy:
 ";
 
 #[test]
-#[ignore = "needs e2e/kube/build; e2e/test runs it"]
+#[ignore = "e2e/soak api-server"]
 fn pods_policy_and_claims_are_accepted_with_and_without_a_range_of_ids() {
     let mut server = Server::start("workload");
     server.try_run("kubectl apply -f -", ID_RANGE_POLICY).unwrap();

@@ -10,7 +10,7 @@ use mqtt_test_support::wire::{Connect, V5};
 use serde_json::{Map, Value};
 
 use super::Interface;
-use crate::connected;
+use crate::compatibility::connected;
 
 pub(super) fn add(interface: &mut Interface) {
     let (folder, plain) = (tempfile::tempdir().unwrap(), free_address());

@@ -1,9 +1,7 @@
 //! Tests the documentation: generated pages are current, links and paths exist, every reason of a condition is
 //! explained, and commands that need a cluster only use names that exist. Commands that need no cluster are run.
 //!
-//! After a change of the resource: `UPDATE_DOCS=1 cargo test -p mqtt-e2e --test docs`.
-
-#![allow(clippy::unwrap_used, reason = "a test may panic, and clippy knows only test functions as tests")]
+//! After a change of the resource: `UPDATE_DOCS=1 cargo test --test repository docs`.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -369,7 +367,7 @@ fn reference(plural: &str, words: &str) -> String {
     let kind = crd["spec"]["names"]["kind"].as_str().unwrap();
     let mut page = format!(
         "# The resource {kind}\n\n\
-         <!-- Generated from crds/{plural}.yaml by `UPDATE_DOCS=1 cargo test -p mqtt-e2e --test docs`. -->\n\n\
+         <!-- Generated from crds/{plural}.yaml by `UPDATE_DOCS=1 cargo test --test repository docs`. -->\n\n\
          `apiVersion: {}/{}`, `kind: {kind}`; `kubectl explain {}.spec` shows the same text.\n{words}",
         crd["spec"]["group"].as_str().unwrap(),
         version["name"].as_str().unwrap(),
@@ -597,6 +595,7 @@ mod local {
     }
 
     #[test]
+    #[ignore = "e2e/test processes"]
     fn commands_that_need_no_cluster_do_what_the_text_says() {
         let mut count = 0;
         for page in pages() {

@@ -1,7 +1,5 @@
 //! Loads the ConfigMap that the operator writes with the broker's own parser, since the two share no code.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic, and clippy knows only test functions as tests")]
-
 use mqtt_broker::{cli::Run, config::Config};
 use mqtt_e2e::installation::root;
 use serde::Deserialize as _;

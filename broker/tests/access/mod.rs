@@ -1,9 +1,6 @@
 //! Authentication, listeners and authorization: a real `mqtt-broker` process, with clients that are not part of this
 //! project.
 
-#![allow(clippy::unwrap_used, missing_docs)]
-#![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
-
 mod administrators;
 mod certificate_files;
 mod control_characters;

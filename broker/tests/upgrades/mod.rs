@@ -10,17 +10,11 @@
 //! acknowledged between two restarts (30). With `UPGRADE_SNAPSHOT=1`, the previous release also makes a snapshot of its own.
 //! The other files in `golden` are checked by unit tests.
 
-#![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 mod first_release;
 mod nodes;
 mod refusals;
 mod releases;
 mod reopening;
 mod rolling;
-#[allow(dead_code, reason = "the tests of storage do more with them")]
-#[path = "../storage/servers.rs"]
-mod servers;
 mod shard_snapshots;
 mod state;

@@ -5,8 +5,6 @@
 //! `BROKER` names the program, for example a release build, which starts faster. Brokers that are broken on
 //! purpose are always debug builds.
 
-#![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
-
 mod cluster;
 mod damage;
 mod disk;
@@ -158,6 +156,7 @@ impl Leaderless {
 
 /// Regression test for emqx/emqx#2032: QoS 2 messages are lost while a node is down.
 #[test]
+#[ignore = "e2e/test ledger"]
 fn kills_under_load_break_no_line_of_the_contract() {
     let (seed, kills) = (seed(), from_environment("LEDGER_KILLS").unwrap_or(KILLS));
     let history = run(async {
@@ -213,6 +212,7 @@ fn kills_under_load_break_no_line_of_the_contract() {
 }
 
 #[test]
+#[ignore = "e2e/test ledger"]
 fn kills_of_a_single_node_lose_nothing_acknowledged() {
     let (seed, kills) = (seed(), from_environment("LEDGER_KILLS").unwrap_or(KILLS));
     let history = run(async {
@@ -240,11 +240,13 @@ fn kills_of_a_single_node_lose_nothing_acknowledged() {
 }
 
 #[test]
+#[ignore = "e2e/test ledger"]
 fn members_of_a_shared_subscription_get_each_message_once_while_they_and_nodes_come_and_go() {
     share(Members::Persistent);
 }
 
 #[test]
+#[ignore = "e2e/test ledger"]
 fn k1_what_is_shared_with_sessions_that_end_with_their_connections_reaches_a_member_while_they_and_nodes_come_and_go() {
     share(Members::Mixed);
 }
@@ -265,6 +267,7 @@ fn share(who: Members) {
 }
 
 #[test]
+#[ignore = "e2e/test ledger"]
 fn the_will_of_every_connection_is_published_once_while_nodes_are_killed() {
     let seed = seed();
     run(async {
@@ -297,31 +300,37 @@ async fn come_and_go(nodes: &mut [Node], kills: u32, rng: &mut StdRng) -> Result
 }
 
 #[test]
+#[ignore = "e2e/test ledger"]
 fn a_minority_refuses_within_three_seconds_and_heals_by_itself() {
     run(minority::a_minority_refuses_and_heals());
 }
 
 #[test]
+#[ignore = "e2e/test ledger"]
 fn k3_a_node_that_stood_still_acknowledges_nothing_by_old_routes() {
     run(suspended::a_node_that_stood_still_acknowledges_nothing_by_old_routes());
 }
 
 #[test]
+#[ignore = "e2e/test ledger"]
 fn a_full_disk_refuses_acknowledgements_and_recovers_by_itself() {
     run(disk::a_full_disk_refuses_and_recovers());
 }
 
 #[test]
+#[ignore = "e2e/test ledger"]
 fn a_full_disk_refuses_what_is_published_exactly_once() {
     run(disk::a_full_disk_refuses_exactly_once());
 }
 
 #[test]
+#[ignore = "e2e/test ledger"]
 fn one_full_disk_of_three_loses_nothing() {
     run(disk::one_full_disk_of_three_loses_nothing());
 }
 
 #[test]
+#[ignore = "e2e/test ledger"]
 fn k10_a_byte_that_flips_in_the_middle_of_a_log_is_made_good_by_the_other_nodes() {
     let history = run(damage::a_flipped_byte_is_made_good(seed()));
     assert_kept(&history);
@@ -350,12 +359,14 @@ async fn power_cut(environment: &[(&str, &str)], seed: u64) -> Result<History> {
 }
 
 #[test]
+#[ignore = "e2e/test ledger"]
 fn killing_all_nodes_at_once_loses_nothing_acknowledged() {
     let history = run(power_cut(&[], seed()));
     assert_kept(&history);
 }
 
 #[test]
+#[ignore = "e2e/test ledger"]
 fn the_ledger_finds_a_broker_that_acknowledges_before_the_commit() {
     let seed = seed();
     let mut lost = 0;
@@ -373,6 +384,7 @@ fn the_ledger_finds_a_broker_that_acknowledges_before_the_commit() {
 }
 
 #[test]
+#[ignore = "e2e/test ledger"]
 fn the_ledger_finds_a_broker_that_lets_two_connections_hold_a_client_id() {
     let history = run(async {
         let directory = tempfile::tempdir()?;
@@ -391,6 +403,7 @@ fn the_ledger_finds_a_broker_that_lets_two_connections_hold_a_client_id() {
 }
 
 #[test]
+#[ignore = "e2e/test ledger"]
 fn the_ledger_finds_a_broker_that_forgets_packet_ids() {
     let seed = seed();
     // Chance decides whether a node dies between the message and its acknowledgement.
@@ -407,6 +420,7 @@ fn the_ledger_finds_a_broker_that_forgets_packet_ids() {
 }
 
 #[test]
+#[ignore = "e2e/test ledger"]
 fn the_ledger_finds_a_broker_that_does_not_mind_what_is_under_way() {
     let seed = seed();
     let checked = run(async {

@@ -28,7 +28,7 @@ async fn file_of(archive: &Path, name: &str) -> Result<String> {
 }
 
 #[tokio::test]
-#[ignore = "compiles the release build, and needs root or Docker for the images; e2e/test runs it"]
+#[ignore = "e2e/soak release"]
 async fn the_archive_serves_a_message_and_chart_and_images_have_the_version() -> Result<()> {
     let (dist, prefix) = (tempfile::tempdir()?, tempfile::tempdir()?);
     let (dist, prefix) = (dist.path(), prefix.path());

@@ -1,9 +1,6 @@
 //! The order of packets and messages as applications rely on it, against real `mqtt-broker` processes: one node with one worker, one
 //! with several, and three nodes (K5, K6, K8).
 
-#![allow(clippy::unwrap_used, missing_docs)]
-#![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
-
 mod levels;
 mod nodes;
 mod requests;
@@ -11,7 +8,7 @@ mod retained;
 
 use mqtt_test_support::{authority, broker, client, wire};
 
-use crate::nodes::Nodes;
+use crate::order::nodes::Nodes;
 
 fn check(nodes: &Nodes) {
     requests::a_reply_reaches_a_client_that_did_not_wait_for_suback(nodes);
@@ -23,16 +20,19 @@ fn check(nodes: &Nodes) {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn one_worker_keeps_the_order() {
     check(&Nodes::one(1));
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn several_workers_keep_the_order() {
     check(&Nodes::one(3));
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn three_nodes_keep_the_order() {
     check(&Nodes::three());
 }

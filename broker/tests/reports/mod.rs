@@ -1,9 +1,6 @@
 //! Bug reports about other brokers, tested on this one: one test for each report, with its source in a comment. The
 //! tests use real `mqtt-broker` processes; where two clients meet, two workers or three nodes.
 
-#![allow(clippy::unwrap_used, missing_docs)]
-#![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
-
 mod access;
 mod connecting;
 mod delivery;

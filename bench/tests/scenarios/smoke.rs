@@ -26,6 +26,7 @@ fn scenarios() -> Vec<Scenario> {
 }
 
 #[test]
+#[ignore = "e2e/soak benchmark"]
 fn every_scenario_gives_a_figure_and_every_figure_a_line() {
     let out = Path::new(env!("CARGO_TARGET_TMPDIR")).join("smoke");
     let _ = fs::remove_dir_all(&out);
@@ -54,6 +55,7 @@ fn every_scenario_gives_a_figure_and_every_figure_a_line() {
 }
 
 #[test]
+#[ignore = "e2e/soak benchmark"]
 fn a_small_backlog_is_measured_and_loses_nothing() {
     let run = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
         .args(["backlog", "--queue", "--devices", "30", "--messages", "600", "--fill-rate", "600"])
@@ -68,6 +70,7 @@ fn a_small_backlog_is_measured_and_loses_nothing() {
 }
 
 #[test]
+#[ignore = "e2e/soak benchmark"]
 fn a_small_backup_is_measured_and_its_restore_compared() {
     let run = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
         .args(["backup", "--no-tenth", "--sessions", "50", "--queues", "7", "--messages", "300", "--devices", "30"])
@@ -82,6 +85,7 @@ fn a_small_backup_is_measured_and_its_restore_compared() {
 }
 
 #[test]
+#[ignore = "e2e/soak benchmark"]
 fn a_small_fleet_is_measured_on_a_slow_disk_and_loses_nothing() {
     let out = Path::new(env!("CARGO_TARGET_TMPDIR")).join("fleet");
     let _ = fs::remove_dir_all(&out);

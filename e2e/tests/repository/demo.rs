@@ -28,6 +28,7 @@ fn demo_without_root_or_docker(arguments: &[&str]) -> Result<(bool, String)> {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn without_root_or_docker_three_processes_show_the_ledger_and_the_demo_says_why() -> Result<()> {
     let (passed, printed) = demo_without_root_or_docker(&[])?;
     assert!(passed, "{printed}");
@@ -49,6 +50,7 @@ fn without_root_or_docker_three_processes_show_the_ledger_and_the_demo_says_why(
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_cluster_that_was_asked_for_is_not_replaced_by_another() -> Result<()> {
     let (passed, printed) = demo_without_root_or_docker(&["--on", "kind"])?;
     assert!(!passed && printed.contains("it needs a running Docker engine"), "{printed}");

@@ -3,14 +3,6 @@
 //! The operator starts twice: with stored hashes, and without any. The stored ones are seeded, with the right salts and arbitrary
 //! digests, since computing them takes a quarter of an hour. Deliberately absent: brokers, and the end of the first hashing.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-#[path = "api_server/process.rs"]
-mod process;
-#[allow(dead_code, reason = "the other tests on an API server use the rest")]
-#[path = "api_server/server.rs"]
-mod server;
-
 use std::{
     collections::BTreeMap,
     fs,
@@ -27,7 +19,7 @@ use kube::{Client, Config, config::Kubeconfig};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use self::{process::Operator, server::Server};
+use crate::{process::Operator, server::Server};
 
 const USERS: usize = 10_000;
 const USERS_IN_A_FILE: usize = 4_000;
@@ -38,7 +30,7 @@ const DEADLINE: Duration = Duration::from_secs(600);
 const MEMORY_MIB_MAX: u64 = 256;
 
 #[tokio::test]
-#[ignore = "needs root and e2e/kube/build, and takes minutes; e2e/soak runs it"]
+#[ignore = "e2e/soak users"]
 async fn ten_thousand_chosen_passwords_cost_neither_the_lease_nor_the_care_of_brokers() {
     let server = Server::start("many-users");
     let kubeconfig = PathBuf::from(server.run("printf %s \"$KUBECONFIG\""));

@@ -1,8 +1,6 @@
 //! The rules in the schema, each with an accepted and a rejected example (`rules.yaml`), evaluated like in the API
 //! server. The file is plain data, so that the end-to-end tests can send the same examples to a real API server.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::{collections::BTreeSet, sync::Arc};
 
 use kube::{CustomResourceExt, core::cel::Validator};

@@ -4,9 +4,6 @@
 //! A round: subscribe with a persistent session, publish, receive in order; disconnect, publish, resume and receive
 //! what was queued; a client with a will dies, and the will arrives.
 
-#![allow(clippy::unwrap_used, missing_docs)]
-#![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
-
 mod examples;
 mod rumqttc_round;
 
@@ -103,6 +100,7 @@ fn rounds(channels: &Doors, urls: &[String], client: impl Fn() -> Result<Command
 }
 
 #[test]
+#[ignore = "e2e/soak libraries"]
 fn paho_does_a_round() -> Result<()> {
     let (folder, channels) = (installed()?, Doors::open()?);
     rounds(&channels, &channels.urls, || {
@@ -113,6 +111,7 @@ fn paho_does_a_round() -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e/soak libraries"]
 fn mqtt_js_does_a_round() -> Result<()> {
     let (folder, channels) = (installed()?, Doors::open()?);
     rounds(&channels, &channels.urls, || {
@@ -123,6 +122,7 @@ fn mqtt_js_does_a_round() -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn rumqttc_does_a_round() -> Result<()> {
     let channels = Doors::open()?;
     for qos in 0..=2 {
@@ -134,6 +134,7 @@ fn rumqttc_does_a_round() -> Result<()> {
 
 /// Debian's tools: messages that `mosquitto_pub` sends while `mosquitto_sub` is disconnected wait in its session.
 #[test]
+#[ignore = "e2e/test processes"]
 fn mosquitto_pub_and_sub_exchange_messages() -> Result<()> {
     let channels = Doors::open()?;
     let ca_file = channels.ca_file.to_str().context("a path that is no text")?;
@@ -174,6 +175,7 @@ fn mosquitto_pub_and_sub_exchange_messages() -> Result<()> {
 /// Regression test for home-assistant/core#31057: a client that reconnects while the broker starts is refused and gives
 /// up.
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_connect_during_the_start_waits_for_its_end() -> Result<()> {
     for _ in 0..5 {
         let address = free_address();

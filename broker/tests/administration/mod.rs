@@ -1,8 +1,5 @@
 //! What an administrator does at night, by the API and by `ctl`, on real processes: one module for each job.
 
-#![allow(clippy::unwrap_used, missing_docs)]
-#![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
-
 mod bans;
 mod clients;
 mod monitoring;

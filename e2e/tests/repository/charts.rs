@@ -1,7 +1,5 @@
 //! What `charts/` holds beside the templates: the kubectl plugin, against a stand-in for kubectl, and the examples.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
@@ -79,6 +77,7 @@ fn the_first_ready_pod_that_answers_is_asked() {
 
 /// One test, since a program can't be run while another thread's child has inherited it open for writing.
 #[test]
+#[ignore = "e2e/test processes"]
 fn the_plugin_reads_its_arguments_and_chooses_a_pod() {
     flags_of_kubectl_are_taken_anywhere();
     the_first_ready_pod_that_answers_is_asked();

@@ -18,8 +18,6 @@
 //! | `FAULTS_BROKERS` | `HOST:PORT,…`: the brokers of another kind, whose processes are not this test's. Faults are then what `FAULTS_COMMANDS` says |
 //! | `FAULTS_COMMANDS` | two shell commands separated by `;;`: the one that harms broker `$NODE` (0, 1, …), and the one that ends it |
 
-#![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
-
 mod admin;
 mod clusters;
 mod kinds;
@@ -79,10 +77,11 @@ fn run_inside(test: &str) {
 }
 
 #[test]
+#[ignore = "e2e/soak faults"]
 fn rounds_of_faults_break_no_line_of_the_contract() {
     let there = from_environment::<String>("FAULTS_BROKERS");
     if std::env::var_os(INSIDE).is_none() && there.is_none() {
-        return run_inside("rounds_of_faults_break_no_line_of_the_contract");
+        return run_inside("faults::rounds_of_faults_break_no_line_of_the_contract");
     }
     let seed = from_environment("FAULTS_SEED").unwrap_or_else(|| rand::random::<u32>().into());
     let rounds = from_environment("FAULTS_ROUNDS").unwrap_or(ROUNDS);

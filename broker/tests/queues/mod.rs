@@ -6,9 +6,6 @@
 //! - [`backup`]: all of it in a backup, and restored. [`backup_s3`]: in S3. [`backup_sent`]: restored by `ctl`. These two run
 //!   [`backup_ctl`] through a [`relay`].
 
-#![allow(clippy::unwrap_used, missing_docs)]
-#![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
-
 mod administration;
 mod backup;
 mod backup_ctl;
@@ -24,9 +21,9 @@ use std::collections::{BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::time::Instant;
 
-use crate::broker::{Broker, PATIENCE, free_address};
-use crate::client::Client;
-use crate::wire::*;
+use crate::queues::broker::{Broker, PATIENCE, free_address};
+use crate::queues::client::Client;
+use crate::queues::wire::*;
 use mqtt_test_support::numbered::connected;
 use mqtt_test_support::{broker, client, wire};
 
@@ -141,6 +138,7 @@ fn receive_all(address: SocketAddr, number: usize, again: &BTreeSet<(usize, usiz
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn what_is_queued_takes_no_memory_and_survives_a_kill_in_order_and_once() {
     let (broker, address) = start(tempfile::tempdir().unwrap());
     for number in 0..SESSIONS {

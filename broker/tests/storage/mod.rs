@@ -10,8 +10,6 @@
 //! - [`replacements`]: a node's machine dies and leaves its connections open.
 //! - [`urls`]: the URLs and certificates that providers hand out.
 
-#![allow(clippy::disallowed_methods, reason = "servers live in real time")]
-
 mod brokers;
 mod budget;
 mod clusters;
@@ -21,5 +19,5 @@ mod pooler;
 mod proxy;
 mod queues;
 mod replacements;
-mod servers;
+pub(crate) mod servers;
 mod urls;

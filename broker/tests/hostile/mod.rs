@@ -3,9 +3,6 @@
 //! and that memory comes back when the attacker has gone. `bench/bystanders` measures how long they wait.
 //! `docs/internals/threats.md` names the bound behind each.
 
-#![allow(clippy::unwrap_used, missing_docs)]
-#![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
-
 mod carriage;
 mod floods;
 mod scene;

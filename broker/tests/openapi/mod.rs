@@ -2,8 +2,6 @@
 //!
 //! `schemathesis.toml` has the seed, the checks and the operations that are left out; `checks.py` has the rules that no schema can state.
 
-#![allow(clippy::unwrap_used, missing_docs)]
-
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
@@ -48,6 +46,7 @@ fn start() -> (Broker, Client) {
 }
 
 #[test]
+#[ignore = "e2e/soak openapi"]
 fn schemathesis_finds_no_mismatch() {
     let here = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/openapi");
     let home = || PathBuf::from(std::env::var_os("HOME").unwrap()).join(".cache");
@@ -69,6 +68,7 @@ fn schemathesis_finds_no_mismatch() {
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn a_body_that_is_not_utf8_gets_an_error_in_json() {
     let (broker, _device) = start();
     let (_, document) = broker.call("GET /api/v1/openapi.json", "");

@@ -1,8 +1,6 @@
 //! Tests the ledger itself with a broker whose behaviour is known: Mosquitto without persistence keeps everything while
 //! it runs, and loses everything when it is killed.
 
-#![allow(clippy::unwrap_used, reason = "a test may panic, and clippy knows only test functions as tests")]
-
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -55,6 +53,7 @@ fn load(name: &str) -> Load {
 }
 
 #[tokio::test]
+#[ignore = "e2e/test processes"]
 async fn a_broker_that_keeps_everything_balances() {
     let broker = Mosquitto::start(free_address());
     let ledger = Ledger::start(broker.endpoint(), load("keeps"), DEADLINE).await.unwrap();
@@ -66,6 +65,7 @@ async fn a_broker_that_keeps_everything_balances() {
 }
 
 #[tokio::test]
+#[ignore = "e2e/test processes"]
 async fn a_broker_that_forgets_is_found_out() {
     let address = free_address();
     let mut broker = Mosquitto::start(address);

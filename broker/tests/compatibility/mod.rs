@@ -1,9 +1,6 @@
 //! Programs and configurations that were written against a release keep working: as they are, or with a setting that
 //! `docs/src/versions.md` names.
 
-#![allow(clippy::unwrap_used, missing_docs)]
-#![allow(clippy::disallowed_methods, reason = "these processes live in real time")]
-
 mod admin;
 mod interface;
 mod settings;

@@ -1,0 +1,4 @@
+//! The benchmark against a broker process.
+
+mod instructions;
+mod smoke;
