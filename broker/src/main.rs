@@ -4,7 +4,7 @@ use std::io::{ErrorKind, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
-use clap::{CommandFactory as _, Parser as _};
+use clap::{CommandFactory as _, FromArgMatches as _};
 use mqtt_broker::cli::{self, Cli, Command, LocalArguments, Run};
 use mqtt_broker::config::Config;
 use mqtt_broker::local::{Access, Local};
@@ -31,7 +31,7 @@ fn main() -> ExitCode {
     let stop = listen_to_signals();
     forget_empty_variables();
     let compression = forget_span_compression();
-    let cli = Cli::parse();
+    let cli = parse_arguments();
     let (set_log_filter, from_environment) = start_log();
     if let (Some(variable), None) = (compression, &cli.command) {
         tracing::warn!("{variable} is ignored: spans are sent without compression");
@@ -49,6 +49,19 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+fn parse_arguments() -> Cli {
+    let mut command = Cli::command().version(version());
+    Cli::from_arg_matches_mut(&mut command.get_matches_mut()).unwrap_or_else(|error| error.format(&mut command).exit())
+}
+
+/// The release and its commit. They are looked up here, so that a new commit compiles no library again.
+fn version() -> &'static str {
+    // Without `--exclude`, Git would answer with a tag.
+    let checked_out = git_version::git_version!(args = ["--always", "--abbrev=7", "--exclude=*"], fallback = "unknown");
+    let commit = option_env!("MQTT_COMMIT").filter(|commit| !commit.is_empty()).unwrap_or(checked_out);
+    format!("{} ({commit:.7})", env!("CARGO_PKG_VERSION")).leak()
 }
 
 fn listen_to_signals() -> Result<(Runtime, StopSignals)> {

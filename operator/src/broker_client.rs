@@ -91,7 +91,7 @@ pub struct Cluster {
     pub sessions: i64,
 }
 
-/// That of release 507781e, whose brokers report none.
+/// That of release 0.2, whose brokers report none.
 fn first_cluster_version() -> u32 {
     2
 }

@@ -39,7 +39,7 @@ pub(crate) struct ClusterRecord {
     pub unlimited_queues: bool,
     /// It admits anonymous clients although its resource does not ask for that; see `legacy::stays_open`.
     pub stays_open: bool,
-    /// Its pods of release 73a1992, for as long as its volumes may have data of that release.
+    /// Its pods of release 0.1, for as long as its volumes may have data of that release.
     pub legacy_pods: Option<LegacyPods>,
     /// How far its restore is, if it was founded for one.
     pub restore: Option<Stage>,

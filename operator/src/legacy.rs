@@ -1,4 +1,4 @@
-//! Clusters that the operator of release 73a1992 has made.
+//! Clusters that the operator of release 0.1 has made.
 //!
 //! Newer brokers can't open their data, and their brokers can't start with today's pod template and configuration file. So both are
 //! saved in the cluster record, and used whenever the resource has the image of that time: the cluster keeps running and scales, and a
@@ -66,7 +66,7 @@ impl LegacyPods {
         if self.settings_hash == settings_hash(spec) && spec.storage.is_none() {
             return Ok(());
         }
-        let message = "changes the pods or settings of brokers of release 73a1992, which this operator only scales: take the \
+        let message = "changes the pods or settings of brokers of release 0.1, which this operator only scales: take the \
                        change back, or move the clients to a new MqttBroker";
         Err(Invalid(vec![ValidationError { field: "spec".to_owned(), message: message.to_owned() }]))
     }

@@ -31,7 +31,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(310);
 
 /// Creates and manages MQTT brokers from MqttBroker resources
 #[derive(Parser)]
-#[command(version)]
+#[command(version = version())]
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
@@ -163,6 +163,14 @@ async fn main() -> anyhow::Result<()> {
         result = leader::run(&candidate, &metrics, stop, work) => result,
         result = telemetry::serve(listen, metrics.clone()) => result,
     }
+}
+
+/// The release and its commit. They are looked up here, so that a new commit compiles no library again.
+fn version() -> &'static str {
+    // Without `--exclude`, Git would answer with a tag.
+    let checked_out = git_version::git_version!(args = ["--always", "--abbrev=7", "--exclude=*"], fallback = "unknown");
+    let commit = option_env!("MQTT_COMMIT").filter(|commit| !commit.is_empty()).unwrap_or(checked_out);
+    format!("{} ({commit:.7})", env!("CARGO_PKG_VERSION")).leak()
 }
 
 fn connect(config: Config) -> anyhow::Result<Client> {

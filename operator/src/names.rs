@@ -77,7 +77,7 @@ pub const ADMIN_PORT: i32 = 8080;
 /// Port of health alone, for the probes of the nodes: whoever fills the admin port can't have a broker restarted.
 pub const PROBE_PORT: i32 = 8081;
 
-/// The name of the `MqttBroker` that an object with these labels belongs to. Release 73a1992 set only the recommended labels.
+/// The name of the `MqttBroker` that an object with these labels belongs to. Release 0.1 set only the recommended labels.
 pub(crate) fn broker_of(labels: &BTreeMap<String, String>) -> Option<&String> {
     let is_of_a_broker = labels.get("app.kubernetes.io/name").is_some_and(|name| name == "mqtt-broker");
     labels.get(BROKER_LABEL).or(labels.get(INSTANCE_LABEL).filter(|_| is_of_a_broker))

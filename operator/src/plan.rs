@@ -71,7 +71,7 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    /// The pods of release 73a1992, if the brokers are to have their image.
+    /// The pods of release 0.1, if the brokers are to have their image.
     pub(crate) fn legacy_pods(&self) -> Option<&LegacyPods> {
         self.record.legacy_pods.as_ref().filter(|pods| pods.have_image(&self.image))
     }
@@ -227,7 +227,7 @@ pub(crate) fn plan(
     let step = begin_anew(broker, observed, &mut record, step);
     let claim_patches = claim_patches(broker, observed, &record);
     let volumes = places.need_volumes(broker, observed, replicas);
-    // The next StatefulSet would not know how far a scale-in has come. The operator of 73a1992 could not take it back.
+    // The next StatefulSet would not know how far a scale-in has come. The operator of 0.1 could not take it back.
     let may_replace = present.is_none_or(|present| present <= desired) && record.legacy_pods.is_none();
     let claim_size = storage::for_new_claims(stateful_set, &broker.spec.persistence.size, may_replace);
     Plan { replicas, image, record, volumes, claim_size, moving, claim_patches, restart_hash, leaving, step, waiting }

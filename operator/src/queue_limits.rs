@@ -14,7 +14,7 @@ use crate::{
 
 /// Whether limits that the resource leaves unset stand for the disk.
 ///
-/// The definition of release 507781e stored its defaults in each resource, so removing one is a request. A resource that has none
+/// The definition of release 0.2 stored its defaults in each resource, so removing one is a request. A resource that has none
 /// although its cluster is from then has asked for nothing: it keeps those defaults until it has had all three. A cluster whose record
 /// is lost gets the disk, since lower limits would drop messages.
 pub(crate) fn unset_is_unlimited(queues: &Queues, record: &ClusterRecord, observed: &Observed) -> bool {

@@ -157,7 +157,7 @@ pub(crate) fn course(broker: &MqttBroker, observed: &Observed, now: Timestamp) -
     conditions::course(broker, observed, now)
 }
 
-/// Brokers of release 73a1992 have none.
+/// Brokers of release 0.1 have none.
 fn cluster_version(observed: &Observed, outcome: &Outcome) -> Option<i64> {
     let is_legacy = match outcome {
         Outcome::Applied { plan, .. } => plan.record.legacy_pods.is_some(),

@@ -166,7 +166,7 @@ fn is_edited(text: &str, index: u16) -> bool {
     text != with_checksum(settings) && as_written_without_checksum(text, index).is_none_or(|written| written != text)
 }
 
-/// Release 0.1.0 wrote no checksum. This is what it wrote for the flags that can be read from the text.
+/// Release 0.2 wrote no checksum. This is what it wrote for the flags that can be read from the text.
 fn as_written_without_checksum(text: &str, index: u16) -> Option<String> {
     let cluster = Config::check(&Run::default(), text).ok()?.cluster?;
     let nodes = u16::try_from(cluster.peers.len()).ok().filter(|nodes| *nodes <= NODES_MAX)?;

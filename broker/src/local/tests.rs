@@ -1,6 +1,6 @@
 use super::*;
 
-/// `node-1.yaml` as release 0.1.0 wrote it for `--nodes 2 --port 4000`.
+/// `node-1.yaml` as release 0.2 wrote it for `--nodes 2 --port 4000`.
 const WITHOUT_CHECKSUM: &str = r#"# Written by `mqtt-broker local`.
 node: { name: node-1 }
 data_dir: "/elsewhere/node-1"

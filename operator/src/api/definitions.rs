@@ -1,6 +1,6 @@
 //! The CustomResourceDefinitions, and the admission policy with the rules of `spec.listeners`.
 //!
-//! `listeners` is a list or, as in release 73a1992, an object, so its schema has no type. The API server still checks, defaults and
+//! `listeners` is a list or, as in release 0.1, an object, so its schema has no type. The API server still checks, defaults and
 //! explains the elements of a list, but the CEL of a definition can't see a field without a type. Those rules move to a
 //! ValidatingAdmissionPolicy.
 //!

@@ -1,4 +1,4 @@
-//! The fields of release 73a1992 that have another form now: `listeners` as an object, `tls`, and `limits` in snake_case.
+//! The fields of release 0.1 that have another form now: `listeners` as an object, `tls`, and `limits` in snake_case.
 //!
 //! They are translated when a resource is read, and the stored resource keeps its form. Deliberately absent: the objects that this
 //! release has left in a Kubernetes cluster (`legacy`).
@@ -28,7 +28,7 @@ pub(super) const LIMITS: [(&str, &str); 15] = [
     ("peer_batches_max", "peerBatchesMax"),
 ];
 
-/// `packet_bytes_max` went up to 256 MiB, but brokers of 507781e do not start with more than this.
+/// `packet_bytes_max` went up to 256 MiB, but brokers of 0.2 do not start with more than this.
 const PACKET_BYTES_MAX: i64 = 16 << 20;
 
 #[derive(Deserialize)]

@@ -38,7 +38,7 @@ pub(super) fn peer_tls(input: &BuildInput<'_>) -> Secret {
     secret
 }
 
-/// Release 73a1992 made the Secret with this type, which can't be changed and requires two keys. They hold the certificate that its
+/// Release 0.1 made the Secret with this type, which can't be changed and requires two keys. They hold the certificate that its
 /// brokers share, and are emptied when those are gone.
 fn keep_tls_type(secret: &mut Secret, present: &Secret, is_used: bool) {
     secret.type_ = Some(TLS_TYPE.to_owned());

@@ -46,7 +46,7 @@ pub(super) fn build(input: &BuildInput<'_>) -> StatefulSet {
     let broker = input.broker;
     let names = &broker.names;
     let release = input.observed.other_release.as_ref().unwrap_or(&input.settings.release);
-    // A selector can't be changed. That of release 73a1992 has other labels, which pods still get.
+    // A selector can't be changed. That of release 0.1 has other labels, which pods still get.
     let selector = input.observed.stateful_set.as_ref().and_then(|set| Some(set.spec.as_ref()?.selector.clone()));
     let claim_size = input.plan.volumes.then_some((CLAIM_SIZE_ANNOTATION, &input.plan.claim_size));
     let annotations = [(OPERATOR_ANNOTATION, release)].into_iter().chain(claim_size);

@@ -52,8 +52,8 @@ pub(crate) fn warnings(broker: &MqttBroker, observed: &Observed, plan: &Plan, se
     if plan.record.legacy_pods.is_some() {
         warn(
             "LegacyBrokers",
-            "the volumes have data of release 73a1992, which newer brokers can't open: keep the image, or set it back; no claim is \
-             deleted, and e2e/releases/export-73a1992 turns the data into a backup",
+            "the volumes have data of release 0.1, which newer brokers can't open: keep the image, or set it back; no claim is \
+             deleted, and e2e/releases/export-0.1 turns the data into a backup",
         );
     }
     events

@@ -25,7 +25,7 @@ use super::{handover, network, tombstone};
 
 /// The first byte of everything that this module writes to a log or sends to a node.
 const FORMAT: u8 = 2;
-/// The same in release 73a1992.
+/// The same in release 0.1.
 const FORMAT_OF_FIRST_RELEASE: u8 = 1;
 
 /// A value that is stored or sent.
@@ -64,8 +64,8 @@ pub fn check_format(stored: &[u8]) -> io::Result<()> {
     match stored.first() {
         Some(&FORMAT_OF_FIRST_RELEASE) => Err(io::Error::new(
             io::ErrorKind::Unsupported,
-            "the log was written by release 73a1992, whose format this release does not read: start 73a1992 on it again, or stop \
-             all nodes, make a backup with `e2e/releases/export-73a1992 BACKUP_FILE DATA_DIR...` of the broker's repository, and start \
+            "the log was written by release 0.1, whose format this release does not read: start 0.1 on it again, or stop \
+             all nodes, make a backup with `e2e/releases/export-0.1 BACKUP_FILE DATA_DIR...` of the broker's repository, and start \
              with `restore_from` and empty data directories",
         )),
         Some(&format) if format > FORMAT => Err(newer_format("the log", format.into(), FORMAT.into())),

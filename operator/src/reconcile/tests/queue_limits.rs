@@ -19,7 +19,7 @@ async fn limits(stage: &mut Stage, queues: &str, cluster_version: u32) -> [i64; 
     [&held["messages_max"], &held["bytes_max"], &held["per_shard"]["queue_bytes_max"]].map(|one| one.as_i64().unwrap())
 }
 
-/// A cluster whose record the operator of release 507781e has written.
+/// A cluster whose record the operator of release 0.2 has written.
 async fn existing() -> Stage {
     let mut stage = Stage::settled().await;
     stage.server.change("/api/v1/namespaces/ns/secrets/mqtt-cluster", |secret| {

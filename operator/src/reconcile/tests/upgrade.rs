@@ -1,4 +1,4 @@
-//! Finalization of an upgrade, and the claims of a cluster of release 73a1992.
+//! Finalization of an upgrade, and the claims of a cluster of release 0.1.
 
 use jiff::SignedDuration;
 
@@ -44,7 +44,7 @@ async fn a_roll_that_is_incomplete_or_unhealthy_is_not_finalized() {
             stage.cluster.lock().unwrap()["members"][2]["state"] = json!("unreachable")
         }),
         ("a volume is full", |stage| *stage.node.lock().unwrap() = storage("full")),
-        ("brokers of 507781e", |stage| *stage.cluster.lock().unwrap() = cluster(3)),
+        ("brokers of 0.2", |stage| *stage.cluster.lock().unwrap() = cluster(3)),
         ("the user goes back", |stage| Arc::make_mut(&mut stage.broker).spec.image = Some("previous".to_owned())),
     ];
     for (fault, cause) in faults {

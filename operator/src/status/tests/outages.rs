@@ -3,7 +3,7 @@
 use super::*;
 use crate::broker_client::Engine;
 
-/// What a broker of release 507781e says while it has no data.
+/// What a broker of release 0.2 says while it has no data.
 const WITHOUT_DATA: &str = "has not joined a cluster yet: it has no data; if its volume was lost, it joins when its peers are back; if \
                             nothing is left of the cluster, `mqtt-broker recover --begin-anew` founds an empty one";
 

@@ -449,7 +449,7 @@ impl Links {
         let mine = self.inner.mine.borrow().clone();
         let theirs = link::greet(stream, &mine).await.inspect_err(|error| {
             if let LinkError::FirstRelease { name, address } = error {
-                let reason = "it runs release 73a1992, which forms no cluster with later ones; run 73a1992 on this node too, or take the \
+                let reason = "it runs release 0.1, which forms no cluster with later ones; run 0.1 on this node too, or take the \
                               two out of each other's cluster.peers";
                 self.inner.incompatible.borrow_mut().note(name, address, reason);
             }

@@ -47,7 +47,7 @@ impl Hello {
     }
 }
 
-/// The hello of release 73a1992. It has other fields than [`Hello`], and no other release has its protocol number.
+/// The hello of release 0.1. It has other fields than [`Hello`], and no other release has its protocol number.
 #[derive(Debug, Deserialize)]
 pub(super) struct FirstHello {
     protocol: u16,

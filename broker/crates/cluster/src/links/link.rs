@@ -90,7 +90,7 @@ pub enum LinkError {
     #[error("a frame has {0} bytes; the limit is {FRAME_BYTES_MAX}")]
     TooLarge(usize),
     /// The peer runs a release that shares no protocol with any later one.
-    #[error("it runs release 73a1992")]
+    #[error("it runs release 0.1")]
     FirstRelease {
         /// The name of the peer.
         name: String,
