@@ -1,5 +1,5 @@
-//! One cluster of three small brokers outlives what happens to the objects around it: its StatefulSet, its members, its
-//! certificates, its resource and a volume. The tests share it, and each makes it if it is not there.
+//! A cluster of three small brokers outlives what happens to the objects around it: its StatefulSet, its members, its
+//! certificates, its resource and a volume.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -27,11 +27,9 @@ const FOUNDING_WOULD_TAKE: Duration = Duration::from_secs(6);
 async fn lasting(cluster: &Cluster) -> Result<Resource<'_>> {
     side::make(cluster).await?;
     let broker = Resource::named(cluster, SIDE, NAME);
-    if broker.get().await.is_err() {
-        broker.apply(&spec(cluster, "Delete")).await?;
-        broker.available(3, START_DEADLINE).await?;
-        mosquitto(cluster, "mosquitto_pub", NAME, &["-q", "1", "-r", "-m", KEPT]).await?;
-    }
+    broker.apply(&spec(cluster, "Delete")).await?;
+    broker.available(3, START_DEADLINE).await?;
+    mosquitto(cluster, "mosquitto_pub", NAME, &["-q", "1", "-r", "-m", KEPT]).await?;
     broker.available(3, START_DEADLINE).await?;
     Ok(broker)
 }

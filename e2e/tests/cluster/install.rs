@@ -11,7 +11,7 @@ use mqtt_e2e::wait::{self, Seen, seen};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::TRAFFIC_DEADLINE;
+use super::{CLUSTER, TRAFFIC_DEADLINE};
 
 /// The duration of a lease after its renewal.
 const LEASE_DURATION: Duration = Duration::from_secs(15);
@@ -29,7 +29,7 @@ const FOR_ADMISSION: [&str; 5] = [
 ];
 
 /// The part of the Prometheus operator's CRD that is needed to store a PodMonitor.
-pub(crate) const POD_MONITORS: &str = r#"{
+const POD_MONITORS: &str = r#"{
     "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
     "metadata": { "name": "podmonitors.monitoring.coreos.com" },
     "spec": {
@@ -37,6 +37,10 @@ pub(crate) const POD_MONITORS: &str = r#"{
         "names": { "kind": "PodMonitor", "plural": "podmonitors", "singular": "podmonitor" },
         "versions": [{ "name": "v1", "served": true, "storage": true, "schema": { "openAPIV3Schema": {
             "type": "object", "x-kubernetes-preserve-unknown-fields": true } } }] } }"#;
+
+pub(crate) async fn define_pod_monitors(cluster: &Cluster) -> Result<()> {
+    cluster.kubectl(["apply", "-f", "-"]).input(POD_MONITORS.to_owned()).output().await.map(drop)
+}
 
 pub(crate) async fn the_chart_is_well(cluster: &Cluster) -> Result<()> {
     let chart = chart().display().to_string();
@@ -93,7 +97,7 @@ pub(crate) async fn of_two_operators_one_takes_over(cluster: &Cluster) -> Result
     let installation = Installation::on(cluster);
     let broker = installation.resource();
     let before = broker.pod_identities().await?;
-    cluster.kubectl(["apply", "-f", "-"]).input(POD_MONITORS.to_owned()).output().await?;
+    define_pod_monitors(cluster).await?;
     // They run in a namespace that refuses pods with unnecessary privileges.
     let strict = ["label", "namespace", OPERATOR_NAMESPACE, "pod-security.kubernetes.io/enforce=restricted"];
     cluster.kubectl(strict).output().await?;
@@ -169,7 +173,8 @@ async fn leader(cluster: &Cluster) -> Result<Leader> {
     Ok(Leader { name: text("holderIdentity"), renewed: text("renewTime") })
 }
 
-pub(crate) async fn no_right_is_unused_or_missing(cluster: &Cluster) -> Result<()> {
+/// Judges the whole audit log. A right counts as unused only if none of the tests that could need it is `absent` from the log.
+pub(crate) async fn no_right_is_unused_or_missing(cluster: &Cluster, absent: Vec<&str>) -> Result<()> {
     let installation = Installation::on(cluster);
     let user = installation.operator_user().await?;
     let requests = Audit::whole(cluster).await?.requests_of(&user)?;
@@ -187,7 +192,14 @@ pub(crate) async fn no_right_is_unused_or_missing(cluster: &Cluster) -> Result<(
     ensure!(refused.is_empty(), "the operator lacks a right: {refused:?}");
     let role = cluster.kubectl(["get", "clusterrole", "mqtt-operator", "-o", "json"]).output().await?;
     let unused = unused(&serde_json::from_str(&role)?, &requests);
-    ensure!(unused.is_empty(), "nothing that these tests do needs {unused:?}");
+    match absent.first() {
+        None => ensure!(unused.is_empty(), "nothing that these tests do needs {unused:?}"),
+        Some(first) => println!(
+            "SKIPPED: the check for unused rights, because {} tests have not passed on this cluster, such as {first}. \
+             `{CLUSTER}` runs them all. Unused so far: {unused:?}",
+            absent.len()
+        ),
+    }
 
     let before = installation.resource().pod_identities().await?;
     let uninstall = ["uninstall", "mqtt-operator", "-n", OPERATOR_NAMESPACE, "--wait"];

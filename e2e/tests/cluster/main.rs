@@ -1,20 +1,22 @@
-//! The tests that need a cluster. They share one cluster and run one after another, each continuing where the previous
-//! one ended.
+//! The tests that need a cluster. They run one after another, and each can run alone: [`fixture`] sets up what it starts with.
+//! After a failure, the next test gets a new cluster.
 //!
-//! They run only with `MQTT_E2E=1`, which `e2e/test` sets. With `MQTT_E2E_ON=kind`, or `kubeconfig` and
-//! `MQTT_E2E_REGISTRY`, another cluster is used, for the tests that break no node. `MQTT_E2E_ONLY=WORD,WORD` runs the
-//! first test, which starts the cluster, and those whose names contain one of the words. The run ends with the first
-//! failure, because the next test relies on the state of the cluster.
+//! All are ignored by default, and are selected and run with libtest's arguments. `MQTT_E2E=1` runs them without `--ignored`, and
+//! `MQTT_E2E_ONLY=WORD,WORD` selects those whose names contain one of the words. With `MQTT_E2E_ON=kind`, or `kubeconfig` and
+//! `MQTT_E2E_REGISTRY`, another cluster is used, for the tests that break no node. `MQTT_E2E_PROGRAMS` is a folder with the
+//! broker and the operator for the images; without it, the release build is compiled.
 
 mod access;
 mod backups;
 mod bulk;
 mod changes;
 mod database;
+mod fixture;
 mod foundation;
 mod install;
 mod ipv6;
 mod issuer;
+mod libtest;
 mod neighbours;
 mod plugin;
 mod postgres;
@@ -33,272 +35,283 @@ mod users;
 mod volume;
 mod workers;
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::process::ExitCode;
+use std::task::Poll;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result};
-use clap::ValueEnum;
-use mqtt_e2e::cluster::{Cluster, Place};
-use mqtt_e2e::installation::Installation;
+use anyhow::{Context, Result, anyhow};
+use clap::Parser;
+
+use On::{Any, Empty, Local};
+use fixture::Fixture;
+use libtest::{Arguments, Summary};
 
 /// How long messages may take to arrive, or a broker to recover.
 const TRAFFIC_DEADLINE: Duration = Duration::from_secs(60);
 
-type Body = for<'a> fn(&'a Cluster) -> Pin<Box<dyn Future<Output = Result<()>> + 'a>>;
+const WALK: &str = "e2e/test kubernetes";
+const CLUSTER: &str = "e2e/soak cluster";
+const OPERATIONS: &str = "e2e/soak operations";
+const PLATFORMS: &str = "e2e/soak platforms";
+const KEDA: &str = "e2e/soak keda";
+const ROLL: &str = "e2e/soak roll";
 
-/// A test with its deadline in seconds.
-struct Test(&'static str, u64, On, Body);
+/// The test that judges the operator's requests during the tests before it.
+const RIGHTS: &str = "no_right_is_unused_or_missing_and_the_chart_is_uninstalled";
+
+type Body = for<'a> fn(&'a Fixture) -> Pin<Box<dyn Future<Output = Result<()>> + 'a>>;
+
+/// A test: its name, the command that runs it, and its deadline in seconds, which does not include the setup.
+#[derive(Clone, Copy)]
+struct Test(&'static str, &'static str, u64, On, Body);
 
 /// Which clusters a test can run on.
 #[derive(Clone, Copy, PartialEq)]
 enum On {
     Any,
+    /// Any on which nothing is installed: the test installs the operator and the example itself.
+    Empty,
     /// Only on the local cluster: the test breaks nodes, or reads files of the cluster on this machine.
     Local,
 }
 
-use On::{Any, Local};
-
-/// In the order in which they run. The first one starts the cluster and has an hour, since it may have to build
-/// Kubernetes.
-const TESTS: [Test; 42] = [
-    Test("the_demo_balances", 3600, Any, |cluster| Box::pin(story::the_demo_balances(cluster))),
-    Test("kubectl_tells_the_truth_about_the_example", 120, Any, |cluster| {
-        Box::pin(reading::kubectl_tells_the_truth(cluster))
+/// In the order in which they run.
+static TESTS: &[Test] = &[
+    Test("the_demo_balances", WALK, 900, Empty, |on| Box::pin(story::the_demo_balances(&on.cluster))),
+    Test("kubectl_tells_the_truth_about_the_example", CLUSTER, 480, Any, |on| {
+        Box::pin(reading::kubectl_tells_the_truth(&on.cluster))
     }),
-    Test("the_operator_at_rest_writes_nothing_for_two_minutes", 420, Local, |cluster| {
-        Box::pin(rest::the_operator_at_rest_writes_nothing(cluster))
+    Test("the_operator_at_rest_writes_nothing_for_two_minutes", CLUSTER, 420, Local, |on| {
+        Box::pin(rest::the_operator_at_rest_writes_nothing(&on.cluster))
     }),
-    Test("helm_lints_the_chart_and_the_plain_manifests_are_not_stale", 60, Any, |cluster| {
-        Box::pin(install::the_chart_is_well(cluster))
+    Test("helm_lints_the_chart_and_the_plain_manifests_are_not_stale", WALK, 60, Any, |on| {
+        Box::pin(install::the_chart_is_well(&on.cluster))
     }),
-    Test("dashboard_and_alerts_name_metrics_that_exist", 60, Any, |cluster| {
-        Box::pin(install::dashboard_and_alerts_name_metrics_that_exist(cluster))
+    Test("dashboard_and_alerts_name_metrics_that_exist", CLUSTER, 60, Any, |on| {
+        Box::pin(install::dashboard_and_alerts_name_metrics_that_exist(&on.cluster))
     }),
-    Test("the_api_server_keeps_each_rule_and_their_namespace_goes", 480, Any, |cluster| {
-        Box::pin(rules::the_api_server_keeps_each_rule(cluster))
+    Test("the_api_server_keeps_each_rule_and_their_namespace_goes", CLUSTER, 480, Any, |on| {
+        Box::pin(rules::the_api_server_keeps_each_rule(&on.cluster))
     }),
-    Test("what_is_wrong_is_said_in_words_and_mends", 300, Any, |cluster| {
-        Box::pin(changes::what_is_wrong_is_said_in_words(cluster))
+    Test("what_is_wrong_is_said_in_words_and_mends", CLUSTER, 300, Any, |on| {
+        Box::pin(changes::what_is_wrong_is_said_in_words(&on.cluster))
     }),
-    Test("a_quota_is_named_and_stops_no_broker_that_runs", 300, Any, |cluster| {
-        Box::pin(neighbours::a_quota_is_named_and_stops_no_broker_that_runs(cluster))
+    Test("a_quota_is_named_and_stops_no_broker_that_runs", CLUSTER, 300, Any, |on| {
+        Box::pin(neighbours::a_quota_is_named_and_stops_no_broker_that_runs(&on.cluster))
     }),
-    Test("what_another_operator_looks_after_is_left_alone", 240, Any, |cluster| {
-        Box::pin(neighbours::what_another_operator_looks_after_is_left_alone(cluster))
+    Test("what_another_operator_looks_after_is_left_alone", CLUSTER, 240, Any, |on| {
+        Box::pin(neighbours::what_another_operator_looks_after_is_left_alone(&on.cluster))
     }),
-    Test("a_resource_that_cannot_be_read_stops_no_other", 180, Any, |cluster| {
-        Box::pin(neighbours::a_resource_that_cannot_be_read_stops_no_other(cluster))
+    Test("a_resource_that_cannot_be_read_stops_no_other", CLUSTER, 180, Any, |on| {
+        Box::pin(neighbours::a_resource_that_cannot_be_read_stops_no_other(&on.cluster))
     }),
-    Test("clients_come_in_by_every_door_and_nothing_that_can_be_reloaded_restarts_a_broker", 420, Local, |cluster| {
-        Box::pin(access::clients_come_in_by_every_door(cluster))
+    Test(
+        "clients_come_in_by_every_door_and_nothing_that_can_be_reloaded_restarts_a_broker",
+        CLUSTER,
+        420,
+        Local,
+        |on| Box::pin(access::clients_come_in_by_every_door(&on.cluster)),
+    ),
+    Test("listeners_come_and_go_with_their_services", CLUSTER, 300, Any, |on| {
+        Box::pin(access::listeners_come_and_go_with_their_services(&on.cluster))
     }),
-    Test("listeners_come_and_go_with_their_services", 300, Any, |cluster| {
-        Box::pin(access::listeners_come_and_go_with_their_services(cluster))
+    Test("a_listener_gets_its_certificate_from_an_issuer", CLUSTER, 300, Any, |on| {
+        Box::pin(issuer::a_listener_gets_its_certificate_from_an_issuer(&on.cluster))
     }),
-    Test("a_listener_gets_its_certificate_from_an_issuer", 300, Any, |cluster| {
-        Box::pin(issuer::a_listener_gets_its_certificate_from_an_issuer(cluster))
+    Test("a_user_comes_and_goes_while_the_brokers_run", WALK, 600, Any, |on| {
+        Box::pin(users::a_user_comes_and_goes_while_the_brokers_run(&on.cluster))
     }),
-    Test("a_user_comes_and_goes_while_the_brokers_run", 300, Any, |cluster| {
-        Box::pin(users::a_user_comes_and_goes_while_the_brokers_run(cluster))
+    Test("a_service_account_logs_in_with_its_token", CLUSTER, 180, Any, |on| {
+        Box::pin(users::a_service_account_logs_in_with_its_token(&on.cluster))
     }),
-    Test("a_service_account_logs_in_with_its_token", 180, Any, |cluster| {
-        Box::pin(users::a_service_account_logs_in_with_its_token(cluster))
+    Test("one_more_of_many_users_can_connect_soon", CLUSTER, 3600, Local, |on| {
+        Box::pin(users::one_more_of_many_users_can_connect_soon(&on.cluster))
     }),
-    Test("one_more_of_many_users_can_connect_soon", 3600, Local, |cluster| {
-        Box::pin(users::one_more_of_many_users_can_connect_soon(cluster))
+    Test("jobs_wait_for_workers_that_follow_the_backlog", WALK, 600, Local, |on| {
+        Box::pin(queues::jobs_wait_for_workers_that_follow_the_backlog(&on.cluster))
     }),
-    Test("jobs_wait_for_workers_that_follow_the_backlog", 600, Local, |cluster| {
-        Box::pin(queues::jobs_wait_for_workers_that_follow_the_backlog(cluster))
+    Test("a_deleted_namespace_is_restored_from_a_scheduled_backup", WALK, 360, Local, |on| {
+        Box::pin(backups::a_deleted_namespace_is_restored(&on.cluster))
     }),
-    Test("a_deleted_namespace_is_restored_from_a_scheduled_backup", 360, Local, |cluster| {
-        Box::pin(backups::a_deleted_namespace_is_restored(cluster))
+    Test("clients_and_brokers_find_their_way_by_ipv6_alone", CLUSTER, 600, Local, |on| {
+        Box::pin(ipv6::clients_and_brokers_find_their_way_by_ipv6_alone(&on.cluster))
     }),
-    Test("clients_and_brokers_find_their_way_by_ipv6_alone", 600, Local, |cluster| {
-        Box::pin(ipv6::clients_and_brokers_find_their_way_by_ipv6_alone(cluster))
+    Test("brokers_without_volumes_lose_nothing_when_all_pods_are_killed", CLUSTER, 300, Local, |on| {
+        Box::pin(database::brokers_without_volumes_lose_nothing(&on.cluster))
     }),
-    Test("brokers_without_volumes_lose_nothing_when_all_pods_are_killed", 300, Local, |cluster| {
-        Box::pin(database::brokers_without_volumes_lose_nothing(cluster))
+    Test("brokers_move_from_volumes_to_a_database_and_lose_nothing", CLUSTER, 480, Local, |on| {
+        Box::pin(database::brokers_move_from_volumes_to_a_database(&on.cluster))
     }),
-    Test("brokers_move_from_volumes_to_a_database_and_lose_nothing", 480, Local, |cluster| {
-        Box::pin(database::brokers_move_from_volumes_to_a_database(cluster))
+    Test("a_full_volume_refuses_and_goes_on_when_there_is_room", CLUSTER, 240, Local, |on| {
+        Box::pin(volume::a_full_volume_refuses_and_goes_on(&on.cluster))
     }),
-    Test("a_full_volume_refuses_and_goes_on_when_there_is_room", 240, Local, |cluster| {
-        Box::pin(volume::a_full_volume_refuses_and_goes_on(cluster))
+    Test("one_broker_becomes_three_five_three_and_one_again_and_goes_with_its_volumes", CLUSTER, 360, Any, |on| {
+        Box::pin(changes::one_becomes_five_and_one_again(&on.cluster))
     }),
-    Test("one_broker_becomes_three_five_three_and_one_again_and_goes_with_its_volumes", 360, Any, |cluster| {
-        Box::pin(changes::one_becomes_five_and_one_again(cluster))
+    Test("a_deleted_stateful_set_takes_no_volume_with_it", CLUSTER, 360, Any, |on| {
+        Box::pin(foundation::a_deleted_stateful_set_takes_no_volume_with_it(&on.cluster))
     }),
-    Test("a_deleted_stateful_set_takes_no_volume_with_it", 360, Any, |cluster| {
-        Box::pin(foundation::a_deleted_stateful_set_takes_no_volume_with_it(cluster))
+    Test("a_member_that_left_comes_back_without_its_old_volume", CLUSTER, 600, Any, |on| {
+        Box::pin(foundation::a_member_that_left_comes_back_without_its_old_volume(&on.cluster))
     }),
-    Test("a_member_that_left_comes_back_without_its_old_volume", 600, Any, |cluster| {
-        Box::pin(foundation::a_member_that_left_comes_back_without_its_old_volume(cluster))
+    Test("peer_certificates_are_renewed_without_a_restart", CLUSTER, 480, Any, |on| {
+        Box::pin(foundation::peer_certificates_are_renewed_without_a_restart(&on.cluster))
     }),
-    Test("peer_certificates_are_renewed_without_a_restart", 480, Any, |cluster| {
-        Box::pin(foundation::peer_certificates_are_renewed_without_a_restart(cluster))
+    Test("a_broker_has_only_its_own_key_and_restarts_for_a_new_one", CLUSTER, 480, Local, |on| {
+        Box::pin(foundation::a_broker_has_only_its_own_key_and_restarts_for_a_new_one(&on.cluster))
     }),
-    Test("a_broker_has_only_its_own_key_and_restarts_for_a_new_one", 480, Local, |cluster| {
-        Box::pin(foundation::a_broker_has_only_its_own_key_and_restarts_for_a_new_one(cluster))
+    Test("a_cluster_made_again_finds_its_volumes_however_late_they_come", CLUSTER, 900, Any, |on| {
+        Box::pin(foundation::a_cluster_made_again_finds_its_volumes_however_late_they_come(&on.cluster))
     }),
-    Test("a_cluster_made_again_finds_its_volumes_however_late_they_come", 900, Any, |cluster| {
-        Box::pin(foundation::a_cluster_made_again_finds_its_volumes_however_late_they_come(cluster))
+    Test("a_bad_image_stops_the_roll_and_a_good_one_mends_it", CLUSTER, 300, Local, |on| {
+        Box::pin(changes::a_bad_image_stops_the_roll(&on.cluster))
     }),
-    Test("a_bad_image_stops_the_roll_and_a_good_one_mends_it", 300, Local, |cluster| {
-        Box::pin(changes::a_bad_image_stops_the_roll(cluster))
+    Test("volumes_grow_and_drift_is_undone", CLUSTER, 120, Local, |on| {
+        Box::pin(changes::volumes_grow_and_drift_is_undone(&on.cluster))
     }),
-    Test("volumes_grow_and_drift_is_undone", 120, Local, |cluster| {
-        Box::pin(changes::volumes_grow_and_drift_is_undone(cluster))
+    Test("a_paused_resource_is_left_alone_until_it_goes_on", CLUSTER, 180, Any, |on| {
+        Box::pin(changes::a_paused_resource_is_left_alone(&on.cluster))
     }),
-    Test("a_paused_resource_is_left_alone_until_it_goes_on", 180, Any, |cluster| {
-        Box::pin(changes::a_paused_resource_is_left_alone(cluster))
+    Test("a_deleted_pod_under_load_loses_nothing_acknowledged", CLUSTER, 240, Any, |on| {
+        Box::pin(story::a_deleted_pod_loses_nothing(&on.cluster))
     }),
-    Test("a_deleted_pod_under_load_loses_nothing_acknowledged", 240, Any, |cluster| {
-        Box::pin(story::a_deleted_pod_loses_nothing(cluster))
+    Test("a_killed_broker_under_load_loses_nothing_acknowledged", CLUSTER, 240, Local, |on| {
+        Box::pin(story::a_killed_broker_loses_nothing(&on.cluster))
     }),
-    Test("a_killed_broker_under_load_loses_nothing_acknowledged", 240, Local, |cluster| {
-        Box::pin(story::a_killed_broker_loses_nothing(cluster))
+    Test("a_node_cut_off_for_thirty_seconds_under_load_loses_nothing_acknowledged", CLUSTER, 300, Local, |on| {
+        Box::pin(story::a_node_cut_off_loses_nothing(&on.cluster))
     }),
-    Test("a_node_cut_off_for_thirty_seconds_under_load_loses_nothing_acknowledged", 300, Local, |cluster| {
-        Box::pin(story::a_node_cut_off_loses_nothing(cluster))
+    Test("a_drained_node_under_load_loses_nothing_acknowledged", CLUSTER, 300, Local, |on| {
+        Box::pin(story::a_drained_node_loses_nothing(&on.cluster))
     }),
-    Test("a_drained_node_under_load_loses_nothing_acknowledged", 300, Local, |cluster| {
-        Box::pin(story::a_drained_node_loses_nothing(cluster))
+    Test("a_node_without_power_under_load_loses_nothing_acknowledged", CLUSTER, 300, Local, |on| {
+        Box::pin(story::a_node_without_power_loses_nothing(&on.cluster))
     }),
-    Test("a_node_without_power_under_load_loses_nothing_acknowledged", 300, Local, |cluster| {
-        Box::pin(story::a_node_without_power_loses_nothing(cluster))
+    Test("random_operations_lose_nothing_and_the_status_is_never_untrue", OPERATIONS, 3600, Local, |on| {
+        Box::pin(random::operations_lose_nothing(&on.cluster))
     }),
-    Test("random_operations_lose_nothing_and_the_status_is_never_untrue", 3600, Local, |cluster| {
-        Box::pin(random::operations_lose_nothing(cluster))
+    Test("of_two_operators_one_takes_over_and_no_broker_restarts", CLUSTER, 240, Local, |on| {
+        Box::pin(install::of_two_operators_one_takes_over(&on.cluster))
     }),
-    Test("of_two_operators_one_takes_over_and_no_broker_restarts", 240, Local, |cluster| {
-        Box::pin(install::of_two_operators_one_takes_over(cluster))
+    Test("a_kind_that_is_removed_stops_nothing", CLUSTER, 240, Local, |on| {
+        Box::pin(neighbours::a_kind_that_is_removed_stops_nothing(&on.cluster))
     }),
-    Test("a_kind_that_is_removed_stops_nothing", 240, Local, |cluster| {
-        Box::pin(neighbours::a_kind_that_is_removed_stops_nothing(cluster))
+    Test("five_thousand_foreign_secrets_cost_the_operator_no_memory", CLUSTER, 240, Local, |on| {
+        Box::pin(scope::foreign_secrets_cost_no_memory(&on.cluster))
     }),
-    Test("five_thousand_foreign_secrets_cost_the_operator_no_memory", 240, Local, |cluster| {
-        Box::pin(scope::foreign_secrets_cost_no_memory(cluster))
+    Test(RIGHTS, CLUSTER, 240, Local, |on| {
+        Box::pin(install::no_right_is_unused_or_missing(&on.cluster, absent_from_audit(on)))
     }),
-    Test("no_right_is_unused_or_missing_and_the_chart_is_uninstalled", 240, Local, |cluster| {
-        Box::pin(install::no_right_is_unused_or_missing(cluster))
+    Test("an_operator_looks_at_one_namespace_or_two_and_has_rights_nowhere_else", CLUSTER, 300, Local, |on| {
+        Box::pin(scope::an_operator_looks_where_it_was_told(&on.cluster))
     }),
-    Test("an_operator_looks_at_one_namespace_or_two_and_has_rights_nowhere_else", 300, Local, |cluster| {
-        Box::pin(scope::an_operator_looks_where_it_was_told(cluster))
+    Test("another_domain_and_namespace_lock_nobody_out", PLATFORMS, 900, Local, |on| {
+        Box::pin(restore::another_domain_and_namespace_lock_nobody_out(&on.cluster))
     }),
-];
-
-/// Tests of `e2e/soak`, which run only if `MQTT_E2E_ONLY` has their whole name.
-const SOAKS: [Test; 5] = [
-    Test("another_domain_and_namespace_lock_nobody_out", 900, Local, |cluster| {
-        Box::pin(restore::another_domain_and_namespace_lock_nobody_out(cluster))
+    Test("a_drill_outlives_a_roll_a_drain_and_a_dead_node", PLATFORMS, 600, Local, |on| {
+        Box::pin(plugin::a_drill_outlives_a_roll_a_drain_and_a_dead_node(&on.cluster))
     }),
-    Test("a_drill_outlives_a_roll_a_drain_and_a_dead_node", 600, Local, |cluster| {
-        Box::pin(plugin::a_drill_outlives_a_roll_a_drain_and_a_dead_node(cluster))
+    Test("a_stopped_cluster_resumes_whole", PLATFORMS, 600, Local, |on| {
+        Box::pin(stop::a_stopped_cluster_resumes_whole(&on.cluster))
     }),
-    Test("a_stopped_cluster_resumes_whole", 600, Local, |cluster| {
-        Box::pin(stop::a_stopped_cluster_resumes_whole(cluster))
+    Test("keda_scales_workers_by_the_backlog", KEDA, 3600, Local, |on| {
+        Box::pin(queues::keda_scales_workers_by_the_backlog(&on.cluster))
     }),
-    Test("keda_scales_workers_by_the_backlog", 3600, Local, |cluster| {
-        Box::pin(queues::keda_scales_workers_by_the_backlog(cluster))
-    }),
-    Test("the_previous_release_is_upgraded", 1800, Local, |cluster| {
-        Box::pin(upgrade::the_previous_release_is_upgraded(cluster))
+    Test("the_previous_release_is_upgraded", ROLL, 1800, Local, |on| {
+        Box::pin(upgrade::the_previous_release_is_upgraded(&on.cluster))
     }),
 ];
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
-    println!("\nrunning {} tests on a cluster", TESTS.len());
-    if std::env::var("MQTT_E2E").as_deref() != Ok("1") {
-        println!(
-            "SKIPPED: these tests bring up a Kubernetes of three nodes and need root. They run with MQTT_E2E=1, or with e2e/test."
-        );
-        for Test(name, ..) in TESTS {
-            println!("test {name} ... ignored, needs MQTT_E2E=1");
-        }
-        return close(0, None, TESTS.len(), Instant::now());
+    let arguments = Arguments::parse();
+    let only = std::env::var("MQTT_E2E_ONLY").unwrap_or_default();
+    let is_selected = |name: &str| arguments.selects(name) && only.split(',').any(|word| name.contains(word));
+    let selected: Vec<Test> = TESTS.iter().copied().filter(|Test(name, ..)| is_selected(name)).collect();
+    if arguments.list {
+        arguments.print_list(selected.iter().map(|Test(name, ..)| *name));
+        return ExitCode::SUCCESS;
     }
+
+    println!("\nrunning {} tests", selected.len());
     let began = Instant::now();
-    let cluster = match place().and_then(|place| Cluster::hold(place, std::env::var("MQTT_E2E_REGISTRY").ok())) {
-        Ok(cluster) => cluster,
-        Err(error) => return close(0, Some(error.context("no cluster to test on")), 0, began),
-    };
-    let mut suite = Suite { cluster: &cluster, passed: 0, skipped: 0 };
-    let failure = suite.run().await.err();
-    if failure.is_some() {
-        println!("{}", Installation::on(&cluster).diagnosis(&[side::SIDE]).await);
-    }
-    let down = take_down(&cluster).await.context("taking the cluster down").err();
-    close(suite.passed, failure.or(down), suite.skipped, began)
-}
-
-/// Uninstalls everything. A cluster that was not created by the tests stays.
-async fn take_down(cluster: &Cluster) -> Result<()> {
-    if !cluster.is_local() {
-        Installation::on(cluster).remove(&[side::SIDE, rules::NAMESPACE]).await?;
-    }
-    cluster.down().await
-}
-
-fn place() -> Result<Place> {
-    match std::env::var("MQTT_E2E_ON") {
-        Ok(name) => Place::from_str(&name, true).map_err(|error| anyhow::anyhow!("MQTT_E2E_ON: {error}")),
-        Err(_) => Ok(Place::Local),
-    }
-}
-
-/// Prints the result like libtest.
-fn close(passed: usize, failure: Option<anyhow::Error>, ignored: usize, began: Instant) -> ExitCode {
-    let word = if failure.is_some() { "FAILED" } else { "ok" };
-    if let Some(error) = &failure {
-        println!("\nfailure: {error:#}");
-    }
-    println!(
-        "\ntest result: {word}. {passed} passed; {} failed; {ignored} ignored; 0 measured; 0 filtered out; finished in {:.2}s\n",
-        usize::from(failure.is_some()),
-        began.elapsed().as_secs_f64()
-    );
-    if failure.is_some() { ExitCode::FAILURE } else { ExitCode::SUCCESS }
-}
-
-struct Suite<'a> {
-    cluster: &'a Cluster,
-    passed: usize,
-    skipped: usize,
-}
-
-impl Suite<'_> {
-    async fn run(&mut self) -> Result<()> {
-        let only = std::env::var("MQTT_E2E_ONLY").unwrap_or_default();
-        let soaks = SOAKS.into_iter().filter(|Test(name, ..)| only.split(',').any(|word| word == *name));
-        for (index, Test(name, deadline, on, body)) in TESTS.into_iter().chain(soaks).enumerate() {
-            let asked_for = index == 0 || only.split(',').any(|word| name.contains(word));
-            let why_not = match on {
-                _ if !asked_for => Some("was not asked for"),
-                Local if !self.cluster.is_local() => Some("needs the local cluster"),
-                _ => None,
-            };
-            if let Some(why_not) = why_not {
-                println!("test {name} ... ignored, {why_not}");
-                self.skipped += 1;
-                continue;
-            }
-            self.test(name, Duration::from_secs(deadline), body(self.cluster)).await?;
+    let mut summary = Summary { filtered_out: TESTS.len() - selected.len(), ..Summary::default() };
+    let mut tests = Vec::new();
+    for test @ Test(name, command, ..) in selected {
+        // `MQTT_E2E=1` runs a test that is long, or needs further images, only by its whole name.
+        let is_named = only.split(',').chain(arguments.filters.iter().map(String::as_str)).any(|word| word == name);
+        if arguments.ignored || (is_set("MQTT_E2E") && (is_named || ![PLATFORMS, KEDA, ROLL].contains(&command))) {
+            tests.push(test);
+        } else {
+            summary.ignore(name, command);
         }
-        Ok(())
     }
+    if let Some(Test(last, ..)) = tests.last()
+        && let Err(error) = run_all(&tests, &mut summary).await
+    {
+        summary.failures.push((last, error));
+    }
+    summary.print(began.elapsed())
+}
 
-    async fn test(&mut self, name: &str, deadline: Duration, body: impl Future<Output = Result<()>>) -> Result<()> {
-        let began = Instant::now();
-        let result = match tokio::time::timeout(deadline, body).await {
-            Ok(result) => result,
-            Err(_) => Err(anyhow::anyhow!("did not end within {} s", deadline.as_secs())),
-        };
-        let word = if result.is_ok() { "ok" } else { "FAILED" };
-        println!("test {name} ... {word} ({:.1} s)", began.elapsed().as_secs_f64());
-        self.passed += usize::from(result.is_ok());
-        result.with_context(|| name.to_owned())
+/// Fails only if the cluster can't be reserved or taken down. The results of the tests go to `summary`.
+async fn run_all(tests: &[Test], summary: &mut Summary) -> Result<()> {
+    let mut fixture = Fixture::hold().context("no cluster to test on")?;
+    for &test @ Test(name, _, _, on, _) in tests {
+        if on == Local && !fixture.cluster.is_local() {
+            summary.ignore(name, "needs the local cluster");
+            continue;
+        }
+        match run(test, &mut fixture).await {
+            Ok(()) => {
+                println!("test {name} ... ok");
+                fixture.passed.push(name);
+                summary.passed += 1;
+            }
+            Err(error) => {
+                fixture.print_diagnosis().await;
+                println!("{error:#}\ntest {name} ... FAILED");
+                summary.failures.push((name, error));
+                if let Err(error) = fixture.take_down().await {
+                    println!("taking the cluster down: {error:#}");
+                }
+            }
+        }
     }
+    fixture.take_down().await.context("taking the cluster down")
+}
+
+async fn run(Test(name, _, seconds, on, body): Test, fixture: &mut Fixture) -> Result<()> {
+    let began = Instant::now();
+    fixture.set_up(on).await.context("setup")?;
+    let setup = began.elapsed();
+    let mut body = body(fixture);
+    // A panic would otherwise end the run and leave the cluster up.
+    let caught = std::future::poll_fn(|context| {
+        catch_unwind(AssertUnwindSafe(|| body.as_mut().poll(context))).unwrap_or_else(|panic| {
+            let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
+            Poll::Ready(Err(anyhow!("panicked: {}", message.unwrap_or_default())))
+        })
+    });
+    let result = tokio::time::timeout(Duration::from_secs(seconds), caught).await;
+    println!("{name} took {:.1?} after a setup of {setup:.1?}", began.elapsed() - setup);
+    result.map_err(|_| anyhow!("did not end within {seconds} s"))?
+}
+
+/// Of the tests that together use every right of the operator, those that have not passed on this cluster.
+fn absent_from_audit(fixture: &Fixture) -> Vec<&'static str> {
+    let before = TESTS.iter().take_while(|Test(name, ..)| *name != RIGHTS);
+    let needed = before.filter(|Test(_, command, ..)| [WALK, CLUSTER].contains(command));
+    needed.map(|Test(name, ..)| *name).filter(|name| !fixture.passed.contains(name)).collect()
+}
+
+/// A bound on elapsed time that holds with `TIMED=1`. Otherwise the machine may be busy, and it becomes a generous deadline.
+fn timed(bound: Duration) -> Duration {
+    if is_set("TIMED") { bound } else { 4 * bound }
+}
+
+fn is_set(variable: &str) -> bool {
+    std::env::var(variable).as_deref() == Ok("1")
 }

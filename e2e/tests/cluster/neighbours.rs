@@ -11,7 +11,7 @@ use mqtt_e2e::wait::{self, Seen, seen};
 use serde_json::json;
 
 use super::TRAFFIC_DEADLINE;
-use super::install::POD_MONITORS;
+use super::install::define_pod_monitors;
 use super::side::{self, SIDE, small};
 
 /// The StatefulSet's controller tries again less and less often.
@@ -107,7 +107,6 @@ pub(crate) async fn a_resource_that_cannot_be_read_stops_no_other(cluster: &Clus
 /// Prometheus' operator is uninstalled, and installed again.
 pub(crate) async fn a_kind_that_is_removed_stops_nothing(cluster: &Cluster) -> Result<()> {
     let broker = Installation::on(cluster).resource();
-    let define = async || cluster.kubectl(["apply", "-f", "-"]).input(POD_MONITORS.to_owned()).output().await;
     let one = async |kind: &str| {
         wait::until(&format!("one {kind}"), TRAFFIC_DEADLINE, async || {
             let found = broker.owned(kind).await?.len();
@@ -115,7 +114,7 @@ pub(crate) async fn a_kind_that_is_removed_stops_nothing(cluster: &Cluster) -> R
         })
         .await
     };
-    define().await?;
+    define_pod_monitors(cluster).await?;
     broker.patch(&json!({ "monitoring": { "enabled": true } })).await?;
     one("podmonitor").await?;
 
@@ -124,6 +123,6 @@ pub(crate) async fn a_kind_that_is_removed_stops_nothing(cluster: &Cluster) -> R
     one("networkpolicy").await?;
     broker.says("Degraded", "False", "AsExpected", TRAFFIC_DEADLINE).await?;
 
-    define().await?;
+    define_pod_monitors(cluster).await?;
     one("podmonitor").await
 }

@@ -13,14 +13,15 @@ use mqtt_e2e::service::Endpoint;
 use mqtt_e2e::wait::{self, seen};
 use serde_json::{Value, json};
 
-use super::TRAFFIC_DEADLINE;
 use super::side::{self, SIDE, small};
 use super::workers::{IMAGE_DEADLINE, Workers, load_image};
+use super::{TRAFFIC_DEADLINE, timed};
 
 const JOBS: usize = 50_000;
 const JOBS_OF_A_WORKER: u64 = 1000;
 const WORKERS_MAX: u64 = 3;
 const QUEUE: &str = "jobs";
+const ANSWER_DEADLINE: Duration = Duration::from_secs(5);
 const WORK_DEADLINE: Duration = Duration::from_secs(240);
 
 /// The test is the autoscaler, and reads what KEDA would.
@@ -104,7 +105,8 @@ impl<'a> Stage<'a> {
 
     /// What the URL in the status answers to the token for reading.
     async fn backlog(&self) -> Result<u64> {
-        let curl = self.cluster.program("curl").args(["--silent", "--show-error", "--fail", "--max-time", "5"]);
+        let seconds = timed(ANSWER_DEADLINE).as_secs().to_string();
+        let curl = self.cluster.program("curl").args(["--silent", "--show-error", "--fail", "--max-time", &seconds]);
         let (service, token) =
             (format!("::{}", self.admin.address), format!("Authorization: Bearer {}", self.read_token));
         let answer = curl.args(["--connect-to", &service, "--header", &token, &self.backlog_url]).output().await?;

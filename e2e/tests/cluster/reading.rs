@@ -4,6 +4,7 @@ use anyhow::{Context, Result, ensure};
 use mqtt_e2e::cluster::Cluster;
 use mqtt_e2e::documents::{Block, blocks};
 use mqtt_e2e::installation::{BROKER, Installation, NAMESPACE, root};
+use mqtt_e2e::wait::{self, Seen};
 use serde_json::{Value, json};
 
 use super::TRAFFIC_DEADLINE;
@@ -14,7 +15,11 @@ const TOLD: [&str; 8] =
 
 pub(crate) async fn kubectl_tells_the_truth(cluster: &Cluster) -> Result<()> {
     let installation = Installation::on(cluster);
-    installation.available(3, TRAFFIC_DEADLINE).await?;
+    for replicas in [5, 3] {
+        installation.scale(replicas).await?;
+        installation.available(replicas, 3 * TRAFFIC_DEADLINE).await?;
+    }
+    installation.resource().says("Progressing", "False", "Settled", TRAFFIC_DEADLINE).await?;
     let wait = ["wait", "mqb", BROKER, "-n", NAMESPACE, "--for=condition=Available", "--timeout=20s"];
     cluster.kubectl(wait).output().await?;
     let table = installation.get().await?;
@@ -30,7 +35,9 @@ pub(crate) async fn kubectl_tells_the_truth(cluster: &Cluster) -> Result<()> {
         "the row is {row:?}"
     );
     autoscalers_find_the_pods(cluster, &installation).await?;
-    events_tell_what_happened(cluster).await?;
+    // Claims are deleted after the status has counted three brokers.
+    let told = async || events_tell_what_happened(cluster).await.map(Seen::Yes);
+    wait::until("Events tell what happened", TRAFFIC_DEADLINE, told).await?;
     super::plugin::a_short_drill_passes(cluster).await?;
     the_example_of_the_readme_gets_its_defaults(cluster).await?;
     commands_of_the_documentation_are_accepted(cluster).await

@@ -12,6 +12,7 @@ use serde_json::json;
 
 use super::TRAFFIC_DEADLINE;
 use super::bulk;
+use super::install::define_pod_monitors;
 use super::side::{self, SIDE, small};
 
 const FOREIGN: &str = "mqtt-foreign";
@@ -22,6 +23,7 @@ const GROWTH_KIB_MAX: u64 = 8 * 1024;
 const ROLLOUT_DEADLINE: Duration = Duration::from_secs(110);
 
 pub(crate) async fn foreign_secrets_cost_no_memory(cluster: &Cluster) -> Result<()> {
+    define_pod_monitors(cluster).await?;
     let before = bulk::memory_of("mqtt-operator")?;
     make_foreign_secrets(cluster).await?;
     // The restarted operators list everything again.
@@ -49,10 +51,12 @@ async fn make_foreign_secrets(cluster: &Cluster) -> Result<()> {
     bulk::create(cluster, &format!("api/v1/namespaces/{FOREIGN}/secrets"), secrets).await
 }
 
-/// After an uninstall: installs for one namespace, then for two, and uninstalls.
+/// Installs the operator anew for one namespace, then for two, and uninstalls it.
 pub(crate) async fn an_operator_looks_where_it_was_told(cluster: &Cluster) -> Result<()> {
     let installation = Installation::on(cluster);
     let before = installation.resource().pod_identities().await?;
+    installation.uninstall_operator().await?;
+    define_pod_monitors(cluster).await?;
     side::make(cluster).await?;
     let elsewhere = Resource::named(cluster, SIDE, "elsewhere");
     elsewhere.apply(&small(json!({}))).await?;
@@ -100,7 +104,7 @@ async fn is_permitted(cluster: &Cluster, user: &str, request: &Request) -> bool 
     create.input(review.to_string()).output().await.is_ok_and(|allowed| allowed == "true")
 }
 
-/// Waits until the operator has applied a change of the example that restarts nothing.
+/// Waits until the operator has applied a change of the example that restarts nothing. Needs the kind PodMonitor.
 async fn works(cluster: &Cluster) -> Result<()> {
     let broker = Installation::on(cluster).resource();
     let interval = broker.get().await?["spec"]["monitoring"]["interval"].clone();

@@ -1,5 +1,5 @@
-//! A namespace for other resources than the example, with the strictest pod security. The tests use it one after
-//! another; those that check for leftovers delete it with everything in it.
+//! A namespace for other resources than the example, with the strictest pod security. No test finds it at its start;
+//! those that check for leftovers delete it themselves.
 
 use std::time::Duration;
 
@@ -37,6 +37,6 @@ pub(crate) async fn make(cluster: &Cluster) -> Result<()> {
 
 /// Deletes the namespace with everything in it.
 pub(crate) async fn delete(cluster: &Cluster) -> Result<()> {
-    let delete = ["delete", "namespace", SIDE];
+    let delete = ["delete", "namespace", SIDE, "--ignore-not-found"];
     cluster.kubectl(delete).deadline(GONE_DEADLINE).output().await.context("the namespace must go").map(drop)
 }

@@ -20,8 +20,6 @@ const BOOT_DEADLINE: Duration = Duration::from_secs(150);
 
 pub(crate) async fn the_demo_balances(cluster: &Cluster) -> Result<()> {
     let mut progress = Progress::begin("the demo, as a test");
-    cluster.prepare().await?;
-    cluster.up(None).await?;
     let outcomes = demo::tell(cluster, demo::load, &mut progress).await.with_context(|| progress.current())?;
     progress.finish();
     ensure!(outcomes.len() == 2, "a kill and a scaling make two outcomes, not {}", outcomes.len());

@@ -11,9 +11,8 @@ use mqtt_e2e::wait::{self, Seen};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::TRAFFIC_DEADLINE;
-use super::bulk;
 use super::side::{self, SIDE, small};
+use super::{TRAFFIC_DEADLINE, bulk, timed};
 
 /// A user can connect so soon after `kubectl apply`, on a machine that has much else to do. Without a word from the operator, nodes bring
 /// changed files after a minute.
@@ -22,6 +21,8 @@ const USABLE_DEADLINE: Duration = Duration::from_secs(30);
 const USERS: usize = 300;
 /// Connections are counted twice a minute.
 const COUNTED_DEADLINE: Duration = Duration::from_secs(75);
+/// Nothing holds up the deletion of a user.
+const DELETED_DEADLINE: Duration = Duration::from_secs(10);
 const BROKER: &str = "people";
 
 pub(crate) async fn a_user_comes_and_goes_while_the_brokers_run(cluster: &Cluster) -> Result<()> {
@@ -34,7 +35,7 @@ pub(crate) async fn a_user_comes_and_goes_while_the_brokers_run(cluster: &Cluste
     let rules = json!({ "allow": [{ "topic": "home/#" }], "deny": ["home/safe"] });
     apply(cluster, "ann", BROKER, rules).await?;
     let began = Instant::now();
-    let endpoint = wait::until("the new user can connect", USABLE_DEADLINE, async || {
+    let endpoint = wait::until("the new user can connect", timed(USABLE_DEADLINE), async || {
         let get = ["get", "secret", "ann", "-n", SIDE, "-o", "go-template={{.data.password | base64decode}}"];
         let password = cluster.kubectl(get).output().await?;
         let service = cluster.endpoint(SIDE, BROKER).await?;
@@ -45,7 +46,7 @@ pub(crate) async fn a_user_comes_and_goes_while_the_brokers_run(cluster: &Cluste
     .await?;
     println!("a new user can connect {:.1} s after kubectl apply", began.elapsed().as_secs_f64());
     let open = [connect(&endpoint, "one").await?, connect(&endpoint, "two").await?];
-    wait::until("kubectl shows the user with two connections", COUNTED_DEADLINE, async || {
+    wait::until("kubectl shows the user with two connections", timed(COUNTED_DEADLINE), async || {
         let table = cluster.kubectl(["get", "mqttuser", "-n", SIDE]).output().await?;
         let mut rows = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
         let (head, row) = rows.next().zip(rows.next()).context("kubectl shows no user")?;
@@ -72,9 +73,13 @@ pub(crate) async fn a_user_comes_and_goes_while_the_brokers_run(cluster: &Cluste
     .await?;
 
     let mut open = connect(&endpoint, "second").await?;
-    cluster.kubectl(["delete", "mqttuser", "ann", "lost", "-n", SIDE, "--timeout=10s"]).output().await?;
+    cluster
+        .kubectl(["delete", "mqttuser", "ann", "lost", "-n", SIDE])
+        .deadline(timed(DELETED_DEADLINE))
+        .output()
+        .await?;
     let ended = async { while open.receive().await.is_ok() {} };
-    tokio::time::timeout(USABLE_DEADLINE, ended).await.context("a deleted user stays connected")?;
+    tokio::time::timeout(timed(USABLE_DEADLINE), ended).await.context("a deleted user stays connected")?;
     if connect(&endpoint, "third").await.is_ok() {
         bail!("a deleted user can connect");
     }
