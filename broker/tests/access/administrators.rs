@@ -2,6 +2,8 @@
 
 use std::process::Command;
 
+use mqtt_test_support::broker::program;
+
 use crate::access::broker::{Broker, free_address};
 use crate::access::mosquitto::{end, mosquitto};
 
@@ -53,7 +55,7 @@ fn check_config_warns_of_an_admin_port_beyond_loopback_without_a_token() {
     for (address, warns) in [("0.0.0.0:8080", true), ("127.0.0.1:8080", false)] {
         let config = format!("listeners: [{{ url: \"mqtt://127.0.0.1:0\" }}]\nadmin: {{ listen: \"{address}\" }}");
         std::fs::write(&file, config).unwrap();
-        let mut check = Command::new(env!("CARGO_BIN_EXE_mqtt-broker"));
+        let mut check = Command::new(program());
         let output = check.args(["--check-config", "--config"]).arg(&file).output().unwrap();
         assert!(output.status.success(), "{output:?}");
         assert_eq!(

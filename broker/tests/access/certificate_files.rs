@@ -43,8 +43,8 @@ fn the_recipe_of_mosquitto_works_for_server_and_device() {
 #[test]
 #[ignore = "e2e/test processes"]
 fn files_load_however_they_were_saved() {
-    let folder = files(
-        r"openssl x509 -in server.crt -outform DER -out der.crt
+    let mut folder = files(
+        r"v3 ann ca; openssl x509 -in server.crt -outform DER -out der.crt
           openssl pkey -in server.key -outform DER -out sec1.der; openssl pkcs8 -topk8 -nocrypt -in server.key -outform DER -out pkcs8.der
           (printf '\xef\xbb\xbf'; cat server.crt; printf '\xef\xbb\xbf'; openssl pkey -in server.key) | sed 's/$/\r/' > windows.pem
           cat server.crt server.key | iconv -t UTF-16 > powershell.pem
@@ -57,6 +57,12 @@ fn files_load_however_they_were_saved() {
     pairs.extend(["windows.pem", "powershell.pem", "text.pem", "indented.pem"].map(|both| pair(both, both, "")));
     let tls = format!("certificates: [{}], client_ca_file: FOLDER/trusted-ca.crt", pairs.join(", "));
     check(folder.path(), &tls).unwrap();
+    for pair in pairs {
+        let listener =
+            Listener::start(folder, &format!("certificates: [{pair}], client_ca_file: FOLDER/trusted-ca.crt"));
+        assert!(listener.connect("-CAfile ca.crt -verify_return_error -cert ann.crt -key ann.key").is_some(), "{pair}");
+        folder = listener.broker.kill();
+    }
 }
 
 #[test]

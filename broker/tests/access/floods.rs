@@ -5,12 +5,17 @@ use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
+use mqtt_test_support::timing::bound;
+
 use crate::access::broker::{Broker, free_address};
 use crate::access::client::Client;
 use crate::access::wire::*;
 
 /// The maximum delay of another client's message meanwhile, on a busy machine.
-const SERVED_WITHIN: Duration = Duration::from_secs(5);
+fn served_within() -> Duration {
+    bound(5_000, 20_000)
+}
+
 /// How much the broker's memory may grow, in bytes: several times what its limits allow one client.
 const GROWTH_BYTES_MAX: u64 = 64 << 20;
 /// How long a flood lasts.
@@ -50,7 +55,7 @@ fn served_during(broker: &Broker, address: SocketAddr, hostile: impl FnOnce() + 
             let start = Instant::now();
             publisher.publishes(2, "good", &[], "good");
             subscriber.gets("good");
-            assert!(start.elapsed() < SERVED_WITHIN, "message {sent} took {:?}", start.elapsed());
+            assert!(start.elapsed() < served_within(), "message {sent} took {:?}", start.elapsed());
             sent += 1;
             most = most.max(resident_bytes(broker));
             std::thread::sleep(Duration::from_millis(10));
@@ -61,7 +66,7 @@ fn served_during(broker: &Broker, address: SocketAddr, hostile: impl FnOnce() + 
 }
 
 #[test]
-#[ignore = "e2e/test processes"]
+#[ignore = "e2e/soak floods"]
 fn a_million_subscriptions_are_refused_from_the_limit_on() {
     const SUBSCRIPTIONS: usize = 1_000_000;
     const AT_ONCE: usize = 10_000;
@@ -93,7 +98,7 @@ fn a_million_subscriptions_are_refused_from_the_limit_on() {
 }
 
 #[test]
-#[ignore = "e2e/test processes"]
+#[ignore = "e2e/soak floods"]
 fn a_storm_of_connects_keeps_nobody_waiting() {
     let (broker, address) = start("connect_ms: 2000");
     let growth = served_during(&broker, address, || {
@@ -131,7 +136,7 @@ fn a_storm_of_connects_keeps_nobody_waiting() {
 
 /// Publishes as fast as possible to a subscriber that reads nothing, and to a topic without subscribers.
 #[test]
-#[ignore = "e2e/test processes"]
+#[ignore = "e2e/soak floods"]
 fn a_flood_to_one_who_does_not_read_keeps_nobody_waiting() {
     let (broker, address) = start("");
     for (round, (qos, version)) in [(0, V5), (1, V5), (0, V3)].into_iter().enumerate() {

@@ -6,13 +6,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use mqtt_test_support::timing::bound;
+
 use crate::access::authority::Authority;
 use crate::access::broker::{Broker, PATIENCE, free_address};
 use crate::access::mosquitto::{end, mosquitto};
 
 /// The maximum duration of another client's publish meanwhile: the start of a process and three round trips, on a busy
 /// machine.
-const SERVED_WITHIN: Duration = Duration::from_secs(10);
+fn served_within() -> Duration {
+    bound(10_000, 30_000)
+}
 
 #[test]
 #[ignore = "e2e/test processes"]
@@ -81,10 +85,10 @@ listeners:
     for _ in 0..5 {
         let start = Instant::now();
         let (ok, said) = end(mosquitto("pub", &broker, plain, "-t a -m x -q 1"));
-        assert!(ok && start.elapsed() < SERVED_WITHIN, "plain, after {:?}: {said}", start.elapsed());
+        assert!(ok && start.elapsed() < served_within(), "plain, after {:?}: {said}", start.elapsed());
         let start = Instant::now();
         let (ok, said) = end(mosquitto("pub", &broker, secure, "--cafile FOLDER/ca.crt -t a -m x -q 1"));
-        assert!(ok && start.elapsed() < SERVED_WITHIN, "TLS, after {:?}: {said}", start.elapsed());
+        assert!(ok && start.elapsed() < served_within(), "TLS, after {:?}: {said}", start.elapsed());
     }
     broker.until("wrong passwords are refused", || {
         let metrics = broker.ask("GET /metrics");

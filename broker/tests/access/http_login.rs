@@ -4,13 +4,13 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
+use mqtt_test_support::broker::passwd;
+use mqtt_test_support::timing::bound;
 use serde_json::{Value, json};
 
 use crate::access::broker::{Broker, free_address};
 use crate::access::client::Client;
-use crate::access::users::passwd;
 use crate::access::wire::*;
 
 /// Accepts `ann` with the password `right`.
@@ -85,8 +85,8 @@ fn a_server_decides_once_for_each_login_and_holds_nobody_up_when_it_is_dead() {
     let server = Server::start(web);
     passwd(&folder.path().join("users"), "bob", "secret", &[]);
     let config = format!(
-        "auth:\n  password_file: FOLDER/users\n  http: {{ url: \"http://{web}/login\", timeout_ms: 6000, cache_seconds: 0, \
-         without_answer: allow_known }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]"
+        "auth:\n  password_file: FOLDER/users\n  http: {{ url: \"http://{web}/login\", timeout_ms: 10000, cache_seconds: 0, \
+         without_answer: allow_known }}\nlimits: {{ connect_ms: 30000 }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]"
     );
     let broker = Broker::start(folder, &config);
 
@@ -111,7 +111,7 @@ fn a_server_decides_once_for_each_login_and_holds_nobody_up_when_it_is_dead() {
     // Others do not wait for it.
     let began = std::time::Instant::now();
     login(address, "file", "bob", "secret").accepted();
-    assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
+    assert!(began.elapsed() < bound(5_000, 9_000), "{:?}", began.elapsed());
     unknown.refused(0x88, 3);
     known.accepted();
 }

@@ -5,6 +5,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
+use mqtt_test_support::http::websocket_upgrade;
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, ServerName};
 
@@ -180,9 +181,7 @@ fn mqtt_over_websocket_comes_in_any_cut_of_frames() {
     let broker = Broker::start(tempfile::tempdir().unwrap(), &config);
     let mut client = TcpStream::connect(web).unwrap();
     client.set_read_timeout(Some(PATIENCE)).unwrap();
-    let request = "GET /mqtt HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
-                   Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Protocol: mqtt\r\n\
-                   Sec-WebSocket-Version: 13\r\n\r\n";
+    let request = websocket_upgrade("mqtt", "");
     // The first frames come with the request, cut in the middle of a packet, with a ping between the fragments.
     let (begin, rest) = CONNECT.split_at(5);
     let early = [request.as_bytes(), &frame(0x02, begin), &frame(0x89, b"p"), &frame(0x80, rest)].concat();

@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
 
+use mqtt_test_support::broker::{passwd, program};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 
 /// The longest that the program may take to write something.
@@ -43,7 +44,7 @@ fn a_password_that_is_typed_is_asked_for_twice_and_never_shown() {
         unlockpt(&master).unwrap();
         let name = ptsname(&master, Vec::new()).unwrap();
         let terminal = || OpenOptions::new().read(true).write(true).open(name.to_str().unwrap()).unwrap();
-        let mut child = Command::new(env!("CARGO_BIN_EXE_mqtt-broker"))
+        let mut child = Command::new(program())
             .arg("passwd")
             .arg(&users)
             .arg("ann")
@@ -85,10 +86,7 @@ fn a_link_at_the_place_of_the_new_file_is_not_followed() {
     let [users, unfinished, victim] = ["users", "users.unfinished", "victim"].map(|name| folder.path().join(name));
     std::fs::write(&victim, "precious").unwrap();
     std::os::unix::fs::symlink(&victim, unfinished).unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_mqtt-broker"));
-    let mut child = command.arg("passwd").arg(&users).arg("ann").stdin(Stdio::piped()).spawn().unwrap();
-    writeln!(child.stdin.take().unwrap(), "s3cret").unwrap();
-    assert!(child.wait().unwrap().success());
+    passwd(&users, "ann", "s3cret", &[]);
     assert_eq!(std::fs::read_to_string(victim).unwrap(), "precious");
     assert!(std::fs::read_to_string(users).unwrap().starts_with("ann:"));
 }

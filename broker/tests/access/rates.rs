@@ -2,9 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use mqtt_test_support::broker::passwd;
+
 use crate::access::broker::{Broker, free_address};
 use crate::access::client::Client;
-use crate::access::users::passwd;
 use crate::access::wire::*;
 
 /// A counter or gauge of the broker.

@@ -1,13 +1,12 @@
 //! Why a client is refused: in the log, in the admin API, and as `mqtt-broker ctl` shows it.
 
 use std::net::SocketAddr;
-use std::process::Command;
 
+use mqtt_test_support::broker::passwd;
 use serde_json::Value;
 
 use crate::access::broker::{Broker, free_address};
 use crate::access::client::Client;
-use crate::access::users::passwd;
 use crate::access::wire::*;
 
 fn as_ann(connect: Connect, password: &str) -> Connect {
@@ -29,8 +28,7 @@ fn lines(broker: &Broker, message: &str) -> Vec<Value> {
 }
 
 fn ctl(broker: &Broker, words: &[&str]) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_mqtt-broker"));
-    let done = command.arg("ctl").args(words).arg("--config").arg(broker.path("broker.yaml")).output().unwrap();
+    let done = broker.ctl(words.iter().copied()).output().unwrap();
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
     String::from_utf8(done.stdout).unwrap()
 }

@@ -7,6 +7,9 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
+use mqtt_test_support::broker::program;
+use mqtt_test_support::timing::bound;
+
 use crate::access::broker::PATIENCE;
 
 /// SIGTERM's bit in the masks of `/proc/PID/status`.
@@ -45,7 +48,7 @@ fn sigterm_is_heard_before_the_configuration_is_read() {
     let folder = tempfile::tempdir().unwrap();
     let config = folder.path().join("broker.yaml");
     assert!(Command::new("mkfifo").arg(&config).status().unwrap().success());
-    let mut process = Command::new(env!("CARGO_BIN_EXE_mqtt-broker"))
+    let mut process = Command::new(program())
         .arg("--config")
         .arg(&config)
         .stdin(Stdio::null())
@@ -71,7 +74,7 @@ fn sigterm_at_any_moment_of_the_start_ends_the_process_at_once() {
         let config = folder.path().join("broker.yaml");
         let text = "data_dir: FOLDER/data\nlisteners:\n  - url: mqtt://127.0.0.1:0\n    allow_anonymous: true\n";
         fs::write(&config, text.replace("FOLDER", folder.path().to_str().unwrap())).unwrap();
-        let mut process = Command::new(env!("CARGO_BIN_EXE_mqtt-broker"))
+        let mut process = Command::new(program())
             .arg("--config")
             .arg(&config)
             .stdin(Stdio::null())
@@ -86,6 +89,6 @@ fn sigterm_at_any_moment_of_the_start_ends_the_process_at_once() {
         let told = Instant::now();
         let status = ended(&mut process);
         assert_eq!((status.code(), status.signal()), (Some(0), None), "in round {round}");
-        assert!(told.elapsed() < Duration::from_secs(10), "{:?} in round {round}", told.elapsed());
+        assert!(told.elapsed() < bound(10_000, 18_000), "{:?} in round {round}", told.elapsed());
     }
 }

@@ -4,8 +4,9 @@ use std::io::{BufRead as _, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
+use mqtt_test_support::timing::bound;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
@@ -163,7 +164,7 @@ fn without_keys_a_token_is_told_to_come_again_and_a_silent_server_holds_nobody_e
     let began = Instant::now();
     login(address, &away, &key, 600).refused(0x88, 3);
     login(address, &hanging, &key, -600).refused(0x86, 4);
-    assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
+    assert!(began.elapsed() < bound(5_000, 9_000), "{:?}", began.elapsed());
     drop(silent);
     waiting.refused(0x88, 3);
 

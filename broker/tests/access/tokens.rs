@@ -4,12 +4,12 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::{Arc, Mutex};
 
+use mqtt_test_support::broker::passwd;
 use serde_json::{Value, json};
 
 use crate::access::broker::{Broker, free_address};
 use crate::access::client::Client;
 use crate::access::token::{TokenKey, at, key_set};
-use crate::access::users::passwd;
 use crate::access::wire::*;
 
 const METHOD: &str = "OAUTH2-JWT";

@@ -1,26 +1,12 @@
 //! Passwords and access rules, and their reload while the broker runs.
 
-use std::io::Write as _;
-use std::process::{Command, Stdio};
+use mqtt_test_support::broker::passwd;
 
 use crate::access::authority::Authority;
 use crate::access::broker::{Broker, free_address};
 use crate::access::client::Client;
 use crate::access::mosquitto::{end, mosquitto, receives};
 use crate::access::wire::*;
-
-pub(crate) fn passwd(file: &std::path::Path, user: &str, password: &str, more: &[&str]) {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_mqtt-broker"))
-        .arg("passwd")
-        .args(more)
-        .arg(file)
-        .arg(user)
-        .stdin(Stdio::piped())
-        .spawn()
-        .unwrap();
-    writeln!(child.stdin.take().unwrap(), "{password}").unwrap();
-    assert!(child.wait().unwrap().success());
-}
 
 #[test]
 #[ignore = "e2e/test processes"]

@@ -1,10 +1,9 @@
 //! Keep this one out: bans by client id, user and address. The tests of `mqtt-cluster` have nodes that fail, join and are recovered.
 
-use std::io::Write as _;
 use std::net::SocketAddr;
-use std::process::{Command, Stdio};
 
-use mqtt_test_support::broker::{self, Broker, free_address};
+use mqtt_test_support::broker::passwd;
+use mqtt_test_support::broker::{Broker, free_address};
 use mqtt_test_support::client::Client;
 use mqtt_test_support::cluster::Cluster;
 use mqtt_test_support::numbered::connected;
@@ -89,11 +88,7 @@ fn a_banned_client_is_thrown_out_without_its_will_and_finds_its_session_after_th
 fn a_banned_user_is_refused_before_its_password_and_after_its_token_and_takes_nothing_over() {
     let (folder, key) = (tempfile::tempdir().unwrap(), TokenKey::new("one"));
     std::fs::write(folder.path().join("keys"), key_set(&[&key])).unwrap();
-    let mut passwd = Command::new(broker::program());
-    let mut passwd =
-        passwd.arg("passwd").arg(folder.path().join("users")).arg("ann").stdin(Stdio::piped()).spawn().unwrap();
-    writeln!(passwd.stdin.take().unwrap(), "secret").unwrap();
-    assert!(passwd.wait().unwrap().success());
+    passwd(&folder.path().join("users"), "ann", "secret", &[]);
     let auth = "auth: { password_file: FOLDER/users, client_id: any, jwt: [{ issuer: 'https://login', audience: [mqtt], jwks_file: FOLDER/keys }] }";
     let (broker, address) = start(folder, "", auth);
     let login = |client_id, user: Option<&str>, password: &str| Connect {
@@ -189,7 +184,7 @@ fn a_ban_holds_on_all_nodes_after_their_restart_and_in_a_cluster_that_is_restore
     let folders: Vec<_> = cluster.brokers.drain(..).map(Broker::kill).collect();
     cluster.brokers = folders.into_iter().enumerate().map(|(node, folder)| cluster.spawn(node, folder)).collect();
     let is_refused = |broker: &Broker, address| {
-        broker.until("it is ready", || broker.ask("GET /readyz").contains(" 200 "));
+        broker.until_ready();
         broker.until("it refuses the client as banned", || {
             let code = dial(address, &Connect::kept(V5, "pump")).next().body[1];
             assert_ne!(code, 0);

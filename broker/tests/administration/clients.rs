@@ -1,10 +1,11 @@
 //! Who floods, and why a client was refused or thrown out.
 
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, BufReader};
 use std::net::SocketAddr;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-use mqtt_test_support::broker::{Broker, free_address, program};
+use mqtt_test_support::broker::passwd;
+use mqtt_test_support::broker::{Broker, free_address};
 use mqtt_test_support::client::Client;
 use mqtt_test_support::cluster::Cluster;
 use mqtt_test_support::wire::*;
@@ -53,11 +54,7 @@ fn column(items: &[Value], key: &str) -> Value {
 /// A broker whose user `ann` has the password `right` and may use `home/#`.
 fn guarded() -> (Broker, SocketAddr) {
     let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
-    let mut passwd = Command::new(program());
-    let mut passwd =
-        passwd.arg("passwd").arg(folder.path().join("users")).arg("ann").stdin(Stdio::piped()).spawn().unwrap();
-    writeln!(passwd.stdin.take().unwrap(), "right").unwrap();
-    assert!(passwd.wait().unwrap().success());
+    passwd(&folder.path().join("users"), "ann", "right", &[]);
     std::fs::write(folder.path().join("acl"), "user ann\ntopic readwrite home/#\n").unwrap();
     let auth = "auth: { password_file: FOLDER/users, acl_file: FOLDER/acl }";
     (Broker::start(folder, &format!("{auth}\nlisteners: [{{ url: \"mqtt://{address}\" }}]")), address)
@@ -154,8 +151,7 @@ fn any_node_names_the_flooder_merges_refusals_and_says_what_is_unknown() {
     assert_eq!(clients[1]["bytes_received"], patient("idle").bytes().len());
     assert!(clients[0]["bytes_sent"].as_u64().unwrap() > 13 * published);
 
-    let mut watch = Command::new(program());
-    watch.args(["ctl", "top", "--watch", "1", "--config"]).arg(asked.path("broker.yaml"));
+    let mut watch = asked.ctl(["top", "--watch", "1"]);
     let mut watch = watch.stdout(Stdio::piped()).spawn().unwrap();
     let lines = BufReader::new(watch.stdout.take().unwrap()).lines();
     assert_eq!(lines.map(Result::unwrap).filter(|line| line.starts_with("CLIENT")).take(2).count(), 2);

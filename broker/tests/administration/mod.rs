@@ -8,15 +8,11 @@ mod sessions;
 mod terminal;
 mod topics;
 
-use std::process::{Command, Stdio};
-
-use mqtt_test_support::broker::{self, Broker};
+use mqtt_test_support::broker::Broker;
 
 /// What `ctl` has printed; if it has failed, that and its error.
 fn ctl(broker: &Broker, arguments: &[&str]) -> Result<String, String> {
-    let mut command = Command::new(broker::program());
-    command.args(["ctl", "--config"]).arg(broker.path("broker.yaml")).args(arguments).stdin(Stdio::null());
-    let done = command.output().unwrap();
+    let done = broker.ctl(arguments.iter().copied()).output().unwrap();
     let [output, error] = [done.stdout, done.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
     if done.status.success() { Ok(output) } else { Err(output + &error) }
 }

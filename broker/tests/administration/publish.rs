@@ -1,14 +1,13 @@
 //! Publishing from a script: `POST /api/v1/publish` and `ctl publish`.
 
-use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
-use std::process::Command;
+use std::net::SocketAddr;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use mqtt_test_support::broker::{self, Broker, free_address};
 use mqtt_test_support::client::Client;
 use mqtt_test_support::cluster::Cluster;
+use mqtt_test_support::http::Request;
 use mqtt_test_support::token::{TokenKey, at, key_set};
 use mqtt_test_support::wire::{self, Connect, V5};
 use serde_json::{Value, json};
@@ -21,13 +20,9 @@ const RULES: &str = "user ann\ntopic readwrite home/#\ntopic read office/#\nlimi
 
 /// The status and the whole answer of a request with this Authorization header, unless it is empty.
 fn call(admin: SocketAddr, request: &str, authorization: &str, body: &Value) -> (u16, String) {
-    let header = if authorization.is_empty() { String::new() } else { format!("authorization: {authorization}\r\n") };
     let body = if body.is_null() { String::new() } else { body.to_string() };
-    let (mut stream, mut answer) = (TcpStream::connect(admin).unwrap(), String::new());
-    let request = format!("{request} HTTP/1.1\r\nhost: x\r\n{header}content-length: {}\r\n\r\n{body}", body.len());
-    stream.write_all(request.as_bytes()).unwrap();
-    stream.read_to_string(&mut answer).unwrap();
-    (answer.split(' ').nth(1).unwrap().parse().unwrap(), answer)
+    let response = Request::new(request).header("authorization", authorization).body(body).send(admin).unwrap();
+    (response.status, response.text)
 }
 
 fn basic(user: &str, password: &str) -> String {
@@ -52,15 +47,11 @@ fn subscribe_and_leave(address: SocketAddr, client_id: &str, filter: &str) {
 fn broker_with_users(key: &TokenKey, more: &str) -> (Broker, SocketAddr) {
     let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
     let path = |name: &str| folder.path().join(name);
-    for (name, text) in
-        [("acl", RULES), ("keys", &key_set(&[key])), ("password", "right:\n"), ("writes", "w"), ("reads", "r")]
-    {
+    for (name, text) in [("acl", RULES), ("keys", &key_set(&[key])), ("writes", "w"), ("reads", "r")] {
         std::fs::write(path(name), text).unwrap();
     }
     for user in ["ann", "slow"] {
-        let password = std::fs::File::open(path("password")).unwrap();
-        let mut passwd = Command::new(broker::program());
-        assert!(passwd.arg("passwd").arg(path("users")).arg(user).stdin(password).status().unwrap().success());
+        broker::passwd(&path("users"), user, "right:", &[]);
     }
     let config = format!(
         "node: {{ workers: 2 }}\nreplication: {{ shards: 2 }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]\n\

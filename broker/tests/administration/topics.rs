@@ -1,9 +1,8 @@
 //! Which topics exist and what their values are, which are the busiest, and the deletion of retained messages by filter.
 
 use std::net::SocketAddr;
-use std::process::Command;
 
-use mqtt_test_support::broker::{self, Broker, free_address};
+use mqtt_test_support::broker::{Broker, free_address};
 use mqtt_test_support::client::Client;
 use mqtt_test_support::cluster::Cluster;
 use mqtt_test_support::numbered::connected;
@@ -135,8 +134,7 @@ fn a_value_is_shown_with_its_properties_and_written_exactly() {
         ["sensor", "text/csv", "unit: bar", "in 2 h", "\n\n1;2\n3;4\n"].iter().all(|part| shown.contains(part)),
         "{shown}"
     );
-    let mut raw = Command::new(broker::program());
-    raw.args(["ctl", "topic", "binary", "--raw", "--config"]).arg(broker.path("broker.yaml"));
+    let mut raw = broker.ctl(["topic", "binary", "--raw"]);
     assert_eq!(raw.output().unwrap().stdout, [0, 0xff, b'\n']);
     assert_eq!(ctl(&broker, &["topic", "kept", "--raw"]).unwrap(), large);
     assert!(ctl(&broker, &["topic", "large", "--raw"]).unwrap_err().contains("40000 bytes"));

@@ -166,9 +166,7 @@ fn the_examples_of_the_manual_survive_a_failover() -> Result<()> {
     }
 
     // A stopped node acknowledges nothing, so these messages are in flight when it is killed.
-    let mut stop = Command::new("kill");
-    stop.args(["-STOP", &failing.process_id().to_string()]);
-    run(stop)?;
+    failing.signal(libc::SIGSTOP);
     for example in &mut examples {
         example.publish("in flight")?;
         survivor.until(&format!("{} has published", example.name), || example.balancer.has_forwarded("in flight"));

@@ -1,11 +1,10 @@
 //! The admin API as the first release had it.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
 use std::process::Command;
 
 use mqtt_test_support::broker::{Broker, free_address, program};
 use mqtt_test_support::cluster::Cluster;
+use mqtt_test_support::http::Request;
 use mqtt_test_support::wire::{self, Connect, V5};
 use serde_json::{Value, json};
 
@@ -13,11 +12,8 @@ use crate::compatibility::{check_config, connected, start, until_logged};
 
 /// Status and body of the answer to a request with this `Host` header.
 fn ask_as(broker: &Broker, host: &str, request: &str) -> (u16, Value) {
-    let (mut stream, mut answer) = (TcpStream::connect(broker.admin).unwrap(), String::new());
-    stream.write_all(format!("{request} HTTP/1.1\r\nhost: {host}\r\n\r\n").as_bytes()).unwrap();
-    stream.read_to_string(&mut answer).unwrap();
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-    (head.split(' ').nth(1).unwrap().parse().unwrap(), serde_json::from_str(body).unwrap_or_default())
+    let response = Request::new(request).host(host).send(broker.admin).unwrap();
+    (response.status, response.json())
 }
 
 fn ask(broker: &Broker, request: &str) -> (u16, Value) {

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use mqtt_test_support::timing::bound;
+
 use crate::scene::{PACKET_BYTES_MAX, PASSWORD, RECEIVE_MAXIMUM as BROKERS, Scene, USER_NAME, at_the_same_time};
 use crate::wire::*;
 
@@ -244,7 +246,7 @@ fn a_client_that_is_silent_for_one_and_a_half_keep_alives_is_disconnected() {
         }
         let (mut forever, _) = scene.open(&scene.clean("forever"));
         let silent = client.time_to_end();
-        assert!((1_000..4_000).contains(&silent.as_millis()), "after {silent:?}");
+        assert!(silent.as_millis() >= 1_000 && silent < bound(4_000, 9_000), "after {silent:?}");
         forever.nothing();
     });
 }

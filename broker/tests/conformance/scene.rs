@@ -1,9 +1,10 @@
 //! One broker for all tests that run at the same time, and unique names for each test.
 
 use std::net::SocketAddr;
-use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, Weak};
+
+use mqtt_test_support::broker::passwd;
 
 use crate::broker::{Broker, PATIENCE, free_address};
 use crate::client::Client;
@@ -46,11 +47,7 @@ impl Stage {
     fn set() -> Stage {
         let [plain, users, web] = std::array::from_fn(|_| free_address());
         let folder = tempfile::tempdir().unwrap();
-        let mut passwd = Command::new(env!("CARGO_BIN_EXE_mqtt-broker"));
-        passwd.args(["passwd", "--scram"]).arg(folder.path().join("users")).arg(USER_NAME);
-        let mut passwd = passwd.stdin(Stdio::piped()).spawn().unwrap();
-        std::io::Write::write_all(&mut passwd.stdin.take().unwrap(), format!("{PASSWORD}\n").as_bytes()).unwrap();
-        assert!(passwd.wait().unwrap().success());
+        passwd(&folder.path().join("users"), USER_NAME, PASSWORD, &["--scram"]);
         let config = format!(
             "
 limits: {{ receive_maximum: {RECEIVE_MAXIMUM}, packet_bytes_max: {PACKET_BYTES_MAX}, connect_ms: {CONNECT_MS} }}

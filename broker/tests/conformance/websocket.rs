@@ -3,6 +3,8 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
+use mqtt_test_support::http::websocket_upgrade;
+
 use crate::broker::PATIENCE;
 use crate::scene::Scene;
 use crate::wire::*;
@@ -17,13 +19,7 @@ fn frame(first: u8, payload: &[u8]) -> Vec<u8> {
 fn ask(scene: &Scene, protocols: &str) -> (TcpStream, String) {
     let mut stream = TcpStream::connect(scene.stage().web).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
-    let protocols =
-        if protocols.is_empty() { String::new() } else { format!("Sec-WebSocket-Protocol: {protocols}\r\n") };
-    let request = format!(
-        "GET /mqtt HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
-         Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n{protocols}Sec-WebSocket-Version: 13\r\n\r\n"
-    );
-    stream.write_all(request.as_bytes()).unwrap();
+    stream.write_all(websocket_upgrade(protocols, "").as_bytes()).unwrap();
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
         let mut byte = [0];

@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use mqtt_test_support::timing::bound;
+
 use crate::client::Client;
 use crate::scene::Scene;
 use crate::wire::*;
@@ -98,7 +100,8 @@ fn a_will_waits_for_its_delay_and_is_not_sent_if_its_client_is_back() {
     let start = Instant::now();
     drop(client);
     watcher.gets("x");
-    assert!((1_800..6_000).contains(&start.elapsed().as_millis()), "after {:?}", start.elapsed());
+    let delay = start.elapsed();
+    assert!(delay.as_millis() >= 1_800 && delay < bound(6_000, 20_000), "after {delay:?}");
     // The end of the session ends the delay.
     connect.will.as_mut().unwrap().properties = four(WILL_DELAY, 3600);
     for end in ["expires", "is replaced"] {

@@ -2,7 +2,6 @@
 
 const { execFileSync, spawn } = require("node:child_process");
 const fs = require("node:fs");
-const net = require("node:net");
 const os = require("node:os");
 const path = require("node:path");
 const mqtt = require("mqtt");
@@ -28,19 +27,6 @@ async function until(what, condition) {
     if (Date.now() > deadline) throw new Error(`not in time: ${what}`, { cause });
     await new Promise((done) => setTimeout(done, 200));
   }
-}
-
-/** Ports below those that the kernel and the other suites give out. */
-async function freePorts(count) {
-  const ports = [];
-  for (let port = 21_000 + ((process.pid * 37) % 3000); ports.length < count; port++) {
-    const isFree = await new Promise((done) => {
-      const server = net.createServer().on("error", () => done(false));
-      server.listen(port, "127.0.0.1", () => server.close(() => done(true)));
-    });
-    if (isFree) ports.push(port);
-  }
-  return ports;
 }
 
 class Plant {
@@ -71,7 +57,7 @@ class Plant {
     // It makes the certificates, and the files to edit.
     const access = ["--password-file", this.file("users"), "--acl-file", this.file("acl"), "--websocket-port", "4883"];
     execFileSync(program, ["local", "--print", "--data-dir", this.folder, ...access], { stdio: "pipe" });
-    const ports = await freePorts(12);
+    const ports = JSON.parse(process.env.CONSOLE_PORTS);
     for (const node of [0, 1, 2]) {
       const config = this.file(`node-${node}.yaml`);
       const edited = fs.readFileSync(config, "utf8")

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use mqtt_test_support::authority::Authority;
-use mqtt_test_support::broker::{Broker, free_address, program};
+use mqtt_test_support::broker::{Broker, free_address};
 use mqtt_test_support::client::Message;
 use mqtt_test_support::wire::*;
 use serde_json::json;
@@ -26,12 +25,7 @@ fn start(more: &str) -> (Broker, SocketAddr) {
 
 /// Whether the import has succeeded, and its output.
 fn import(broker: &Broker, words: &str) -> (bool, String) {
-    let mut command = Command::new(program());
-    command
-        .args(["ctl", "import", "--retained"])
-        .args(words.split(' '))
-        .arg("--config")
-        .arg(broker.path("broker.yaml"));
+    let mut command = broker.ctl(["import", "--retained"].into_iter().chain(words.split(' ')));
     let done = command.current_dir(broker.folder.path()).env_remove("MQTT_PASSWORD").output().unwrap();
     (done.status.success(), String::from_utf8([done.stdout, done.stderr].concat()).unwrap())
 }

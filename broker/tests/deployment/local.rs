@@ -1,27 +1,16 @@
 //! `mqtt-broker local`.
 
-use std::net::TcpListener;
-
-use mqtt_test_support::broker::free_address;
+use mqtt_test_support::ports::free_local_port;
 
 use crate::deployment::shell::Shell;
 
 /// Distance of the WebSocket ports from those for TCP.
 const WEB: u16 = 10;
 
-fn free_ports() -> u16 {
-    let is_free = |port: u16| {
-        let mut all = [0, WEB, 1000, 2000].into_iter().flat_map(|offset| (0..3).map(move |node| port + offset + node));
-        all.all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok())
-    };
-    // Below the ports that `free_address` gives to the other tests.
-    std::iter::repeat_with(|| free_address().port() - 10_000).find(|port| is_free(*port)).unwrap()
-}
-
 #[test]
 #[ignore = "e2e/test processes"]
 fn a_cluster_with_users_rules_and_websocket_works_when_it_says_ready() {
-    let (mut shell, port) = (Shell::new(), free_ports());
+    let (mut shell, port) = (Shell::new(), free_local_port());
     let (web, admin) = (port + WEB, port + 1000);
     shell.run("echo secret | mqtt-broker passwd users alice; printf 'user alice\\ntopic a/#\\n' > rules");
     let flags = format!("--port {port} --websocket-port {web} --password-file users --acl-file rules");

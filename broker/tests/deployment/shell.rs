@@ -1,9 +1,11 @@
 //! A folder in which commands are typed, with the broker on the `PATH`.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
+
+use mqtt_test_support::broker::program;
 
 const DEADLINE: Duration = Duration::from_secs(90);
 
@@ -26,7 +28,8 @@ impl Shell {
     }
 
     fn command(&self, script: &str) -> Command {
-        let programs = Path::new(env!("CARGO_BIN_EXE_mqtt-broker")).parent().unwrap();
+        let broker = std::path::absolute(program()).unwrap();
+        let programs = broker.parent().unwrap();
         let mut command = Command::new("bash");
         command.args(["-euc", script]).current_dir(self.folder.path()).stdin(Stdio::null());
         command.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()));

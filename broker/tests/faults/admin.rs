@@ -3,11 +3,9 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use mqtt_broker::protocol::Version;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
-use tokio::time::timeout;
+use mqtt_test_support::http::Request;
 
 use crate::faults::client::{self, Identity};
 use crate::faults::world::dial;
@@ -122,21 +120,8 @@ impl Admin {
             Broker::Ours => format!("Bearer {TOKEN}"),
             Broker::RabbitMq => GUEST.to_owned(),
         };
-        let answer = timeout(limit, async {
-            let mut stream = TcpStream::connect(self.address).await?;
-            let request = format!(
-                "{method} {path} HTTP/1.1\r\nHost: {}\r\nAuthorization: {authorization}\r\nContent-Length: {}\r\n\
-                 Connection: close\r\n\r\n{body}",
-                self.address,
-                body.len()
-            );
-            stream.write_all(request.as_bytes()).await?;
-            let mut answer = String::new();
-            stream.read_to_string(&mut answer).await?;
-            anyhow::Ok(answer)
-        });
-        let answer = answer.await.context("no answer in time")??;
-        let (head, body) = answer.split_once("\r\n\r\n").context("no HTTP answer")?;
-        Ok((head.split(' ').nth(1).context("no status")?.parse()?, body.to_owned()))
+        let request = Request::new(&format!("{method} {path}")).host(&self.address.to_string()).timeout(limit);
+        let response = request.header("authorization", &authorization).body(body).send_async(self.address).await?;
+        Ok((response.status, response.body))
     }
 }

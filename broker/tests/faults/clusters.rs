@@ -2,9 +2,9 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
+use mqtt_test_support::cluster::local_commands;
 
 use crate::faults::admin::{ADMIN_PORT, Broker, TOKEN};
 use crate::faults::node::{MQTT_PORT, Node, compile_shim, data_dir};
@@ -18,16 +18,10 @@ const RABBITMQ_NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../bench/peers
 
 /// All nodes of this project's broker.
 pub(crate) fn ours(directory: &Path) -> Result<Vec<Node>> {
-    let program = std::env::var_os("BROKER").unwrap_or_else(|| env!("CARGO_BIN_EXE_mqtt-broker").into());
-    let mut local = Command::new(&program);
-    local.args(["local", "--print", "--nodes", &NODES.to_string(), "--port", &LOCAL_PORT.to_string(), "--data-dir"]);
-    let printed = local.arg(directory).output().with_context(|| format!("running {}", program.display()))?;
-    ensure!(printed.status.success(), "local --print: {}", String::from_utf8_lossy(&printed.stderr));
+    let commands = local_commands(directory, NODES, LOCAL_PORT)?;
     let (shim, token) = (compile_shim(directory)?, directory.join("token"));
     fs::write(&token, TOKEN)?;
-    let lines = String::from_utf8(printed.stdout)?;
-    let nodes = lines.lines().enumerate().map(|(number, line)| {
-        let command: Vec<String> = line.split_whitespace().skip(1).map(str::to_owned).collect();
+    let nodes = commands.into_iter().enumerate().map(|(number, command)| {
         move_to_its_address(number, Path::new(command.last().context("an empty line")?), &token)?;
         Node::prepare(directory, number, Broker::Ours, command, &shim)
     });

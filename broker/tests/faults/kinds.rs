@@ -138,9 +138,9 @@ pub(crate) async fn befall(
             }
         }
         Kind::Stop => {
-            nodes[victim].signal("STOP")?;
+            nodes[victim].signal(libc::SIGSTOP)?;
             sleep(lasts.max(Duration::from_millis(500))).await;
-            nodes[victim].signal("CONT")?;
+            nodes[victim].signal(libc::SIGCONT)?;
         }
         Kind::CutOne => {
             for node in others {

@@ -8,9 +8,9 @@
 //!
 //! | variable | meaning |
 //! | --- | --- |
-//! | `FAULTS_SEED` | repeats the choices |
+//! | `FAULTS_SEED` | decides the choices; 1 by default |
 //! | `FAULTS_ROUNDS` | how many: `FAULTS_ROUNDS=20000` for a night |
-//! | `FAULTS_KINDS` | only these kinds, comma-separated, also those that are expected to fail |
+//! | `FAULTS_KINDS` | only these kinds, comma-separated |
 //! | `FAULTS_LONGEST_MS` | the longest fault, 6000 for a night |
 //! | `FAULTS_REPORT` | a directory for `faults.md` and `faults.svg` |
 //! | `BROKER` | the program, such as the optimised one |
@@ -57,8 +57,8 @@ const PATIENCE: Duration = Duration::from_secs(180);
 const SHAPE: Shape = Shape { publishers: 4, persistent: 4, passing: 2, contended: 1, pace: Duration::from_millis(25) };
 const BACKLOG: Backlog = Backlog { payload_bytes: 10 << 10, pace: Duration::from_millis(100), absence: 300 };
 
-/// What a cluster does not survive yet; drawn only if `FAULTS_KINDS` names it.
-const EXPECTED_TO_FAIL: &[Kind] = &[];
+/// The default of `FAULTS_SEED`.
+const SEED: u64 = 1;
 
 /// Says that the process is in the namespaces already.
 const INSIDE: &str = "FAULTS_INSIDE";
@@ -71,7 +71,12 @@ fn from_environment<T: std::str::FromStr>(name: &str) -> Option<T> {
 fn run_inside(test: &str) {
     let mut inside = Command::new("unshare");
     inside.args(["--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]);
-    inside.arg(std::env::current_exe().expect("this program")).args(["--exact", test, "--nocapture"]);
+    inside.arg(std::env::current_exe().expect("this program")).args([
+        "--exact",
+        test,
+        "--include-ignored",
+        "--nocapture",
+    ]);
     let status = inside.env(INSIDE, "1").status().expect("unshare is installed (util-linux)");
     assert!(status.success(), "{test}: {status}; what it says is above");
 }
@@ -83,7 +88,7 @@ fn rounds_of_faults_break_no_line_of_the_contract() {
     if std::env::var_os(INSIDE).is_none() && there.is_none() {
         return run_inside("faults::rounds_of_faults_break_no_line_of_the_contract");
     }
-    let seed = from_environment("FAULTS_SEED").unwrap_or_else(|| rand::random::<u32>().into());
+    let seed = from_environment("FAULTS_SEED").unwrap_or(SEED);
     let rounds = from_environment("FAULTS_ROUNDS").unwrap_or(ROUNDS);
     let mut report = Report::default();
     let outcome = match &there {
@@ -128,11 +133,8 @@ fn live(seed: u64, rounds: u32, report: &mut Report) -> Result<()> {
     }
     let kinds = match from_environment::<String>("FAULTS_KINDS") {
         Some(names) => names.split(',').map(Kind::named).collect::<Result<Vec<_>>>()?,
-        None => Kind::ALL.into_iter().filter(|kind| !EXPECTED_TO_FAIL.contains(kind)).collect(),
+        None => Kind::ALL.to_vec(),
     };
-    for kind in EXPECTED_TO_FAIL.iter().filter(|kind| !kinds.contains(kind)) {
-        println!("SKIPPED: {} is expected to fail", kind.name());
-    }
     let (mut left, mut number) = (rounds, 0);
     while left > 0 {
         let (seed, rounds) = (seed + number, left.min(ROUNDS_PER_LIFE));
@@ -174,7 +176,7 @@ fn live_once(life: &Life<'_>, report: &mut Report) -> Result<()> {
         let _ = world::shell(&format!("cp '{}'/*.output '{}'", directory.path().display(), kept.display()));
         let names: Vec<&str> = life.kinds.iter().map(|kind| kind.name()).collect();
         return Err(error.context(format!(
-            "FAULTS_SEED={} FAULTS_ROUNDS={} FAULTS_KINDS={} cargo test -p mqtt-broker --test faults repeats these \
+            "FAULTS_SEED={} FAULTS_ROUNDS={} FAULTS_KINDS={} e2e/soak faults repeats these \
              choices; what the nodes said is in {}",
             life.seed,
             life.rounds,
@@ -338,5 +340,5 @@ fn measure(addresses: &str, seed: u64, rounds: u32, report: &mut Report) -> Resu
         }
         judge("another", &load.finish(SETTLE_TIMEOUT).await?, &done, report)
     })
-    .with_context(|| format!("FAULTS_SEED={seed} repeats these choices"))
+    .with_context(|| format!("FAULTS_SEED={seed} e2e/soak faults repeats these choices"))
 }

@@ -1,14 +1,15 @@
 //! Broker processes, each in a network namespace and on a small disk of its own, and everything that can be done to them.
 
 use std::fs::{self, File};
-use std::io::{Read as _, Write as _};
+use std::io::Write as _;
 use std::net::SocketAddr;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
+use mqtt_test_support::process::Process;
 
 use crate::faults::admin::{Admin, Broker};
 use crate::faults::world::{ip, shell};
@@ -34,12 +35,9 @@ pub(crate) struct Node {
     pub name: String,
     /// What it says about itself.
     pub admin: Admin,
-    command: Vec<String>,
     data_dir: PathBuf,
-    output: PathBuf,
-    shim: PathBuf,
     control: PathBuf,
-    process: Option<Child>,
+    process: Process,
 }
 
 /// The directory of a node's disk.
@@ -69,67 +67,18 @@ impl Node {
         shell(&format!("mount -t tmpfs -o size={}m disk '{}'", broker.disk_mebibytes(), data_dir.display()))?;
         let control = directory.join(format!("node-{number}.control"));
         fs::write(&control, [0; 16])?;
-        let enter = ["nsenter".to_owned(), format!("--net=/run/netns/node{number}")];
+        let mut enter = Command::new("nsenter");
+        enter.arg(format!("--net=/run/netns/node{number}")).args(command);
+        enter.env("LD_PRELOAD", shim).env("FAULTS_CONTROL", &control);
         let address = format!("{}:{MQTT_PORT}", ip(number)).parse()?;
         Ok(Node {
             address,
             name: format!("node-{number}"),
             admin: Admin::new(broker, address),
-            command: enter.into_iter().chain(command).collect(),
+            process: Process::new(enter, data_dir.with_extension("output")),
             data_dir,
-            output: directory.join(format!("node-{number}.output")),
-            shim: shim.to_owned(),
             control,
-            process: None,
         })
-    }
-
-    pub(crate) fn start(&mut self) -> Result<()> {
-        ensure!(self.process.is_none(), "{} runs already", self.name);
-        let output = File::options().create(true).append(true).open(&self.output)?;
-        let [program, arguments @ ..] = self.command.as_slice() else { bail!("an empty command") };
-        let mut command = Command::new(program);
-        command.args(arguments).env("LD_PRELOAD", &self.shim).env("FAULTS_CONTROL", &self.control);
-        command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
-        self.process = Some(command.spawn().with_context(|| format!("starting {}", self.name))?);
-        Ok(())
-    }
-
-    /// SIGKILL.
-    pub(crate) fn kill(&mut self) -> Result<()> {
-        if let Some(mut process) = self.process.take() {
-            process.kill()?;
-            process.wait()?;
-        }
-        Ok(())
-    }
-
-    pub(crate) fn is_running(&self) -> bool {
-        self.process.is_some()
-    }
-
-    /// Sends a signal by its name.
-    pub(crate) fn signal(&self, name: &str) -> Result<()> {
-        let process = self.process.as_ref().with_context(|| format!("{} does not run", self.name))?.id();
-        shell(&format!("kill -{name} {process}"))
-    }
-
-    /// Fails if the process has ended by itself.
-    pub(crate) fn check(&mut self) -> Result<()> {
-        let Some(process) = &mut self.process else { return Ok(()) };
-        if let Some(status) = process.try_wait()? {
-            self.process = None;
-            bail!("{} ended by itself: {status}\n{}", self.name, self.last_words());
-        }
-        Ok(())
-    }
-
-    /// The end of its log.
-    pub(crate) fn last_words(&self) -> String {
-        let mut output = String::new();
-        let _ = File::open(&self.output).and_then(|mut file| file.read_to_string(&mut output));
-        let tail = output.char_indices().rev().nth(2000).map_or(0, |(index, _)| index);
-        output[tail..].to_owned()
     }
 
     /// Sets the offset of its wall clock.
@@ -180,9 +129,17 @@ impl Node {
     }
 }
 
-impl Drop for Node {
-    fn drop(&mut self) {
-        let _ = self.kill();
+impl std::ops::Deref for Node {
+    type Target = Process;
+
+    fn deref(&self) -> &Process {
+        &self.process
+    }
+}
+
+impl std::ops::DerefMut for Node {
+    fn deref_mut(&mut self) -> &mut Process {
+        &mut self.process
     }
 }
 

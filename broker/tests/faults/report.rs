@@ -150,7 +150,7 @@ impl Report {
         let asked: BTreeSet<String> = variables.map(|(name, value)| format!("{name}={value}")).collect();
         let asked: Vec<String> = asked.into_iter().collect();
         let text = format!(
-            "# Faults\n\n{}\n![Time without service](faults.svg)\n\n```sh\n{} cargo test -p mqtt-broker --test faults rounds\n```\n",
+            "# Faults\n\n{}\n![Time without service](faults.svg)\n\n```sh\n{} e2e/soak faults\n```\n",
             self.table(),
             asked.join(" ")
         );

@@ -4,6 +4,8 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
+use mqtt_test_support::http::websocket_upgrade;
+
 use crate::hostile::client::Client;
 use crate::hostile::scene::*;
 use crate::hostile::wire::*;
@@ -40,8 +42,7 @@ fn frame(first: u8, payload: &[u8]) -> Vec<u8> {
 
 fn web_socket(address: SocketAddr, client_id: &str) -> TcpStream {
     let mut stream = TcpStream::connect(address).unwrap();
-    let head = "GET /mqtt HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
-                Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: mqtt\r\n\r\n";
+    let head = websocket_upgrade("mqtt", "");
     stream.write_all(head.as_bytes()).unwrap();
     let mut answer = [0; 12];
     stream.read_exact(&mut answer).unwrap();

@@ -8,6 +8,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use mqtt_test_support::cluster::Cluster;
+
 use crate::hostile::authority::Authority;
 use crate::hostile::broker::{Broker, PATIENCE, free_address};
 use crate::hostile::client::Client;
@@ -53,32 +55,8 @@ impl Brokers {
 
     /// Three nodes that keep three copies.
     pub(crate) fn three(more: &str) -> Brokers {
-        let keys = tempfile::tempdir().unwrap();
-        let authority = Authority::new(keys.path(), "ca");
-        authority.sign("node", &["localhost", "127.0.0.1"]);
-        let [ca, certificate, key] =
-            ["ca.crt", "node.crt", "node.key"].map(|name| keys.path().join(name).display().to_string());
-        let peers: Vec<SocketAddr> = (0..3).map(|_| free_address()).collect();
-        let all = peers.iter().map(ToString::to_string).collect::<Vec<_>>().join("\", \"");
-        let (nodes, addresses, configs) = (Vec::new(), Vec::new(), Vec::new());
-        let (web, secure, balanced) = (None, None, None);
-        let mut brokers = Brokers { nodes, addresses, web, secure, balanced, configs, _keys: Some(keys) };
-        for (number, peer) in peers.iter().enumerate() {
-            let address = free_address();
-            let config = format!(
-                "node: {{ name: node-{number}, workers: 1 }}\ndata_dir: FOLDER/data\n\
-                 listeners: [{{ url: \"mqtt://{address}\", allow_anonymous: true }}]\n\
-                 cluster:\n  listen: \"{peer}\"\n  peers: [\"{all}\"]\n  bootstrap: node-0\n  \
-                 tls: {{ ca_file: {ca}, cert_file: {certificate}, key_file: {key} }}\n\
-                 replication: {{ factor: 3, shards: 4 }}\n{more}"
-            );
-            brokers.nodes.push(Broker::spawn(tempfile::tempdir().unwrap(), &config));
-            brokers.addresses.push(address);
-            brokers.configs.push(config);
-        }
-        for node in &brokers.nodes {
-            node.until("it is ready", || node.ask("GET /readyz").contains(" 200 "));
-        }
+        let Cluster { brokers: nodes, addresses, pki, configs } = Cluster::start(3, more);
+        let brokers = Brokers { nodes, addresses, web: None, secure: None, balanced: None, configs, _keys: Some(pki) };
         brokers.until_replicated();
         brokers
     }

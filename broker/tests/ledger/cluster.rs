@@ -1,35 +1,32 @@
 //! Real broker processes on loopback, started with the commands that `mqtt-broker local --print` prints.
 
-use std::io::Read;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use mqtt_test_support::cluster::local_commands;
+use mqtt_test_support::http::Request;
+use mqtt_test_support::ports::{ADMIN_OFFSET, free_local_port, loopback};
+use mqtt_test_support::process::Process;
 use tokio::net::TcpStream;
-use tokio::time::timeout;
 
 use crate::ledger::client::{Dial, Wire};
 
 /// How long a node may take until it is ready.
 pub(crate) const READY_TIMEOUT: Duration = Duration::from_secs(30);
 
-const ADMIN_PORT_OFFSET: u16 = 1000;
-const HTTP_TIMEOUT: Duration = Duration::from_secs(2);
+const HTTP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// One node: how to start it, and its process while it runs.
 pub(crate) struct Node {
     pub address: SocketAddr,
     admin: SocketAddr,
-    command: Vec<String>,
     data_dir: PathBuf,
-    environment: Vec<(String, String)>,
-    output: PathBuf,
-    process: Option<Child>,
+    process: Process,
 }
 
 /// The shards in an answer of the admin API.
@@ -54,53 +51,20 @@ pub(crate) fn start_on_small_disks(directory: &Path, nodes: u16, small: &[usize]
 const ON_SMALL_DISK: &str = "mkdir -p \"$0\" && mount -t tmpfs -o size=32m mqtt \"$0\" && exec \"$@\"";
 
 fn prepare(directory: &Path, nodes: u16, environment: &[(&str, &str)], small: &[usize]) -> Result<Vec<Node>> {
-    let named = std::env::var_os("BROKER").filter(|_| environment.is_empty());
-    let program = named.unwrap_or_else(|| env!("CARGO_BIN_EXE_mqtt-broker").into());
-    let port = free_ports(nodes)?;
-    let mut arguments = vec!["local".to_owned(), "--print".to_owned(), "--nodes".to_owned(), nodes.to_string()];
-    arguments.extend(["--port".to_owned(), port.to_string(), "--data-dir".to_owned()]);
-    let printed = Command::new(&program).args(arguments).arg(directory).output();
-    let printed = printed.with_context(|| format!("running {}", program.display()))?;
-    ensure!(printed.status.success(), "local --print: {}", String::from_utf8_lossy(&printed.stderr));
-    let lines = String::from_utf8(printed.stdout)?;
-    let nodes = lines.lines().enumerate().map(|(number, line)| {
-        let mut words = line.split_whitespace().map(str::to_owned);
-        let address: SocketAddr = words.next().context("an empty line")?.parse()?;
-        let admin = SocketAddr::new(address.ip(), address.port() + ADMIN_PORT_OFFSET);
-        let environment = environment.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+    let port = free_local_port();
+    let nodes = local_commands(directory, nodes.into(), port)?.into_iter().zip(0..).map(|(words, number): (_, u16)| {
         let data_dir = directory.join(format!("node-{number}"));
-        let mut command: Vec<String> = words.collect();
-        if small.contains(&number) {
-            let mount = ["unshare", "--map-root-user", "--mount", "sh", "-c", ON_SMALL_DISK].map(str::to_owned);
-            let data_dir = data_dir.to_str().context("a path that is not text")?.to_owned();
-            command = mount.into_iter().chain([data_dir]).chain(command).collect();
+        let mut command = Command::new(&words[0]);
+        if small.contains(&number.into()) {
+            command = Command::new("unshare");
+            command.args(["--map-root-user", "--mount", "sh", "-c", ON_SMALL_DISK]).arg(&data_dir).arg(&words[0]);
         }
-        let mut node = Node {
-            address,
-            admin,
-            command,
-            data_dir,
-            environment: environment.collect(),
-            output: directory.join(format!("node-{number}.output")),
-            process: None,
-        };
-        node.start()?;
-        Ok(node)
+        command.args(&words[1..]).envs(environment.iter().copied()).process_group(0);
+        let mut process = Process::new(command, data_dir.with_extension("output"));
+        process.start()?;
+        Ok(Node { address: loopback(port + number), admin: loopback(port + ADMIN_OFFSET + number), data_dir, process })
     });
     nodes.collect()
-}
-
-/// A port P such that P + i, P + 1000 + i and P + 2000 + i are free, below the kernel's range for outgoing connections.
-fn free_ports(nodes: u16) -> Result<u16> {
-    let first = 12_000 + (std::process::id() % 1000) as u16 * 10;
-    for step in 0..50 {
-        let port = first + step * 10;
-        let all = (0..nodes).flat_map(|node| [0, 1000, 2000].map(|offset| port + offset + node));
-        if all.map(|port| TcpListener::bind(("127.0.0.1", port))).all(|bound| bound.is_ok()) {
-            return Ok(port);
-        }
-    }
-    bail!("no free ports from {first} on")
 }
 
 impl Node {
@@ -115,46 +79,6 @@ impl Node {
                 Ok(wire)
             })
         })
-    }
-
-    pub(crate) fn start(&mut self) -> Result<()> {
-        ensure!(self.process.is_none(), "{} runs already", self.address);
-        let output = std::fs::File::options().create(true).append(true).open(&self.output)?;
-        let [program, arguments @ ..] = self.command.as_slice() else { bail!("an empty command") };
-        let mut command = Command::new(program);
-        command.args(arguments).envs(self.environment.iter().cloned());
-        command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output).process_group(0);
-        self.process = Some(command.spawn()?);
-        Ok(())
-    }
-
-    /// SIGKILL: nothing is flushed or sent.
-    pub(crate) fn kill(&mut self) -> Result<()> {
-        if let Some(mut process) = self.process.take() {
-            process.kill()?;
-            process.wait()?;
-        }
-        Ok(())
-    }
-
-    pub(crate) fn process_id(&self) -> Option<u32> {
-        self.process.as_ref().map(Child::id)
-    }
-
-    pub(crate) fn is_running(&self) -> bool {
-        self.process.is_some()
-    }
-
-    /// Fails if the process has ended by itself.
-    pub(crate) fn check(&mut self) -> Result<()> {
-        let Some(process) = &mut self.process else { return Ok(()) };
-        if let Some(status) = process.try_wait()? {
-            let mut output = String::new();
-            std::fs::File::open(&self.output)?.read_to_string(&mut output)?;
-            let tail = output.char_indices().rev().nth(4000).map_or(0, |(index, _)| index);
-            bail!("{} ended by itself: {status}\n{}", self.address, &output[tail..]);
-        }
-        Ok(())
     }
 
     pub(crate) async fn until_ready(&mut self) -> Result<Duration> {
@@ -180,14 +104,6 @@ impl Node {
     pub(crate) fn inside(&self, path: &Path) -> Result<PathBuf> {
         let root = PathBuf::from(format!("/proc/{}/root", self.process_id().context("it does not run")?));
         Ok(root.join(path.strip_prefix("/")?))
-    }
-
-    /// Sends a signal by its name.
-    pub(crate) fn signal(&self, name: &str) -> Result<()> {
-        let process = self.process_id().context("it does not run")?.to_string();
-        let status = Command::new("kill").args([&format!("-{name}"), &process]).status()?;
-        ensure!(status.success(), "kill -{name} {process}: {status}");
-        Ok(())
     }
 
     /// Waits until any one node may fail.
@@ -241,23 +157,21 @@ impl Node {
 
     /// A plain HTTP request: the status and the body.
     async fn get(&self, path: &str) -> Result<(u16, String)> {
-        let answer = timeout(HTTP_TIMEOUT, async {
-            let mut stream = TcpStream::connect(self.admin).await?;
-            let request = format!("GET {path} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n\r\n", self.admin);
-            stream.write_all(request.as_bytes()).await?;
-            let mut answer = String::new();
-            stream.read_to_string(&mut answer).await?;
-            anyhow::Ok(answer)
-        });
-        let answer = answer.await.context("no answer in time")??;
-        let (head, body) = answer.split_once("\r\n\r\n").context("no HTTP answer")?;
-        let status = head.split(' ').nth(1).context("no status")?.parse()?;
-        Ok((status, body.to_owned()))
+        let response = Request::new(&format!("GET {path}")).timeout(HTTP_TIMEOUT).send_async(self.admin).await?;
+        Ok((response.status, response.body))
     }
 }
 
-impl Drop for Node {
-    fn drop(&mut self) {
-        let _ = self.kill();
+impl std::ops::Deref for Node {
+    type Target = Process;
+
+    fn deref(&self) -> &Process {
+        &self.process
+    }
+}
+
+impl std::ops::DerefMut for Node {
+    fn deref_mut(&mut self) -> &mut Process {
+        &mut self.process
     }
 }

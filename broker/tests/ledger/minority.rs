@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use mqtt_broker::message::QoS;
 use mqtt_broker::protocol::{ReasonCode, Version};
+use mqtt_test_support::timing::bound;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
@@ -15,7 +16,10 @@ use crate::ledger::cluster::{self, Node, READY_TIMEOUT};
 use crate::ledger::resume::starved;
 
 /// What K3 allows.
-const REFUSED_MAX: Duration = Duration::from_secs(3);
+fn refused_max() -> Duration {
+    bound(3_000, 15_000)
+}
+
 /// Longer than it may take, so that the failure says how long it took.
 const PATIENCE: Duration = Duration::from_secs(30);
 const TOPIC: &str = "minority/t";
@@ -82,7 +86,7 @@ pub(crate) async fn a_minority_refuses_and_heals() -> Result<()> {
     let (older_sender, older_receiver, _) = connect(&dial, &identity("publisher-4", Version::V3_1_1, false)).await?;
 
     for node in &nodes[1..] {
-        node.signal("STOP")?;
+        node.signal(libc::SIGSTOP)?;
     }
     let process: Vec<u32> = nodes[0].process_id().into_iter().collect();
     let (began, starved_before) = (Instant::now(), starved(&process));
@@ -98,12 +102,12 @@ pub(crate) async fn a_minority_refuses_and_heals() -> Result<()> {
     let (heard, older_heard) = timeout(PATIENCE, refused).await.context("a minority refuses nothing")??;
     let (took, starved) = (began.elapsed(), starved(&process) - starved_before);
     println!("all was refused after {took:?}; the node waited {starved:?} for a processor");
-    ensure!(took <= REFUSED_MAX + starved, "all was refused only after {took:?}");
+    ensure!(took <= refused_max() + starved, "all was refused only after {took:?}");
     ensure!(heard == Some(ReasonCode::USE_ANOTHER_SERVER), "the 5.0 client heard {heard:?}");
     ensure!(older_heard.is_none(), "3.1.1 has no words, but the client heard {older_heard:?}");
 
     for node in &nodes[1..] {
-        node.signal("CONT")?;
+        node.signal(libc::SIGCONT)?;
     }
     let healed = async {
         loop {

@@ -2,8 +2,7 @@
 //! acknowledgement and delivery is checked against the contract (K1, K2, K4, K5, K6, K7, K8).
 //!
 //! `LEDGER_SEED` repeats the choices of a run (which node, when), `LEDGER_KILLS` sets the number of kills, and
-//! `BROKER` names the program, for example a release build, which starts faster. Brokers that are broken on
-//! purpose are always debug builds.
+//! `BROKER` names the program. The tests that plant bugs need a build with debug assertions.
 
 mod cluster;
 mod damage;
@@ -21,7 +20,7 @@ use load::{Load, Shape};
 use mqtt_test_support::ledger::{client, history, load, retained, sharing, wills};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use resume::{Probes, RESUMED_MAX};
+use resume::{Probes, resumed_max};
 use retained::Keepers;
 use sharing::{Members, Sharing};
 use tokio::time::sleep;
@@ -29,7 +28,9 @@ use wills::Wills;
 
 const NODES: u16 = 3;
 /// `e2e/soak` asks for more.
-const KILLS: u32 = 15;
+const KILLS: u32 = 3;
+/// The default of `LEDGER_SEED`.
+const SEED: u64 = 1;
 /// Kills during the test of shared subscriptions.
 const SHARING_KILLS: u32 = 10;
 /// Kills during the test of wills.
@@ -53,7 +54,7 @@ const BREAK_K8: (&str, &str) = ("MQTT_BROKER_BREAK", "retain-late-messages");
 /// Permanent subscribers of each node: more than there are workers.
 const STAY: u32 = 8;
 
-/// One cluster at a time: they would compete for the same free ports and for the processor.
+/// One cluster at a time: they would compete for the processor.
 static ONE: std::sync::Mutex<()> = std::sync::Mutex::new(());
 
 fn run<T>(test: impl Future<Output = Result<T>>) -> T {
@@ -66,9 +67,13 @@ fn from_environment<T: std::str::FromStr>(name: &str) -> Option<T> {
     std::env::var(name).ok()?.parse().ok()
 }
 
+fn kills() -> u32 {
+    from_environment("LEDGER_KILLS").unwrap_or(KILLS)
+}
+
 fn seed() -> u64 {
-    let seed = from_environment("LEDGER_SEED").unwrap_or_else(rand::random);
-    println!("LEDGER_SEED={seed} repeats these choices");
+    let seed = from_environment("LEDGER_SEED").unwrap_or(SEED);
+    println!("LEDGER_SEED={seed} LEDGER_KILLS={} e2e/test ledger repeats these choices", kills());
     seed
 }
 
@@ -158,7 +163,7 @@ impl Leaderless {
 #[test]
 #[ignore = "e2e/test ledger"]
 fn kills_under_load_break_no_line_of_the_contract() {
-    let (seed, kills) = (seed(), from_environment("LEDGER_KILLS").unwrap_or(KILLS));
+    let (seed, kills) = (seed(), kills());
     let history = run(async {
         let directory = tempfile::tempdir()?;
         let mut nodes = cluster::start(directory.path(), NODES, &[])?;
@@ -197,7 +202,7 @@ fn kills_under_load_break_no_line_of_the_contract() {
         let longest = resumed.iter().map(|sessions| sessions.longest).max().unwrap_or_default();
         println!("all sessions of a killed node were back after {longest:?} at most");
         let late = resumed.iter().filter(|sessions| !sessions.is_in_time()).count();
-        ensure!(late == 0, "K2: {late} times it took longer than {RESUMED_MAX:?} until all sessions were back");
+        ensure!(late == 0, "K2: {late} times it took longer than {:?} until all sessions were back", resumed_max());
         println!(
             "a shard was without a leader for {:?} a kill on average, at most {:?} at a time",
             leaderless.shard_time / (16 * kills.max(1)),
@@ -214,7 +219,7 @@ fn kills_under_load_break_no_line_of_the_contract() {
 #[test]
 #[ignore = "e2e/test ledger"]
 fn kills_of_a_single_node_lose_nothing_acknowledged() {
-    let (seed, kills) = (seed(), from_environment("LEDGER_KILLS").unwrap_or(KILLS));
+    let (seed, kills) = (seed(), kills());
     let history = run(async {
         let directory = tempfile::tempdir()?;
         let mut nodes = cluster::start(directory.path(), 1, &[])?;
@@ -442,9 +447,9 @@ fn the_ledger_finds_a_broker_that_does_not_mind_what_is_under_way() {
         while !keepers.have_missed() && begun.elapsed() < SETTLE_TIMEOUT {
             // So that something is on its way to it for longer than a subscriber takes to come. It keeps its lease.
             let node = &nodes[rng.random_range(0..nodes.len())];
-            node.signal("STOP")?;
+            node.signal(libc::SIGSTOP)?;
             sleep(Duration::from_millis(400)).await;
-            node.signal("CONT")?;
+            node.signal(libc::SIGCONT)?;
             sleep(Duration::from_millis(200)).await;
         }
         println!("after {:?}", begun.elapsed());

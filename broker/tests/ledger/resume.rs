@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use mqtt_broker::protocol::Version;
+use mqtt_test_support::timing::bound;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
@@ -15,7 +16,10 @@ use crate::ledger::client::{ANSWER_TIMEOUT, Dial, Identity, Receiver, Sender, co
 use crate::ledger::cluster::Node;
 
 /// What K2 allows.
-pub(crate) const RESUMED_MAX: Duration = Duration::from_secs(2);
+pub(crate) fn resumed_max() -> Duration {
+    bound(2_000, 15_000)
+}
+
 /// Clients connected to the node that is killed; their sessions belong to different shards.
 const PROBES: u32 = 8;
 /// A client that is refused comes again after this long.
@@ -108,7 +112,7 @@ impl Resuming {
 impl Resumed {
     /// Whether K2 was kept.
     pub(crate) fn is_in_time(&self) -> bool {
-        self.longest <= RESUMED_MAX + self.starved
+        self.longest <= resumed_max() + self.starved
     }
 }
 

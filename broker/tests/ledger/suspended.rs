@@ -5,13 +5,17 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use mqtt_broker::message::QoS;
 use mqtt_broker::protocol::Version;
+use mqtt_test_support::timing::bound;
 use tokio::time::timeout;
 
 use crate::ledger::client::{self, Event, Identity, connect};
 use crate::ledger::cluster::{self, Node, READY_TIMEOUT};
 
 /// The limit of K3.
-const ANSWERED_MAX: Duration = Duration::from_secs(3);
+fn answered_max() -> Duration {
+    bound(3_000, 15_000)
+}
+
 /// Clients that publish through the suspended node.
 const PUBLISHERS: u32 = 8;
 /// Longer than a lease, and than the time after which a node counts as unreachable.
@@ -51,7 +55,7 @@ async fn stand_still(round: usize, still: &Node, elsewhere: &Node) -> Result<()>
     let (mut frozen, mut frozen_events, _) = let_in(&still.dial(), &identity(format!("frozen-{round}"), false)).await?;
     frozen.subscribe(1, QoS::AtLeastOnce, &[&missed_topic]).await?;
     ensure!(frozen_events.next().await?.grants(), "no SUBACK");
-    still.signal("STOP")?;
+    still.signal(libc::SIGSTOP)?;
     tokio::time::sleep(STANDS_STILL).await;
     let persistent = round.is_multiple_of(2);
     let (mut subscriber, mut delivered, _) =
@@ -64,19 +68,19 @@ async fn stand_still(round: usize, still: &Node, elsewhere: &Node) -> Result<()>
     subscriber.publish(QoS::AtLeastOnce, false, 2, &missed_topic, b"missed").await?;
     let answer = timeout(READY_TIMEOUT, delivered.next()).await.context("the others wait for the suspended node")??;
     ensure!(matches!(answer, Event::PubAck { reason, .. } if !reason.is_error()), "{answer:?} for a publish");
-    still.signal("CONT")?;
+    still.signal(libc::SIGCONT)?;
     let told =
-        timeout(ANSWERED_MAX, frozen_events.next()).await.context("a subscriber has missed a message unawares")?;
+        timeout(answered_max(), frozen_events.next()).await.context("a subscriber has missed a message unawares")?;
     ensure!(
         matches!(told, Ok(Event::Disconnect { .. }) | Err(_)),
         "{told:?} for a subscriber that has missed a message"
     );
     let mut acknowledged = 0;
     for (_, answers, _) in &mut publishers {
-        let answer = timeout(ANSWERED_MAX, answers.next()).await.context("neither answered nor disconnected")?;
+        let answer = timeout(answered_max(), answers.next()).await.context("neither answered nor disconnected")?;
         acknowledged += u32::from(matches!(answer, Ok(Event::PubAck { reason, .. }) if !reason.is_error()));
     }
-    let reached = received(&mut subscriber, &mut delivered).await?;
+    let reached = received(&mut subscriber, &mut delivered, acknowledged).await?;
     ensure!(reached >= acknowledged, "of {acknowledged} that were acknowledged {reached} came");
     Ok(())
 }
@@ -93,10 +97,12 @@ async fn let_in(dial: &client::Dial, who: &Identity) -> Result<(client::Sender, 
     }
 }
 
-/// Counts messages until none arrives for two seconds.
-async fn received(subscriber: &mut client::Sender, delivered: &mut client::Receiver) -> Result<u32> {
+/// Counts messages until none arrives for two seconds; the expected ones may take longer.
+async fn received(subscriber: &mut client::Sender, delivered: &mut client::Receiver, expected: u32) -> Result<u32> {
     let mut count = 0;
-    while let Ok(event) = timeout(Duration::from_secs(2), delivered.next()).await {
+    while let Ok(event) =
+        timeout(if count < expected { bound(2_000, 15_000) } else { Duration::from_secs(2) }, delivered.next()).await
+    {
         if let Event::Publish { packet_id, .. } = event? {
             count += 1;
             subscriber.acknowledge(packet_id).await?;

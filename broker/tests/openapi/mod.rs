@@ -2,13 +2,12 @@
 //!
 //! `schemathesis.toml` has the seed, the checks and the operations that are left out; `checks.py` has the rules that no schema can state.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use mqtt_test_support::broker::{Broker, free_address};
 use mqtt_test_support::client::Client;
+use mqtt_test_support::http::Request;
 use mqtt_test_support::wire::{Connect, V5};
 
 #[track_caller]
@@ -81,10 +80,7 @@ fn a_body_that_is_not_utf8_gets_an_error_in_json() {
         };
         for (method, _) in operations.as_object().unwrap().iter().filter(|(_, operation)| takes_text(operation)) {
             let request = format!("{} /api/v1{}", method.to_uppercase(), path.replace(['{', '}'], ""));
-            let head = format!("{request} HTTP/1.1\r\nhost: x\r\ncontent-length: 2\r\n\r\n");
-            let (mut stream, mut answer) = (TcpStream::connect(broker.admin).unwrap(), String::new());
-            stream.write_all(&[head.as_bytes(), b"\xff\xfe"].concat()).unwrap();
-            stream.read_to_string(&mut answer).unwrap();
+            let answer = Request::new(&request).body(b"\xff\xfe").send(broker.admin).unwrap().text;
             assert!(answer.starts_with("HTTP/1.1 4") && answer.contains("\r\n\r\n{\"error\":"), "{request}: {answer}");
             asked += 1;
         }

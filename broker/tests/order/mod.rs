@@ -6,7 +6,7 @@ mod nodes;
 mod requests;
 mod retained;
 
-use mqtt_test_support::{authority, broker, client, wire};
+use mqtt_test_support::{broker, client, wire};
 
 use crate::order::nodes::Nodes;
 

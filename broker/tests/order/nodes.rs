@@ -2,7 +2,8 @@
 
 use std::net::SocketAddr;
 
-use crate::order::authority::Authority;
+use mqtt_test_support::cluster::Cluster;
+
 use crate::order::broker::{Broker, free_address};
 use crate::order::client::Client;
 use crate::order::wire::*;
@@ -31,32 +32,14 @@ impl Nodes {
 
     /// Three nodes with two workers each.
     pub(crate) fn three() -> Nodes {
-        let keys = tempfile::tempdir().unwrap();
-        Authority::new(keys.path(), "ca").sign("node", &["localhost", "127.0.0.1"]);
-        let [ca, certificate, key] =
-            ["ca.crt", "node.crt", "node.key"].map(|name| keys.path().join(name).display().to_string());
-        let [addresses, peers] = [(); 2].map(|()| [(); 3].map(|()| free_address()));
-        let all = peers.map(|peer| peer.to_string());
-        let spawn = |number: usize| {
-            let cluster = format!(
-                "cluster:\n  listen: \"{}\"\n  peers: {all:?}\n  bootstrap: node-0\n  \
-                 tls: {{ ca_file: {ca}, cert_file: {certificate}, key_file: {key} }}\n\
-                 replication: {{ factor: 3, shards: 4 }}",
-                peers[number]
-            );
-            let config = config(&format!("node-{number}"), 2, addresses[number]) + &cluster;
-            Broker::spawn(tempfile::tempdir().unwrap(), &config)
-        };
-        let brokers: Vec<Broker> = (0..3).map(spawn).collect();
-        for broker in &brokers {
-            broker.until("it is ready", || broker.ask("GET /readyz").contains(" 200 "));
-        }
+        let Cluster { brokers, addresses, pki, .. } = Cluster::spawn_with_workers(3, 2, 4, "");
+        brokers.iter().for_each(Broker::until_ready);
         brokers[0].until("all shards have three replicas", || {
             let metrics = brokers[0].ask("GET /metrics");
             let lines = ["replication_factor 3", "shards_under_replicated 0", "shards_without_leader 0"];
             lines.iter().all(|line| metrics.contains(&format!("mqtt_broker_{line}\n")))
         });
-        Nodes { brokers, addresses: addresses.to_vec(), _keys: Some(keys) }
+        Nodes { brokers, addresses, _keys: Some(pki) }
     }
 
     /// A connected client of this node, or of the only one.

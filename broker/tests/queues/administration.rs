@@ -164,9 +164,7 @@ fn a_declaration_without_keep_ends_a_history_only_on_request() {
 }
 
 fn ctl(broker: &Broker, words: &str) -> Command {
-    let mut command = Command::new(broker::program());
-    command.arg("ctl").args(words.split(' ')).arg("--config").arg(broker.path("broker.yaml"));
-    command
+    broker.ctl(words.split(' '))
 }
 
 /// What a command has printed, or why it has failed.

@@ -3,7 +3,6 @@
 use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
-use std::process::Command;
 
 use mqtt_test_support::cluster::Cluster;
 use mqtt_test_support::numbered::Numbered;
@@ -16,9 +15,7 @@ const LARGE_BYTES: usize = 32 << 10;
 
 /// The summary that `ctl backup` has printed, or why it has failed.
 fn ctl_backup(broker: &Broker, action: &[&str], file: &Path) -> Result<Value, String> {
-    let mut command = Command::new(broker::program());
-    command.args(["ctl", "-o", "json", "--config"]).arg(broker.path("broker.yaml"));
-    let done = command.arg("backup").args(action).arg(file).output().unwrap();
+    let done = broker.ctl(["-o", "json", "backup"]).args(action).arg(file).output().unwrap();
     match done.status.success() {
         true => Ok(serde_json::from_slice(&done.stdout).unwrap()),
         false => Err(String::from_utf8(done.stderr).unwrap()),

@@ -89,7 +89,7 @@ pub(crate) fn awaiting(folder: tempfile::TempDir, more: &str) -> (Broker, Socket
 }
 
 pub(crate) fn until_ready(broker: &Broker) {
-    broker.until("it is ready", || broker.ask("GET /readyz").contains(" 200 "));
+    broker.until_ready();
 }
 
 #[track_caller]

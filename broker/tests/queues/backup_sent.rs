@@ -1,8 +1,6 @@
 //! K16: a new cluster with `awaits_restore`, and `ctl backup restore`.
 
 use std::fs;
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
 
@@ -10,6 +8,7 @@ use mqtt_model::encoding::encoded;
 use mqtt_model::identity::ShardId;
 use mqtt_shard::backup::{Record, RestoreBatch, RestoreRequest, SessionRecord};
 use mqtt_test_support::cluster::Cluster;
+use mqtt_test_support::http::Request;
 use serde_json::Value;
 
 use super::backup_ctl::{Ctl, awaiting, fails_with, lines, until_ready};
@@ -43,11 +42,7 @@ fn receive(address: SocketAddr, messages: usize, payload_bytes: usize) {
 
 /// The status of the answer to a request that `ctl` would not send.
 fn post(broker: &Broker, request: &RestoreRequest) -> u16 {
-    let (body, mut stream, mut answer) = (encoded(request), TcpStream::connect(broker.admin).unwrap(), Vec::new());
-    let head = format!("POST /api/v1/restore HTTP/1.1\r\nhost: x\r\ncontent-length: {}\r\n\r\n", body.len());
-    stream.write_all(&[head.as_bytes(), &body[..]].concat()).unwrap();
-    stream.read_to_end(&mut answer).unwrap();
-    String::from_utf8_lossy(&answer[9..12]).parse().unwrap()
+    Request::new("POST /api/v1/restore").body(encoded(request)).send(broker.admin).unwrap().status
 }
 
 fn store(shard: u16, first_number: u64) -> RestoreRequest {

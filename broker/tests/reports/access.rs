@@ -6,6 +6,10 @@ use std::net::TcpStream;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use mqtt_test_support::broker::program;
+use mqtt_test_support::http::websocket_upgrade;
+use mqtt_test_support::timing::bound;
+
 use crate::reports::broker::{Broker, free_address};
 use crate::reports::client::Client;
 use crate::reports::connecting::{as_user, connected, counted, start, start_in};
@@ -189,7 +193,7 @@ fn silent_connections_to_the_admin_port_starve_no_probe() {
     for path in ["/healthz", "/readyz", "/metrics"] {
         let start = Instant::now();
         assert!(broker.ask(&format!("GET {path}")).contains(" 200 "), "{path}");
-        assert!(start.elapsed() < Duration::from_secs(2), "{path}: {:?}", start.elapsed());
+        assert!(start.elapsed() < bound(2_000, 4_000), "{path}: {:?}", start.elapsed());
     }
 }
 
@@ -227,7 +231,8 @@ fn a_password_file_is_taken_when_it_is_whole() {
 fn a_websocket_port_tells_at_once_what_is_no_websocket() {
     let address = free_address();
     let config = format!(
-        "listeners: [{{ url: \"ws://{address}\", allow_anonymous: true, origins: [\"https://app.example\"] }}]"
+        "limits: {{ connect_ms: 60000 }}\n\
+         listeners: [{{ url: \"ws://{address}\", allow_anonymous: true, origins: [\"https://app.example\"] }}]"
     );
     let broker = Broker::start(tempfile::tempdir().unwrap(), &config);
     for (bytes, words) in
@@ -237,14 +242,12 @@ fn a_websocket_port_tells_at_once_what_is_no_websocket() {
         let start = Instant::now();
         stream.write_all(&bytes).unwrap();
         let _ = stream.read_to_end(&mut Vec::new());
-        assert!(start.elapsed() < Duration::from_secs(5), "{words}");
+        assert!(start.elapsed() < bound(5_000, 30_000), "{words}");
         broker.until(words, || std::fs::read_to_string(broker.path("log")).unwrap().contains(words));
     }
     let ask = |more: &str| {
         let mut stream = TcpStream::connect(address).unwrap();
-        let head = "GET /mqtt HTTP/1.1\r\nhost: x\r\nupgrade: websocket\r\nconnection: upgrade\r\nsec-websocket-version: 13\r\n\
-                    sec-websocket-key: dGhlIHNhbXBsZSBub25jZQ==\r\nsec-websocket-protocol: MQTT\r\n";
-        write!(stream, "{head}{more}\r\n").unwrap();
+        stream.write_all(websocket_upgrade("MQTT", more).as_bytes()).unwrap();
         let mut answer = [0; 1024];
         let count = stream.read(&mut answer).unwrap();
         String::from_utf8_lossy(&answer[..count]).into_owned()
@@ -260,7 +263,7 @@ fn a_websocket_port_tells_at_once_what_is_no_websocket() {
 fn an_empty_variable_means_unset() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("broker.yaml"), "listeners: [{ url: \"mqtt://127.0.0.1:0\" }]\n").unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_mqtt-broker"));
+    let mut command = Command::new(program());
     command.args(["--check-config", "--config"]).arg(folder.path().join("broker.yaml"));
     for name in ["PASSWORD_FILE", "WORKERS", "ADMIN", "LISTEN", "DATA_DIR", "LOG"] {
         command.env(format!("MQTT_BROKER_{name}"), "");

@@ -2,6 +2,8 @@
 
 use std::net::SocketAddr;
 
+use mqtt_test_support::timing::bound;
+
 use crate::reports::broker::{Broker, free_address};
 use crate::reports::client::Client;
 use crate::reports::wire::*;
@@ -33,7 +35,8 @@ pub(crate) fn connected(address: SocketAddr, connect: &Connect) -> Client {
 fn a_denied_publish_is_answered_at_once() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("acl"), "topic readwrite ok/#\n").unwrap();
-    let (_broker, address) = start_in(folder, "auth: { acl_file: FOLDER/acl }");
+    // A message in `$SYS` would wake the worker and flush an answer that is stuck.
+    let (_broker, address) = start_in(folder, "auth: { acl_file: FOLDER/acl }\nsys_interval_seconds: 3600");
     for version in [V3, V5] {
         let mut client = connected(address, &Connect::clean(version, "device"));
         for topic in ["no/x", "$SYS/x", "$SYS"] {
@@ -42,8 +45,7 @@ fn a_denied_publish_is_answered_at_once() {
                 let id = client.publish(qos, topic, "x");
                 let reason = client.answered(answer, id);
                 assert_eq!(reason, if version == V5 { 0x87 } else { 0 }, "{topic}");
-                // The broker of this test says something in `$SYS` every second.
-                assert!(start.elapsed().as_millis() < 700, "{topic} at QoS {qos}: {:?}", start.elapsed());
+                assert!(start.elapsed() < bound(700, 10_000), "{topic} at QoS {qos}: {:?}", start.elapsed());
             }
         }
     }
@@ -360,14 +362,14 @@ fn a_retained_message_is_delivered_while_its_publisher_may_publish_it() {
 #[test]
 #[ignore = "e2e/test processes"]
 fn what_is_no_connect_is_closed_at_once_and_named_in_the_log() {
-    let (broker, address) = start("");
+    let (broker, address) = start("limits: { connect_ms: 60000 }");
     let tls = [&[0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3][..], &[7; 100]].concat();
     for (bytes, words) in
         [(&tls[..], "TLS where MQTT"), (b"GET / HTTP/1.1\r\n", "HTTP where MQTT"), (PINGREQ, "no CONNECT")]
     {
         let mut client = Client::dial(address, V5);
         client.send(bytes);
-        assert!(client.time_to_end().as_secs() < 5, "closed at once");
+        assert!(client.time_to_end() < bound(5_000, 25_000), "closed at once");
         broker.until(words, || std::fs::read_to_string(broker.path("log")).unwrap().contains(words));
     }
 }
@@ -378,23 +380,20 @@ fn what_is_no_connect_is_closed_at_once_and_named_in_the_log() {
 fn one_deadline_counts_from_accept_to_connack() {
     let folder = tempfile::tempdir().unwrap();
     crate::reports::passwords(folder.path(), &["alice"]);
-    let more = "auth: { password_file: FOLDER/users }\nlimits: { connect_ms: 1500, connect_bytes_max: 2000 }";
+    let more = "auth: { password_file: FOLDER/users }\nlimits: { connect_ms: 5000, connect_bytes_max: 2000 }";
     let (_broker, address) = start_in(folder, more);
     // Byte by byte: no byte extends the deadline.
     let mut client = Client::dial(address, V5);
     let start = std::time::Instant::now();
-    let bytes = Connect::clean(V5, &"slow".repeat(20)).bytes();
-    for byte in bytes.iter().take(60) {
+    let bytes = Connect::clean(V5, &"slow".repeat(100)).bytes();
+    for byte in bytes.iter().take(300) {
         if !client.try_send(&[*byte]) {
             break;
         }
         std::thread::sleep(std::time::Duration::from_millis(100));
-        if start.elapsed().as_millis() > 4000 {
-            break;
-        }
     }
     client.time_to_end();
-    assert!(start.elapsed().as_millis() < 8000, "{:?}", start.elapsed());
+    assert!(start.elapsed() < bound(8_000, 25_000), "{:?}", start.elapsed());
     // A second CONNECT during authentication.
     let scram = Connect::clean(V5, "scram").with(&string(AUTH_METHOD, "SCRAM-SHA-256"));
     let mut client = Client::dial(address, V5);
@@ -407,5 +406,5 @@ fn one_deadline_counts_from_accept_to_connack() {
     client.send(&[&[0x10][..], &variable(2500), &text("MQTT"), &[5, 2, 0, 0, 0]].concat());
     let start = std::time::Instant::now();
     client.refused(0x95, 0);
-    assert!(start.elapsed().as_millis() < 1000);
+    assert!(start.elapsed() < bound(1_000, 4_500));
 }

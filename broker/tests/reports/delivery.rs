@@ -8,6 +8,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use mqtt_test_support::cluster::Cluster;
+use mqtt_test_support::timing::bound;
 
 use crate::reports::broker::{Broker, PATIENCE};
 use crate::reports::client::Client;
@@ -269,7 +270,8 @@ fn a_slow_reader_loses_nothing(brokers: &Brokers) {
         publishing.join().unwrap();
         ended.store(true, Ordering::Relaxed);
         let ninth_decile = bystanders.join().unwrap();
-        assert!(ninth_decile < Duration::from_millis(300), "bystanders wait {ninth_decile:?}");
+        // A bystander who is held up with the publisher waits for `limits.congestion_ms`, 500 by default.
+        assert!(ninth_decile < bound(300, 480), "bystanders wait {ninth_decile:?}");
     }
     assert_eq!(brokers.counted("mqtt_broker_messages_dropped_total{reason=\"slow_client\"}"), 0);
 }
@@ -302,7 +304,7 @@ fn a_subscriber_that_takes_nothing_is_disconnected(brokers: &Brokers) {
                 }
             }
         }
-        assert!(started.elapsed() < Duration::from_secs(10), "{:?}", started.elapsed());
+        assert!(started.elapsed() < bound(10_000, 25_000), "{:?}", started.elapsed());
         let mut last = stuck.next();
         while last.first >> 4 == 3 {
             last = stuck.next();

@@ -1,27 +1,28 @@
-//! Reports about what administrators cannot see: clients of other nodes, why a message does not arrive, no console.
+//! Reports about what administrators cannot see: clients of other nodes, why a message does not arrive.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use mqtt_test_support::broker::program;
+use mqtt_test_support::cluster::local_commands;
+use mqtt_test_support::http::Request;
+use mqtt_test_support::ports::{ADMIN_OFFSET, free_local_port, loopback};
+use mqtt_test_support::process::Process;
 use serde_json::Value;
 
-use crate::reports::broker::{Broker, PATIENCE, free_address};
-use crate::reports::client::Client;
+use crate::reports::broker::PATIENCE;
 use crate::reports::connecting::connected;
 use crate::reports::wire::*;
 
 /// Three nodes of one cluster, by the configuration of `mqtt-broker local`, at addresses of their own.
 pub(crate) struct Nodes {
-    running: Vec<Option<Child>>,
+    running: Vec<Process>,
     pub(crate) mqtt: Vec<SocketAddr>,
     admin: Vec<SocketAddr>,
 }
-
-/// An arbitrary port: it is replaced in the configuration.
-const LOCAL_PORT: u16 = 40_000;
 
 impl Nodes {
     fn start(folder: &Path) -> Nodes {
@@ -30,25 +31,18 @@ impl Nodes {
 
     /// The same with these additional lines of configuration.
     pub(crate) fn start_with(folder: &Path, more: &str) -> Nodes {
-        let mut local = Command::new(env!("CARGO_BIN_EXE_mqtt-broker"));
-        local.args(["local", "--print", "--nodes", "3", "--port", &LOCAL_PORT.to_string(), "--data-dir"]).arg(folder);
-        assert!(local.output().unwrap().status.success());
-        let addresses = || (0..3).map(|_| free_address()).collect::<Vec<_>>();
-        let (mqtt, admin, peer) = (addresses(), addresses(), addresses());
-        let start = |node: usize| {
-            let config = folder.join(format!("node-{node}.yaml"));
-            let mut text = std::fs::read_to_string(&config).unwrap();
-            for (offset, addresses) in [(0, &mqtt), (1000, &admin), (2000, &peer)] {
-                for (other, address) in (0..).zip(addresses) {
-                    text = text.replace(&format!("127.0.0.1:{}", LOCAL_PORT + offset + other), &address.to_string());
-                }
-            }
-            std::fs::write(&config, format!("{text}\n{more}\n")).unwrap();
-            let log = std::fs::File::create(folder.join(format!("node-{node}.log"))).unwrap();
-            let mut command = Command::new(env!("CARGO_BIN_EXE_mqtt-broker"));
-            Some(command.arg("--config").arg(config).stdout(Stdio::null()).stderr(log).spawn().unwrap())
+        let port = free_local_port();
+        let [mqtt, admin] = [port, port + ADMIN_OFFSET].map(|first| (first..first + 3).map(loopback).collect());
+        let start = |words: Vec<String>| {
+            let config = Path::new(words.last().unwrap());
+            std::fs::write(config, format!("{}\n{more}\n", std::fs::read_to_string(config).unwrap())).unwrap();
+            let mut command = Command::new(&words[0]);
+            command.args(&words[1..]);
+            let mut process = Process::new(command, config.with_extension("log"));
+            process.start().unwrap();
+            process
         };
-        let running = (0..3).map(start).collect();
+        let running = local_commands(folder, 3, port).unwrap().into_iter().map(start).collect();
         let nodes = Nodes { running, mqtt, admin };
         for node in 0..3 {
             nodes.until(&format!("node {node} knows that any one may fail"), || {
@@ -60,13 +54,8 @@ impl Nodes {
 
     /// The JSON of an answer; `Null` if it has none, `None` if there is no good answer.
     fn ask(&self, node: usize, method: &str, path: &str) -> Option<Value> {
-        use std::io::Write as _;
-        let mut stream = std::net::TcpStream::connect(self.admin[node]).ok()?;
-        let mut answer = String::new();
-        write!(stream, "{method} /api/v1/{path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").ok()?;
-        stream.read_to_string(&mut answer).ok()?;
-        let (head, body) = answer.split_once("\r\n\r\n")?;
-        head.contains(" 20").then(|| serde_json::from_str(body).unwrap_or_default())
+        let response = Request::new(&format!("{method} /api/v1/{path}")).send(self.admin[node]).ok()?;
+        (200..300).contains(&response.status).then(|| response.json())
     }
 
     #[track_caller]
@@ -75,15 +64,6 @@ impl Nodes {
         while !is_so() {
             assert!(Instant::now() < deadline, "not in time: {what}");
             std::thread::sleep(Duration::from_millis(50));
-        }
-    }
-}
-
-impl Drop for Nodes {
-    fn drop(&mut self) {
-        for process in self.running.iter_mut().flatten() {
-            let _ = process.kill();
-            let _ = process.wait();
         }
     }
 }
@@ -146,59 +126,13 @@ fn any_node_tells_about_the_clients_of_all_and_names_those_that_are_silent() {
 
     assert_eq!(nodes.ask(2, "DELETE", "clients/first"), Some(Value::Null));
     first.ended(0x98);
-    let mut dead = nodes.running[1].take().unwrap();
-    dead.kill().unwrap();
-    dead.wait().unwrap();
+    nodes.running[1].kill().unwrap();
     let page = nodes.ask(2, "GET", "clients").unwrap();
     assert_eq!(
         (&page["missing"], &page["clients"]),
         (&serde_json::json!(["node-1"]), &serde_json::json!([])),
         "{page}"
     );
-}
-
-/// What a browser makes of a page of the console.
-fn browse(broker: &Broker, page: &str) -> String {
-    let mut browser = Command::new("chromium");
-    // Its own sandbox wants an unprivileged user.
-    browser.args(["--headless=new", "--no-sandbox", "--disable-gpu", "--virtual-time-budget=8000", "--dump-dom"]);
-    browser.arg(format!("--user-data-dir={}", broker.path("browser").display()));
-    let done = browser.arg(format!("http://{}/#{page}", broker.admin)).output().expect("chromium is installed");
-    String::from_utf8(done.stdout).unwrap()
-}
-
-/// eclipse-mosquitto/mosquitto#548 and #2254: there is no console, so people install another broker.
-#[test]
-#[ignore = "e2e/test processes"]
-fn the_console_shows_in_a_browser_who_is_there_and_who_was_refused() {
-    let address = free_address();
-    let folder = tempfile::tempdir().unwrap();
-    crate::reports::passwords(folder.path(), &["ann"]);
-    let config = format!("listeners: [{{ url: \"mqtt://{address}\" }}]\nauth: {{ password_file: FOLDER/users }}");
-    let broker = Broker::start(folder, &config);
-    let as_ann = |client_id: &str| crate::reports::connecting::as_user(Connect::kept(V5, client_id), "ann");
-    // Text from a client is never markup.
-    let mut client = connected(address, &as_ann("<b>bold</b>"));
-    client.publishes(3, "kitchen/lamp", &[], "on");
-    let mut stranger = Client::dial(address, V5);
-    stranger.send(&Connect::clean(V5, "stranger").bytes());
-    stranger.refused(0x87, 5);
-
-    for (page, words) in [
-        ("overview", &["Busiest clients", "stranger"][..]),
-        ("nodes", &["Single node: no failover", "Where the copies are"]),
-        ("clients", &["&lt;b&gt;bold&lt;/b&gt;", "stranger"]),
-        ("retained", &["kitchen/lamp"]),
-        ("queues", &["&lt;b&gt;bold&lt;/b&gt;"]),
-        ("try", &["No broker has a ws or wss listener"]),
-    ] {
-        let mut shown = String::new();
-        broker.until(&format!("{page} shows {words:?}"), || {
-            shown = browse(&broker, page);
-            words.iter().all(|word| shown.contains(word))
-        });
-        assert!(!shown.contains("<b>bold"), "{shown}");
-    }
 }
 
 /// "Acknowledged and gone" is what most reports about brokers begin with; here the broker itself never stops looking.
@@ -226,12 +160,7 @@ fn the_probe_notices_a_message_that_was_acknowledged_and_is_gone() {
 #[ignore = "e2e/test processes"]
 fn a_message_goes_from_one_command_to_another() {
     let (broker, address) = crate::reports::connecting::start("");
-    let ctl = |words: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_mqtt-broker"));
-        command.arg("ctl").args(words).arg("--config").arg(broker.path("broker.yaml"));
-        command.stdout(Stdio::piped()).stderr(Stdio::piped());
-        command
-    };
+    let ctl = |words: &[&str]| broker.ctl(words.iter().copied());
     assert!(ctl(&["pub", "lamp", "on", "--retain"]).status().unwrap().success());
     let said = ctl(&["sub", "lamp", "--count", "1", "--url", &format!("mqtt://{address}")]).output().unwrap();
     assert_eq!(String::from_utf8_lossy(&said.stdout), "lamp on\n", "{}", String::from_utf8_lossy(&said.stderr));
@@ -255,7 +184,7 @@ fn a_command_in_the_container_of_a_broker_understands_its_configuration() {
     let cluster = format!("{{ listen: \"[::]:7883\", peers: [mqtt-1:7883], tls: {tls} }}");
     std::fs::write(&file, format!("{text}\ncluster: {cluster}\n")).unwrap();
     let status = |advertise: Option<&str>| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_mqtt-broker"));
+        let mut command = Command::new(program());
         command.args(["ctl", "status", "--config"]).arg(&file);
         command.envs(advertise.map(|advertise| ("MQTT_BROKER_ADVERTISE", advertise))).output().unwrap()
     };
@@ -291,16 +220,14 @@ fn a_drill_finds_everything_that_was_acknowledged_while_a_node_is_killed() {
     let folder = tempfile::tempdir().unwrap();
     let mut nodes = Nodes::start(folder.path());
     let urls = nodes.mqtt.iter().map(|address| format!("mqtt://{address}")).collect::<Vec<_>>().join(",");
-    let mut drill = Command::new(env!("CARGO_BIN_EXE_mqtt-broker"));
+    let mut drill = Command::new(program());
     drill.args(["ctl", "drill", "--seconds", "5", "-o", "json", "--url", &urls]);
     drill.arg("--config").arg(folder.path().join("node-0.yaml")).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut drill = drill.spawn().unwrap();
     let (mut told, mut said) = (BufReader::new(drill.stderr.take().unwrap()), String::new());
     told.read_line(&mut said).unwrap();
     assert!(said.starts_with("publishing"), "{said}");
-    let mut dead = nodes.running[0].take().unwrap();
-    dead.kill().unwrap();
-    dead.wait().unwrap();
+    nodes.running[0].kill().unwrap();
     told.read_to_string(&mut said).unwrap();
     let done = drill.wait_with_output().unwrap();
     assert!(done.status.success(), "{done:?}: {said}");

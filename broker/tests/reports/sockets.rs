@@ -4,6 +4,9 @@ use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
+use mqtt_test_support::http::websocket_upgrade;
+use mqtt_test_support::timing::bound;
+
 use crate::reports::broker::{Broker, PATIENCE, free_address};
 use crate::reports::connecting::{connected, start};
 use crate::reports::wire::*;
@@ -34,8 +37,7 @@ fn start_with_websocket() -> (Broker, SocketAddr) {
 
 /// A WebSocket on which nothing was sent.
 fn websocket(address: SocketAddr) -> TcpStream {
-    let head = "GET /mqtt HTTP/1.1\r\nhost: x\r\nupgrade: websocket\r\nconnection: upgrade\r\nsec-websocket-version: 13\r\n\
-                sec-websocket-key: dGhlIHNhbXBsZSBub25jZQ==\r\nsec-websocket-protocol: mqtt\r\n\r\n";
+    let head = websocket_upgrade("mqtt", "");
     let mut stream = dial(address);
     stream.write_all(head.as_bytes()).unwrap();
     read_through(&mut stream, b"\r\n\r\n");
@@ -62,7 +64,10 @@ fn keep_alive_ends_an_idle_websocket() {
     let (_broker, address) = start_with_websocket();
     let begun = Instant::now();
     let mut stream = connected_websocket(address, &Connect { keep_alive: 1, ..Connect::clean(V3, "idle") });
+    let accepted = Instant::now();
     stream.read_to_end(&mut Vec::new()).expect("the connection is closed");
+    // The keep-alive allows 1.5 seconds; the connect timeout would take 10.
+    assert!(accepted.elapsed() < bound(3_000, 8_000), "closed after {:?}", accepted.elapsed());
     assert!(begun.elapsed() >= Duration::from_secs(1), "closed after {:?}", begun.elapsed());
 }
 

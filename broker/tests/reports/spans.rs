@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use mqtt_test_support::timing::bound;
 use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
 use opentelemetry_proto::tonic::common::v1::{KeyValue, any_value::Value};
 use opentelemetry_proto::tonic::trace::v1::span::SpanKind;
@@ -253,9 +253,9 @@ fn a_span_says_how_a_publish_was_answered_and_is_sent_before_the_broker_ends() {
     }
     member.gets("x");
     let begun = Instant::now();
-    assert!(Command::new("kill").arg(broker.process_id().to_string()).status().unwrap().success());
+    broker.signal(libc::SIGTERM);
     broker.until("the last spans come", || collector.of(3).len() == 2);
-    assert!(begun.elapsed() < Duration::from_secs(10));
+    assert!(begun.elapsed() < bound(10_000, 25_000));
     for (trace, reason, status) in [(1, "16", 0), (2, "135", 2), (3, "0", 0)] {
         let spans = collector.of(trace);
         let publish = spans.iter().find(|span| span.name == "publish").unwrap();
@@ -301,14 +301,14 @@ fn a_collector_that_is_dead_silent_or_endless_delays_nobody() {
             dropped.expect("the metric is there from the start") > 0
         });
         // The silent collector takes 5 seconds for each request.
-        assert!(slowest < Duration::from_secs(4), "{slowest:?}");
+        assert!(slowest < bound(4_000, 4_500), "{slowest:?}");
         broker.until("the log tells of it", || {
             std::fs::read_to_string(broker.path("log")).unwrap().contains("dropped spans")
         });
         let begun = Instant::now();
-        assert!(Command::new("kill").arg(broker.process_id().to_string()).status().unwrap().success());
+        broker.signal(libc::SIGTERM);
         broker.until("it stops", || std::fs::read_to_string(broker.path("log")).unwrap().contains("stopped"));
-        assert!(begun.elapsed() < Duration::from_secs(10), "{:?}", begun.elapsed());
+        assert!(begun.elapsed() < bound(10_000, 25_000), "{:?}", begun.elapsed());
     }
     drop(silent);
 }

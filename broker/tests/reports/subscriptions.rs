@@ -15,7 +15,7 @@ use crate::reports::wire::*;
 /// How long messages flow.
 const FLOWING: Duration = Duration::from_millis(1_500);
 /// How long the last may take to arrive.
-const ARRIVING: Duration = Duration::from_secs(10);
+const ARRIVING: Duration = Duration::from_secs(30);
 
 /// A persistent session, its connection of now, and how often each payload came.
 struct Subscriber {

@@ -13,7 +13,7 @@ use mqtt_test_support::client::Client;
 use mqtt_test_support::wire::{Connect, PUBACK, V5};
 use serde_json::Value;
 
-use crate::storage::clusters::{Cluster, signal, until_led, until_whole};
+use crate::storage::clusters::{Cluster, until_led, until_whole};
 use crate::storage::servers::{Redis, Server};
 
 const MIB: usize = 1 << 20;
@@ -220,17 +220,17 @@ fn passes_through_one(place: &str, size: usize, times: usize, message_bytes: usi
 }
 
 /// The same through three brokers, of which one is killed or stands still. Afterwards it catches up.
-fn passes_through_three(places: &[String], size: usize, times: usize, message_bytes: usize, away: &str) {
+fn passes_through_three(places: &[String], size: usize, times: usize, message_bytes: usize, away: libc::c_int) {
     let cluster = Cluster::new(3);
     let mut brokers: Vec<Broker> = places.iter().enumerate().map(|(at, place)| cluster.spawn(at, place)).collect();
     until_whole(&brokers, 3);
-    signal(&brokers[2], away);
+    brokers[2].signal(away);
     brokers[0].until("it is missed", || brokers[0].ask("GET /api/v1/cluster").contains("\"unreachable\""));
     until_led(&brokers[0]);
-    let queued = queue(cluster.clients[0], "away", (size / 32).min(32 * MIB));
-    pass_through(cluster.clients[0], times * size, message_bytes);
+    let queued = queue(cluster.plan.addresses[0], "away", (size / 32).min(32 * MIB));
+    pass_through(cluster.plan.addresses[0], times * size, message_bytes);
     match away {
-        "-STOP" => signal(&brokers[2], "-CONT"),
+        libc::SIGSTOP => brokers[2].signal(libc::SIGCONT),
         _ => brokers[2] = cluster.spawn(2, &places[2]),
     }
     until_whole(&brokers, 3);
@@ -239,10 +239,10 @@ fn passes_through_three(places: &[String], size: usize, times: usize, message_by
     drop(brokers.remove(0).kill());
     brokers[1].until("it is missed", || brokers[1].ask("GET /api/v1/cluster").contains("\"unreachable\""));
     until_led(&brokers[1]);
-    drain(cluster.clients[2], "away", queued);
+    drain(cluster.plan.addresses[2], "away", queued);
 }
 
-fn passes_through_volumes(size: usize, times: usize, message_bytes: usize, away: &str) {
+fn passes_through_volumes(size: usize, times: usize, message_bytes: usize, away: libc::c_int) {
     let volumes = [(); 3].map(|()| Volume::of(size));
     passes_through_three(&volumes.each_ref().map(Volume::place), size, times, message_bytes, away);
 }
@@ -266,7 +266,7 @@ fn delivered_messages_never_fill_redis() {
 #[test]
 #[ignore = "e2e/test databases"]
 fn delivered_messages_never_fill_a_volume_while_a_broker_is_away() {
-    passes_through_volumes(8 * MIB, 3, 50_000, "-KILL");
+    passes_through_volumes(8 * MIB, 3, 50_000, libc::SIGKILL);
 }
 
 /// Twenty times the size of a store passes through it, in large and in small messages, or in those of `STORES_MESSAGE_BYTES`.
@@ -290,13 +290,13 @@ mod twenty_times {
     #[test]
     #[ignore = "e2e/soak stores"]
     fn volumes_of_256_mib_while_a_broker_stands_still() {
-        with_each_size(|bytes| passes_through_volumes(256 * MIB, 20, bytes, "-STOP"));
+        with_each_size(|bytes| passes_through_volumes(256 * MIB, 20, bytes, libc::SIGSTOP));
     }
 
     #[test]
     #[ignore = "e2e/soak stores"]
     fn volumes_of_1_gib_while_a_broker_is_killed() {
-        with_each_size(|bytes| passes_through_volumes(1_024 * MIB, 20, bytes, "-KILL"));
+        with_each_size(|bytes| passes_through_volumes(1_024 * MIB, 20, bytes, libc::SIGKILL));
     }
 
     #[test]
@@ -304,7 +304,7 @@ mod twenty_times {
     fn one_redis_of_256_mb_while_a_broker_is_killed() {
         with_each_size(|bytes| {
             let (_server, place) = redis(256_000_000);
-            passes_through_three(&[(); 3].map(|()| place.clone()), 256_000_000, 20, bytes, "-KILL");
+            passes_through_three(&[(); 3].map(|()| place.clone()), 256_000_000, 20, bytes, libc::SIGKILL);
         });
     }
 }

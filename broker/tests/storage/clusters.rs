@@ -1,12 +1,10 @@
 //! Clusters of brokers that store their state in a database, or move to one.
 
-use std::net::SocketAddr;
-use std::process::Command;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use mqtt_test_support::authority::Authority;
-use mqtt_test_support::broker::{Broker, PATIENCE, free_address};
+use mqtt_test_support::broker::{Broker, PATIENCE};
+use mqtt_test_support::cluster::Plan;
 use mqtt_test_support::ledger::load::{Load, Shape};
 use tokio::time::sleep;
 
@@ -18,34 +16,19 @@ const SHAPE: Shape = Shape { publishers: 3, persistent: 4, passing: 0, contended
 
 /// What the brokers of a cluster have in common, and where each is.
 pub(crate) struct Cluster {
-    folder: tempfile::TempDir,
+    pub plan: Plan,
     factor: u8,
-    pub clients: Vec<SocketAddr>,
-    peers: Vec<SocketAddr>,
 }
 
 impl Cluster {
     pub(crate) fn new(factor: u8) -> Cluster {
-        let folder = tempfile::tempdir().expect("a folder");
-        Authority::new(folder.path(), "authority").sign("node", &["127.0.0.1"]);
-        let addresses = || (0..NODES).map(|_| free_address()).collect();
-        Cluster { folder, factor, clients: addresses(), peers: addresses() }
+        Cluster { plan: Plan::new(NODES), factor }
     }
 
     /// Starts a broker that stores its state at `place`, a line of the configuration.
     pub(crate) fn spawn(&self, number: usize, place: &str) -> Broker {
-        let (pki, own) = (self.folder.path().display(), self.peers[number]);
-        let peers: Vec<String> = self.peers.iter().map(|peer| format!("\"{peer}\"")).collect();
-        let config = format!(
-            "node: {{ name: node-{number}, workers: 1 }}\n{place}\n\
-             replication: {{ factor: {}, shards: 6, take_over_after_seconds: 3 }}\n\
-             listeners: [{{ url: \"mqtt://{}\" }}]\n\
-             cluster:\n  listen: \"{own}\"\n  advertise: \"{own}\"\n  peers: [{}]\n  bootstrap: node-0\n  \
-             tls: {{ ca_file: {pki}/authority.crt, cert_file: {pki}/node.crt, key_file: {pki}/node.key }}",
-            self.factor,
-            self.clients[number],
-            peers.join(", "),
-        );
+        let replication = format!("{{ factor: {}, shards: 6, take_over_after_seconds: 3 }}", self.factor);
+        let config = format!("{}{place}\nreplication: {replication}", self.plan.config(number, 1));
         Broker::spawn(tempfile::tempdir().expect("a folder"), &config)
     }
 
@@ -56,14 +39,13 @@ impl Cluster {
     }
 
     fn load(&self) -> Load {
-        Load::start(self.clients.iter().map(|address| dial(*address)).collect(), SHAPE, 7)
+        Load::start(self.plan.addresses.iter().map(|address| dial(*address)).collect(), SHAPE, 7)
     }
 }
 
 /// What a broker knows of the cluster; null if it does not answer.
 fn described(broker: &Broker) -> serde_json::Value {
-    let answer = broker.ask("GET /api/v1/cluster");
-    answer.split_once("\r\n\r\n").and_then(|(_, body)| serde_json::from_str(body).ok()).unwrap_or_default()
+    broker.call("GET /api/v1/cluster", "").1
 }
 
 /// Waits until each broker has its part of the shards, and each shard all of its replicas.
@@ -88,11 +70,6 @@ pub(crate) fn until_led(broker: &Broker) {
         let cluster = described(broker);
         cluster["by_majority"] == true && cluster["shards"]["without_leader"] == 0
     });
-}
-
-pub(crate) fn signal(broker: &Broker, name: &str) {
-    let sent = Command::new("kill").args([name, &broker.process_id().to_string()]).status();
-    assert!(sent.is_ok_and(|status| status.success()), "{name}");
 }
 
 /// Runs a test on the thread of its clients.
@@ -148,7 +125,7 @@ fn the_only_replicas_are_taken_over<S: Server>() {
         .await;
 
         let from = Instant::now();
-        signal(&brokers[2], "-STOP");
+        brokers[2].signal(libc::SIGSTOP);
         brokers = beside(move || {
             brokers[0].until("its shards are missed", || described(&brokers[0])["shards"]["without_leader"] != 0);
             until_led(&brokers[0]);
@@ -156,7 +133,7 @@ fn the_only_replicas_are_taken_over<S: Server>() {
         })
         .await;
         until_more_is_acknowledged(&load, "while one stands still").await;
-        signal(&brokers[2], "-CONT");
+        brokers[2].signal(libc::SIGCONT);
         load.stood_still(from.into(), Instant::now().into());
         brokers = beside(move || {
             brokers[2]

@@ -5,8 +5,8 @@ use std::time::Instant;
 
 use futures_util::future::join_all;
 use mqtt_broker::identity::{GroupId, Incarnation, NodeIncarnation};
-use mqtt_broker::limits::DATABASE_HEARTBEAT_TIMEOUT;
 use mqtt_broker::storage::Store;
+use mqtt_test_support::timing::bound;
 
 use crate::storage::engines::{append, entries, open, place, run};
 use crate::storage::pooler::Pooler;
@@ -48,7 +48,7 @@ async fn is_replaced(schema: &str, server: SocketAddr, url: Url) {
     proxy.hold(true);
     let (late, died) = (append(&group, "too late"), Instant::now());
     let (_second, others, _) = open(&at(server)).await;
-    assert!(died.elapsed() < 3 * DATABASE_HEARTBEAT_TIMEOUT, "{schema}: after {:?}", died.elapsed());
+    assert!(died.elapsed() < bound(15_000, 30_000), "{schema}: after {:?}", died.elapsed());
     append(&others.group(GroupId(3)), "of the second").await.expect("durable");
     proxy.hold(false);
     let error = late.await.expect_err(schema);

@@ -10,6 +10,7 @@ use std::time::Instant;
 
 use mqtt_test_support::authority::Authority;
 use mqtt_test_support::broker::{PATIENCE, free_address};
+use mqtt_test_support::process::kill_group;
 
 /// The servers refuse to run as root: `nobody` runs them.
 const NOBODY: u32 = 65_534;
@@ -113,8 +114,7 @@ impl Server for Postgres {
 
     fn kill(&mut self) {
         if let Some(mut process) = self.process.take() {
-            let group = format!("-{}", process.id());
-            let _ = Command::new("kill").args(["-KILL", "--", &group]).status();
+            kill_group(process.id());
             let _ = process.wait();
         }
     }

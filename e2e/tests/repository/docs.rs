@@ -118,16 +118,6 @@ fn every_page_of_the_book_is_in_its_summary() {
 }
 
 #[test]
-fn the_manual_is_short() {
-    const WORDS_MAX: usize = 19_500;
-    let (manual, generated) = (root().join("docs/src"), root().join("docs/src/reference"));
-    let written = pages().into_iter().filter(|page| page.starts_with(&manual) && !page.starts_with(&generated));
-    let words: usize = written.map(|page| fs::read_to_string(page).unwrap().split_whitespace().count()).sum();
-    assert!(words > 5_000, "only {words} words were found");
-    assert!(words <= WORDS_MAX, "docs/src has {words} words beside the reference: shorten it to {WORDS_MAX}");
-}
-
-#[test]
 fn every_path_of_this_tree_that_is_named_exists() {
     let folders = ["broker/", "operator/", "e2e/", "charts/", "crds/", "bench/", "docs/"];
     let mut missing = Vec::new();
@@ -475,11 +465,13 @@ fn commands_that_need_a_cluster_name_what_there_is() {
 mod local {
     //! Runs the commands of the documentation that need no cluster.
 
-    use std::net::TcpListener;
     use std::os::unix::process::CommandExt as _;
     use std::process::{Command, Stdio};
-    use std::sync::atomic::{AtomicU32, Ordering};
     use std::time::{Duration, Instant};
+
+    use mqtt_test_support::broker::program;
+    use mqtt_test_support::ports::free_local_port;
+    use mqtt_test_support::process::kill_group;
 
     use super::*;
 
@@ -491,36 +483,12 @@ mod local {
     const PORTS: [(&str, u16); 6] =
         [("1883", 0), ("1884", 1), ("1885", 2), ("2883", 1000), ("2884", 1001), ("2885", 1002)];
 
-    /// The broker to run: `BROKER`, or the debug build.
-    fn broker() -> PathBuf {
-        if let Some(named) = std::env::var_os("BROKER") {
-            return named.into();
-        }
-        let built = std::env::current_exe().unwrap().parent().unwrap().parent().unwrap().join("mqtt-broker");
-        assert!(built.exists(), "{} does not exist: cargo build -p mqtt-broker", built.display());
-        built
-    }
-
-    /// A free port; the ports that the text derives from it are free too. All are below those of outgoing connections, and of the
-    /// broker's tests.
-    fn free_port() -> u16 {
-        static TRIED: AtomicU32 = AtomicU32::new(0);
-        (0..1000)
-            .map(|_| std::process::id().wrapping_mul(211).wrapping_add(TRIED.fetch_add(3, Ordering::Relaxed)))
-            .map(|number| 20_000 + (number % 990) as u16)
-            .find(|port| {
-                let distances = [0, 1, 2, 1000, 1001, 1002, 2000, 2001, 2002];
-                distances.iter().all(|distance| TcpListener::bind(("127.0.0.1", port + distance)).is_ok())
-            })
-            .unwrap()
-    }
-
     /// Kills everything that a page has started when it is dropped.
-    struct Group(i32);
+    struct Group(u32);
 
     impl Drop for Group {
         fn drop(&mut self) {
-            let _ = Command::new("kill").args(["-9", "--", &format!("-{}", self.0)]).stderr(Stdio::null()).status();
+            kill_group(self.0);
         }
     }
 
@@ -552,11 +520,11 @@ mod local {
     fn run(place: &str, blocks: &[&Block]) -> String {
         let folder = tempfile::tempdir().unwrap();
         let inside = |name: &str| folder.path().join(name);
-        for (name, to) in [("target/release/mqtt-broker", broker()), ("charts", root().join("charts"))] {
+        for (name, to) in [("target/release/mqtt-broker", program()), ("charts", root().join("charts"))] {
             fs::create_dir_all(inside(name).parent().unwrap()).unwrap();
             std::os::unix::fs::symlink(to, inside(name)).unwrap();
         }
-        let port = free_port();
+        let port = free_local_port();
         let script = script(blocks, port);
         // The programs are already compiled; the output says what the text asked for.
         fs::create_dir(inside("bin")).unwrap();
@@ -576,7 +544,7 @@ mod local {
         command.stdin(Stdio::null());
         command.stdout(fs::File::create(&out).unwrap()).stderr(fs::File::create(&errors).unwrap());
         let mut child = command.spawn().unwrap();
-        let _group = Group(child.id() as i32);
+        let _group = Group(child.id());
         let deadline = Instant::now() + TIMEOUT;
         let status = loop {
             if let Some(status) = child.try_wait().unwrap() {

@@ -1,12 +1,13 @@
 //! Tests the ledger itself with a broker whose behaviour is known: Mosquitto without persistence keeps everything while
 //! it runs, and loses everything when it is killed.
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use mqtt_e2e::ledger::{Ledger, Load};
 use mqtt_e2e::service::Endpoint;
+use mqtt_test_support::ports::free_address;
 
 const DEADLINE: Duration = Duration::from_secs(30);
 
@@ -42,10 +43,6 @@ impl Drop for Mosquitto {
     fn drop(&mut self) {
         self.kill();
     }
-}
-
-fn free_address() -> SocketAddr {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap().local_addr().unwrap()
 }
 
 fn load(name: &str) -> Load {

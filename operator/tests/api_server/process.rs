@@ -2,12 +2,12 @@
 
 use std::{
     fs::{self, File},
-    io::{Read as _, Write as _},
-    net::{SocketAddr, TcpListener, TcpStream},
+    net::SocketAddr,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
-    time::Duration,
 };
+
+use mqtt_test_support::{http::Request, ports::free_address};
 
 /// A running operator, which is killed when this is dropped.
 pub(crate) struct Operator {
@@ -20,7 +20,7 @@ impl Operator {
     /// Starts this build's operator with its Lease in the namespace `default`; its log is beside the kubeconfig. The shell runs `prelude`
     /// first, with the operator's process id.
     pub(crate) fn start(kubeconfig: &Path, prelude: &str, arguments: &[&str]) -> Self {
-        let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let address = free_address();
         let log = kubeconfig.with_file_name("operator.log");
         let mut command = Command::new("bash");
         command.args(["-ec", &format!("{prelude}\nexec \"$@\""), "bash", env!("CARGO_BIN_EXE_mqtt-operator")]);
@@ -49,10 +49,5 @@ impl Drop for Operator {
 
 /// The answer of an operator's health or metrics.
 pub(crate) fn get(address: SocketAddr, path: &str) -> std::io::Result<String> {
-    let mut stream = TcpStream::connect(address)?;
-    stream.set_read_timeout(Some(Duration::from_secs(60)))?;
-    stream.write_all(format!("GET {path} HTTP/1.1\r\nhost: operator\r\nconnection: close\r\n\r\n").as_bytes())?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer)?;
-    Ok(answer)
+    Ok(Request::new(&format!("GET {path}")).send(address)?.text)
 }

@@ -1,11 +1,14 @@
 //! A `mqtt-broker` process on loopback with its own folder; it is killed when dropped.
 
-use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::io::Write as _;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
+
+use crate::http::{Request, Response};
+pub use crate::ports::free_address;
+use crate::process::Process;
 
 /// The maximum duration of any step.
 pub const PATIENCE: Duration = Duration::from_secs(30);
@@ -17,25 +20,7 @@ pub const DISGUISED_LOOPBACK: &str = "0x7f.0x1";
 pub struct Broker {
     pub folder: tempfile::TempDir,
     pub admin: SocketAddr,
-    process: Child,
-}
-
-/// An address that is free, and that neither a later call in this process nor the kernel gives to anybody else: its port is below
-/// the range from which the kernel takes the ports of outgoing connections and of listeners on port 0.
-pub fn free_address() -> SocketAddr {
-    const PORTS: std::ops::Range<u32> = 25_000..32_000;
-    static TAKEN: AtomicU32 = AtomicU32::new(0);
-    // Programs that run at the same time begin at different places.
-    let begin = std::process::id().wrapping_mul(211);
-    loop {
-        let step = TAKEN.fetch_add(1, Ordering::Relaxed);
-        assert!(step < PORTS.end - PORTS.start, "no free port in {PORTS:?}");
-        let port = PORTS.start + begin.wrapping_add(step) % (PORTS.end - PORTS.start);
-        let address = SocketAddr::from(([127, 0, 0, 1], port as u16));
-        if TcpListener::bind(address).is_ok() {
-            return address;
-        }
-    }
+    process: Process,
 }
 
 /// The program to test: the one in `BROKER`, such as a release build, or the one that was built with the running test, which
@@ -45,21 +30,25 @@ pub fn program() -> PathBuf {
         .map_or_else(|| std::env::current_exe().unwrap().parent().unwrap().with_file_name("mqtt-broker"), PathBuf::from)
 }
 
+/// Sets a user's password with `mqtt-broker passwd` and these flags.
+pub fn passwd(file: &Path, user: &str, password: &str, flags: &[&str]) {
+    let mut command = Command::new(program());
+    let mut child = command.arg("passwd").args(flags).arg(file).arg(user).stdin(Stdio::piped()).spawn().unwrap();
+    writeln!(child.stdin.take().unwrap(), "{password}").unwrap();
+    assert!(child.wait().unwrap().success());
+}
+
 impl Broker {
     /// Starts a broker with this configuration, in which `FOLDER` stands for its folder, and waits until it is ready.
     pub fn start(folder: tempfile::TempDir, config: &str) -> Broker {
-        let broker = Broker::spawn(folder, config);
-        broker.until("it is ready", || broker.ask("GET /readyz").contains(" 200 "));
-        broker
+        Broker::spawn(folder, config).ready()
     }
 
     /// The same with further arguments.
     pub fn start_with(folder: tempfile::TempDir, config: &str, arguments: &[&str]) -> Broker {
         let mut command = Command::new(program());
         command.args(arguments);
-        let broker = Broker::spawn_by(command, folder, config);
-        broker.until("it is ready", || broker.ask("GET /readyz").contains(" 200 "));
-        broker
+        Broker::spawn_by(command, folder, config).ready()
     }
 
     /// The same with these environment variables, and without the proxies and the telemetry of this process's environment.
@@ -68,18 +57,14 @@ impl Broker {
         let is_kept = |name: &str| !name.starts_with("OTEL_") && !name.to_ascii_uppercase().ends_with("_PROXY");
         command.env_clear().envs(std::env::vars_os().filter(|(name, _)| is_kept(&name.to_string_lossy())));
         command.envs(variables.iter().copied());
-        let broker = Broker::spawn_by(command, folder, config);
-        broker.until("it is ready", || broker.ask("GET /readyz").contains(" 200 "));
-        broker
+        Broker::spawn_by(command, folder, config).ready()
     }
 
     /// The same with a hard limit of file descriptors, and a lower soft one that the broker has to raise.
     pub fn start_limited(folder: tempfile::TempDir, config: &str, descriptors: u32) -> Broker {
         let mut command = Command::new("prlimit");
         command.arg(format!("--nofile={}:{descriptors}", descriptors / 2)).arg(program());
-        let broker = Broker::spawn_by(command, folder, config);
-        broker.until("it is ready", || broker.ask("GET /readyz").contains(" 200 "));
-        broker
+        Broker::spawn_by(command, folder, config).ready()
     }
 
     /// Starts a broker without waiting.
@@ -98,19 +83,32 @@ impl Broker {
         let (config, keys) = config
             .split_once("\nadmin: {")
             .map_or((config, " }".to_owned()), |(config, keys)| (config, format!(",{keys}")));
-        let config = format!("{config}\nadmin: {{ listen: \"{admin}\"{keys}\nsys_interval_seconds: 1\n");
+        let interval = if config.contains("sys_interval_seconds:") { "" } else { "sys_interval_seconds: 1\n" };
+        let config = format!("{config}\nadmin: {{ listen: \"{admin}\"{keys}\n{interval}");
         let config = config.replace("FOLDER", folder.path().to_str().unwrap());
         std::fs::write(folder.path().join("broker.yaml"), config).unwrap();
-        let log = std::fs::File::create(folder.path().join("log")).unwrap();
-        let process = command
-            .arg("--config")
-            .arg(folder.path().join("broker.yaml"))
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::from(log))
-            .spawn()
-            .unwrap();
+        std::fs::write(folder.path().join("log"), "").unwrap();
+        command.arg("--config").arg(folder.path().join("broker.yaml"));
+        let mut process = Process::new(command, folder.path().join("log"));
+        process.start().unwrap();
         Broker { folder, admin, process }
+    }
+
+    fn ready(self) -> Broker {
+        self.until_ready();
+        self
+    }
+
+    #[track_caller]
+    pub fn until_ready(&self) {
+        self.until("it is ready", || self.request("GET /readyz", "").status == 200);
+    }
+
+    /// `mqtt-broker ctl` with this broker's configuration.
+    pub fn ctl<'a>(&self, arguments: impl IntoIterator<Item = &'a str>) -> Command {
+        let mut command = Command::new(program());
+        command.args(["ctl", "--config"]).arg(self.path("broker.yaml")).args(arguments);
+        command
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -118,7 +116,7 @@ impl Broker {
     }
 
     pub fn process_id(&self) -> u32 {
-        self.process.id()
+        self.process.process_id().unwrap()
     }
 
     /// The complete answer of the admin server; empty if there is none.
@@ -128,21 +126,17 @@ impl Broker {
 
     /// The same for a request with a body.
     pub fn ask_with(&self, request: &str, body: &str) -> String {
-        let mut answer = String::new();
-        if let Ok(mut stream) = TcpStream::connect(self.admin) {
-            let headers = format!("host: x\r\nconnection: close\r\ncontent-length: {}", body.len());
-            let _ = write!(stream, "{request} HTTP/1.1\r\n{headers}\r\n\r\n{body}");
-            let _ = stream.read_to_string(&mut answer);
-        }
-        answer
+        self.request(request, body).text
     }
 
     /// The status of the answer to such a request, or 0, and its body as JSON, or null.
     pub fn call(&self, request: &str, body: &str) -> (u16, serde_json::Value) {
-        let answer = self.ask_with(request, body);
-        let (head, body) = answer.split_once("\r\n\r\n").unwrap_or_default();
-        let status = head.split(' ').nth(1).map_or(0, |status| status.parse().unwrap());
-        (status, serde_json::from_str(body).unwrap_or_default())
+        let response = self.request(request, body);
+        (response.status, response.json())
+    }
+
+    fn request(&self, line: &str, body: &str) -> Response {
+        Request::new(line).body(body).send(self.admin).unwrap_or_default()
     }
 
     /// The names of the queue segments in `FOLDER/data`, sorted.
@@ -157,13 +151,12 @@ impl Broker {
     /// Kills it (SIGKILL), and returns its folder for the next broker.
     pub fn kill(mut self) -> tempfile::TempDir {
         self.process.kill().unwrap();
-        self.process.wait().unwrap();
         std::mem::replace(&mut self.folder, tempfile::tempdir().unwrap())
     }
 
     /// Stops it (SIGTERM), and [waits](Broker::wait).
     pub fn terminate(self) -> (ExitStatus, tempfile::TempDir) {
-        assert!(Command::new("kill").args(["-TERM", &self.process.id().to_string()]).status().unwrap().success());
+        self.signal(libc::SIGTERM);
         self.wait()
     }
 
@@ -179,8 +172,12 @@ impl Broker {
         }
     }
 
+    pub fn signal(&self, signal: libc::c_int) {
+        self.process.signal(signal).unwrap();
+    }
+
     pub fn hang_up(&self) {
-        assert!(Command::new("kill").args(["-HUP", &self.process.id().to_string()]).status().unwrap().success());
+        self.signal(libc::SIGHUP);
     }
 
     #[track_caller]
@@ -197,7 +194,6 @@ impl Broker {
 impl Drop for Broker {
     fn drop(&mut self) {
         let _ = self.process.kill();
-        let _ = self.process.wait();
         if std::thread::panicking() {
             eprintln!("the broker's log:\n{}", std::fs::read_to_string(self.path("log")).unwrap_or_default());
         }

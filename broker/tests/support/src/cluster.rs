@@ -1,9 +1,13 @@
 //! A cluster of broker processes on the loopback interface.
 
 use std::net::SocketAddr;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context as _, Result, ensure};
 
 use crate::authority::Authority;
-use crate::broker::{Broker, free_address};
+use crate::broker::{Broker, free_address, program};
 
 /// The nodes, and their addresses for clients.
 pub struct Cluster {
@@ -11,7 +15,45 @@ pub struct Cluster {
     pub addresses: Vec<SocketAddr>,
     /// The folder of the peer certificates.
     pub pki: tempfile::TempDir,
-    configs: Vec<String>,
+    pub configs: Vec<String>,
+}
+
+/// The addresses and certificates of a cluster whose nodes may not run yet.
+pub struct Plan {
+    pub addresses: Vec<SocketAddr>,
+    peers: Vec<String>,
+    pki: tempfile::TempDir,
+}
+
+/// Lets `mqtt-broker local` write a cluster's files into `folder`, and returns the command line of each node.
+pub fn local_commands(folder: &Path, nodes: usize, port: u16) -> Result<Vec<Vec<String>>> {
+    let mut local = Command::new(program());
+    local.args(["local", "--print", "--nodes", &nodes.to_string(), "--port", &port.to_string(), "--data-dir"]);
+    let printed = local.arg(folder).output().with_context(|| format!("running {local:?}"))?;
+    ensure!(printed.status.success(), "local --print: {}", String::from_utf8_lossy(&printed.stderr));
+    let lines = String::from_utf8(printed.stdout)?;
+    Ok(lines.lines().map(|line| line.split_whitespace().skip(1).map(str::to_owned).collect()).collect())
+}
+
+impl Plan {
+    pub fn new(nodes: usize) -> Plan {
+        let pki = tempfile::tempdir().unwrap();
+        Authority::new(pki.path(), "ca").sign("node", &["localhost", "127.0.0.1"]);
+        let peers = (0..nodes).map(|_| free_address().to_string()).collect();
+        Plan { addresses: (0..nodes).map(|_| free_address()).collect(), peers, pki }
+    }
+
+    /// A node's configuration, without its storage and replication.
+    pub fn config(&self, node: usize, workers: u16) -> String {
+        let (address, own, peers, pki) =
+            (self.addresses[node], &self.peers[node], &self.peers, self.pki.path().display());
+        format!(
+            "node: {{ name: node-{node}, workers: {workers} }}\n\
+             listeners: [{{ url: \"mqtt://{address}\", allow_anonymous: true }}]\n\
+             cluster:\n  listen: \"{own}\"\n  peers: {peers:?}\n  bootstrap: node-0\n  \
+             tls: {{ ca_file: {pki}/ca.crt, cert_file: {pki}/node.crt, key_file: {pki}/node.key }}\n"
+        )
+    }
 }
 
 impl Cluster {
@@ -24,34 +66,23 @@ impl Cluster {
     pub fn start_with_shards(nodes: usize, shards: u16, more: &str) -> Cluster {
         let cluster = Cluster::spawn_all(nodes, shards, more);
         for broker in &cluster.brokers {
-            broker.until("it is ready", || broker.ask("GET /readyz").contains(" 200 "));
+            broker.until_ready();
         }
         cluster
     }
 
     /// The same without waiting.
     pub fn spawn_all(nodes: usize, shards: u16, more: &str) -> Cluster {
-        let pki = tempfile::tempdir().unwrap();
-        let peers: Vec<SocketAddr> = (0..nodes).map(|_| free_address()).collect();
-        let authority = Authority::new(pki.path(), "ca");
-        authority.sign("node", &["localhost", "127.0.0.1"]);
-        let [ca, certificate, key] =
-            ["ca.crt", "node.crt", "node.key"].map(|name| pki.path().join(name).display().to_string());
-        let all = peers.iter().map(ToString::to_string).collect::<Vec<_>>().join("\", \"");
-        let mut cluster = Cluster { brokers: Vec::new(), addresses: Vec::new(), pki, configs: Vec::new() };
-        for (number, peer) in peers.iter().enumerate() {
-            let address = free_address();
-            let config = format!(
-                "node: {{ name: node-{number}, workers: 1 }}\ndata_dir: FOLDER/data\n\
-                 listeners: [{{ url: \"mqtt://{address}\", allow_anonymous: true }}]\n\
-                 cluster:\n  listen: \"{peer}\"\n  peers: [\"{all}\"]\n  bootstrap: node-0\n  tls: {{ ca_file: {ca}, cert_file: \
-                 {certificate}, key_file: {key} }}\nreplication: {{ shards: {shards} }}\n{more}"
-            );
-            cluster.brokers.push(Broker::spawn(tempfile::tempdir().unwrap(), &config));
-            cluster.addresses.push(address);
-            cluster.configs.push(config);
-        }
-        cluster
+        Cluster::spawn_with_workers(nodes, 1, shards, more)
+    }
+
+    /// Starts nodes with this many workers each, without waiting.
+    pub fn spawn_with_workers(nodes: usize, workers: u16, shards: u16, more: &str) -> Cluster {
+        let plan = Plan::new(nodes);
+        let more = format!("data_dir: FOLDER/data\nreplication: {{ shards: {shards} }}\n{more}");
+        let configs: Vec<String> = (0..nodes).map(|node| plan.config(node, workers) + &more).collect();
+        let brokers = configs.iter().map(|config| Broker::spawn(tempfile::tempdir().unwrap(), config)).collect();
+        Cluster { brokers, addresses: plan.addresses, pki: plan.pki, configs }
     }
 
     /// Waits until every shard has all its replicas, so that any one node may fail.

@@ -1,5 +1,6 @@
 //! What several tests of this repository share.
 //!
+//! - The launcher ([`process`]), the allocator of [`ports`], [`http`] requests, and bounds of elapsed time ([`timing`]).
 //! - Against a broker process: [`broker`], [`client`] (sends any bytes, also invalid ones), [`mosquitto`], [`authority`],
 //!   [`token`]; a [`cluster`] of them; [`numbered`] messages for a long queue.
 //! - The [`ledger`] of what clients did and saw, against processes and in the simulation.
@@ -17,11 +18,16 @@ pub mod changes;
 pub mod client;
 pub mod cluster;
 pub mod golden;
+pub mod http;
 pub mod ledger;
 pub mod mosquitto;
 pub mod numbered;
+pub mod ports;
+pub mod process;
+pub mod releases;
 pub mod rules;
 pub mod seeds;
+pub mod timing;
 pub mod token;
 pub mod topics;
 pub mod wire;

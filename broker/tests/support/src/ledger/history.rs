@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write};
 use std::time::Duration;
 
-use mqtt_model::limits::RETAINED_FIRST_MS;
+/// How long a new subscription's live messages may wait for the retained ones. The broker's constant is not imported, so that
+/// raising it fails the ledger.
+const RETAINED_FIRST_MS: u64 = 1_500;
 
 /// Time since the start of the run.
 pub type At = Duration;
