@@ -5,7 +5,11 @@ mod running;
 mod schemas;
 
 use std::collections::BTreeSet;
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use mqtt_test_support::releases::{Release, check_version};
 
 const RECORD: &str = "broker/tests/compatibility/interface.txt";
 
@@ -56,6 +60,31 @@ fn the_recorded_interface_only_grows() {
     let gone: Vec<&str> = recorded.into_iter().filter(|entry| !interface.has(entry)).collect();
     assert!(gone.is_empty(), "users rely on these entries of {RECORD}; restore them:\n{}", gone.join("\n"));
     assert!(new.is_empty(), "{RECORD} lacks these entries; run this test with UPDATE_INTERFACE=1:\n{}", new.join("\n"));
+}
+
+/// The test above would not notice an entry that is removed from both the product and the record.
+#[test]
+#[ignore = "e2e/test upgrade"]
+fn the_record_has_every_entry_of_the_last_release() {
+    let (release, record) = (Release::last(), read(RECORD));
+    let history = std::env::var_os("MQTT_HISTORY").map_or_else(|| in_repository("."), PathBuf::from);
+    let git = |arguments: [&str; 2]| Command::new("git").current_dir(&history).args(arguments).output().unwrap();
+    if !git(["ls-tree", release.commit]).status.success() {
+        // Not by `eprintln`, whose output is hidden when a test passes.
+        let notice = format!("SKIPPED: the interface of release {}, which the history lacks\n", release.name);
+        std::io::stderr().write_all(notice.as_bytes()).unwrap();
+        return;
+    }
+    let released = String::from_utf8(git(["show", &format!("{}:{RECORD}", release.commit)]).stdout).unwrap();
+    assert!(!released.is_empty(), "release {} has no {RECORD}", release.name);
+    let recorded: BTreeSet<&str> = record.lines().collect();
+    let gone: Vec<&str> = released.lines().filter(|line| !line.starts_with('#') && !recorded.contains(line)).collect();
+    assert!(gone.is_empty(), "{RECORD} has lost these entries of release {}:\n{}", release.name, gone.join("\n"));
+}
+
+#[test]
+fn the_version_names_the_release_and_the_commit() {
+    check_version(env!("CARGO_BIN_EXE_mqtt-broker"), "mqtt-broker", option_env!("MQTT_COMMIT"));
 }
 
 #[test]

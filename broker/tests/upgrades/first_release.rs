@@ -1,4 +1,4 @@
-//! `e2e/releases/export-73a1992` turns the data directories of that release into a backup, which this build restores.
+//! `e2e/releases/export-0.1` turns the data directories of that release into a backup, which this build restores.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -10,12 +10,12 @@ use mqtt_test_support::wire::*;
 use tempfile::{TempDir, tempdir};
 
 use crate::upgrades::nodes::{Alone, FILES, Nodes, files, json, ready};
-use crate::upgrades::releases::{self, FIRST, PREVIOUS, unpack};
+use crate::upgrades::releases::{self, FIRST, SECOND, unpack};
 use crate::upgrades::state::{self, QOS_1, QOS_2, RETAIN, connect, session};
 
 /// Has the folders of three nodes, `data/0` to `data/2`. Node 2 was killed before any client came, and the others during a flood,
 /// which has left messages in outboxes.
-const CLUSTER: &str = "73a1992-cluster";
+const CLUSTER: &str = "0.1-cluster";
 /// Nobody may write `kept/retained` and `kept/expiring`, whose messages must be delivered all the same.
 const ACL: &str =
     "topic read #\ntopic write kept/queue/#\ntopic write kept/shared\ntopic write kept/options\ntopic write flood\n";
@@ -74,7 +74,7 @@ fn any_majority_of_a_killed_cluster_has_every_acknowledged_message_once() {
 #[ignore = "e2e/soak upgrades"]
 fn directories_that_may_lack_something_are_refused() {
     let Some(_) = releases::broker(FIRST) else { return };
-    let (cluster, other, later) = (unpack(CLUSTER), unpack(FIRST), unpack(PREVIOUS));
+    let (cluster, other, later) = (unpack(CLUSTER), unpack(FIRST), unpack(SECOND));
     let [one, two] = directories(&cluster, &[0, 1]).try_into().unwrap();
     is_refused(&[&one], &["from 1 of its 3 voters", "node-1", "node-2"]);
     is_refused(&[&one, &one], &["are of the same node"]);
@@ -126,9 +126,15 @@ fn flip_a_bit(file: &Path) {
     std::fs::write(file, bytes).unwrap();
 }
 
+#[test]
+fn the_exporter_keeps_the_name_with_its_commit() {
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../e2e/releases/export-73a1992");
+    assert!(script.canonicalize().unwrap().ends_with("export-0.1"));
+}
+
 /// Writes `backup` in this folder.
 fn export(folder: &Path, directories: &[impl AsRef<Path>]) -> Output {
-    let mut script = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../e2e/releases/export-73a1992"));
+    let mut script = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../e2e/releases/export-0.1"));
     script.env("BROKER", program()).arg(folder.join("backup")).args(directories.iter().map(AsRef::as_ref));
     script.output().unwrap()
 }

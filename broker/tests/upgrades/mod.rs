@@ -1,17 +1,20 @@
 //! This build beside the programs and the data of releases.
 //!
-//! - [`rolling`]: a cluster of the previous release is upgraded, rolled back and finalized, and snapshots travel between the two.
+//! - [`rolling`]: a cluster of a release is upgraded, rolled back and finalized, and snapshots travel between the two.
 //! - [`reopening`]: what a release has stored opens, and its log gives the recorded state.
-//! - [`first_release`]: what release 73a1992 has stored is exported and restored.
+//! - [`first_release`]: what release 0.1 has stored is exported and restored.
 //! - [`shard_snapshots`]: the same commands give the same bytes.
 //! - [`refusals`]: data and peers that this build cannot read.
 //!
+//! `e2e/test upgrade` begins with the last release, and `e2e/soak upgrades` with the older ones. `UPGRADE_SEED` seeds the load (1).
 //! `UPGRADE_ROLLBACKS` is how often the cluster goes back before it is finalized (1), and `UPGRADE_MESSAGES` how many messages are
 //! acknowledged between two restarts (30). With `UPGRADE_SNAPSHOT=1`, the previous release also makes a snapshot of its own.
 //! The other files in `golden` are checked by unit tests.
 
 mod first_release;
+mod long_queues;
 mod nodes;
+mod recording;
 mod refusals;
 mod releases;
 mod reopening;

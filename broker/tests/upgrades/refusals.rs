@@ -14,7 +14,7 @@ use tempfile::{TempDir, tempdir};
 
 use crate::storage::servers::{Postgres, Redis, Server};
 use crate::upgrades::nodes::{Alone, FILES, Nodes, files, log};
-use crate::upgrades::releases::{FIRST, PREVIOUS, unpack};
+use crate::upgrades::releases::{FIRST, SECOND, unpack};
 
 const START_THE_NEWER: &str = "start the newer release on it again";
 
@@ -41,13 +41,13 @@ fn is_refused_and_untouched(folder: TempDir, words: &[&str]) {
 #[test]
 #[ignore = "e2e/test upgrade"]
 fn the_data_of_the_first_release_is_named_and_left_untouched() {
-    let words = ["written by release 73a1992", "start 73a1992 on it again", "e2e/releases/export-73a1992 BACKUP_FILE"];
+    let words = ["written by release 0.1", "start 0.1 on it again", "e2e/releases/export-0.1 BACKUP_FILE"];
     is_refused_and_untouched(unpack(FIRST), &words);
 }
 
-/// The data directory of the previous release, with these files changed.
+/// The data directory of release 0.2, with these files changed.
 fn with_changed(names: &[&str], change: impl Fn(&mut Vec<u8>, u64)) -> TempDir {
-    let folder = unpack(PREVIOUS);
+    let folder = unpack(SECOND);
     let path = |name: &str| folder.path().join("data").join(name);
     let node = u64::from_str_radix(&std::fs::read_to_string(path("node")).unwrap()[..16], 16).unwrap();
     for name in names {
@@ -116,7 +116,7 @@ fn store_a_newer_vote(place: &Place) {
 #[test]
 #[ignore = "e2e/test upgrade"]
 fn a_log_of_a_newer_format_is_left_untouched() {
-    let folder = unpack(PREVIOUS);
+    let folder = unpack(SECOND);
     store_a_newer_vote(&Place::Directory(folder.path().join("data")));
     is_refused_and_untouched(folder, &["the log has format 99", START_THE_NEWER]);
 }
@@ -155,7 +155,7 @@ fn keys_of_a_newer_format_in_redis_are_left_untouched() {
 #[ignore = "e2e/test upgrade"]
 fn a_peer_of_the_first_release_is_named() {
     // Protocol 4, cluster 7, node 2 in its run 3; its name, address and version.
-    is_named(b"\x04\x01\x07\x02\x03\x05other\x03a:7\x050.1.0", "no link to other at a:7: it runs release 73a1992");
+    is_named(b"\x04\x01\x07\x02\x03\x05other\x03a:7\x050.1.0", "no link to other at a:7: it runs release 0.1");
 }
 
 #[test]

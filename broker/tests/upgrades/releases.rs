@@ -6,13 +6,10 @@ use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::upgrades::nodes::{Alone, FILES};
-use crate::upgrades::state;
-
-/// The release from which this build is upgraded.
-pub(crate) const PREVIOUS: &str = "507781e";
+/// The oldest release whose data this build opens.
+pub(crate) const SECOND: &str = "0.2";
 /// The release whose data this build only recognises and restores from an export.
-pub(crate) const FIRST: &str = "73a1992";
+pub(crate) const FIRST: &str = "0.1";
 
 /// The broker of a release; `None`, with a notice, if this checkout has no history.
 pub(crate) fn broker(release: &str) -> Option<PathBuf> {
@@ -57,14 +54,4 @@ fn tar(arguments: &[&str], release: &str, folder: &Path) {
         .arg(folder)
         .arg("data");
     assert!(tar.status().unwrap().success(), "{tar:?}");
-}
-
-#[test]
-#[ignore = "e2e/releases/record"]
-fn record_a_data_directory() {
-    let release = std::env::var("UPDATE_RELEASE").expect("the commit of a release in UPDATE_RELEASE");
-    let alone = Alone::new(FILES);
-    let broker = alone.start(&broker(&release).unwrap(), tempfile::tempdir().unwrap());
-    state::store(&broker, alone.address);
-    pack(&release, broker.kill().path());
 }

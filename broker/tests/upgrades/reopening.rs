@@ -11,52 +11,78 @@ use mqtt_broker::shard::Shard;
 use mqtt_broker::storage::{Disk, GroupLog, Log, Options, Place, Store};
 use mqtt_test_support::broker::program;
 use mqtt_test_support::golden::hexadecimal;
+use mqtt_test_support::releases::Release;
+use mqtt_test_support::wire::V5;
 
 use crate::storage::servers::{Postgres, Redis, Server};
 use crate::upgrades::nodes::{Alone, FILES};
-use crate::upgrades::releases::{self, PREVIOUS};
-use crate::upgrades::state;
-
-/// The releases whose data directory is kept, and opens.
-const READABLE: [&str; 1] = ["507781e"];
+use crate::upgrades::{long_queues, releases, state};
 
 #[test]
 #[ignore = "e2e/test upgrade"]
 fn the_previous_release_is_killed_and_its_files_open() {
-    is_killed_and_reopened(FILES);
+    is_killed_and_reopened(Release::last(), FILES);
 }
 
 #[test]
 #[ignore = "e2e/test upgrade"]
 fn the_previous_release_is_killed_and_its_postgres_opens() {
     let server = Postgres::start();
-    is_killed_and_reopened(&format!("storage: {{ url: \"{}\" }}", server.own_url()));
+    is_killed_and_reopened(Release::last(), &format!("storage: {{ url: \"{}\" }}", server.own_url()));
 }
 
 #[test]
 #[ignore = "e2e/test upgrade"]
 fn the_previous_release_is_killed_and_its_redis_opens() {
     let server = Redis::start();
-    is_killed_and_reopened(&format!("storage: {{ url: \"{}\" }}", Redis::url(server.address())));
+    is_killed_and_reopened(Release::last(), &format!("storage: {{ url: \"{}\" }}", Redis::url(server.address())));
+}
+
+#[test]
+#[ignore = "e2e/soak upgrades"]
+fn older_releases_are_killed_and_their_stores_open() {
+    for release in Release::older() {
+        is_killed_and_reopened(release, FILES);
+        let (postgres, redis) = (Postgres::start(), Redis::start());
+        for url in [postgres.own_url(), Redis::url(redis.address())] {
+            is_killed_and_reopened(release, &format!("storage: {{ url: \"{url}\" }}"));
+        }
+    }
 }
 
 /// Nothing is finalized, so the data also goes back once.
-fn is_killed_and_reopened(place: &str) {
-    let Some(previous) = releases::broker(PREVIOUS) else { return };
+fn is_killed_and_reopened(release: Release, place: &str) {
+    let Some(previous) = releases::broker(release.name) else { return };
     let alone = Alone::new(place);
     let mut broker = alone.start(&previous, tempfile::tempdir().unwrap());
     state::store(&broker, alone.address);
+    if release.has_long_queues() {
+        long_queues::store(&broker, alone.address);
+    }
     for program in [program(), previous, program()] {
         broker = alone.start(&program, broker.kill());
     }
     state::check(alone.address);
+    if release.has_long_queues() {
+        long_queues::check(&broker, alone.address);
+    }
 }
 
-/// The previous release sends no heartbeats, and looks for none.
 #[test]
 #[ignore = "e2e/test upgrade"]
 fn a_running_broker_keeps_its_node_in_a_database_from_one_of_the_other_release() {
-    let Some(previous) = releases::broker(PREVIOUS) else { return };
+    keeps_its_node(Release::last());
+}
+
+/// Release 0.2 sends no heartbeats, and looks for none.
+#[test]
+#[ignore = "e2e/soak upgrades"]
+fn a_running_broker_keeps_its_node_in_a_database_beside_older_releases() {
+    Release::older().for_each(keeps_its_node);
+}
+
+fn keeps_its_node(release: Release) {
+    let Some(previous) = releases::broker(release.name) else { return };
     let (postgres, redis) = (Postgres::start(), Redis::start());
     for url in [postgres.own_url(), Redis::url(redis.address())] {
         let place = format!("storage: {{ url: \"{url}\" }}");
@@ -71,27 +97,45 @@ fn a_running_broker_keeps_its_node_in_a_database_from_one_of_the_other_release()
 
 #[test]
 fn the_kept_data_directory_of_each_release_opens() {
-    for release in READABLE {
+    for release in recorded() {
         let alone = Alone::new(FILES);
-        let _broker = alone.start(&program(), releases::unpack(release));
+        let broker = alone.start(&program(), releases::unpack(release.name));
         state::check(alone.address);
+        if release.has_long_queues() {
+            long_queues::check(&broker, alone.address);
+        }
+    }
+}
+
+#[test]
+fn the_kept_backup_of_each_release_is_restored() {
+    for release in recorded().filter(|release| release.has_long_queues()) {
+        let alone = Alone::new(&format!("{FILES}\nrestore_from: {}", releases::kept(release.name, "zst").display()));
+        let broker = alone.start(&program(), tempfile::tempdir().unwrap());
+        state::check_messages(alone.address, &mut state::connect(alone.address, &state::session(V5, "sender"), true));
+        long_queues::check(&broker, alone.address);
     }
 }
 
 /// If this fails, a rule or a constant of a state machine has changed, and the replicas of a mixed cluster would differ.
 #[test]
 fn the_log_of_each_release_gives_the_recorded_state() {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    for release in READABLE {
-        let folder = releases::unpack(release);
-        let place = Place::Directory(folder.path().join("data"));
-        let hashes = tokio::task::LocalSet::new().block_on(&runtime, hashes_of_states(&place));
-        let record = releases::kept(release, "txt");
-        if !record.exists() && std::env::var_os("UPDATE_GOLDEN").is_some() {
-            std::fs::write(&record, &hashes).unwrap();
-        }
-        assert_eq!(hashes, std::fs::read_to_string(record).unwrap(), "the log of {release}");
+    for release in recorded() {
+        let record = std::fs::read_to_string(releases::kept(release.name, "txt")).unwrap();
+        assert_eq!(hashes_of_kept_states(release), record, "the log of {}", release.name);
     }
+}
+
+/// Each numbered release must have been recorded, and other builds may have been.
+fn recorded() -> impl Iterator<Item = Release> {
+    Release::upgradable().filter(|release| release.is_numbered() || releases::kept(release.name, "tar.gz").exists())
+}
+
+pub(crate) fn hashes_of_kept_states(release: Release) -> String {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let folder = releases::unpack(release.name);
+    let place = Place::Directory(folder.path().join("data"));
+    tokio::task::LocalSet::new().block_on(&runtime, hashes_of_states(&place))
 }
 
 /// A line for each group: its number, and the SHA-256 of the snapshot of the state that its log gives.

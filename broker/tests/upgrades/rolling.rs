@@ -1,4 +1,4 @@
-//! Clusters in which the previous release and this build run side by side.
+//! Clusters in which a release and this build run side by side.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -10,19 +10,17 @@ use mqtt_test_support::client::Client;
 use mqtt_test_support::ledger::client::{Dial, Wire};
 use mqtt_test_support::ledger::load::{Load, Shape};
 use mqtt_test_support::numbered::Numbered;
+use mqtt_test_support::releases::{CLUSTER_VERSION, Release};
 use mqtt_test_support::wire::{Connect, V5};
 use tempfile::tempdir;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use crate::upgrades::nodes::{Nodes, files, json, log, ready};
-use crate::upgrades::releases::{self, PREVIOUS};
-use crate::upgrades::state;
+use crate::upgrades::{long_queues, releases, state};
 
 const NODES: usize = 3;
 const SHAPE: Shape = Shape { publishers: 2, persistent: 4, passing: 0, contended: 0, pace: Duration::from_millis(20) };
-/// The cluster versions of the previous release and of this build.
-const VERSIONS: [u64; 2] = [2, 4];
 /// The limit that the previous release has for one queue, which is long enough for queue segments.
 const QUEUE_LIMIT: usize = 100;
 const DECLARE: &str = "PUT /api/v1/message-queues/jobs";
@@ -35,19 +33,34 @@ fn number(variable: &str, default: usize) -> usize {
 #[test]
 #[ignore = "e2e/test upgrade"]
 fn a_cluster_is_upgraded_rolled_back_and_finalized_under_load_and_loses_nothing() {
-    let Some(previous) = releases::broker(PREVIOUS) else { return };
+    is_upgraded(Release::last());
+}
+
+#[test]
+#[ignore = "e2e/soak upgrades"]
+fn clusters_of_older_releases_are_upgraded_rolled_back_and_finalized() {
+    Release::older().for_each(is_upgraded);
+}
+
+fn is_upgraded(release: Release) {
+    let seed = number("UPGRADE_SEED", 1) as u64;
+    println!("from release {}, with UPGRADE_SEED={seed}", release.name);
+    let Some(previous) = releases::broker(release.name) else { return };
     let (report, acknowledged) = watch::channel(0);
-    let mut cluster = Cluster { nodes: Nodes::new(NODES), brokers: Vec::new(), acknowledged, restarts: 0 };
+    let mut cluster = Cluster { release, nodes: Nodes::new(NODES), brokers: Vec::new(), acknowledged, restarts: 0 };
     cluster.brokers = (0..NODES).map(|number| cluster.spawn(number, &previous, tempdir().unwrap())).collect();
     cluster.until_whole();
     let clients = cluster.nodes.clients.clone();
     state::store(&cluster.brokers[0], clients[0]);
+    if release.has_long_queues() {
+        long_queues::store(&cluster.brokers[0], clients[0]);
+    }
     let mut long = Numbered::subscribe(clients[0], "long", 32 << 10);
     long.publish(clients[1], 0..QUEUE_LIMIT + 10);
 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let (history, cluster) = tokio::task::LocalSet::new().block_on(&runtime, async {
-        let load = Load::start(clients.iter().copied().map(dial).collect(), SHAPE, rand::random());
+        let load = Load::start(clients.iter().copied().map(dial).collect(), SHAPE, seed);
         load.until_subscribed(SHAPE.persistent, PATIENCE).await.unwrap();
         let upgrade = tokio::task::spawn_blocking(move || cluster.upgrade(&previous));
         while !upgrade.is_finished() {
@@ -61,10 +74,15 @@ fn a_cluster_is_upgraded_rolled_back_and_finalized_under_load_and_loses_nothing(
     let violations = history.violations();
     assert!(violations.is_empty(), "{} violations: {:?}", violations.len(), &violations[..violations.len().min(20)]);
     state::check(clients[1]);
+    if release.has_long_queues() {
+        long_queues::check(&cluster.brokers[1], clients[1]);
+    }
     cluster.outgrows_its_limits(long);
 }
 
 struct Cluster {
+    /// The release that has founded it.
+    release: Release,
     nodes: Nodes,
     brokers: Vec<Broker>,
     /// How many messages of the load are acknowledged.
@@ -74,39 +92,57 @@ struct Cluster {
 
 impl Cluster {
     fn upgrade(mut self, previous: &Path) -> Cluster {
+        let raises_version = self.release.cluster_version < CLUSTER_VERSION;
         for _ in 0..number("UPGRADE_ROLLBACKS", 1) {
             (0..NODES).for_each(|number| self.restart(number, &program()));
-            self.until_version(VERSIONS[0]);
+            self.until_version(self.release.cluster_version);
             (0..NODES).for_each(|number| self.restart(number, previous));
         }
         (1..NODES).for_each(|number| self.restart(number, &program()));
-        let refused = self.brokers[1].ask("POST /api/v1/cluster/finalize");
-        assert!(refused.contains(" 409 "), "a member is older: {refused}");
+        if raises_version {
+            let refused = self.brokers[1].ask("POST /api/v1/cluster/finalize");
+            assert!(refused.contains(" 409 "), "a member is older: {refused}");
+        }
         self.restart(0, &program());
-        self.until_version(VERSIONS[0]);
+        self.until_version(self.release.cluster_version);
         let broker = &self.brokers[1];
-        let (status, refusal) = broker.call(DECLARE, DECLARATION);
-        assert!(status == 409 && refusal.to_string().contains("ctl finalize"), "{status} {refusal}");
+        if !self.release.has_long_queues() {
+            let (status, refusal) = broker.call(DECLARE, DECLARATION);
+            assert!(status == 409 && refusal.to_string().contains("ctl finalize"), "{status} {refusal}");
+        }
         broker.until("it is finalized", || {
-            json(broker, "POST /api/v1/cluster/finalize")["cluster_version"] == VERSIONS[1]
+            json(broker, "POST /api/v1/cluster/finalize")["cluster_version"] == CLUSTER_VERSION
         });
-        self.until_version(VERSIONS[1]);
+        self.until_version(CLUSTER_VERSION);
         self.until_more_is_acknowledged();
-        self.refuses(2, previous);
+        if raises_version {
+            self.refuses(2, previous);
+        } else {
+            // Finalizing has changed nothing, so the way back is still open.
+            self.restart(2, previous);
+            self.restart(2, &program());
+        }
         self
     }
 
     /// The finalized cluster keeps the limits that it had, until they are lifted.
     fn outgrows_its_limits(&self, mut long: Numbered) {
         let (broker, address) = (&self.brokers[0], self.nodes.clients[0]);
-        let limits = json(broker, "GET /api/v1/queues");
-        let defaults = [&limits["messages_max"], &limits["bytes_max"], &limits["per_shard"]["queue_bytes_max"]];
-        assert_eq!(defaults, [100_000, 64 << 20, 256 << 20], "{limits}");
+        let mut earlier_segments = Vec::new();
+        if self.release.has_long_queues() {
+            earlier_segments = broker.queue_segments();
+        } else {
+            let limits = json(broker, "GET /api/v1/queues");
+            let defaults = [&limits["messages_max"], &limits["bytes_max"], &limits["per_shard"]["queue_bytes_max"]];
+            assert_eq!(defaults, [100_000, 64 << 20, 256 << 20], "{limits}");
+        }
         long.publish(address, QUEUE_LIMIT + 10..QUEUE_LIMIT + 20);
         assert_eq!(broker.call("PUT /api/v1/queues", "{}").0, 200);
         broker.until("the shards know it", || !broker.ask("GET /api/v1/sessions").contains(r#""queue_class":"long""#));
         long.publish(address, QUEUE_LIMIT + 20..3 * QUEUE_LIMIT);
-        broker.until("it has queue segments", || !broker.queue_segments().is_empty());
+        broker.until("it has new queue segments", || {
+            broker.queue_segments().iter().any(|name| !earlier_segments.contains(name))
+        });
         long.receive(self.nodes.clients[2], 20..3 * QUEUE_LIMIT);
         assert_eq!(broker.call(DECLARE, DECLARATION).1["ready"], true);
     }
@@ -114,8 +150,7 @@ impl Cluster {
     /// The previous release does not start on the data of a finalized cluster, and the node comes back with this build.
     fn refuses(&mut self, number: usize, previous: &Path) {
         let broker = self.brokers.remove(number);
-        let recorded =
-            || std::fs::read(broker.path("data/identity")).is_ok_and(|file| u64::from(file[20]) == VERSIONS[1]);
+        let recorded = || std::fs::read(broker.path("data/identity")).is_ok_and(|file| file[20] == CLUSTER_VERSION);
         broker.until("its identity record begins with the new version", recorded);
         let (_, folder) = broker.terminate();
         let before = files(folder.path());
@@ -158,7 +193,7 @@ impl Cluster {
         }
     }
 
-    fn until_version(&self, version: u64) {
+    fn until_version(&self, version: u8) {
         for broker in &self.brokers {
             let what = format!("the cluster version is {version}");
             broker.until(&what, || json(broker, "GET /api/v1/cluster")["cluster_version"] == version);
@@ -182,18 +217,29 @@ fn dial(address: SocketAddr) -> Dial {
     })
 }
 
-/// The only replica of a shard moves from this build to the previous release, and on to this build.
 #[test]
 #[ignore = "e2e/test upgrade"]
 fn snapshots_travel_in_both_directions() {
+    snapshots_travel(Release::last());
+}
+
+#[test]
+#[ignore = "e2e/soak upgrades"]
+fn snapshots_travel_to_and_from_older_releases() {
+    Release::older().for_each(snapshots_travel);
+}
+
+/// The only replica of a shard moves from this build to the release, and on to this build.
+fn snapshots_travel(release: Release) {
     const ONE_REPLICA: &str = "replication: { shards: 1, factor: 1 }";
-    let Some(previous) = releases::broker(PREVIOUS) else { return };
+    let Some(previous) = releases::broker(release.name) else { return };
     let nodes = Nodes::new(NODES);
     let start =
         |number, program: &Path, more: &str| ready(nodes.spawn(number, program, tempdir().unwrap(), number + 1, more));
 
     // In a small store, this build soon makes snapshots, and purges what they cover.
-    let founder = format!("  initial_version: {}\n{ONE_REPLICA}\nstorage: {{ size_bytes: 16777216 }}", VERSIONS[0]);
+    let founder =
+        format!("  initial_version: {}\n{ONE_REPLICA}\nstorage: {{ size_bytes: 16777216 }}", release.cluster_version);
     let first = start(0, &program(), &founder);
     state::store(&first, nodes.clients[0]);
     (0..2).for_each(|_| write_until_snapshot(&first, nodes.clients[0]));

@@ -1,4 +1,6 @@
 //! The upgrade from the previous release under load: operator and brokers forward, both back, forward again, and finalized.
+//!
+//! `UPGRADE_FROM` names another release than the last. `e2e/releases/images` builds its images, with its name as their tag.
 
 use std::time::Duration;
 
@@ -11,24 +13,22 @@ use mqtt_e2e::installation::{Installation, NAMESPACE, OPERATOR_NAMESPACE, root};
 use mqtt_e2e::ledger::Ledger;
 use mqtt_e2e::resource::Resource;
 use mqtt_e2e::wait::{self, seen};
+use mqtt_test_support::releases::{CLUSTER_VERSION, Release};
 use serde_json::{Value, json};
 
 use super::TRAFFIC_DEADLINE;
 
-/// The previous release, which is also the tag of its images.
-const PREVIOUS: &str = "507781e";
-/// Its cluster version, and that of this build.
-const CLUSTER_VERSIONS: [i64; 2] = [2, 4];
-/// Its programs are debug builds.
+/// The operator of a release is a debug build.
 const ROLL_DEADLINE: Duration = Duration::from_secs(300);
 
 pub(crate) async fn the_previous_release_is_upgraded(cluster: &Cluster) -> Result<()> {
-    let [previous_version, version] = CLUSTER_VERSIONS.map(Value::from);
+    let release = std::env::var("UPGRADE_FROM").map_or_else(|_| Release::last(), |name| Release::named(&name));
+    let [previous_version, version] = [release.cluster_version, CLUSTER_VERSION].map(Value::from);
     let (repository, tag) = cluster.image("mqtt-broker");
-    let (previous_image, image) = (format!("{repository}:{PREVIOUS}"), format!("{repository}:{tag}"));
+    let (previous_image, image) = (format!("{repository}:{}", release.name), format!("{repository}:{tag}"));
     let installation = Installation::on(cluster);
     let broker = installation.resource();
-    install_previous(cluster, &previous_image).await?;
+    install_previous(cluster, release, &previous_image).await?;
     let ledger = Ledger::start(installation.endpoint().await?, demo::light_load("upgrade"), TRAFFIC_DEADLINE).await?;
     let roll_to = async |image: &str| {
         println!("rolling to {image}: {}", ledger.balance());
@@ -51,30 +51,36 @@ pub(crate) async fn the_previous_release_is_upgraded(cluster: &Cluster) -> Resul
     roll_to(&image).await?;
     has_cluster_version(&broker, &previous_version).await?;
     roll_to(&previous_image).await?;
-    allow_owner_changes(cluster).await?;
+    if !release.has_long_queues() {
+        allow_owner_changes(cluster).await?;
+    }
     let rollback = ["rollback", "mqtt-operator", "1", "--namespace", OPERATOR_NAMESPACE, "--wait"];
     cluster.helm(rollback).deadline(ROLL_DEADLINE).output().await?;
-    // The previous operator reports no cluster version, which shows once a change has made it write the status.
+    // The operator of 0.2 reports no cluster version, which shows once a change has made it write the status.
     broker.patch(&json!({ "upgrade": { "finalize": "Automatic" } })).await?;
-    has_cluster_version(&broker, &Value::Null).await?;
+    has_cluster_version(&broker, if release.name == "0.2" { &Value::Null } else { &previous_version }).await?;
     broker.available(3, TRAFFIC_DEADLINE).await?;
 
     upgrade_operator(cluster, tag).await?;
     has_cluster_version(&broker, &previous_version).await?;
     roll_to(&image).await?;
     has_cluster_version(&broker, &version).await?;
-    let events = ["get", "events", "-n", NAMESPACE, "--field-selector=reason=Finalized", "-o", "name"];
-    ensure!(!cluster.kubectl(events).output().await?.is_empty(), "no Event says that the upgrade is finalized");
-    wait::until(
-        "an Event says how to raise the limits of queues that the cluster keeps",
-        TRAFFIC_DEADLINE,
-        async || {
-            let events = ["get", "events", "-n", NAMESPACE, "--field-selector=reason=QueuesLimited"];
-            let events = cluster.kubectl(events).output().await?;
-            Ok(seen(events.contains("queues.messagesMax (100000)"), || events.clone()))
-        },
-    )
-    .await?;
+    if version != previous_version {
+        let events = ["get", "events", "-n", NAMESPACE, "--field-selector=reason=Finalized", "-o", "name"];
+        ensure!(!cluster.kubectl(events).output().await?.is_empty(), "no Event says that the upgrade is finalized");
+    }
+    if !release.has_long_queues() {
+        wait::until(
+            "an Event says how to raise the limits of queues that the cluster keeps",
+            TRAFFIC_DEADLINE,
+            async || {
+                let events = ["get", "events", "-n", NAMESPACE, "--field-selector=reason=QueuesLimited"];
+                let events = cluster.kubectl(events).output().await?;
+                Ok(seen(events.contains("queues.messagesMax (100000)"), || events.clone()))
+            },
+        )
+        .await?;
+    }
 
     ledger.more(200, TRAFFIC_DEADLINE).await.context("after the finalization")?;
     let balance = ledger.settle(TRAFFIC_DEADLINE).await?;
@@ -85,7 +91,7 @@ pub(crate) async fn the_previous_release_is_upgraded(cluster: &Cluster) -> Resul
 }
 
 /// Replaces what the demo has installed with the previous release's definitions, operator and three brokers.
-async fn install_previous(cluster: &Cluster, image: &str) -> Result<()> {
+async fn install_previous(cluster: &Cluster, release: Release, image: &str) -> Result<()> {
     let installation = Installation::on(cluster);
     installation.delete().await?;
     let uninstall = ["uninstall", "mqtt-operator", "--namespace", OPERATOR_NAMESPACE, "--wait"];
@@ -94,19 +100,24 @@ async fn install_previous(cluster: &Cluster, image: &str) -> Result<()> {
     let definitions = definitions.map(|plural| format!("{plural}.mqttbroker.dev"));
     cluster.kubectl(["delete", "crd"]).args(definitions).deadline(TRAFFIC_DEADLINE).output().await?;
 
-    let archives = cluster.state().await?.with_file_name("images").join(PREVIOUS);
+    let archives = cluster.state().await?.with_file_name("images").join(release.name);
     for archive in ["mqtt-broker.tar", "mqtt-operator.tar"].map(|name| archives.join(name).display().to_string()) {
         for node in ["node1", "node2", "node3"] {
-            cluster.node("import", &[node, &archive]).await.context("`e2e/soak roll` builds these images")?;
+            cluster.node("import", &[node, &archive]).await.context("`e2e/releases/images` builds these images")?;
         }
     }
     let folder = tempfile::tempdir()?;
     let unpack = r#"git -C "${MQTT_HISTORY:-$1}" archive "$2" charts | tar -x -C "$3""#;
     let unpack = Program::new("bash").args(["-o", "pipefail", "-c", unpack, "bash"]);
-    unpack.args([root()]).args([PREVIOUS]).args([folder.path()]).output().await?;
+    unpack.args([root()]).args([release.commit]).args([folder.path()]).output().await?;
     let install = cluster.helm(["install", "mqtt-operator"]).args([folder.path().join("charts/mqtt-operator")]);
-    let install =
-        install.args(["--namespace", OPERATOR_NAMESPACE, "--wait", "--set-string", &format!("image.tag={PREVIOUS}")]);
+    let install = install.args([
+        "--namespace",
+        OPERATOR_NAMESPACE,
+        "--wait",
+        "--set-string",
+        &format!("image.tag={}", release.name),
+    ]);
     install.deadline(ROLL_DEADLINE).output().await?;
 
     cluster.kubectl(["create", "namespace", NAMESPACE]).output().await?;
@@ -116,7 +127,7 @@ async fn install_previous(cluster: &Cluster, image: &str) -> Result<()> {
     broker.available(3, ROLL_DEADLINE).await
 }
 
-/// The previous operator gives `NAME-user` an owner again. Like OpenShift, this cluster demands the right to delete it for that.
+/// Before release 0.3, the operator gives `NAME-user` an owner again. Like OpenShift, this cluster demands the right to delete it for that.
 async fn allow_owner_changes(cluster: &Cluster) -> Result<()> {
     let role = ["create", "role", "rollback", "-n", NAMESPACE, "--verb=delete", "--resource=secrets"];
     cluster.kubectl(role).output().await?;

@@ -124,7 +124,7 @@ fn the_pod_is_admitted_under_a_range_of_ids(server: &Server) {
 }
 
 fn a_release_of_the_same_name_is_upgraded_in_another_namespace(server: &Server) {
-    let previous = server.unpack("507781e").join("charts/mqtt-operator");
+    let previous = server.unpack("0.2").join("charts/mqtt-operator");
     server.run(&format!(
         "helm install other '{}' --namespace first --create-namespace --skip-crds
          helm upgrade other charts/mqtt-operator --namespace first --reuse-values

@@ -8,6 +8,7 @@
 mod chart;
 mod many_users;
 mod process;
+mod released;
 mod rules;
 mod server;
 mod survival;
@@ -16,6 +17,7 @@ mod workload;
 
 use std::{fs, path::Path};
 
+use mqtt_test_support::releases::Release;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -23,9 +25,14 @@ use self::server::{Server, root};
 
 #[test]
 #[ignore = "e2e/soak api-server"]
-fn release_507781e_is_upgraded_and_its_brokers_can_read_the_configuration() {
-    let mut server = Server::start("507781e");
-    let release = install(&server, "507781e");
+fn each_release_is_upgraded_and_its_brokers_can_read_the_configuration() {
+    Release::upgradable().filter(|release| release.is_numbered()).for_each(|release| is_upgraded(release.name));
+}
+
+fn is_upgraded(name: &str) {
+    println!("from release {name}");
+    let mut server = Server::start(name);
+    let release = install(&server, name);
     let manifest = resource("ns", &full_spec(&release));
     server.apply("--server-side", &manifest).unwrap();
     server.start_operator();
@@ -36,13 +43,16 @@ fn release_507781e_is_upgraded_and_its_brokers_can_read_the_configuration() {
     let map = objects(&release, "full.yaml").into_iter().find(|object| object["kind"] == "ConfigMap").unwrap();
     assert_eq!(config(&server, "ns"), map["data"]["config.yaml"]);
     a_list_of_listeners_is_explained_and_checked(&server);
+    for resource in released::resources(name) {
+        server.apply("--dry-run=server", &resource).unwrap();
+    }
 }
 
 #[test]
 #[ignore = "e2e/soak api-server"]
-fn release_73a1992_is_upgraded_and_its_cluster_keeps_running() {
-    let mut server = Server::start("73a1992");
-    let release = install(&server, "73a1992");
+fn the_first_release_is_upgraded_and_its_cluster_keeps_running() {
+    let mut server = Server::start("0.1");
+    let release = install(&server, "0.1");
     let mut spec = full_spec(&release);
     spec["config"] = json!({"log": {"filter": "debug"}, "shared_subscriptions": {"strategy": "sticky"}});
     spec["podDisruptionBudget"] = json!({"maxUnavailable": 2});

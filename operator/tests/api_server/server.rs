@@ -3,12 +3,12 @@
 use std::{
     fs::{self, File},
     io::Write as _,
-    net::TcpListener,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
 
+use mqtt_test_support::{broker::free_address, releases::Release};
 use serde_json::{Value, json};
 
 const DEADLINE: Duration = Duration::from_secs(120);
@@ -34,8 +34,7 @@ impl Server {
             "kube-apiserver is missing: run e2e/kube/build"
         );
 
-        let listeners = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let [clients, peers, api] = listeners.map(|listener| listener.local_addr().unwrap());
+        let [clients, peers, api] = [(); 3].map(|()| free_address());
         let cluster =
             json!({"server": format!("https://{api}"), "certificate-authority": "certificates/apiserver.crt"});
         for (file, token) in [("kubeconfig", "test"), ("operator-kubeconfig", "operator")] {
@@ -98,7 +97,8 @@ impl Server {
     pub(crate) fn unpack(&self, release: &str) -> PathBuf {
         let folder = self.folder.join(release);
         fs::create_dir_all(&folder).unwrap();
-        let archive = format!("git -C \"${{MQTT_HISTORY:-.}}\" archive {release} charts operator/src/build");
+        let commit = Release::named(release).commit;
+        let archive = format!("git -C \"${{MQTT_HISTORY:-.}}\" archive {commit} charts operator/src/build");
         self.run(&format!("{archive} | tar -x -C '{}'", folder.display()));
         folder
     }

@@ -1,6 +1,6 @@
 //! `mqtt-broker export`: the data directories of a stopped cluster as the records of a backup, in JSON lines.
 //!
-//! The files of this folder belong to no crate of today's workspace. `e2e/releases/build` adds them to `broker/src` of release 73a1992,
+//! The files of this folder belong to no crate of today's workspace. `e2e/releases/build` adds them to `broker/src` of release 0.1,
 //! and `modules.patch` declares them, so that the release's own code reads its logs and applies them.
 
 mod directory;
@@ -125,7 +125,7 @@ fn write(control: &Control, time_ms: u64, shards: &[Shard]) -> io::Result<()> {
     let mut output = BufWriter::new(io::stdout().lock());
     let mut line = |record: Value| writeln!(output, "{record}");
     let cluster = format!("{:016x}", control.cluster);
-    line(json!({"header": {"release": "73a1992", "time_ms": time_ms, "cluster": cluster, "shards": control.shards}}))?;
+    line(json!({"header": {"release": "0.1", "time_ms": time_ms, "cluster": cluster, "shards": control.shards}}))?;
     let mut count = 0_u64;
     for record in shards.iter().flat_map(records::of_shard) {
         line(record)?;

@@ -79,7 +79,7 @@ fn copy_files(from: &Path, to: &Path) -> Result<()> {
 impl Directory {
     async fn open(path: &Path, copy: &Path) -> Result<Directory> {
         let shown = path.display();
-        let unreadable = || format!("{shown} is damaged, or not of release 73a1992; {LEAVE_OUT}");
+        let unreadable = || format!("{shown} is damaged, or not of release 0.1; {LEAVE_OUT}");
         let node = match register_start(copy, NodeId::default()) {
             // Its message names the copy, and advises to empty the directory.
             Err(error) if error.kind() == ErrorKind::InvalidData => {
@@ -91,7 +91,7 @@ impl Directory {
         let (log, recovered) = Log::open(Rc::new(FileDisk::open(copy)?), options).await.with_context(unreadable)?;
         if let Some(format) = other_format(&log.group(GroupId::CONTROL)) {
             bail!(
-                "{shown} has log format {format} of a later release, not format 1 of release 73a1992: start the current broker on it, \
+                "{shown} has log format {format} of a later release, not format 1 of release 0.1: start the current broker on it, \
                  and use `mqtt-broker ctl backup`"
             );
         }
