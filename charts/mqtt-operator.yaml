@@ -3422,7 +3422,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.4.0
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -3433,7 +3433,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.4.0
 rules:
   # The resources themselves: read, and followed.
   - apiGroups: ["mqttbroker.dev"]
@@ -3541,7 +3541,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.4.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -3565,7 +3565,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.4.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -3591,7 +3591,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -3611,7 +3611,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.4.0
 rules:
   # A name can't be demanded of what does not exist yet.
   - apiGroups: ["coordination.k8s.io"]
@@ -3631,7 +3631,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -3650,7 +3650,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   replicas: 1
   selector:
@@ -3663,7 +3663,7 @@ spec:
         app.kubernetes.io/instance: mqtt-operator
         app.kubernetes.io/managed-by: kubectl
         app.kubernetes.io/name: mqtt-operator
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.4.0
     spec:
       serviceAccountName: mqtt-operator
       automountServiceAccountToken: true

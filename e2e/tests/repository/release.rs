@@ -1,4 +1,4 @@
-//! What `e2e/release` builds works outside of the checkout.
+//! Everything names the same version, and what `e2e/release` builds works outside of the checkout.
 
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -9,6 +9,7 @@ use mqtt_e2e::command::Program;
 use mqtt_e2e::installation::root;
 use mqtt_e2e::wait::{self, Seen};
 use mqtt_test_support::broker::free_address;
+use mqtt_test_support::releases::Release;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const BUILD_DEADLINE: Duration = Duration::from_secs(45 * 60);
@@ -25,6 +26,44 @@ impl Drop for KilledOnDrop {
 
 async fn file_of(archive: &Path, name: &str) -> Result<String> {
     Program::new("tar").args(["--extract", "--to-stdout", "--file"]).args([archive]).args([name]).output().await
+}
+
+#[test]
+fn chart_images_and_manual_have_the_version_of_the_workspace() -> Result<()> {
+    let tags = ["$REGISTRY/mqtt-broker:", "$REGISTRY/mqtt-operator:", "image.tag=", "brokerImage.tag="];
+    for (file, marks) in [
+        ("Dockerfile.broker", &["image.version=\"", "REGISTRY/mqtt-broker:"][..]),
+        ("Dockerfile.operator", &["image.version=\""]),
+        ("charts/mqtt-operator/Chart.yaml", &["\nversion: ", "\nappVersion: "]),
+        ("charts/mqtt-operator.yaml", &["app.kubernetes.io/version: "]),
+        ("charts/mqtt-operator/README.md", &tags),
+        ("docs/src/install.md", &tags),
+        ("docs/src/operating/platforms.md", &["  version: "]),
+    ] {
+        let text = std::fs::read_to_string(root().join(file))?;
+        for mark in marks {
+            let values = text.split(mark).skip(1).filter_map(|rest| rest.split([' ', '"', '\n']).next());
+            let mut versions: Vec<&str> = values.filter(|value| value.starts_with(char::is_numeric)).collect();
+            versions.dedup();
+            assert_eq!(versions, [VERSION], "after {mark:?} in {file}");
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn manual_and_changelog_have_each_release() -> Result<()> {
+    let page = std::fs::read_to_string(root().join("docs/src/versions.md"))?;
+    let changelog = std::fs::read_to_string(root().join("CHANGELOG.md"))?;
+    let mut numbers = vec![VERSION];
+    for release in Release::all().filter(|release| release.is_numbered()) {
+        let row = format!("| {} | `{}` |", release.name, release.commit);
+        assert!(page.contains(&row), "versions.md lacks the row {row}");
+        numbers.insert(1, release.name);
+    }
+    assert!(page.contains(&format!("\n| {VERSION} |")), "versions.md lacks a row for {VERSION}");
+    assert_eq!(changelog.lines().filter_map(|line| line.strip_prefix("## ")).collect::<Vec<_>>(), numbers);
+    Ok(())
 }
 
 #[tokio::test]
