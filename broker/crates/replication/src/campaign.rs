@@ -10,9 +10,10 @@ use std::time::Duration;
 
 use mqtt_model::identity::NodeId;
 use openraft::async_runtime::WatchReceiver as _;
-use openraft::raft::{TransferLeaderRequest, VoteRequest};
+use openraft::raft::TransferLeaderRequest;
 use tokio::time::Instant;
 
+use super::messages::Candidacy;
 use super::network::{Answer, Request};
 use super::raft::{LogId, Vote};
 use super::replica::Replica;
@@ -227,7 +228,7 @@ impl<S: StateMachine> Replica<S> {
             return BTreeMap::new();
         };
         // This question changes nothing at the member, which answers with its last entry.
-        let question = encode(&Request::PreVote(VoteRequest::new(vote, last)));
+        let question = encode(&Request::PreVote(Candidacy { vote, last, is_transfer: false }));
         let (id, transport) = (self.parts.id, &self.parts.transport);
         let ask = async |member| {
             let answer = transport.call(member, id, Urgency::Heartbeat, question.clone(), LAST_ENTRY).await.ok()?;

@@ -20,6 +20,7 @@ use tokio::time::Instant;
 use super::capture::Capture;
 use super::compaction::{Compaction, Footprint, StateSize};
 use super::log::term_of;
+use super::messages::{Appended, last_of};
 use super::network::{Answer, Request, SNAPSHOT_BYTES_MAX, Transport};
 use super::queue_segments::{Pinned, QueueSegments};
 use super::raft::{Command, Snapshot, SnapshotMeta};
@@ -386,7 +387,7 @@ impl<S: StateMachine> Group<S> {
         let vouches = match &request {
             Request::Vote(rpc) | Request::PreVote(rpc) => {
                 // In a new group, only one log has the first entry, which is the configuration.
-                let begins = rpc.last_log_id.is_some_and(|last| last.index() == 0);
+                let begins = rpc.last.is_some_and(|last| last.index() == 0);
                 self.inner.replica.may_vouch().await || (begins && !was_erased(&self.inner.replica.parts.log))
             }
             Request::TransferLeader(_) => self.inner.replica.may_vouch().await,
@@ -398,20 +399,28 @@ impl<S: StateMachine> Group<S> {
                 "this replica does not vote: it does not have the entries that it may have had".into(),
             );
         }
+        let own_vote = || raft.metrics().borrow_watched().vote;
         match request {
             Request::Append(rpc) => {
                 self.inner.replica.campaign.leader_heard(&rpc.vote);
                 self.throttle(!rpc.entries.is_empty()).await;
-                raft.append_entries(rpc).await.map_or_else(|e| failed(&e), Answer::Append)
+                let last = last_of(&rpc);
+                raft.append_entries(rpc)
+                    .await
+                    .map_or_else(|e| failed(&e), |result| Answer::Append(Appended::of(result, last)))
             }
-            Request::Vote(rpc) => raft.vote(rpc).await.map_or_else(|e| failed(&e), Answer::Vote),
-            Request::PreVote(rpc) => raft.pre_vote(rpc).await.map_or_else(|e| failed(&e), Answer::Vote),
+            Request::Vote(rpc) => {
+                raft.vote(rpc.into_request(own_vote())).await.map_or_else(|e| failed(&e), Answer::Vote)
+            }
+            Request::PreVote(rpc) => {
+                raft.pre_vote(rpc.into_request(own_vote())).await.map_or_else(|e| failed(&e), Answer::Vote)
+            }
             Request::TransferLeader(rpc) => {
                 self.inner.replica.campaign.leader_ended(*rpc.from_leader());
                 raft.handle_transfer_leader(rpc).await.map_or_else(|e| failed(&e), Answer::TransferLeader)
             }
             Request::OfferSegments { vote, meta, segments } => {
-                let known = raft.metrics().borrow_watched().vote;
+                let known = own_vote();
                 if known.leader_id.term > vote.leader_id.term {
                     return Answer::Snapshot(SnapshotResponse { vote: known });
                 }

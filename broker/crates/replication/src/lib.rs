@@ -13,6 +13,7 @@ mod group;
 mod handover;
 pub mod limits;
 mod log;
+mod messages;
 mod network;
 mod observation;
 mod queue_segments;

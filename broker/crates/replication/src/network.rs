@@ -17,13 +17,14 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 use tokio::time::Instant;
 
 use super::appends::{Appends, Quorum};
 use super::limits::OFFER_RENEWED_AFTER;
+use super::messages::{Appended, Candidacy, last_of};
 use super::queue_segments::SegmentPiece;
 use super::raft::{LogId, Snapshot, SnapshotMeta, Types, Vote};
 use super::snapshot::{Data, Snapshots};
@@ -93,8 +94,8 @@ pub trait Transport {
 /// A request between members of a group.
 pub(super) enum Request {
     Append(AppendEntriesRequest<Types>),
-    Vote(VoteRequest<Types>),
-    PreVote(VoteRequest<Types>),
+    Vote(Candidacy),
+    PreVote(Candidacy),
     TransferLeader(TransferLeaderRequest<Types>),
     /// A chunk of a snapshot. One that `has_segments` is refused unless they are staged.
     Snapshot {
@@ -118,7 +119,7 @@ pub(super) enum Request {
 
 /// The answer to a [`Request`].
 pub(super) enum Answer {
-    Append(AppendEntriesResponse<Types>),
+    Append(Appended),
     Vote(VoteResponse<Types>),
     TransferLeader(TransferLeaderResponse<Types>),
     Snapshot(SnapshotResponse<Types>),
@@ -182,25 +183,26 @@ impl PeerClient {
         &self,
         prev: Option<LogId>,
         last: Option<LogId>,
-        answer: &AppendEntriesResponse<Types>,
-    ) -> Result<(), RPCError<Types>> {
+        answer: Appended,
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
+        let result = answer.into_result(prev, last).ok_or_else(unexpected)?;
         let reached = match answer {
-            AppendEntriesResponse::Success => last,
-            AppendEntriesResponse::PartialSuccess(reached) => *reached,
-            AppendEntriesResponse::Conflict => {
+            Appended::Success => last,
+            Appended::PartialSuccess(reached) => reached,
+            Appended::Conflict => {
                 let (prev, acknowledged) = (prev.map(|id| id.index()), self.acknowledged.get());
                 let Some(acknowledged) = acknowledged.filter(|acknowledged| prev <= Some(*acknowledged)) else {
-                    return Ok(());
+                    return Ok(result);
                 };
                 let (member, group) = (self.to, self.network.group);
                 tracing::error!(%group, %member, acknowledged, "a member has lost entries that it had acknowledged; it is to be rebuilt");
                 self.network.transport.log_went_back(member, group, acknowledged);
                 return Err(RPCError::Unreachable(Unreachable::from_string("its log went back")));
             }
-            AppendEntriesResponse::HigherVote(_) => return Ok(()),
+            Appended::HigherVote(_) => return Ok(result),
         };
         self.acknowledged.set(self.acknowledged.get().max(reached.map(|id| id.index())));
-        Ok(())
+        Ok(result)
     }
 
     /// Whether the member is so far behind that the entries which it lacks fill this node's store. `openraft` purges nothing that it
@@ -306,11 +308,10 @@ impl RaftNetworkV2<Types> for PeerClient {
         &mut self,
         rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        let prev = rpc.prev_log_id;
-        let last = rpc.entries.last().map(|entry| entry.log_id).or(prev);
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
+        let (prev, last) = (rpc.prev_log_id, last_of(&rpc));
         match self.call(&Request::Append(rpc), option.hard_ttl()).await? {
-            Answer::Append(answer) => self.check(prev, last, &answer).map(|()| answer),
+            Answer::Append(answer) => self.check(prev, last, answer),
             _ => Err(unexpected()),
         }
     }
@@ -319,7 +320,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         &'s mut self,
         input: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<Types>, RPCError<Types>>>, RPCError<Types>>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<Types>, RPCError<Types>>>, RPCError<Types>>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
@@ -341,12 +342,12 @@ impl RaftNetworkV2<Types> for PeerClient {
                 let call = peer.call(&Request::Append(rpc), option.hard_ttl());
                 Either::Right(async move {
                     let Answer::Append(answer) = call.await? else { return Err(unexpected()) };
-                    peer.check(prev, last, &answer)?;
-                    let partial = matches!(&answer, AppendEntriesResponse::PartialSuccess(reached) if *reached != last);
-                    if let (AppendEntriesResponse::Success, Some(stored)) = (&answer, last_entry) {
+                    let result = peer.check(prev, last, answer)?;
+                    let partial = matches!(answer, Appended::PartialSuccess(reached) if reached != last);
+                    if let (Appended::Success, Some(stored)) = (&answer, last_entry) {
                         peer.appends.acknowledged(stored);
                     }
-                    Ok((answer.into_stream_result(prev, last), partial))
+                    Ok((result, partial))
                 })
             })
             .buffered(PIPELINE_MAX)
@@ -368,7 +369,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         rpc: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        match self.call(&Request::Vote(rpc), option.hard_ttl()).await? {
+        match self.call(&Request::Vote(Candidacy::of(rpc)), option.hard_ttl()).await? {
             Answer::Vote(answer) => Ok(answer),
             _ => Err(unexpected()),
         }
@@ -379,7 +380,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         rpc: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        match self.call(&Request::PreVote(rpc), option.hard_ttl()).await? {
+        match self.call(&Request::PreVote(Candidacy::of(rpc)), option.hard_ttl()).await? {
             Answer::Vote(answer) => Ok(answer),
             _ => Err(unexpected()),
         }

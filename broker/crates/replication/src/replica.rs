@@ -63,7 +63,7 @@ impl<S: StateMachine> Parts<S> {
         }
         let mut config = self.settings.config(self.id).map_err(io::Error::other)?;
         // Elections are off until the replica may vote again: see [`Replica::may_vouch`].
-        config.enable_elect = Tombstone::read(&self.log)?.is_none();
+        config.enable_elect &= Tombstone::read(&self.log)?.is_none();
         let config = Arc::new(config);
         let (state, applied) = (self.state.clone(), self.applied.clone());
         let mut machine = Machine::new(state, applied, self.snapshots.clone(), observed(self), self.settings);
@@ -162,7 +162,7 @@ impl<S: StateMachine> Replica<S> {
         };
         if vouches {
             self.vouches.set(true);
-            raft.runtime_config().elect(true);
+            raft.runtime_config().elect(!self.parts.settings.is_watched);
         }
         vouches
     }

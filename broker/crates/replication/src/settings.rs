@@ -78,9 +78,10 @@ impl Settings {
             max_in_snapshot_log_to_keep: self.kept_entries,
             install_snapshot_timeout: 5_000,
             // Try a member again soon after it returns.
-            backoff: "20ms 50ms 100ms ...500ms".to_string(),
+            backoff: Some("20ms 50ms 100ms ...500ms".to_string()),
             enable_pre_vote: Some(true),
             enable_tick: !self.is_watched,
+            enable_elect: !self.is_watched,
             // `committed` is not persisted, so a leader must not continue after a restart as if it had never stopped.
             enable_leader_restore: Some(false),
             ..Config::default()

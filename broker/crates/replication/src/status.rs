@@ -51,7 +51,7 @@ impl ReplicationStatus {
         let matched = metrics.replication.iter().flatten();
         ReplicationStatus {
             voters: membership.voter_ids().map(NodeId).collect(),
-            learners: membership.learner_ids().map(NodeId).collect(),
+            learners: membership.non_write_voter_ids().map(NodeId).collect(),
             joint: membership.get_joint_config().len() > 1,
             last_index: metrics.last_log_index,
             applied_index: metrics.last_applied.map(|id| id.index()),

@@ -377,6 +377,19 @@ fn a_silent_node_leads_no_longer_although_its_groups_are_quiet() {
 }
 
 #[test]
+fn a_watched_group_has_no_election_timer_of_its_own() {
+    simulate(5, async |nodes| {
+        nodes.watched.set(true);
+        let leader = three(&nodes).await;
+        nodes.write("a").await;
+        let term = leader.leadership().borrow().term;
+        nodes.cut.borrow_mut().insert(leader.inner_node());
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        assert!(nodes.groups.borrow().values().all(|group| group.leadership().borrow().term == term));
+    });
+}
+
+#[test]
 fn a_leader_whose_replica_stops_says_so() {
     simulate(5, async |nodes| {
         nodes.watch(|_, _| true);
@@ -555,7 +568,8 @@ fn an_empty_replica_votes_for_nobody() {
         nodes.write("one").await;
         let empty = nodes.start(2).await;
         let last = super::raft::LogId::new_term_index(9, 7);
-        let vote = openraft::raft::VoteRequest::<super::raft::Types>::new(super::raft::Vote::new(9, 1), Some(last));
+        let vote =
+            super::messages::Candidacy { vote: super::raft::Vote::new(9, 1), last: Some(last), is_transfer: false };
         for request in [super::network::Request::PreVote(vote.clone()), super::network::Request::Vote(vote)] {
             let answer = empty.receive(super::wire::encode(&request)).await;
             let answer: super::network::Answer = super::wire::decode("answer", &answer).unwrap();

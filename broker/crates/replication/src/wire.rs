@@ -13,15 +13,14 @@ use mqtt_storage::newer_format;
 use openraft::EntryPayload;
 use openraft::entry::RaftEntry as _;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderError, TransferLeaderRequest,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, SnapshotResponse, TransferLeaderError, TransferLeaderRequest, VoteResponse,
 };
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::queue_segments::SegmentPiece;
 use super::raft::{self, Types};
 use super::state_machine::Position;
-use super::{handover, network, tombstone};
+use super::{handover, messages, network, tombstone};
 
 /// The first byte of everything that this module writes to a log or sends to a node.
 const FORMAT: u8 = 2;
@@ -278,16 +277,15 @@ impl Encodable for network::Request {
     }
 }
 
-impl Encodable for VoteRequest<Types> {
+impl Encodable for messages::Candidacy {
     type Wire<'a> = Candidacy;
 
     fn to_wire(&self) -> Candidacy {
-        let VoteRequest { vote, last_log_id, leadership_transfer } = self;
-        Candidacy { vote: vote.to_wire(), last: last_log_id.to_wire(), is_transfer: *leadership_transfer }
+        Candidacy { vote: self.vote.to_wire(), last: self.last.to_wire(), is_transfer: self.is_transfer }
     }
 
     fn from_wire(Candidacy { vote, last, is_transfer }: Candidacy) -> Self {
-        VoteRequest { vote: from_wire(vote), last_log_id: from_wire(last), leadership_transfer: is_transfer }
+        Self { vote: from_wire(vote), last: from_wire(last), is_transfer }
     }
 }
 
@@ -327,7 +325,7 @@ impl Encodable for network::Answer {
     }
 }
 
-impl Encodable for AppendEntriesResponse<Types> {
+impl Encodable for messages::Appended {
     type Wire<'a> = Appended;
 
     fn to_wire(&self) -> Appended {
