@@ -29,7 +29,7 @@ impl Drop for Repeatable {
         if std::thread::panicking() {
             let Self { test, seed } = self;
             eprintln!(
-                "seed {seed} failed, repeat it: SIMULATION_SEED={seed} cargo test -p mqtt-operator --lib {test} -- --nocapture"
+                "seed {seed} failed, repeat it: SIMULATION_SEED={seed} cargo test --lib {test} -- --nocapture"
             );
         }
     }

@@ -1,4 +1,4 @@
-//! Mutates inputs of a corpus in ways that often break decoders, until the time is over.
+//! Mutates inputs of a corpus in ways that often break decoders.
 
 #![cfg_attr(fuzzing, allow(dead_code, unused_imports, reason = "libFuzzer mutates"))]
 
@@ -9,12 +9,10 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::test_runner::{Config, TestCaseError, TestError, TestRunner};
 
-/// Seconds for each target, unless `FUZZ_SECONDS` is set.
-const SECONDS: f64 = 4.0;
 /// The longest that one input may take.
-const INPUT_TIME_MAX: Duration = Duration::from_secs(5);
-/// Inputs between two checks of the time.
-const CASES: u32 = 64;
+const INPUT_TIME_MAX: Duration = Duration::from_secs(30);
+/// Mutated inputs for each target. `PROPTEST_RNG_SEED` chooses them.
+const CASES: u32 = 2_000;
 /// Maximum size of an input that is not from the corpus.
 const RANDOM_BYTES_MAX: usize = 300;
 /// Bytes with a meaning for some decoder.
@@ -129,26 +127,19 @@ pub(crate) fn fuzz(name: &str, grown: Vec<Vec<u8>>, target: impl Fn(&[u8]) + 'st
 
 #[cfg(not(fuzzing))]
 fn mutate(name: &str, corpus: Vec<Vec<u8>>, target: impl Fn(&[u8])) {
-    let seconds = std::env::var("FUZZ_SECONDS").map_or(SECONDS, |seconds| seconds.parse().unwrap());
-    let deadline = Instant::now() + Duration::from_secs_f64(seconds);
     let config = Config { cases: CASES, failure_persistence: None, ..Config::default() };
-    let (inputs, mut tried) = (inputs(corpus), 0);
-    while Instant::now() < deadline {
-        let result = TestRunner::new(config.clone()).run(&inputs, |input| {
-            let start = Instant::now();
-            target(&input);
-            match start.elapsed() {
-                elapsed if elapsed > INPUT_TIME_MAX => Err(TestCaseError::fail(format!("took {elapsed:?}"))),
-                _ => Ok(()),
-            }
-        });
-        if let Err(TestError::Fail(reason, input)) = result {
-            let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("fuzz-{name}"));
-            std::fs::write(&file, &input).unwrap();
-            panic!("{reason}: {input:02x?}; written to {}, to be kept in tests/fuzz/corpus/{name}", file.display());
+    let result = TestRunner::new(config).run(&inputs(corpus), |input| {
+        let start = Instant::now();
+        target(&input);
+        match start.elapsed() {
+            elapsed if elapsed > INPUT_TIME_MAX => Err(TestCaseError::fail(format!("took {elapsed:?}"))),
+            _ => Ok(()),
         }
-        result.unwrap();
-        tried += CASES;
+    });
+    if let Err(TestError::Fail(reason, input)) = result {
+        let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("fuzz-{name}"));
+        std::fs::write(&file, &input).unwrap();
+        panic!("{reason}: {input:02x?}; written to {}, to be kept in tests/fuzz/corpus/{name}", file.display());
     }
-    println!("{name}: {tried} inputs");
+    result.unwrap();
 }

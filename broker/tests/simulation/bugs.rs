@@ -2,7 +2,7 @@
 //!
 //! `bugs.txt` has the bugs that were found, each with the seed that found it last. The test looks for these, and begins with that
 //! seed: it finds the bug at once, unless the histories have changed since. `BUGS=all` looks for every bug that can be planted,
-//! `BUGS=name,…` for those of these names; what they find is written into the file.
+//! `BUGS=name,…` for those of these names. `UPDATE_BUGS=1` writes what they find into the file.
 
 use std::panic::catch_unwind;
 use std::sync::Mutex;
@@ -80,7 +80,7 @@ fn planted_bugs_are_found() {
         }
     });
     let results = results.into_inner().expect("nobody panics with it");
-    if results.iter().any(|(name, seed)| Bug::ALL.iter().any(|bug| bug.name() == *name && found_by(*bug) != *seed)) {
+    if std::env::var_os("UPDATE_BUGS").is_some() {
         write(&results);
     }
     let missed: Vec<_> = results.iter().filter(|(_, seed)| seed.is_none()).map(|(name, _)| name).collect();

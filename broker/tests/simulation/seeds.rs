@@ -6,10 +6,8 @@
 //! Simulated nodes die in the middle of everything, and leave some megabytes behind each time. So each [`PART`] of many seeds has a
 //! process of its own: a night needs no more memory than a minute.
 
-use std::io::Write as _;
 use std::ops::Range;
 use std::panic::catch_unwind;
-use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -30,24 +28,10 @@ pub(crate) fn seeds(count: u64) -> Range<u64> {
     asked().unwrap_or(1..1 + count)
 }
 
-fn file() -> PathBuf {
-    [env!("CARGO_MANIFEST_DIR"), "tests/simulation/seeds.txt"].iter().collect()
-}
-
 /// The seeds with which `test` has failed before.
 fn failed_before(test: &str) -> Vec<u64> {
-    let kept = std::fs::read_to_string(file()).expect("tests/simulation/seeds.txt");
-    let lines = kept.lines().filter_map(|line| line.split('#').next()?.split_once(' '));
+    let lines = include_str!("seeds.txt").lines().filter_map(|line| line.split('#').next()?.split_once(' '));
     lines.filter(|(name, _)| *name == test).map(|(_, seed)| seed.trim().parse().expect("a seed")).collect()
-}
-
-/// Keeps a seed that failed.
-fn keep(test: &str, seed: u64) {
-    if !failed_before(test).contains(&seed) {
-        // Other processes do the same.
-        let mut kept = std::fs::OpenOptions::new().append(true).open(file()).expect("tests/simulation/seeds.txt");
-        kept.write_all(format!("{test} {seed}\n").as_bytes()).expect("tests/simulation/seeds.txt is written");
-    }
 }
 
 /// Seeds that are tried on all processors.
@@ -91,7 +75,7 @@ impl Trial {
         tried.into_inner()
     }
 
-    /// Tries seeds in another process, which keeps those that fail. What it prints is shown if there are any.
+    /// Tries seeds in another process. What it prints is shown if one fails.
     fn try_part(&self, seeds: Range<u64>) {
         let program = std::env::current_exe().expect("the path of this program");
         let tried = Command::new(program)
@@ -109,8 +93,7 @@ impl Trial {
     }
 }
 
-/// Runs a scenario with each seed, on all processors; it panics where something is wrong. A seed that fails is written into
-/// `seeds.txt`.
+/// Runs a scenario with each seed, on all processors; it panics where something is wrong.
 #[expect(clippy::disallowed_methods, reason = "it is people who wait for it")]
 pub(crate) fn try_all(test: &'static str, count: u64, scenario: impl Fn(u64) + Sync + std::panic::RefUnwindSafe) {
     let alone = [IS_PART, "SIMULATION_SEED"].into_iter().any(|name| std::env::var_os(name).is_some());
@@ -126,10 +109,7 @@ pub(crate) fn try_all(test: &'static str, count: u64, scenario: impl Fn(u64) + S
     let trial = Trial { test, until, failed: Mutex::default() };
     let attempt = |seed| {
         if catch_unwind(|| scenario(seed)).is_err() {
-            eprintln!(
-                "seed {seed} fails; to repeat it:\n  SIMULATION_SEED={seed} cargo test --profile simulation -p mqtt-broker --test \
-                 simulation -- --exact {test} --nocapture"
-            );
+            eprintln!("seed {seed} failed, repeat it: SIMULATION_SEED={seed} ONLY={test} e2e/test simulation");
             trial.has_failed(seed);
         }
     };
@@ -147,12 +127,6 @@ pub(crate) fn try_all(test: &'static str, count: u64, scenario: impl Fn(u64) + S
     if minutes.is_some() && range.end < u64::MAX && tried < new {
         println!("The time was up: {} of {new} seeds were NOT tried.", new - tried);
     }
-    if new <= PART {
-        failed.iter().for_each(|seed| keep(test, *seed));
-    }
     let what = if new <= PART { "seeds" } else { "parts that begin with these seeds" };
-    assert!(
-        failed.is_empty(),
-        "{what} failed: {failed:?}; tests/simulation/seeds.txt has the seeds now: commit it with the cure"
-    );
+    assert!(failed.is_empty(), "{what} failed: {failed:?}; add each seed to tests/simulation/seeds.txt with its fix");
 }

@@ -9,13 +9,11 @@ NEEDED_PACKAGES="
   gcc:gcc strip:binutils file:file /usr/include/stdio.h:libc6-dev mosquitto_pub:mosquitto-clients mosquitto:mosquitto
 "
 
-# What the tests need beside it.
-TEST_PACKAGES="
-  aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu /usr/aarch64-linux-gnu/include/stdio.h:libc6-dev-arm64-cross
-  qemu-aarch64-static:qemu-user-static valgrind:valgrind chromium:chromium
-  psql:postgresql-client /usr/share/doc/postgresql:postgresql setpriv:util-linux redis-server:redis-server /usr/sbin/pgbouncer:pgbouncer
-  mvn:maven javac:default-jdk-headless npm:npm go:golang-go lua5.1:lua5.1
-"
+# What the tests of broker processes need: other people's clients and tools, and the databases.
+PROCESS_PACKAGES="mosquitto_pub:mosquitto-clients mosquitto:mosquitto openssl:openssl curl:curl lua5.1:lua5.1 ip:iproute2 pgrep:procps"
+DATABASE_PACKAGES="psql:postgresql-client /usr/share/doc/postgresql:postgresql setpriv:util-linux redis-server:redis-server pgbouncer:pgbouncer"
+# What the linters and the client libraries of other languages need.
+LANGUAGE_PACKAGES="python3:python3-venv npm:npm go:golang-go"
 
 # install_packages [PAIRS]: those that are missing, and only then does it ask Debian for anything.
 install_packages() {

@@ -40,11 +40,8 @@ fn kstatus_waits_during_every_change_and_gives_up_where_only_the_user_can_help()
 }
 
 #[test]
+#[ignore = "e2e/test processes"]
 fn argo_cd_waits_until_a_resource_is_ready() {
-    if Command::new(LUA).arg("-v").output().is_err() {
-        eprintln!("SKIPPED: the health checks for Argo CD, because {LUA} is missing. e2e/test installs it");
-        return;
-    }
     let unseen = json!({"observedGeneration": -1, "conditions": []});
     for kind in ["MqttBroker", "MqttUser"] {
         assert_eq!([health(kind, 1, &Value::Null), health(kind, 1, &unseen)], ["Progressing"; 2], "{kind}");
