@@ -19,7 +19,10 @@ use kube::{Client, Config, config::Kubeconfig};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::{process::Operator, server::Server};
+use crate::{
+    process::{self, Operator},
+    server::Server,
+};
 
 const USERS: usize = 10_000;
 const USERS_IN_A_FILE: usize = 4_000;
