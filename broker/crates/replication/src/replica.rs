@@ -269,7 +269,7 @@ async fn watch_until_stopped<S: StateMachine>(
     pause: &mut Duration,
 ) -> Option<String> {
     let (mut metrics, mut roles) = (raft.metrics(), raft.server_metrics());
-    let mut grown = None;
+    let (mut grown, mut had_timer) = (None, None);
     loop {
         let (now, alone, last, failed) = {
             let metrics = metrics.borrow_watched();
@@ -278,7 +278,11 @@ async fn watch_until_stopped<S: StateMachine>(
         };
         let replica = replica.upgrade()?;
         // A single replica needs neither heartbeats nor votes, so its timer stops and an idle node sleeps.
-        raft.runtime_config().tick(!alone && !replica.parts.settings.is_watched);
+        let has_timer = !alone && !replica.parts.settings.is_watched;
+        // Setting it changes the metrics, which would wake this loop for ever.
+        if had_timer.replace(has_timer) != Some(has_timer) {
+            raft.runtime_config().tick(has_timer);
+        }
         // The check itself changes the metrics, so it runs only when the log has grown; otherwise it would never end.
         if grown != Some(last) {
             grown = Some(last);
