@@ -892,8 +892,11 @@ fn the_same_seed_gives_the_same_history_and_another_one_another() {
                 let leader = nodes.leader().await;
                 let me = leader.leadership().borrow().leader.unwrap();
                 nodes.write(&format!("{round}")).await;
+                // A leader that cannot name its successor is replaced after a random timeout.
+                nodes.cut.borrow_mut().insert(me);
                 nodes.cut_power(me.0).await;
                 nodes.write(&format!("{round} without {me}")).await;
+                nodes.cut.borrow_mut().clear();
                 seen.push((me, nodes.leader().await.leadership().borrow().clone(), start.elapsed()));
                 nodes.start(me.0).await;
             }

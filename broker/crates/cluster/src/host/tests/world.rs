@@ -268,6 +268,7 @@ impl World {
         self.leader().await;
         first.take(Step::AddLearner(node(2))).await.unwrap();
         first.take(Step::AddLearner(node(3))).await.unwrap();
+        self.within(5, || [2, 3].iter().all(|id| first.replication_status().in_sync(node(*id), 0)).then_some(())).await;
         first.take(Step::ChangeVoters([1, 2, 3].map(node).into())).await.unwrap();
     }
 

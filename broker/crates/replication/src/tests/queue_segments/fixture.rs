@@ -252,7 +252,8 @@ impl Cluster {
     }
 
     pub(super) fn disk(&self, node: u64) -> SimulatedDisk {
-        let disk = || SimulatedDisk::new(node, Faults { delay_max: Duration::from_millis(2), ..Faults::default() });
+        let seed = crate::runtime::between(0, u32::MAX.into()).as_millis() as u64;
+        let disk = || SimulatedDisk::new(seed, Faults { delay_max: Duration::from_millis(2), ..Faults::default() });
         self.disks.borrow_mut().entry(node).or_insert_with(disk).clone()
     }
 
