@@ -167,10 +167,13 @@ fn a_new_leader_lets_the_newer_connection_in_if_the_old_one_could_not() {
         let older = world.open("c", cut_off).await;
         world.cut(cut_off, leader);
         let newer = world.connect("c", other);
-        tokio::time::sleep(Duration::from_secs(1)).await;
+        // Enough for a commit. The CONNECT needs the rest of its timeout for the election.
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        assert_eq!(world.opened(newer), None);
         // From now on the old leader reaches no other node.
         world.cut(other, leader);
-        world.within(10, || world.opened(newer)).await;
+        let outcome = world.within(10, || world.opened(newer)).await;
+        assert!(matches!(outcome, Outcome::Opened { .. }), "{outcome:?}");
         assert!(world.is_evicted(older));
         assert!(!world.is_evicted(newer));
     });
