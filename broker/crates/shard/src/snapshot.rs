@@ -44,6 +44,7 @@ const fn format(version: ClusterVersion) -> u8 {
         ClusterVersion::V2 => 6,
         ClusterVersion::V3 => 8,
         ClusterVersion::V4 => 9,
+        ClusterVersion::V5 => 10,
     }
 }
 
