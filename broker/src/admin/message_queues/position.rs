@@ -30,7 +30,7 @@ pub(super) struct Cursor {
     pub offsets: Vec<u64>,
 }
 
-/// Converts between the cluster's time, in which messages are stored, and wall time.
+/// The cluster's time, and its conversion to wall time. The time at which a message was stored is never converted: it would then change.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::admin) struct Times {
     cluster_ms: u64,
@@ -45,7 +45,7 @@ impl Position {
         let time = || {
             // In a query, a `+` that was not percent-encoded arrives as a space.
             let time: Timestamp = text.parse().or_else(|_| text.replace(' ', "+").parse()).ok()?;
-            Some(times.cluster_at_ms(u64::try_from(time.as_millisecond()).unwrap_or(0)))
+            Some(u64::try_from(time.as_millisecond()).unwrap_or(0))
         };
         let position = match text {
             "earliest" => Some(Position::EARLIEST),
@@ -145,7 +145,7 @@ impl fmt::Display for Cursor {
 }
 
 impl Times {
-    /// A small difference between the clocks is ignored, so that a message has the same time in every answer of every node.
+    /// A small difference between the clocks is ignored, so that an expiry has the same time in every answer of every node.
     pub(in crate::admin) fn of(clock: &Clock) -> Times {
         let wall_ms = clock.wall_ms();
         let cluster_ms = clock.estimated_cluster_ms().unwrap_or(wall_ms);
@@ -159,10 +159,6 @@ impl Times {
 
     pub(in crate::admin) fn wall_at_ms(self, cluster_ms: u64) -> u64 {
         cluster_ms.saturating_add_signed(self.wall_ahead_ms)
-    }
-
-    fn cluster_at_ms(self, wall_ms: u64) -> u64 {
-        wall_ms.saturating_add_signed(self.wall_ahead_ms.saturating_neg())
     }
 }
 
@@ -201,11 +197,11 @@ mod tests {
     }
 
     #[test]
-    fn times_follow_a_wall_clock_that_was_set_and_ignore_jitter() {
+    fn expiries_follow_a_wall_clock_that_was_set_and_positions_do_not() {
         assert_eq!(times(NOW_MS + 7).wall_at_ms(NOW_MS - 5), NOW_MS - 5);
         let set_back = times(NOW_MS - 3_600_000);
         assert_eq!(set_back.wall_at_ms(NOW_MS), NOW_MS - 3_600_000);
         let parse = |text| Position::parse("since", text, set_back).unwrap();
-        assert_eq!([parse("2027-01-15T07:00:00Z"), parse("0s")], [Position::All(Start::Time(NOW_MS)); 2]);
+        assert_eq!([parse("2027-01-15T08:00:00Z"), parse("0s")], [Position::All(Start::Time(NOW_MS)); 2]);
     }
 }

@@ -191,7 +191,7 @@ impl ShownMessage {
         let text = str::from_utf8(&message.payload).ok().filter(is_text);
         ShownMessage {
             id: id.to_string(),
-            stored_at_ms: times.wall_at_ms(stored_at_ms),
+            stored_at_ms,
             topic: message.topic.clone(),
             qos: message.qos as u8,
             retain: message.retain,
