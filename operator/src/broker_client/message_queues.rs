@@ -45,6 +45,11 @@ pub struct GroupDeclaration {
     pub(crate) prefetch: i32,
     pub(crate) deliveries_max: i32,
     pub(crate) dead_letter_queue: Option<String>,
+    // Older brokers refuse these two keys.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) metadata: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) adaptive_prefetch: bool,
 }
 
 /// A queue that the brokers have. Its figures are missing while a partition does not answer.

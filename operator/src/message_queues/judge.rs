@@ -13,10 +13,16 @@ use crate::{
 /// The only filter of a queue whose author may not read any more. A queue needs one, and keeps its messages when they change.
 const SUSPENDED_FILTER: &str = "$suspended";
 
+/// The cluster version from which a prefetch that is left out follows the pace of each member.
+const ADAPTIVE_PREFETCH_VERSION: u32 = 5;
+/// The number that the brokers show for a prefetch that is left out.
+const UNSET_PREFETCH: i32 = 32;
+
 /// The broker that queues name.
 pub(super) struct Host<'a> {
     pub names: Names,
     pub auth: &'a Auth,
+    pub cluster_version: Option<u32>,
 }
 
 /// The condition `Ready` of a queue.
@@ -181,21 +187,24 @@ impl Host<'_> {
             groups,
             deletion_policy: _,
         } = queue.spec.clone();
-        let group = |Group { name, order, ack_timeout_seconds, prefetch, deliveries_max, dead_letter_queue }| {
-            let order = match order {
-                Order::Topic => "topic",
-                Order::None => "none",
+        let group =
+            |Group { name, order, ack_timeout_seconds, prefetch, deliveries_max, dead_letter_queue, metadata }| {
+                let order = match order {
+                    Order::Topic => "topic",
+                    Order::None => "none",
+                };
+                let dead_letter_queue = dead_letter_queue.map(|name| self.queue_name(namespace, &name));
+                GroupDeclaration {
+                    name,
+                    order: order.to_owned(),
+                    ack_timeout_seconds,
+                    prefetch: if prefetch == 0 { UNSET_PREFETCH } else { prefetch },
+                    adaptive_prefetch: prefetch == 0 && self.cluster_version >= Some(ADAPTIVE_PREFETCH_VERSION),
+                    metadata,
+                    deliveries_max,
+                    dead_letter_queue,
+                }
             };
-            let dead_letter_queue = dead_letter_queue.map(|name| self.queue_name(namespace, &name));
-            GroupDeclaration {
-                name,
-                order: order.to_owned(),
-                ack_timeout_seconds,
-                prefetch,
-                deliveries_max,
-                dead_letter_queue,
-            }
-        };
         Declaration {
             owner: self.owner_of(queue),
             filters,

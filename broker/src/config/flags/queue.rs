@@ -104,7 +104,8 @@ pub struct DeclarationFlags {
     pub dead_letter_queue: Option<String>,
     /// Give MQTT 5.0 members the id, time, publisher and attempt of each message as user properties
     #[arg(long, requires = "group")]
-    pub(crate) metadata: bool,
+    #[doc(hidden)]
+    pub metadata: bool,
     /// Number of partitions, which cannot change [default: as it is, or 4]
     #[arg(long, value_name = "N")]
     pub partitions: Option<u16>,

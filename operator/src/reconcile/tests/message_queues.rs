@@ -403,3 +403,17 @@ async fn older_brokers_are_not_asked_and_the_queue_says_why() {
         assert_eq!(stage.condition("Ready").0, "True");
     }
 }
+
+#[tokio::test]
+async fn a_prefetch_that_is_left_out_becomes_adaptive_with_cluster_version_5() {
+    let mut stage = Stage::with_catalog().await;
+    stage.queue("team/jobs", "{filters: [a], groups: [{name: unset}, {name: set, prefetch: 32, metadata: true}]}");
+    for (version, adaptive) in [(4, Value::Null), (5, json!(true))] {
+        stage.cluster.lock().unwrap()["cluster_version"] = json!(version);
+        assert_eq!(stage.round().await, ["put team.jobs"]);
+        assert!(stage.round().await.is_empty());
+        let groups = stage.declared("team.jobs")["groups"].take();
+        assert_eq!((&groups[0]["adaptive_prefetch"], groups[0].get("metadata")), (&adaptive, None));
+        assert_eq!((groups[1].get("adaptive_prefetch"), &groups[1]["metadata"]), (None, &json!(true)));
+    }
+}
