@@ -33,7 +33,11 @@ impl StateMachine for Shard {
     }
 
     fn payload_bytes(&self) -> u64 {
-        (self.stored_bytes() - self.sealed_bytes() + self.retained.bytes() + self.traffic.bytes()) as u64
+        let mut queued = self.stored_bytes() - self.sealed_bytes();
+        if self.version.has_space_rule() {
+            queued = queued - self.queued.resident_bytes() + self.queued.snapshot_bytes();
+        }
+        (queued + self.retained.bytes() + self.traffic.bytes()) as u64
     }
 
     fn segments(&self) -> Vec<Rc<Segment>> {
@@ -286,6 +290,9 @@ impl Shard {
                 Outcome::Done
             }
             Command::SetVersion(version) => {
+                if version.has_absences() && !self.version.has_absences() {
+                    self.absences_from_ms = self.now_ms;
+                }
                 self.version = self.version.max(version);
                 Outcome::Done
             }
@@ -298,6 +305,7 @@ impl Shard {
                 Some(session) if session.absent_owner() == Some(&owner) => self.delete_session(&client_id, effects),
                 _ => Outcome::NotFound,
             },
+            Command::DeleteAbsent { client_id, epoch } => self.delete_absent(&client_id, epoch, effects),
             Command::DropQueued { client_id, removal } => return self.begin_removal((origin, seq), client_id, removal),
             Command::Redistribute(moves) => self.redistribute(moves, effects),
             Command::Relayed(relayed) => {
@@ -309,6 +317,10 @@ impl Shard {
             }
             Command::SetQueueBudget(bytes) => {
                 self.set_queue_budget(bytes);
+                Outcome::Done
+            }
+            Command::Space(command) => {
+                self.space_command(command);
                 Outcome::Done
             }
             Command::MessageQueues(command) => return self.queue_command((origin, seq), command, effects),
@@ -364,6 +376,7 @@ impl Shard {
             Command::PublishOnce(publish) => return self.once_again((origin, seq), publish),
             Command::Relay { from, number, .. } => self.relayed_before((*from, false), *number),
             Command::RetainRelayed { from, number, .. } => self.relayed_before((*from, true), *number),
+            Command::DeleteAbsent { client_id, .. } if self.sessions.contains_key(client_id) => Outcome::NotFound,
             Command::DropQueued { removal, .. } => self.removed_before((origin, seq), *removal),
             Command::Restore(_) => Outcome::Restored(self.restore.answer(None)),
             _ => Outcome::Done,

@@ -16,6 +16,7 @@ use crate::message_queue::QueueCommand;
 use crate::policy_record;
 use crate::queue::removal::Removal;
 use crate::queue_policy::QueuePolicy;
+use crate::space::SpaceCommand;
 
 /// One entry of a shard's log: a batch of commands.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -216,6 +217,17 @@ pub enum Command {
         /// The messages.
         removal: Removal,
     },
+    /// Deletes a session whose client is away. Answered with [`Outcome::NotFound`] if the client has connected since. From version 5 on.
+    #[doc(hidden)]
+    DeleteAbsent {
+        /// The client id.
+        client_id: ClientId,
+        /// The epoch of its last connection.
+        epoch: u64,
+    },
+    /// Limits the queues, or takes space back. From version 5 on.
+    #[doc(hidden)]
+    Space(SpaceCommand),
 }
 
 /// The connection that published a message from an outbox.

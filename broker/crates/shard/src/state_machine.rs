@@ -30,6 +30,7 @@ use crate::session::shared_subscriptions::Strays;
 use crate::session::subscriptions::{filter_work, set_matching};
 use crate::session::wills::Wills;
 use crate::session::{Attached, SessionPlace, Sessions};
+use crate::space::Space;
 use crate::steps::Rest;
 use crate::streams::{Expected, Streams};
 
@@ -68,10 +69,13 @@ pub struct Shard {
     pub(crate) wanted: BTreeSet<Arc<str>>,
     /// Sessions that will expire, by time.
     pub(crate) expiries: BTreeSet<(u64, ClientId)>,
+    /// An absence whose beginning is unknown counts from this time: that of the upgrade to version 5, or of the restore.
+    pub(crate) absences_from_ms: u64,
     pub(crate) queued: QueueTotals,
     pub(crate) backlogs: SessionBacklogs,
     /// The disk budget that a leader has set last.
     pub(crate) budget_bytes: Option<u64>,
+    pub(crate) space: Space,
     pub(crate) message_queues: MessageQueues,
     pub(crate) segment_io: SegmentIo,
     pub(crate) restore: Restore,
@@ -145,6 +149,7 @@ impl Shard {
 
     /// Computes everything that is derived from the sessions, after a snapshot has restored them into an empty shard.
     pub(crate) fn rebuild(&mut self) {
+        self.space.follow(&self.queue_policy);
         self.queued.reset_protected(self.queue_policy.protected());
         for session in self.sessions.values() {
             self.session_shares.add(session);

@@ -1,5 +1,6 @@
 //! Tests of the shard's rules, and random histories: all replicas stay equal, and a snapshot is equivalent to the log.
 
+mod absence;
 mod backlogs;
 mod exactly_once;
 mod golden;
@@ -14,6 +15,7 @@ mod replicas;
 mod retained;
 mod session_shares;
 mod shares;
+mod space;
 mod steps;
 mod versions;
 mod wills;

@@ -328,7 +328,12 @@ impl Origin {
 
     pub(super) fn is_behind(&self) -> bool {
         self.streams.values().any(CommandStream::is_behind)
-            || self.streams.values().map(CommandStream::message_bytes).sum::<usize>() >= STREAMS_MESSAGE_BYTES_MAX
+            || self.message_bytes() >= STREAMS_MESSAGE_BYTES_MAX
+    }
+
+    /// Bytes of the messages in flight to all shards.
+    pub(super) fn message_bytes(&self) -> usize {
+        self.streams.values().map(CommandStream::message_bytes).sum()
     }
 }
 

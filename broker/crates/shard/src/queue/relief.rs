@@ -72,8 +72,24 @@ pub(crate) struct Shrink {
     client_id: ClientId,
     /// The bytes that it keeps.
     keeps: usize,
+    goal: Goal,
     loses: Loses,
     has_dropped: bool,
+}
+
+/// When queues have shrunk enough.
+#[derive(Clone, Copy)]
+pub(crate) enum Goal {
+    /// The shard has room within its own limit.
+    Relief,
+    /// The queues of its sessions have no more live bytes than these.
+    LiveBytes(u64),
+}
+
+impl Shrink {
+    pub(crate) fn new(client_id: ClientId, keeps: usize, goal: Goal) -> Shrink {
+        Shrink { client_id, keeps, goal, loses: Loses::Waiting, has_dropped: false }
+    }
 }
 
 /// The losses of a queue, in order. All come before those of smaller queues: a client that acknowledges nothing holds up nobody.
@@ -144,12 +160,12 @@ impl Shard {
         };
         self.work += RANK_WORK;
         self.defer(Rest::Relieve(relief));
-        self.defer(Rest::Shrink(Shrink { client_id, keeps, loses: Loses::Waiting, has_dropped: false }));
+        self.defer(Rest::Shrink(Shrink::new(client_id, keeps, Goal::Relief)));
     }
 
     /// Drops the oldest messages of a queue until it is small enough, or the shard has enough room.
     pub(crate) fn shrink(&mut self, mut shrink: Shrink, effects: &mut Vec<Effect>) {
-        while !self.is_relieved() {
+        while !self.has_reached(shrink.goal) {
             if self.is_step_over() {
                 return self.defer(Rest::Shrink(shrink));
             }
@@ -208,6 +224,13 @@ impl Shard {
         session.durable.dropped += u64::from(!old.received);
         self.dropped_queue_full += u64::from(!old.received);
         !old.received
+    }
+
+    pub(crate) fn has_reached(&self, goal: Goal) -> bool {
+        match goal {
+            Goal::Relief => self.is_relieved(),
+            Goal::LiveBytes(bytes) => self.session_live_bytes() <= bytes,
+        }
     }
 
     /// Whether enough room was made.

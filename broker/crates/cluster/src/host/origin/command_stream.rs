@@ -56,6 +56,8 @@ pub(crate) enum LeaderRequest {
     Will(ClientEpoch),
     /// Messages of shared subscriptions go to other members.
     Redistribution { term: u64 },
+    /// The shard takes space back, or else gets new limits.
+    Space { is_order: bool },
 }
 
 impl ReplyTo {
