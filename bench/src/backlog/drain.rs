@@ -32,7 +32,9 @@ pub fn rate(program: &Path, reader: Reader, messages: u64, sync_delay: Duration)
     let folder = tempfile::tempdir()?;
     broker::ensure_on_disk(folder.path())?;
     let (commands, nodes) = cluster::ours(program, folder.path(), || Command::new("env"))?;
-    let (mut running, _disk) = SlowDisk::under(sync_delay, || Running::spawn("mqtt-broker", commands, nodes, folder))?;
+    let (running, _disk) = SlowDisk::under(sync_delay, || Running::spawn("mqtt-broker", commands, nodes, folder))?;
+    // Declared after the disk, the nodes stop before their syncs fail.
+    let mut running = running;
     running.wait_until_all_accept("mqtt-broker", running::try_connect)?;
     cluster::wait_until_all_lead(&running.nodes)?;
     let filter = match reader {

@@ -287,6 +287,19 @@ impl Shards for ShardHost {
                     ReplyTo::Nobody,
                 );
             }
+            ToCluster::CountOlder { connection, client_id }
+                if self.io.deps.directory.cluster_version().has_space_rule() =>
+            {
+                let shard = shard_of(&client_id);
+                request(
+                    shard,
+                    Command::MessageQueues(QueueCommand::CountOlder(client_id)),
+                    ReplyTo::CountOlder(connection),
+                );
+            }
+            ToCluster::CountOlder { connection, .. } => {
+                self.io.to_worker(connection, ToWorker::CountedOlder { connection, count: Some(0) });
+            }
             ToCluster::Chosen { token, chosen } => match self.leaders.awaiting(token) {
                 Some(leader) => leader.borrow_mut().chosen(chosen),
                 None => self.origin().chosen(token, chosen),
@@ -345,7 +358,10 @@ impl Shards for ShardHost {
 
     fn frame(&self, from: NodeIncarnation, frame: Bytes) {
         match ShardFrame::decode(&frame) {
-            Some(frame) => self.handle(from, frame),
+            Some(mut frame) => {
+                self.receiver().share_messages(&mut frame);
+                self.handle(from, frame);
+            }
             None => tracing::warn!(node = %from.node, "ignored a frame of an unknown version"),
         }
     }

@@ -5,10 +5,13 @@ use std::fmt;
 use axum::http::StatusCode;
 use jiff::Timestamp;
 use mqtt_runtime::clock::{CLUSTER_TIME_AHEAD_MAX_MS, Clock};
-use mqtt_shard::message_queue::{DeclaredQueue, MessageId, Query, QueueId, Start};
+use mqtt_shard::message_queue::{
+    Declaration, DeclaredQueue, MessageId, PartitionId, Query, QueueId, QueuedMessage, Start,
+};
 
 use super::Failure;
 use super::access::{Access, partitions};
+use crate::limits::QUEUE_WORK_TIME;
 
 /// The value of `since` or `to`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,20 +74,47 @@ impl Position {
             Position::All(start) => return Ok(partitions(queue).map(|_| start).collect()),
             Position::Message(id) => id,
         };
-        let name = &queue.declaration.name;
-        let gone = || Failure::gone(format!("queue {name} does not keep message {id}; give a time, or earliest"));
-        let own = partitions(queue).nth(id.partition.into()).ok_or_else(gone)?;
-        let page = access.read(own, Query::Read { from: Start::Offset(id.offset), group: None, count: 1 }).await?;
-        let stored_at_ms = match page.messages.first() {
-            Some(message) if message.id == id => message.stored_at_ms,
+        let QueuedMessage { id: place, stored_at_ms, .. } = find(access, queue, id).await?;
+        let start = |partition: PartitionId| {
+            if partition.index == place.partition { Start::Offset(place.offset) } else { Start::Time(stored_at_ms) }
+        };
+        Ok(partitions(queue).map(start).collect())
+    }
+}
+
+/// The message with an id. A dead letter keeps its id, also when it is redriven, so its place has to be searched.
+async fn find(access: &Access<'_>, queue: &DeclaredQueue, id: MessageId) -> Result<QueuedMessage, Failure> {
+    let Declaration { name, dead_letters, groups, .. } = &queue.declaration;
+    let read = |partition, offset, count| {
+        access.read(partition, Query::Read { from: Start::Offset(offset), group: None, count })
+    };
+    if let Some(own) = partitions(queue).nth(id.partition.into()) {
+        let mut page = read(own, id.offset, 1).await?;
+        match page.messages.pop() {
+            Some(message) if message.id == id => return Ok(message),
             None if page.next == id.offset && page.next < page.end => {
                 return Err(Failure::unavailable(&format!("message {id} cannot be read at the moment")));
             }
-            _ => return Err(gone()),
-        };
-        let start = |partition| if partition == own { Start::Offset(id.offset) } else { Start::Time(stored_at_ms) };
-        Ok(partitions(queue).map(start).collect())
+            _ => {}
+        }
     }
+    let has_redrives = groups.iter().any(|group| group.dead_letter_queue.is_some());
+    for partition in partitions(queue) {
+        let mut next = (*dead_letters || (has_redrives && partition.index == id.partition)).then_some(0);
+        while let Some(offset) = next {
+            if access.elapsed() >= QUEUE_WORK_TIME {
+                return Err(Failure::gone(format!(
+                    "message {id} has left its place, and queue {name} is too long to search for it; give a time"
+                )));
+            }
+            let page = read(partition, offset, u32::MAX).await?;
+            next = (page.next < page.end).then_some(page.next);
+            if let Some(message) = page.messages.into_iter().find(|message| message.origin().id == id) {
+                return Ok(message);
+            }
+        }
+    }
+    Err(Failure::gone(format!("queue {name} does not keep message {id}; give a time, or earliest")))
 }
 
 /// Reads a duration such as `1h30m`.

@@ -43,6 +43,8 @@ pub(crate) enum ReplyTo {
     Begun(Vec<Message>),
     /// A connection that puts retained messages into its session's queue.
     Enqueue { connection: ConnectionId, token: u32 },
+    /// A connection whose leases wait for the older messages of its session.
+    CountOlder(ConnectionId),
 }
 
 /// A command of a leader whose outcome it needs.
