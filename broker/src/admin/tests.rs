@@ -247,6 +247,7 @@ fn state(cluster: ClusterHandle, workers: Vec<WorkerHandle>, token: Option<&str>
         allow_anonymous: false,
         reload,
         probe: Arc::default(),
+        absence_seconds_max: Arc::default(),
         limits: Box::new(ClientLimits::default),
     }
 }

@@ -24,7 +24,8 @@ pub enum ClusterVersion {
 
 impl ClusterVersion {
     /// All versions, the oldest first.
-    pub const ALL: [ClusterVersion; 4] = [ClusterVersion::V2, ClusterVersion::V3, ClusterVersion::V4, ClusterVersion::V5];
+    pub const ALL: [ClusterVersion; 4] =
+        [ClusterVersion::V2, ClusterVersion::V3, ClusterVersion::V4, ClusterVersion::V5];
     /// The oldest version that this release supports.
     pub const OLDEST: ClusterVersion = Self::ALL[0];
     /// The newest version that this release supports.
@@ -53,6 +54,12 @@ impl ClusterVersion {
             ClusterVersion::V4 => 6,
             ClusterVersion::V5 => 7,
         }
+    }
+
+    /// Whether shards know since when the client of each session is away.
+    #[doc(hidden)]
+    pub fn has_absences(self) -> bool {
+        self >= ClusterVersion::V5
     }
 
     /// Whether queues follow the rule of `docs/internals/space.md`.

@@ -240,7 +240,8 @@ impl Shard {
             }
             Command::FireWill { client_id, epoch, fanout } => self.fire_will(&client_id, epoch, fanout, effects),
             Command::Tick => {
-                self.message_queues.trim_histories(self.now_ms, &mut self.work);
+                self.message_queues.tick(self.now_ms, self.version, &mut self.work);
+                self.recent_pages.expire(self.now_ms);
                 self.begin_sweep();
                 self.defer(Rest::PassTime(limits::TICK_DUE_MAX));
                 Outcome::Done
@@ -248,7 +249,11 @@ impl Shard {
             Command::Retain { message, publisher_epoch: 0 } => self.retain(message, 0),
             Command::Retain { message, publisher_epoch } => self.keep(message, publisher_epoch),
             Command::Enqueue { client_id, epoch, filter, messages, next } => {
-                self.enqueue(&client_id, epoch, &filter, messages, next, effects)
+                let page = self.store_page((origin, seq), &messages);
+                self.enqueue(&client_id, epoch, &filter, Some(page), next, effects)
+            }
+            Command::EnqueueAgain { client_id, epoch, filter, page, next } => {
+                self.enqueue(&client_id, epoch, &filter, self.recent_pages.get(page), next, effects)
             }
             Command::Released { client_id, epoch } => {
                 self.released(&client_id, epoch, effects);
@@ -364,7 +369,8 @@ impl Shard {
                 Outcome::Refused(Refusal::Quota)
             }
             command if is_publish(command) => Outcome::Stored(1),
-            Command::Enqueue { client_id, epoch, filter, .. } => {
+            Command::Enqueue { client_id, epoch, filter, .. }
+            | Command::EnqueueAgain { client_id, epoch, filter, .. } => {
                 let Some(session) = in_epoch(client_id, epoch) else { return Some(Outcome::Stale) };
                 Outcome::Pending(session.durable.retained_backlog.place(filter).cloned())
             }

@@ -228,6 +228,17 @@ pub enum Command {
     /// Limits the queues, or takes space back. From version 5 on.
     #[doc(hidden)]
     Space(SpaceCommand),
+    /// [`Command::Enqueue`] with the messages of an earlier one, which the leader writes in its place. If the shard has forgotten them,
+    /// it answers as if the queue were too full. From version 5 on.
+    #[doc(hidden)]
+    EnqueueAgain {
+        client_id: ClientId,
+        epoch: u64,
+        filter: Arc<str>,
+        /// The origin and the number of that command.
+        page: (NodeIncarnation, u64),
+        next: Option<RetainedPosition>,
+    },
 }
 
 /// The connection that published a message from an outbox.

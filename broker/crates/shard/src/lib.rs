@@ -52,6 +52,8 @@ pub use retained::Page;
 pub use retained::inspection::{PROBE_TOPIC, RetainedLevel};
 pub use retained::newer_topics::NewerTopics;
 #[doc(hidden)]
+pub use retained::recent_pages::ProposedPages;
+#[doc(hidden)]
 pub use session::absence::{AbsentSessions, AbsentWanted};
 pub use session::ranking::{ListedSession, SessionOrder, SessionRanking, SessionsWanted};
 pub use session::shared_subscriptions::Unassigned;

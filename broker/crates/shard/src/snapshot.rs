@@ -150,7 +150,7 @@ impl Shard {
             .collect();
         let leases = self.leases.records(|message| messages.place(message));
         let backlogs = self.finish_backlogs(backlogs, &mut messages);
-        let space = self.version.has_space_rule().then(|| self.space_record(&mut messages));
+        let space = self.version.has_space_rule().then(|| self.space_record(&mut messages, draft.departures_ms));
         let mut head = Chunks::default();
         head.push(&(
             format(self.version),
@@ -188,6 +188,7 @@ impl Shard {
         let items = session.durable.queue.items().len();
         let digest = |(packet_id, exchange): (&u16, &Exchange)| Some((client_id.clone(), *packet_id, exchange.digest?));
         draft.digests.extend(session.durable.exchanges.iter().filter_map(digest));
+        draft.departures_ms.extend(session.is_absent_without_expiry().then_some(session.durable.left_at_ms));
         draft.queue = (items > 0).then_some((client_id, 0));
         let backlog = draft.backlogs.write_session(session, &mut draft.messages) / WORK_BYTES;
         SESSION_WORK
@@ -286,9 +287,15 @@ impl Shard {
         shard.retained = Retained::restored(state.retained);
         shard.unassigned = state.unassigned;
         shard.publisher_epochs = PublisherEpochs::restored(state.publisher_epochs);
+        let mut departures_ms = space.iter().flat_map(|space| &space.departures_ms);
         for (record, queue) in state.sessions {
             let mut session = session(record, queue, &messages).ok_or_else(missing)?;
             session.classify(&shard.queue_policy);
+            if session.is_absent_without_expiry()
+                && let Some(at_ms @ 1..) = departures_ms.next().copied()
+            {
+                session.durable.left_at_ms = at_ms;
+            }
             shard.sessions.insert(session);
         }
         for (client_id, packet_id, digest) in digests.unwrap_or_default() {
@@ -333,6 +340,7 @@ pub struct Draft {
     queue: Option<(ClientId, usize)>,
     sessions: Chunks,
     digests: Digests,
+    departures_ms: Vec<u64>,
     backlogs: BacklogsDraft,
     messages: Messages,
     wills: WillsDraft,

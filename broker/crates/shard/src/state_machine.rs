@@ -23,6 +23,7 @@ use crate::queue::{Account, QueueTotals};
 use crate::queue_policy::QueuePolicy;
 use crate::receivers::Matching;
 use crate::retained::publisher_epochs::PublisherEpochs;
+use crate::retained::recent_pages::RecentPages;
 use crate::retained::{Page, Retained};
 use crate::session::evictions::Evictions;
 use crate::session::session_shares::SessionShares;
@@ -56,6 +57,9 @@ pub struct Shard {
     pub(crate) dropped_queue_expired: u64,
     pub(crate) traffic: Outboxes,
     pub(crate) retained: Retained,
+    pub(crate) recent_pages: RecentPages,
+    /// Before this time, no session gets retained messages for which the shard has no room.
+    pub(crate) next_rationed_page_ms: u64,
     pub(crate) refused_retained_full: u64,
     pub(crate) refused_retained_share: u64,
     pub(crate) publisher_epochs: PublisherEpochs,
@@ -273,8 +277,17 @@ impl Shard {
     /// When a [`Command::Tick`] will have something to do, in milliseconds of the shard's clock.
     pub fn next_due_ms(&self) -> Option<u64> {
         let expiry = self.expiries.first().map(|(at, _)| *at);
-        let of_parts = [self.wills.next_due_ms(), self.evictions.next_due_ms(), self.retained.next_due_ms()];
-        [expiry, self.sweep_due_ms(), self.message_queues.next_due_ms()].into_iter().chain(of_parts).flatten().min()
+        let of_parts = [
+            self.wills.next_due_ms(),
+            self.evictions.next_due_ms(),
+            self.retained.next_due_ms(),
+            self.recent_pages.next_due_ms(),
+        ];
+        [expiry, self.sweep_due_ms(), self.message_queues.next_due_ms(self.version)]
+            .into_iter()
+            .chain(of_parts)
+            .flatten()
+            .min()
     }
 
     /// The cluster version by whose rules the shard applies entries.

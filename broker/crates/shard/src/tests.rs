@@ -13,6 +13,7 @@ mod queue_policy;
 mod removal;
 mod replicas;
 mod retained;
+mod retained_copies;
 mod session_shares;
 mod shares;
 mod space;

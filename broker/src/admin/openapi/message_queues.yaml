@@ -185,6 +185,7 @@ components:
         declaration: { $ref: '#/components/schemas/Declaration' }
         ready: { type: boolean, description: It stores every matching message from now on. }
         reason: { type: [string, 'null'], description: Why not. }
+        full: { type: [boolean, 'null'], description: 'Some partition has no room for further messages, so `overflow` decides.' }
         backlog: { $ref: '#/components/schemas/Figure' }
         messages: { $ref: '#/components/schemas/Figure' }
         bytes: { $ref: '#/components/schemas/Figure' }
@@ -193,6 +194,7 @@ components:
         seconds_until_full: { type: [integer, 'null'], description: Of the first partition to be full; also null if none grows. }
         refused: { $ref: '#/components/schemas/Figure' }
         dropped: { $ref: '#/components/schemas/Figure' }
+        expired: { $ref: '#/components/schemas/Figure' }
         groups:
           type: array
           items:
@@ -211,7 +213,7 @@ components:
     QueuedMessage:
       type: object
       properties:
-        id: { type: string, description: No other message ever has it. }
+        id: { type: string, description: No other message ever has it. From cluster version 5 on a dead letter keeps its id and its time. }
         stored_at_ms: { type: integer }
         topic: { type: string }
         qos: { type: integer }
