@@ -60,6 +60,8 @@ pub struct HeldQueue {
     pub(crate) ready: bool,
     /// Why it is not ready.
     pub(crate) reason: Option<String>,
+    /// Some partition has no room; an older version doesn't say.
+    pub(crate) full: Option<bool>,
     pub(crate) backlog: Option<i64>,
     pub(crate) oldest_age_seconds: Option<f64>,
     pub(crate) members: Option<i64>,

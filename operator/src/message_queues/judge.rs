@@ -18,6 +18,9 @@ const ADAPTIVE_PREFETCH_VERSION: u32 = 5;
 /// The number that the brokers show for a prefetch that is left out.
 const UNSET_PREFETCH: i32 = 32;
 
+/// The reason of a queue that has no room.
+pub(super) const FULL: &str = "Full";
+
 /// The broker that queues name.
 pub(super) struct Host<'a> {
     pub names: Names,
@@ -55,9 +58,26 @@ impl Verdict {
     /// That of a queue which is declared as its resource says.
     pub(super) fn of(held: &HeldQueue) -> Self {
         match held.ready {
+            true if held.full == Some(true) => Self::full(&held.declaration),
             true => Self { ready: Some(true), ..Self::no("Storing", "the queue stores every matching message") },
             false => Self::not_yet("PartitionsNotReady", held.reason.as_deref().unwrap_or("a partition is not ready")),
         }
+    }
+
+    /// A queue that drops its oldest messages still stores every new one, and may be meant to be full.
+    fn full(declaration: &Declaration) -> Self {
+        let (ready, effect) = match declaration.overflow.as_str() {
+            "drop_oldest" => (true, "its oldest messages are dropped"),
+            "drop_newest" => (false, "new messages are dropped"),
+            _ => (false, "new messages are refused"),
+        };
+        let room = match declaration.messages_max.or(declaration.bytes_max) {
+            Some(_) => "raise messagesMax, bytesMax or the size of the brokers' stores",
+            None => "enlarge the brokers' stores",
+        };
+        let message =
+            format!("a partition of the queue is full, and {effect}: add members to its groups, purge it, or {room}");
+        Self { ready: Some(ready), ..Self::no(FULL, message) }
     }
 }
 

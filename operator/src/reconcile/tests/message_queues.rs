@@ -19,6 +19,7 @@ pub(super) struct Catalog {
     /// Messages of each queue; unknown while a partition does not answer.
     backlog: Option<i64>,
     oldest_age_seconds: i64,
+    is_full: bool,
     /// The answer to every declaration.
     refusal: Option<StatusCode>,
     requests: Vec<String>,
@@ -32,7 +33,7 @@ impl Catalog {
         let groups = declaration["groups"].as_array().unwrap().iter();
         let groups = groups.map(|group| json!({"name": group["name"], "backlog": self.backlog, "members": members}));
         json!({
-            "name": name, "declaration": declaration, "ready": self.backlog.is_some(),
+            "name": name, "declaration": declaration, "ready": self.backlog.is_some(), "full": self.is_full,
             "reason": self.backlog.is_none().then_some("partition 1 has no leader"), "backlog": self.backlog, "members": members,
             "oldest_age_seconds": self.backlog.map(|_| self.oldest_age_seconds), "groups": groups.collect::<Vec<_>>(),
         })
@@ -416,4 +417,19 @@ async fn a_prefetch_that_is_left_out_becomes_adaptive_with_cluster_version_5() {
         assert_eq!((&groups[0]["adaptive_prefetch"], groups[0].get("metadata")), (&adaptive, None));
         assert_eq!((groups[1].get("adaptive_prefetch"), &groups[1]["metadata"]), (None, &json!(true)));
     }
+}
+
+#[tokio::test]
+async fn a_full_queue_says_what_happens_to_messages_until_it_has_room() {
+    let mut stage = Stage::with_catalog().await;
+    stage.queue("ns/jobs", JOBS);
+    stage.queue("ns/ring", "{filters: [ring], overflow: DropOldest, messagesMax: 40}");
+    stage.round().await;
+    stage.catalog.lock().unwrap().is_full = true;
+    stage.round().await;
+    stage.says("ns/jobs", "False", "Full", "new messages are refused: add members to its groups, purge it, or enlarge");
+    stage.says("ns/ring", "True", "Full", "oldest messages are dropped");
+    stage.catalog.lock().unwrap().is_full = false;
+    stage.round().await;
+    stage.says("ns/jobs", "True", "Storing", "");
 }
