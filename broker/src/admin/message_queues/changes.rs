@@ -110,9 +110,10 @@ pub(in crate::admin) async fn redrive(
     Ok(Json(json!({ "redriven": redriven, "remaining": remaining, "until": until.to_string() })))
 }
 
-/// Returns how many messages below `end` have moved, and how many remain.
+/// Returns how many messages below `end` have moved, and how many remain at most.
 async fn redrive_partition(access: &Access<'_>, status: &PartitionStatus, end: u64) -> (u64, u64) {
     let (mut moved, mut first, end) = (0, status.first, end.min(status.end));
+    let mut messages = status.messages();
     while first < end && access.elapsed() < QUEUE_WORK_TIME {
         let Ok(count) = access.change(status.partition, Change::Redrive(end)).await else { break };
         moved += count;
@@ -120,7 +121,7 @@ async fn redrive_partition(access: &Access<'_>, status: &PartitionStatus, end: u
         if now.first == first {
             sleep(QUEUE_POLL_INTERVAL).await;
         }
-        first = now.first;
+        (first, messages) = (now.first, now.messages());
     }
-    (moved, end.saturating_sub(first))
+    (moved, end.saturating_sub(first).min(messages))
 }

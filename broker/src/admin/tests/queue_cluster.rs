@@ -168,6 +168,8 @@ impl Queues {
                     refused: 0,
                     dropped: 0,
                     groups: Vec::new(),
+                    gaps: 0,
+                    expired: 0,
                 };
                 let known = self.partitions.entry(partition).or_insert(Partition { status, messages: Vec::new() });
                 if std::mem::replace(&mut known.status.revision, queue.revision) != queue.revision {

@@ -7,6 +7,8 @@ mod version_5;
 
 use std::ops::Range;
 
+use mqtt_model::cluster_version::ClusterVersion;
+
 use super::replicas::{Replicas, number_of, numbered};
 use super::*;
 use crate::message_queue::*;
