@@ -83,3 +83,16 @@ fn a_member_that_waits_for_batches_needs_no_prefetch() {
     }
     until_figure(&scene.broker, "jobs", "/groups/0/acknowledged", 400);
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_member_with_a_keep_alive_begins_with_one_message() {
+    let scene = Scene::start();
+    declare(&scene.broker, "jobs", json!({"filters": ["jobs/#"], "groups": [{"name": "workers"}]}));
+    scene.store(&["1", "2", "3"]);
+    let mut worker = member(scene.address, &Connect { keep_alive: 60, ..Connect::clean(V3, "worker") }, "workers");
+    let first = worker.message();
+    worker.nothing();
+    worker.send(&answer(PUBACK, first.id));
+    assert_eq!([(); 2].map(|()| text_of(&worker.message())), ["2", "3"]);
+}

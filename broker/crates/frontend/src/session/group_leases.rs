@@ -132,6 +132,11 @@ impl Session {
         leases.waiting.push_back(waiting);
     }
 
+    /// Has the client acknowledge its first paced lease before it gets a second.
+    pub(crate) fn begin_with_one_lease(&mut self) {
+        self.ensure_group_leases().pace.begins_with_one = true;
+    }
+
     fn ensure_group_leases(&mut self) -> &mut GroupLeases {
         // A client may acknowledge a lease of its last connection on this one.
         let position = self.params.epoch.wrapping_mul(EPOCH_STRIDE) % LEASE_IDS;
@@ -228,7 +233,7 @@ impl Session {
         if waited_ms >= timeout_ms / 4 * 3 && sent.is_some() && !leases.pace.has_acknowledged() && leases.pace.widen() {
             // The rest of the timeout may have been too short for the batch before.
             let is_retry = leases.sent.iter().any(|(_, lease, _)| lease.kind == LeaseKind::PacedRetry);
-            if is_retry && leases.sent.len() >= GROUP_CREDIT_FIRST.into() {
+            if is_retry && leases.sent.len() + leases.waiting.len() >= GROUP_CREDIT_FIRST.into() {
                 leases.oldest = Some((lease, now));
             }
             return Some(LeaseCheck::Widened);

@@ -13,6 +13,8 @@ pub(super) struct Pace {
     window: u32,
     /// The window stays at [`PACED_WINDOW_WIDE`] or above.
     is_wide: bool,
+    /// The window is one until the first acknowledgement.
+    pub begins_with_one: bool,
     acknowledged: u64,
     /// The shortest time that a message was in flight.
     shortest_ms: u64,
@@ -32,6 +34,7 @@ impl Default for Pace {
         Pace {
             window: GROUP_CREDIT_FIRST.into(),
             is_wide: false,
+            begins_with_one: false,
             acknowledged: 0,
             shortest_ms: u64::MAX,
             message_ms: 0,
@@ -41,7 +44,11 @@ impl Default for Pace {
 
 impl Pace {
     pub(super) fn window(&self) -> u32 {
-        self.window.max(if self.is_wide { PACED_WINDOW_WIDE } else { PACED_WINDOW_MIN })
+        match self.is_wide {
+            true => self.window.max(PACED_WINDOW_WIDE),
+            false if self.begins_with_one && !self.has_acknowledged() => 1,
+            false => self.window.max(PACED_WINDOW_MIN),
+        }
     }
 
     pub(super) fn has_acknowledged(&self) -> bool {
@@ -74,7 +81,7 @@ impl Pace {
     /// What is added to the timeout of a slow client that has more in flight than it finishes in half of it: it did not ask for those.
     pub(super) fn grace_ms(&self, in_flight: usize, timeout_ms: u64) -> u64 {
         let work_ms = if self.is_wide { 0 } else { in_flight as u64 * self.message_ms };
-        work_ms.saturating_sub(timeout_ms / 2).min(2 * timeout_ms)
+        (2 * work_ms).saturating_sub(timeout_ms).min(2 * timeout_ms)
     }
 }
 
@@ -106,7 +113,7 @@ mod tests {
         assert_eq!(window_after(&mut pace, 9, |_| 0), 2048);
         assert_eq!(pace.grace_ms(2048, TIMEOUT_MS), 0);
         assert_eq!(window_after(&mut pace, 1, |nth| nth * 10), 15);
-        assert_eq!([15, 20, 2048].map(|in_flight| pace.grace_ms(in_flight, TIMEOUT_MS)), [0, 5_000, 60_000]);
+        assert_eq!([15, 20, 2048].map(|in_flight| pace.grace_ms(in_flight, TIMEOUT_MS)), [0, 10_000, 60_000]);
     }
 
     #[test]
