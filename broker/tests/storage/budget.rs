@@ -427,11 +427,15 @@ fn finding(broker: &Broker, kind: &str) -> Option<String> {
 #[ignore = "e2e/test databases"]
 fn the_warning_names_the_largest_queue_well_before_the_first_drop() {
     let (broker, address) = start(&format!("data_dir: FOLDER/data\nstorage: {{ size_bytes: {} }}", 32 * MIB));
-    let mut queued = queue(address, "away", 8 * MIB);
-    broker.until("it warns", || {
-        queued += append(address, "away", queued..queued + 1);
-        finding(&broker, "storage_filling").is_some()
-    });
+    let mut queued = queue(address, "away", 12 * MIB);
+    while finding(&broker, "storage_filling").is_none() {
+        assert!(queued * WINDOW_BYTES < 32 * MIB, "no warning");
+        assert_eq!(append(address, "away", queued..queued + 4), 4);
+        queued += 4;
+        // The status is published at intervals.
+        let counted = format!("\nmqtt_broker_queued_messages {queued}\n");
+        broker.until("all are queued", || broker.ask("GET /metrics").contains(&counted));
+    }
     append(address, "away", queued..queued + queued / 20);
     let words = finding(&broker, "storage_filling").expect("a finding");
     assert!(words.contains("are dropped at 100 %, in about") && words.contains("queues: session away ("), "{words}");

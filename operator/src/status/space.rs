@@ -110,7 +110,7 @@ fn in_words(outlook: &Outlook, store: &StoreStatus) -> String {
 /// A clause about what has made a store short, unless that is the growth of its own data.
 pub(super) fn cause(outlook: Option<&Outlook>) -> &'static str {
     match outlook.map(|outlook| outlook.cause.as_str()) {
-        Some("foreign_data") => "; other files or data take space there",
+        Some("foreign_data") => "; other files, or a database's overhead and other data, take space there",
         Some("dead_rows") => "; dead rows take space there, which a long transaction or a replication slot may keep",
         Some("over_limit") => {
             "; it holds more than its limit, because shards have moved there or it has become smaller"

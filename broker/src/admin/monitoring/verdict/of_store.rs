@@ -66,7 +66,7 @@ fn shortage(kind: &'static str, severity: Severity, state: &str, outlook: &Store
             make_room,
         ),
         FillCause::ForeignData => (
-            " Other files or data take space there, which alone drops no message.",
+            " Other files, or a database's overhead and other data, take space there, which alone drops no message.",
             "Remove what else is on its file system or in its database, enlarge it, or shorten the queues.",
         ),
         FillCause::DeadRows => (
