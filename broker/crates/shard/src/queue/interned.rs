@@ -33,6 +33,9 @@ impl Interned {
     }
 
     pub(super) fn intern(&mut self, message: Stored) -> Stored {
+        if self.hashes.contains_key(&address(&message)) {
+            return message;
+        }
         let hash = keyed_hash(&message.kept().bytes());
         if let Some((_, known)) = self.by_content.find(hash, |(of, known)| *of == hash && known.kept() == message.kept()) {
             return known.clone();
