@@ -104,10 +104,9 @@ impl Stores {
         }
     }
 
-    /// What a node has said may not hold any more, and must drop nothing.
+    /// Nothing is dropped for a store that is away. The reports of its node hold until the next leaders have sent theirs.
     pub(super) fn link_down(&mut self, node: NodeId) {
         self.stores.remove(&node);
-        self.reports.retain(|_, (leader, _)| *leader != node);
         self.has_news = true;
     }
 
@@ -131,6 +130,11 @@ impl Stores {
         self.has_news
     }
 
+    /// Whether all of so many shards have been reported. Until then, the limits of the plans are too high.
+    pub(super) fn knows_all(&self, shards: u16) -> bool {
+        self.reports.len() >= shards.into()
+    }
+
     /// The last report on a shard, if this node has sent it.
     pub(super) fn report_by(&self, node: NodeId, shard: ShardId) -> Option<&Report> {
         self.reports.get(&shard).filter(|(leader, _)| *leader == node).map(|(_, report)| report)
@@ -147,7 +151,7 @@ impl Stores {
         self.plans_for(shard).map(of_store).min().unwrap_or(u64::MAX) / self.reports.len().max(1) as u64
     }
 
-    /// The strictest limits among the stores of a shard; `None` while one of them lacks a report.
+    /// The strictest limits among the stores of a shard; `None` while the sizes of some sessions are missing.
     pub(super) fn limits(&self, shard: ShardId) -> Option<Limits> {
         self.plans_for(shard).map(|plan| plan.limits.clone()).reduce(|one, other| Some(strictest(one?, other?)))?
     }

@@ -111,6 +111,17 @@ impl Sealing {
         backlog.tail.shrink_to_fit();
     }
 
+    /// Seals the tail of a backlog, whose next message then gets a later offset. False if the segment has no room for the whole tail.
+    pub(crate) fn leave_gap(&mut self, backlog: &mut Backlog, next: u64, totals: &mut QueueTotals) -> bool {
+        self.add(backlog, totals);
+        // Later messages may get the addresses of the sealed ones.
+        self.places.clear();
+        if backlog.tail.is_empty() {
+            backlog.tail_first = next;
+        }
+        backlog.tail.is_empty()
+    }
+
     fn next_run(&mut self, backlog: &mut Backlog, totals: &mut QueueTotals) -> Option<Run> {
         let first_at_ms = backlog.tail.front()?.1;
         let mut run = Run {

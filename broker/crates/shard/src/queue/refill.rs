@@ -92,7 +92,7 @@ impl Shard {
             self.refill(client_id, effects);
         } else if !self.backlogs.orphans.is_empty() && self.unassigned.bytes() < limits::RUN_BYTES_MAX {
             self.adopt_orphans(effects);
-        } else if self.backlogs.candidates.are_due() {
+        } else if self.backlogs.candidates.are_due() && self.is_worth_sealing() {
             self.seal_sessions();
         } else {
             return false;
@@ -163,6 +163,11 @@ impl Shard {
         if let Some(rest) = self.backlogs.orphans.pop_front_if(|backlog| !backlog.has_addressed()) {
             self.forget_backlog(rest, Account::NOBODY);
         }
+    }
+
+    /// The tails count a broadcast for each session, and would be sealed after every other message.
+    fn is_worth_sealing(&self) -> bool {
+        !self.version.has_space_rule() || self.queued.resident_bytes() >= limits::SEGMENT_BYTES / 2
     }
 
     /// The sessions for the next segment. It is freed only with its last run, so they should lose their messages at the same time.

@@ -40,17 +40,17 @@ fn compact(replicas: &mut Replicas) {
 
 #[test]
 fn k14_readers_of_a_broadcast_share_one_copy_and_add_no_live_bytes() {
-    let (mut replicas, clients) = (replicas(), Vec::from_iter((0..50).map(|client| format!("c{client}"))));
+    let (mut replicas, clients) = (replicas(), Vec::from_iter((0..20).map(|client| format!("c{client}"))));
     clients.iter().for_each(|client| replicas.leave_subscribed(client, "t"));
-    replicas.publish("t", 0..100);
+    replicas.publish("t", 0..500);
     let live_bytes = replicas.leader.live_bytes();
-    assert!((400_000..500_000).contains(&live_bytes), "{live_bytes}");
+    assert!((2_000_000..2_200_000).contains(&live_bytes) && replicas.leader.segment_bytes() > MIB, "{live_bytes}");
     for client in &clients {
         replicas.connect(client);
         assert!(replicas.leader.live_bytes() <= live_bytes);
     }
-    assert!(replicas.restart() < 500_000);
-    clients.iter().for_each(|client| assert_eq!(replicas.drain(client), Vec::from_iter(0..100)));
+    assert!(replicas.restart() < 2_200_000);
+    clients.iter().for_each(|client| assert_eq!(replicas.drain(client), Vec::from_iter(0..500)));
     assert_eq!((replicas.leader.usage(0).session_live_bytes, replicas.leader.queued.interned().bytes()), (0, 0));
 }
 
@@ -121,6 +121,16 @@ fn k14_an_order_shrinks_only_queues_above_its_level_and_only_once() {
     let dropped = replicas.leader.totals().dropped_queue_full as usize;
     assert_eq!(replicas.drain("forgotten"), Vec::from_iter(dropped..1_500));
     assert_eq!(replicas.drain("other"), Vec::from_iter(0..500));
+}
+
+#[test]
+fn k14_a_short_queue_loses_no_whole_run() {
+    let mut replicas = replicas();
+    (0..10).for_each(|client| replicas.leave_subscribed(&format!("c{client}"), &format!("t{client}")));
+    replicas.publish_with(0..600, |number| numbered(&format!("t{}", number % 10), number / 10));
+    replicas.say(NODE_A, Command::Space(SpaceCommand::ShrinkSessions { level_bytes: 50 * 4_100, live_bytes: 0 }));
+    assert!(replicas.reads > 0 && replicas.leader.live_bytes() < 500 * 4_100);
+    (0..10).for_each(|client| assert_eq!(replicas.drain(&format!("c{client}")), Vec::from_iter(10..60)));
 }
 
 #[test]

@@ -77,7 +77,7 @@ impl Leader {
         }
         self.space.unreported_bytes_max = Some(stores.unreported_bytes_max(self.shard));
         let is_news = |new: &Limits| self.read(|state| state.space_limits().is_none_or(|old| differ(old, new)));
-        let limits = stores.limits(self.shard).filter(is_news);
+        let limits = stores.limits(self.shard).filter(|_| stores.knows_all(self.io.deps.directory.shards())).filter(is_news);
         let mut commands = Vec::from_iter(limits.map(|limits| Command::Space(SpaceCommand::SetLimits(limits.into()))));
         if stores.orders(self.shard) != self.space.fruitless {
             self.space.fruitless = stores.orders(self.shard).to_vec();

@@ -159,7 +159,9 @@ impl Rule<'_> {
         // Small queues can always grow a little, together by a step.
         let (least, largest) = (self.step() / self.queues.count().max(1), self.queues.largest_protected());
         let protected_bytes_max = highest(|size| self.protected_room(size) >= size.saturating_sub(largest) as i64).max(least);
-        let droppable_bytes_max = is_exhausted.then(|| self.level().max(least));
+        // The largest refuse first, and all but the small ones a step beyond the limit.
+        let left = self.step().saturating_add_signed(self.headroom);
+        let droppable_bytes_max = is_exhausted.then(|| scaled(self.level(), left, self.step()).max(least));
         let full_queues = self.queues.declared.iter().filter_map(|(id, queue)| {
             let (bytes_max, overflow) = match queue.overflow {
                 Overflow::DropOldest => (droppable_bytes_max?, Overflow::Refuse),

@@ -147,5 +147,7 @@ fn k14_a_queue_below_the_equal_share_refuses_rather_than_drops() {
     stores.has(0, refusing_queue(480, 0));
     stores.has(1, sessions(&[160, 1]));
     assert_eq!(stores.all_orders(), []);
-    assert_eq!(stores.limits(ShardId(1)).unwrap().droppable_bytes_max, Some(139 * MIB));
+    assert_eq!(stores.limits(ShardId(1)).unwrap().droppable_bytes_max, Some(139 * MIB * 19 / 20));
+    stores.has(1, sessions(&[160, 20]));
+    assert_eq!(stores.limits(ShardId(1)).unwrap().droppable_bytes_max, Some(20 * MIB / 3));
 }
