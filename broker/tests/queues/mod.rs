@@ -13,7 +13,6 @@ mod backup_s3;
 mod backup_sent;
 mod groups;
 mod long;
-mod members;
 mod relay;
 mod scene;
 mod settings;

@@ -4,11 +4,8 @@
 
 mod blocks;
 mod file;
-mod grouping;
 mod lines;
 mod restore;
-mod segment_cache;
-mod shared_queues;
 mod spool;
 mod take;
 

@@ -3,7 +3,6 @@
 
 pub(crate) mod block_deque;
 pub(crate) mod budget;
-mod interned;
 pub(crate) mod long_queues;
 pub(crate) mod overflow;
 pub(crate) mod peek;
@@ -71,7 +70,7 @@ impl Identifiers {
         self.0.as_deref().cloned().unwrap_or_default()
     }
 
-    pub(crate) fn bytes(&self) -> usize {
+    fn bytes(&self) -> usize {
         self.0.as_deref().map_or(0, |identifiers| size_of::<Vec<u32>>() + size_of_val(&identifiers[..]))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use mqtt_model::identity::{ClientId, ShardId};
+use mqtt_model::identity::ShardId;
 use serde::{Deserialize, Serialize};
 
 use super::address::PartitionId;
@@ -25,10 +25,6 @@ pub enum QueueCommand {
     /// An administrator's change of a partition. Answered with [`Outcome::Stored`](crate::Outcome::Stored) and the number of messages
     /// that it has removed or moved, or with `NotFound`; with `Done` if it was repeated.
     Change(PartitionId, Change),
-    /// Asks how many messages of a session go before its leases: all, if one may be of a shared subscription, and otherwise none.
-    /// Answered with [`Outcome::Stored`](crate::Outcome::Stored). From cluster version 5 on.
-    #[doc(hidden)]
-    CountOlder(ClientId),
 }
 
 /// One subscription of one connection to a declared group. It is unique in an incarnation of its node.
@@ -55,9 +51,6 @@ pub enum MemberCommand {
     Settle(Vec<(u64, Verdict)>),
     /// The member has gone. All its open leases return, also those in transit, and count as no failure.
     Leave,
-    /// Sets the most leases from each partition in groups without `prefetch`. From cluster version 5 on.
-    #[doc(hidden)]
-    Credit(u16),
 }
 
 /// The result of a lease.

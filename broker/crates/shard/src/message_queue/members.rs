@@ -12,7 +12,6 @@ use super::address::PartitionId;
 use super::command::{MemberCommand, Membership, Verdict};
 use super::declaration::DEAD_LETTER_PREFIX;
 use super::group::intersects;
-use super::metadata::Origin;
 use super::partition::Partition;
 use crate::command::Effect;
 use crate::state_machine::Shard;
@@ -27,9 +26,6 @@ pub(super) struct Member {
     group: Arc<str>,
     filter: Arc<str>,
     receive_maximum: u16,
-    /// A snapshot has it in its part for cluster version 5.
-    #[serde(skip)]
-    credit: Option<u16>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -43,14 +39,14 @@ pub(super) struct Lease {
 
 impl Partition {
     /// Seats a member if the partition has its group and may have messages for it. Other queues may have a group of the same name.
-    fn seat(&mut self, key: MemberKey, Member { group, filter, receive_maximum, credit }: &Member) -> bool {
+    fn seat(&mut self, key: MemberKey, Member { group, filter, receive_maximum }: &Member) -> bool {
         let Some(group) = self.groups.get_mut(group) else { return false };
         let is_reader = match self.queue.declaration.dead_letters {
             true => filter.starts_with(DEAD_LETTER_PREFIX),
             false => self.state.filters.iter().any(|stored| intersects(filter, stored)),
         };
         if is_reader {
-            group.seat(key, filter, *receive_maximum, *credit);
+            group.seat(key, filter, *receive_maximum);
         }
         is_reader
     }
@@ -70,16 +66,6 @@ impl MessageQueues {
         });
     }
 
-    /// The credits of all members, in their order.
-    pub(crate) fn credits(&self) -> Vec<Option<u16>> {
-        self.members.values().map(|member| member.credit).collect()
-    }
-
-    pub(crate) fn restore_credits(&mut self, credits: Vec<Option<u16>>) {
-        self.members.values_mut().zip(credits).for_each(|(member, credit)| member.credit = credit);
-        self.seat_members();
-    }
-
     /// The incarnations of a node up to this one have ended, and with them their members.
     pub(crate) fn forget_node(&mut self, gone: NodeIncarnation) {
         let is_gone = |(node, _): &&MemberKey| node.node == gone.node && node.incarnation <= gone.incarnation;
@@ -91,10 +77,7 @@ impl MessageQueues {
         let Some((group, filter)) = subscription.strip_prefix("$share/").and_then(|rest| rest.split_once('/')) else {
             return;
         };
-        self.put_member(key, Member { group: group.into(), filter: filter.into(), receive_maximum, credit: None });
-    }
-
-    fn put_member(&mut self, key: MemberKey, member: Member) {
+        let member = Member { group: group.into(), filter: filter.into(), receive_maximum };
         let seated: Vec<_> = self
             .partitions
             .iter_mut()
@@ -123,7 +106,7 @@ impl MessageQueues {
     /// Ends a lease. Returns the message if it has to move to a dead-letter queue.
     fn settle(&mut self, key: LeaseKey, verdict: Verdict) -> Option<DeadLetter> {
         let Lease { membership, partition: id, group: name, offset, topic } = self.leases.remove(&key)?;
-        let Partition { queue, groups, state, .. } = self.partitions.get_mut(&id)?;
+        let Partition { queue, groups, .. } = self.partitions.get_mut(&id)?;
         let (group, declaration) = (groups.get_mut(&name)?, queue.declaration.group(&name)?);
         group.wake();
         self.changed.insert(id);
@@ -141,16 +124,18 @@ impl MessageQueues {
         *counter += 1;
         let job = group.finish(offset, &mut self.totals)?;
         let to = declaration.dead_letter_queue.clone().filter(|_| verdict != Verdict::Done)?;
-        let message = job.queued.message.message();
-        let origin = Origin::of(&message, state.message_id(queue, id, offset), job.stored_at_ms);
-        Some(DeadLetter { message, origin, to, queue: queue.declaration.name.clone(), group: name })
+        Some(DeadLetter {
+            message: job.queued.message.message(),
+            to,
+            queue: queue.declaration.name.clone(),
+            group: name,
+        })
     }
 }
 
 /// A message that has failed in a group of a queue, and the name of its dead-letter queue.
 struct DeadLetter {
     message: Message,
-    origin: Origin,
     to: Arc<str>,
     queue: Arc<str>,
     group: Arc<str>,
@@ -162,14 +147,6 @@ impl Shard {
             MemberCommand::Join { subscription, receive_maximum } => {
                 self.work += self.message_queues.partitions.len();
                 self.message_queues.join(member, &subscription, receive_maximum);
-            }
-            MemberCommand::Credit(credit) => {
-                self.work += self.message_queues.partitions.len();
-                if self.version.has_space_rule()
-                    && let Some(known) = self.message_queues.members.get(&member).cloned()
-                {
-                    self.message_queues.put_member(member, Member { credit: Some(credit), ..known });
-                }
             }
             MemberCommand::Leave => {
                 self.work += self.message_queues.partitions.len() + self.message_queues.leases.len() / 16;
@@ -187,10 +164,10 @@ impl Shard {
                     {
                         continue;
                     }
-                    if let Some(DeadLetter { message, origin, to, queue, group }) =
+                    if let Some(DeadLetter { message, to, queue, group }) =
                         self.message_queues.settle((member.0, number), verdict)
                     {
-                        self.send_to_queue(&to, message, origin, (&queue, &group), effects);
+                        self.send_to_queue(&to, message, (&queue, &group), effects);
                     }
                 }
             }

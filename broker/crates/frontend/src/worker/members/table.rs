@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use mqtt_model::identity::ShardId;
 use mqtt_shard::bus::ToCluster;
-use mqtt_shard::message_queue::{LeaseKind, MemberCommand, Membership, Verdict};
+use mqtt_shard::message_queue::{MemberCommand, Membership, Verdict};
 
-use super::credit::Credit;
 use crate::session::GroupLease;
 
 /// The memberships of a worker, by their numbers.
@@ -20,7 +19,7 @@ pub(crate) struct Members {
     subscribed: BTreeMap<u32, BTreeMap<Arc<str>, u64>>,
     /// The Joins of this turn.
     joins: Vec<(u64, ShardId, MemberCommand)>,
-    /// Those that have verdicts to report, or may need another credit or have to leave.
+    /// Those that have verdicts to report, or may have to leave.
     changed: BTreeSet<u64>,
     /// Verdicts that are reported at a later tick, in the order of these.
     delayed: VecDeque<(u32, GroupLease, Verdict)>,
@@ -39,7 +38,6 @@ struct Member {
     in_flight: usize,
     /// The verdicts of this turn.
     verdicts: BTreeMap<ShardId, Vec<(u64, Verdict)>>,
-    credit: Credit,
 }
 
 impl Members {
@@ -62,7 +60,6 @@ impl Members {
             is_closing: false,
             in_flight: 0,
             verdicts: BTreeMap::new(),
-            credit: Credit::new(receive_maximum),
         });
         let before = self.joins.len();
         let join = MemberCommand::Join { subscription: subscription.clone(), receive_maximum };
@@ -100,29 +97,6 @@ impl Members {
         }
     }
 
-    /// A lease has come from its shard.
-    pub(super) fn take(&mut self, lease: GroupLease) {
-        if lease.kind != LeaseKind::Fixed
-            && let Some(member) = self.all.get_mut(&lease.member)
-            && member.credit.take(lease.shard)
-        {
-            self.changed.insert(lease.member);
-        }
-    }
-
-    /// The numbers of the members at `slot` that take leases.
-    pub(super) fn at(&self, slot: u32) -> Vec<u64> {
-        self.subscribed.get(&slot).into_iter().flat_map(BTreeMap::values).copied().collect()
-    }
-
-    /// The client of a member may have so many leases in flight.
-    pub(super) fn set_window(&mut self, number: u64, window: u32) {
-        if let Some(member) = self.all.get_mut(&number) {
-            member.credit.window = window;
-            self.changed.insert(number);
-        }
-    }
-
     /// A lease was sent and waits for PUBACK.
     pub(super) fn sent(&mut self, lease: GroupLease) {
         if let Some(member) = self.all.get_mut(&lease.member) {
@@ -141,9 +115,6 @@ impl Members {
     /// The result of a lease that waits for no PUBACK.
     pub(super) fn settle(&mut self, lease: GroupLease, verdict: Verdict) {
         if let Some(member) = self.all.get_mut(&lease.member) {
-            if lease.kind != LeaseKind::Fixed {
-                member.credit.settle(lease.shard);
-            }
             member.verdicts.entry(lease.shard).or_default().push((lease.number, verdict));
             self.changed.insert(lease.member);
         }
@@ -151,10 +122,6 @@ impl Members {
 
     /// The same from `tick` on, which is no earlier than that of the last call. If the member leaves before, the lease just returns.
     pub(super) fn settle_at(&mut self, tick: u32, lease: GroupLease, verdict: Verdict) {
-        if let Some(member) = self.all.get_mut(&lease.member) {
-            member.credit.has_unsendable = true;
-            self.changed.insert(lease.member);
-        }
         self.delayed.push_back((tick, lease, verdict));
     }
 
@@ -171,15 +138,11 @@ impl Members {
         !(self.joins.is_empty() && self.changed.is_empty())
     }
 
-    /// The reports since the last call. For each member they are in the order Join, Credit, Settle, Leave.
-    pub(super) fn take_reports(&mut self, worker: u16, now: u32) -> impl Iterator<Item = ToCluster> + use<> {
+    /// The reports since the last call. For each member they are in the order Join, Settle, Leave.
+    pub(super) fn take_reports(&mut self, worker: u16) -> impl Iterator<Item = ToCluster> + use<> {
         let mut reports = std::mem::take(&mut self.joins);
         for number in std::mem::take(&mut self.changed) {
             let Some(member) = self.all.get_mut(&number) else { continue };
-            if !member.is_closing {
-                let credits = member.credit.update(now).into_iter();
-                reports.extend(credits.map(|(shard, credit)| (number, shard, MemberCommand::Credit(credit))));
-            }
             let verdicts = std::mem::take(&mut member.verdicts).into_iter();
             reports.extend(verdicts.map(|(shard, verdicts)| (number, shard, MemberCommand::Settle(verdicts))));
             if member.is_closing && member.in_flight == 0 {

@@ -1,7 +1,6 @@
 //! The members of the groups of message queues, and what their shards are told.
 
 mod joining;
-mod pace;
 mod verdicts;
 mod window;
 
