@@ -362,7 +362,7 @@ spec:
               config:
                 description: |-
                   Settings of the broker's configuration file that have no field here, with the names that they have there, such as
-                  `sys_interval_seconds`. Its sections with fields here are refused, except `log` and `shared_subscriptions`, where the
+                  `sys_interval_seconds`. Its sections with fields here are refused, except `log`, `sessions` and `shared_subscriptions`, where the
                   fields take precedence. At most 32 KiB as JSON, 16 levels, and 1,000 elements in a list.
                 properties:
                   admin:
@@ -1837,6 +1837,19 @@ spec:
                   rule: self.type != 'ClusterIP' || !has(self.externalTrafficPolicy)
                 - message: 'service.loadBalancerClass and service.loadBalancerSourceRanges need service.type LoadBalancer: set it, or remove them'
                   rule: self.type == 'LoadBalancer' || !(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges))
+              sessions:
+                description: Persistent sessions.
+                properties:
+                  absenceSecondsMax:
+                    description: |-
+                      A session ends, with its subscriptions and its queue, when its client has been away for this long, whatever expiry the client has
+                      asked for and also in MQTT 3.1.1. It needs cluster version 5. Unset or 0: no limit.
+                    format: int64
+                    maximum: 4294967295.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
+                type: object
               sharedSubscriptions:
                 description: Shared subscriptions (`$share/NAME/FILTER`).
                 properties:
@@ -2005,6 +2018,18 @@ spec:
                     x-kubernetes-validations:
                     - message: 'storage: schema can''t change, the state of the brokers is there: make a new MqttBroker to use another'
                       rule: has(self.schema) == has(oldSelf.schema) && (!has(self.schema) || self.schema == oldSelf.schema)
+                  size:
+                    description: |-
+                      What all brokers together may store in the database, such as `20Gi`; each gets an equal part of at least 16Mi. PostgreSQL's volume
+                      needs half as much again, and room for its WAL. A change reaches the brokers while they run. Unset: `maxmemory` of Redis, or else
+                      each broker assumes 8Gi.
+                    maxLength: 32
+                    minLength: 1
+                    nullable: true
+                    type: string
+                    x-kubernetes-validations:
+                    - message: storage.size must be a positive quantity such as 20Gi
+                      rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
                 type: object
                 x-kubernetes-validations:
                 - message: 'storage needs one database: set either postgres or redis'
@@ -2216,7 +2241,7 @@ spec:
                       description: Name of the broker's pod.
                       type: string
                     fillPercent:
-                      description: Fill level, with the room that compaction needs. At 100, messages that would be stored are refused.
+                      description: Fill level. At 100, the first message is dropped or refused.
                       format: int64
                       nullable: true
                       type: integer

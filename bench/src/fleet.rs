@@ -12,7 +12,7 @@ mod poller;
 mod retained;
 mod sample;
 mod scenario;
-mod slow_disk;
+pub(crate) mod slow_disk;
 mod storm;
 mod table;
 mod tally;

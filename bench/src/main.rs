@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use mqtt_bench::backlog::drain::{self, Reader};
 use mqtt_bench::broker::{self, Broker};
 use mqtt_bench::peers::{self, Peer};
 use mqtt_bench::report::Report;
@@ -14,7 +15,9 @@ use mqtt_bench::running::Running;
 use mqtt_bench::scale::Growth;
 use mqtt_bench::scenario::{self, Kind, Scenario};
 use mqtt_bench::side_by_side::{self, LOAD_CORE, Plan};
-use mqtt_bench::{backlog, backup, bars, failover, fleet, floor, instructions, load, plot, running, scale, trie};
+use mqtt_bench::{
+    backlog, backup, bars, broadcast, failover, fleet, floor, instructions, load, plot, running, scale, trie,
+};
 
 /// The allocator of the broker, since the trie is measured in this process.
 #[global_allocator]
@@ -74,8 +77,18 @@ enum What {
     },
     /// Measure a cluster of three whose back end is away while devices go on publishing
     Backlog(Backlog),
+    /// Compare how fast a session and the member of a group drain a backlog
+    Drain(Drain),
     /// Measure a backup of a cluster of three under load, and its restore
     Backup(Backup),
+    /// Measure the memory of a broadcast to absent devices, and the disk space of forgotten sessions
+    Broadcast {
+        /// Path of this project's broker [default: beside this program]
+        #[arg(long)]
+        broker: Option<PathBuf>,
+        #[command(flatten)]
+        plan: broadcast::Plan,
+    },
     /// Count the instructions that the broker executes for a message, and compare them with the record
     Instructions(Instructions),
     /// Run the minimal broker
@@ -106,6 +119,19 @@ struct Scale {
     /// Directory for the chart, scale.svg
     #[arg(long)]
     out: Option<PathBuf>,
+}
+
+#[derive(Args)]
+struct Drain {
+    /// Path of this project's broker [default: beside this program]
+    #[arg(long)]
+    broker: Option<PathBuf>,
+    /// Messages of 200 bytes in the backlog
+    #[arg(long, default_value_t = 150_000)]
+    messages: u64,
+    /// Milliseconds that are added to each sync
+    #[arg(long, default_value_t = 5)]
+    sync_delay_ms: u64,
 }
 
 #[derive(Args)]
@@ -281,7 +307,9 @@ fn main() -> Result<()> {
             Ok(())
         }
         What::Backlog(asked) => measure_backlog(asked),
+        What::Drain(asked) => measure_drain(asked),
         What::Backup(asked) => measure_backup(asked),
+        What::Broadcast { broker, plan } => broadcast::run(&our_broker(broker)?, plan),
         What::Instructions(asked) => count_instructions(asked),
         What::Floor { port } => {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -323,6 +351,18 @@ fn measure_growth(asked: Scale) -> Result<()> {
                 .with_context(|| format!("writing to {}", folder.display()))?;
         }
     }
+    Ok(())
+}
+
+fn measure_drain(Drain { broker, messages, sync_delay_ms }: Drain) -> Result<()> {
+    let program = our_broker(broker)?;
+    let rate = |reader| drain::rate(&program, reader, messages, Duration::from_millis(sync_delay_ms));
+    let (session, member) = (rate(Reader::Session)?, rate(Reader::Member)?);
+    println!(
+        "a session drains {session:.0} messages a second, a member {member:.0}: {:.2} times as many",
+        member / session
+    );
+    ensure!(member >= session / 2.0, "a member must drain at least half as fast as a session");
     Ok(())
 }
 

@@ -30,6 +30,7 @@ mod topics;
 mod traces;
 mod users;
 
+use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Mutex};
 
 use anyhow::{Context as _, Result};
@@ -98,6 +99,8 @@ pub(crate) struct AdminState {
     pub probe: Arc<Probe>,
     /// The events and rates that this node remembers.
     pub monitor: Arc<Monitor>,
+    /// The `sessions.absence_seconds_max` that is in force.
+    pub absence_seconds_max: Arc<AtomicU32>,
     /// The limits of clients that are in force.
     pub limits: Box<dyn Fn() -> ClientLimits + Send + Sync>,
 }
@@ -139,6 +142,7 @@ pub(crate) async fn serve(listeners: Option<AdminListeners>, node: AdminState) {
     let pulse = Pulse::new(node.cluster.heartbeat.clone());
     let shared = Arc::new(Shared { node, pulse, denied: Mutex::default() });
     tokio::spawn(monitoring::watch(shared.clone()));
+    tokio::spawn(sessions::end_abandoned(shared.clone()));
     let members = members::answer_members(shared.clone());
     let Some(listeners) = listeners else { return members.await };
     let probes = async {

@@ -134,6 +134,9 @@ pub struct Config {
     pub excessive_packet_bytes_max: Option<u64>,
     /// How to choose a member of a shared subscription.
     pub shared_subscriptions: Strategy,
+    /// Seconds after which the session of an absent client ends; 0: only its own expiry counts.
+    #[doc(hidden)]
+    pub absence_seconds_max: u32,
 }
 
 /// The admin HTTP server.
@@ -310,6 +313,7 @@ impl Config {
             },
             excessive_packet_bytes_max: limits.excessive_packet_bytes_max(),
             limits: limits.resolve()?,
+            absence_seconds_max: absence_seconds_max(file.sessions.unwrap_or_default())?,
             shared_subscriptions: strategy(file.shared_subscriptions.and_then(|shared| shared.strategy))?,
         };
         config.check_restore()?;
@@ -360,6 +364,14 @@ fn queues(file: file::Queues) -> Result<QueuePolicy, ConfigError> {
     };
     policy.check().map_err(|error| ConfigError::value(&error.key, &error.value, &error.remedy))?;
     Ok(policy)
+}
+
+fn absence_seconds_max(file: file::Sessions) -> Result<u32, ConfigError> {
+    let seconds = file.absence_seconds_max.unwrap_or(0);
+    u32::try_from(seconds).map_err(|_| {
+        let remedy = format!("choose from 1 to {}, or 0 for no limit", u32::MAX);
+        ConfigError::value("sessions.absence_seconds_max", seconds, &remedy)
+    })
 }
 
 /// An interval in seconds; `None` for 0, which means never.

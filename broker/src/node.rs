@@ -10,7 +10,7 @@ mod zone_file;
 use std::fs;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
@@ -157,6 +157,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let engine = config.storage.engine();
     let probe_interval = config.probe_interval_seconds.map(Duration::from_secs);
     let monitor = Monitor::new(&config.node_name, clock.clone());
+    let absence_seconds_max = Arc::new(AtomicU32::new(config.absence_seconds_max));
     let reloader = Reloader {
         run,
         config,
@@ -165,14 +166,18 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         tokens: tokens.clone(),
         set_log_filter,
     };
-    let told = monitor.clone();
-    tokio::spawn(reloader.run_telling(requests, move |report| told.reloaded(report)));
+    let (told, absence) = (monitor.clone(), absence_seconds_max.clone());
+    tokio::spawn(reloader.run_telling(requests, move |report, config| {
+        told.reloaded(report);
+        absence.store(config.absence_seconds_max, Ordering::Relaxed);
+    }));
     let probe = Arc::new(Probe::default());
     if let Some(every) = probe_interval {
         tokio::spawn(admin::probe_shards(probe.clone(), every, cluster.clone(), clock.clone()));
     }
     let state = AdminState {
         probe,
+        absence_seconds_max,
         monitor,
         clock,
         cluster: cluster.clone(),

@@ -116,14 +116,14 @@ impl Reloader {
     /// # Errors
     /// If the system delivers no signals.
     pub async fn run(self, requests: mpsc::Receiver<ReloadRequest>) -> Result<()> {
-        self.run_telling(requests, |_| ()).await
+        self.run_telling(requests, |_, _| ()).await
     }
 
-    /// Like [`Reloader::run`]; `tell` gets the result of each reload.
+    /// Like [`Reloader::run`]; `tell` gets the result of each reload, and the configuration in force.
     pub(crate) async fn run_telling(
         mut self,
         mut requests: mpsc::Receiver<ReloadRequest>,
-        tell: impl Fn(&Report),
+        tell: impl Fn(&Report, &Config),
     ) -> Result<()> {
         use tokio::signal::unix::{SignalKind, signal};
 
@@ -172,7 +172,7 @@ impl Reloader {
                 tracing::error!("cannot reload, the previous setting stays in force: {what}");
             }
             tracing::info!(reloaded = report.reloaded.join(", "), "reloaded");
-            tell(&report);
+            tell(&report, &self.config);
             last.clone_from(&report);
             if let Some(asked) = asked {
                 let _ = asked.send(report);
@@ -320,6 +320,7 @@ impl Reloader {
             limits,
             excessive_packet_bytes_max,
             shared_subscriptions,
+            absence_seconds_max,
         } = new;
         let mut changed = |key: &str, is_same: bool| {
             if !is_same {
@@ -404,6 +405,10 @@ impl Reloader {
         if shared_subscriptions != old.shared_subscriptions {
             old.shared_subscriptions = shared_subscriptions;
             report.reloaded.push("shared_subscriptions.strategy".to_owned());
+        }
+        if absence_seconds_max != old.absence_seconds_max {
+            old.absence_seconds_max = absence_seconds_max;
+            report.reloaded.push("sessions.absence_seconds_max".to_owned());
         }
         if log_format != old.log_format {
             old.log_format = log_format;

@@ -154,6 +154,45 @@ tests:
         eval_time: 20m
         exp_samples: [*filling, { labels: '{alertname="MqttMessageQueueFull", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }]
 
+  - name: a store reaches 80 %, and its alert names the time left and its own largest queues
+    interval: 1m
+    input_series:
+      - { series: 'mqtt_broker_storage_fill_percent{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0"}', values: 70+2x10 }
+      - { series: 'mqtt_broker_storage_seconds_until_full{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0"}', values: 900-60x10 }
+      - { series: 'mqtt_broker_storage_largest_queue_bytes{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", kind="message queue", name="jobs"}', values: 1048576x10 }
+      - { series: 'mqtt_broker_storage_largest_queue_bytes{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", kind="session", name="away"}', values: 524288000x10 }
+      - { series: 'mqtt_broker_storage_largest_queue_bytes{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-1", kind="session", name="other"}', values: 1x10 }
+    alert_rule_test:
+      - { alertname: MqttStoreFilling, eval_time: 4m, exp_alerts: [] }
+      - alertname: MqttStoreFilling
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: a, mqttbroker_dev_broker: mqtt, pod: mqtt-0 }
+            exp_annotations:
+              summary: the volume or database of mqtt-0 is 82 % full
+              description: >-
+                At 100 % messages are dropped or refused, as the largest queues' overflow says. Time left: 9m 0s.
+                The session away has 500MiB. The message queue jobs has 1MiB.
+                Enlarge the store, let subscribers take their queues, or delete sessions.
+              runbook_url: $DOCS/operating/monitoring.html#mqttstorefilling
+
+  - name: a message queue drops one message, one group has a dead letter and another discards, after old ones of each
+    interval: 1m
+    input_series:
+      - *leading
+      - { series: 'mqtt_message_queue_dropped_total{namespace="a", mqttbroker_dev_broker="mqtt", queue="jobs"}', values: 3x9 4x20 }
+      - { series: 'mqtt_message_queue_group_dead_lettered_total{namespace="a", mqttbroker_dev_broker="mqtt", queue="jobs", group="g"}', values: 3x9 4x20 }
+      - { series: 'mqtt_message_queue_group_dead_lettered_total{namespace="a", mqttbroker_dev_broker="mqtt", queue="jobs", group="h"}', values: 0x30 }
+      - { series: 'mqtt_message_queue_group_discarded_total{namespace="a", mqttbroker_dev_broker="mqtt", queue="jobs", group="h"}', values: 3x9 4x20 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 11m
+        exp_samples:
+          - { labels: '{alertname="MqttMessageQueueDrops", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }
+          - { labels: '{alertname="MqttDeadLetters", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 2 }
+      - { expr: *firing, eval_time: 28m, exp_samples: [] }
+
   - name: a backup is due after an hour and comes after four, beside a schedule that keeps up
     interval: 1m
     input_series:

@@ -30,6 +30,8 @@ pub use backup::{
     MqttBackupScheduleSpec, MqttBackupScheduleStatus, MqttBackupSpec, MqttBackupStatus, RestoreFrom, S3Storage,
     SCHEDULE_LABEL, VolumeStorage,
 };
+#[doc(hidden)]
+pub use behaviour::Sessions;
 pub use behaviour::{
     Limits, Log, LogFormat, Overflow, QueueClass, Queues, ShardLimits, SharedSubscriptions, Strategy, UNLIMITED,
 };
@@ -252,6 +254,11 @@ pub struct MqttBrokerSpec {
     #[serde(default)]
     pub queues: Queues,
 
+    /// Persistent sessions.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[doc(hidden)]
+    pub sessions: Sessions,
+
     /// Shared subscriptions (`$share/NAME/FILTER`).
     #[serde(default, skip_serializing_if = "is_default")]
     pub shared_subscriptions: SharedSubscriptions,
@@ -261,7 +268,7 @@ pub struct MqttBrokerSpec {
     pub log: Log,
 
     /// Settings of the broker's configuration file that have no field here, with the names that they have there, such as
-    /// `sys_interval_seconds`. Its sections with fields here are refused, except `log` and `shared_subscriptions`, where the
+    /// `sys_interval_seconds`. Its sections with fields here are refused, except `log`, `sessions` and `shared_subscriptions`, where the
     /// fields take precedence. At most 32 KiB as JSON, 16 levels, and 1,000 elements in a list.
     #[serde(default, skip_serializing_if = "serde_json::Map::is_empty")]
     #[schemars(schema_with = "further_config")]

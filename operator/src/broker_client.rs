@@ -232,6 +232,10 @@ pub struct Node {
     /// How full its store is; an older version doesn't say.
     #[serde(default)]
     pub space: Option<Space>,
+    /// What happens when its store is full; an older version doesn't say.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub outlook: Option<Outlook>,
     /// Whether it has lately refused work for lack of memory.
     #[serde(default)]
     pub memory_scarce: bool,
@@ -250,8 +254,30 @@ pub struct Space {
     pub used_bytes: i64,
     /// Free bytes.
     pub free_bytes: i64,
-    /// At 100, what would be stored is refused.
+    /// At 100, the first message is dropped or refused.
     pub fill_percent: i64,
+}
+
+/// What happens when a broker's store is full, to which queues, and when.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
+#[serde(default)]
+pub struct Outlook {
+    pub(crate) cause: String,
+    /// `dropped`, `refused`, or both in words.
+    pub(crate) when_full: String,
+    pub(crate) seconds_until_full: Option<u64>,
+    /// The largest first.
+    pub(crate) largest_queues: Vec<LargeQueue>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
+#[serde(default)]
+pub(crate) struct LargeQueue {
+    /// `session` or `message_queue`.
+    pub kind: String,
+    pub name: String,
+    pub bytes: u64,
 }
 
 /// A session that has lost messages to its full queue.

@@ -114,7 +114,7 @@ fn subject(reason: &'static str) -> &'static str {
     match reason {
         "Recovered" => "Degraded",
         "Unavailable" => "Available",
-        "QueueNotReady" => "QueueReady",
+        "QueueNotReady" | "QueueFull" => "QueueReady",
         "FailoverNotReady" => "FailoverReady",
         reason => reason,
     }

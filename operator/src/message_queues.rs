@@ -48,9 +48,9 @@ pub(crate) async fn look_after(
     outcome: &Outcome,
     context: &Context,
 ) -> Option<Duration> {
-    let host = Host { names: Names::of(broker), auth: &broker.spec.auth };
-    let queues = resources(&host.names, context);
     let version = observed.known_cluster().ok().map(|cluster| cluster.cluster_version);
+    let host = Host { names: Names::of(broker), auth: &broker.spec.auth, cluster_version: version };
+    let queues = resources(&host.names, context);
     let frozen = frozen(&host.names, outcome);
     let fingerprints: Vec<u64> = queues.iter().map(|queue| fingerprint(&**queue)).collect();
     let inputs = (broker.metadata.generation, version, frozen.is_some(), fingerprints);

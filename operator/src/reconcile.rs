@@ -191,7 +191,7 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
     let wait = match failure {
         Some(error) => return Err(error),
         None if broker.spec.replicas == 0 && observed.pods.is_empty() => REST_INTERVAL,
-        None if observed.users_wait && !status.is_true(condition::DEGRADED) => WAITING_INTERVAL,
+        None if observed.users_wait && !status::is_hindered(&status) => WAITING_INTERVAL,
         None if observed.since.has_fault() => interval(&outcome, &status).min(RECOVERING_INTERVAL),
         None => interval(&outcome, &status),
     };
@@ -644,7 +644,7 @@ fn interval(outcome: &Outcome, status: &MqttBrokerStatus) -> Duration {
         }
         // What is wrong is known, and its mending is seen by a watch or soon enough.
         Outcome::Applied { plan, step_failure, .. }
-            if (plan.waiting.is_some() || step_failure.is_some()) && !status.is_true(condition::DEGRADED) =>
+            if (plan.waiting.is_some() || step_failure.is_some()) && !status::is_hindered(status) =>
         {
             WAITING_INTERVAL
         }

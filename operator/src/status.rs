@@ -34,7 +34,7 @@ use crate::{
 
 pub(crate) use self::{
     conditions::{Course, whole_seconds},
-    space::overflow,
+    space::{is_hindered, overflow},
     warnings::warnings,
 };
 

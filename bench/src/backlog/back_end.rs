@@ -40,6 +40,11 @@ impl BackEnd {
             None => FILTER.to_owned(),
             Some(prefetch) => declare_queue(node, FILTER, prefetch)?,
         };
+        BackEnd::subscribe(node, devices, filter)
+    }
+
+    /// Subscribes to a filter for the messages of all devices.
+    pub(super) fn subscribe(node: SocketAddr, devices: u32, filter: String) -> Result<BackEnd> {
         client::open(&[node], &[Client { persistent: true, ..Client::subscriber(NAME.into(), filter, 1) }])?;
         let shared = Arc::new(Shared { away: AtomicBool::new(false), tally: Mutex::new(Tally::new(devices)) });
         let its_own = shared.clone();
@@ -88,7 +93,8 @@ impl Shared {
 }
 
 /// Declares a message queue with one group, and returns the filter of its members.
-pub(crate) fn declare_queue(node: SocketAddr, filter: &str, prefetch: u16) -> Result<String> {
+pub(crate) fn declare_queue(node: SocketAddr, filter: &str, prefetch: impl Into<Option<u16>>) -> Result<String> {
+    let prefetch = prefetch.into().map_or("null".to_owned(), |prefetch| prefetch.to_string());
     let body = format!(r#"{{"filters":["{filter}"],"groups":[{{"name":"{NAME}","prefetch":{prefetch}}}]}}"#);
     let answer = cluster::ask(node, &format!("PUT /api/v1/message-queues/{NAME}"), &body)?;
     check_declared(&answer)?;

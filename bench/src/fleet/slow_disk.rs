@@ -22,13 +22,13 @@ const RECEIVE: libc::Ioctl = libc::_IOWR::<libc::seccomp_notif>(b'!' as u32, 0);
 const SEND: libc::Ioctl = libc::_IOWR::<libc::seccomp_notif_resp>(b'!' as u32, 1);
 
 /// Delays syncs while it exists; afterwards they fail.
-pub(super) struct SlowDisk {
+pub(crate) struct SlowDisk {
     syncs: Arc<AtomicU64>,
 }
 
 impl SlowDisk {
     /// Calls `spawn` on a thread of its own, whose children get the slow disk.
-    pub(super) fn under<T: Send>(delay: Duration, spawn: impl FnOnce() -> Result<T> + Send) -> Result<(T, SlowDisk)> {
+    pub(crate) fn under<T: Send>(delay: Duration, spawn: impl FnOnce() -> Result<T> + Send) -> Result<(T, SlowDisk)> {
         let filtered = || -> Result<_> {
             let listener =
                 filter_this_thread().context("--sync-delay-ms needs seccomp with notifications, from Linux 5.19")?;

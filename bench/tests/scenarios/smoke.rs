@@ -71,6 +71,22 @@ fn a_small_backlog_is_measured_and_loses_nothing() {
 
 #[test]
 #[ignore = "e2e/soak benchmark"]
+fn a_small_broadcast_is_measured_and_loses_nothing() {
+    let run = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
+        .args(["broadcast", "--devices", "40", "--messages", "5", "--handling-ms", "10", "--rounds", "1", "--broker"])
+        .arg(broker())
+        .env("TMPDIR", env!("CARGO_TARGET_TMPDIR"))
+        .output()
+        .expect("mqtt-bench runs");
+    let (stdout, stderr) = (String::from_utf8_lossy(&run.stdout), String::from_utf8_lossy(&run.stderr));
+    assert!(run.status.success(), "{}: {stderr}", run.status);
+    for row in ["| lost of 200 broadcast messages | 0 | 0 |", "| lost of 320 messages to single devices | 0 | 0 |"] {
+        assert!(stdout.contains(row), "{stdout}");
+    }
+}
+
+#[test]
+#[ignore = "e2e/soak benchmark"]
 fn a_small_backup_is_measured_and_its_restore_compared() {
     let run = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
         .args(["backup", "--no-tenth", "--sessions", "50", "--queues", "7", "--messages", "300", "--devices", "30"])

@@ -2,6 +2,7 @@
 //! has and those of message queues.
 
 mod message_queues;
+mod outlook;
 mod process;
 
 use std::collections::BTreeMap;
@@ -35,6 +36,7 @@ pub(super) async fn scrape(State(shared): State<Arc<Shared>>) -> Response {
     let of_queues = message_queues::registry(&shared).await;
     let mut registry = Registry::with_prefix("mqtt_broker");
     registry.register_collector(Box::new(Snapshot::of(&shared)));
+    registry.register_collector(Box::new(outlook::Metrics::of(&shared)));
     let mut out = String::new();
     let encoded = text::encode_registry(&mut out, &registry)
         .and_then(|()| text::encode_registry(&mut out, &of_queues))
@@ -132,7 +134,7 @@ impl Snapshot {
             ),
             (
                 "storage_fill_percent",
-                "How full the store is, with the room that compaction needs; at 100, what would be stored is refused",
+                "How full the store is; at 100, the first message is dropped or refused",
                 status.fill.percent as i64,
             ),
             (

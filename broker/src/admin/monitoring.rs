@@ -9,6 +9,7 @@ mod facts;
 mod history;
 mod journal;
 mod limits;
+mod outlook;
 mod trends;
 mod verdict;
 mod watch;
@@ -18,6 +19,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use axum::Router;
 use axum::response::Response;
 use axum::routing::get;
+use mqtt_cluster::control::status::Status;
 use mqtt_runtime::clock::Clock;
 use mqtt_runtime::mutex::lock;
 use serde::de::DeserializeOwned;
@@ -28,6 +30,8 @@ pub(super) use self::events::AdminRequest;
 use self::facts::NodeFacts;
 use self::history::{Period, Samples};
 use self::journal::{Happening, Journal, Kind, Severity};
+pub(super) use self::limits::FILL_WARNING_PERCENT;
+pub(super) use self::outlook::StoreOutlook;
 use self::trends::Trends;
 pub(super) use self::watch::watch;
 use super::Shared;
@@ -77,6 +81,11 @@ impl Monitor {
     /// Notes a request that was denied, or was to change something.
     pub(super) fn audited(&self, request: &AdminRequest<'_>) {
         request.happening().into_iter().for_each(|happening| self.record(happening));
+    }
+
+    /// The outlook of the store in this status.
+    pub(super) fn outlook(&self, status: &Status) -> StoreOutlook {
+        StoreOutlook::of(status, &self.memory().trends.fill_rate, self.clock.steady_ms())
     }
 
     fn record(&self, happening: Happening) {

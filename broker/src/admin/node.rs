@@ -10,6 +10,7 @@ use mqtt_storage::{Fill, Health};
 use serde::Serialize;
 
 use super::members::{List, Question, gather, text};
+use super::monitoring::StoreOutlook;
 use super::{Shared, health};
 use crate::limits::ADMIN_PAGE_MAX;
 
@@ -45,6 +46,9 @@ struct Shortages {
     /// Absent if the node has no store, or has not measured it yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     space: Option<Space>,
+    /// Absent like `space`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    outlook: Option<StoreOutlook>,
     /// Whether it has refused work for lack of memory within the last minute.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     memory_scarce: bool,
@@ -70,6 +74,7 @@ impl Shortages {
         let is_recent = |last: &Overflowed| shared.node.clock.wall_ms() < last.at_ms + OVERFLOW_SHOWN_MS;
         Shortages {
             space: (status.fill != Fill::default()).then_some(space),
+            outlook: (status.fill != Fill::default()).then(|| shared.node.monitor.outlook(status)),
             memory_scarce: shared.node.memory.was_scarce_lately(),
             last_overflow: status.overflows.last.clone().filter(is_recent),
         }

@@ -1,5 +1,6 @@
 //! `/api/v1/sessions` and `/api/v1/session`: the persistent sessions of the whole cluster, and their queues.
 
+mod absent;
 mod listing;
 mod queue;
 
@@ -12,12 +13,13 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{delete, get, post};
 use mqtt_cluster::node::api::{ClusterRequest, SessionRequest};
-use mqtt_shard::SessionsWanted;
+use mqtt_shard::{AbsentWanted, SessionsWanted};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
+pub(super) use self::absent::end_abandoned;
 pub(super) use self::listing::stored_session;
 use super::clients::not_utf8;
 use super::cluster::has_contact;
@@ -29,6 +31,7 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new()
         .route("/sessions", get(listing::list))
         .route("/sessions/{client_id}", delete(end_by_path))
+        .route("/absent-sessions", get(absent::count).delete(absent::delete))
         .route("/session", delete(end_by_query))
         .route("/session/messages", get(queue::peek))
         .route("/session/drop", post(queue::drop_first))
@@ -43,6 +46,8 @@ pub(super) enum MemberQuestion {
     List(SessionsWanted),
     /// Messages of a session's queue.
     Peek(queue::MessagesWanted),
+    /// Their sessions whose clients are away.
+    Absent(AbsentWanted),
 }
 
 /// What this node knows.
@@ -51,6 +56,7 @@ pub(super) async fn answer(shared: &Arc<Shared>, question: MemberQuestion) -> Re
         MemberQuestion::List(wanted) => {
             Part::of(vec![ask_host(shared, |answer| SessionRequest::List(wanted, answer)).await?], 1)
         }
+        MemberQuestion::Absent(wanted) => Part::of(vec![absent::find(shared, wanted).await?], 1),
         MemberQuestion::Peek(wanted) => Part::of(Vec::from_iter(queue::read(shared, wanted).await?), 1),
     })
 }

@@ -81,6 +81,9 @@ pub struct File {
     pub cluster: Option<Cluster>,
     /// Replication of sessions, queues and retained messages.
     pub replication: Option<Replication>,
+    /// Persistent sessions.
+    #[doc(hidden)]
+    pub sessions: Option<Sessions>,
     /// Queues of persistent sessions, of the cluster that this node bootstraps. `PUT /api/v1/queues` of the admin API changes them
     /// later.
     pub queues: Option<Queues>,
@@ -134,6 +137,19 @@ pub struct Storage {
     /// Default: the number in the file `storage-size` beside this one, which may change while the broker runs; without it, no limit.
     /// Range: 16777216 to 18446744073709551615.
     pub size_bytes: Option<u64>,
+}
+
+/// The section `sessions`.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Sessions {
+    /// A session ends, with its subscriptions and its queue, when its client has been away for this long, whatever expiry the client has
+    /// asked for and also in MQTT 3.1.1. 0 is no limit. It needs cluster version 5, and the same value on every node.
+    /// Default: `0`.
+    /// Range: 0 to 4294967295.
+    /// Reload: yes.
+    pub absence_seconds_max: Option<u64>,
 }
 
 /// An element of `listeners`.

@@ -6,7 +6,7 @@ use mqtt_test_support::broker::{Broker, free_address};
 use mqtt_test_support::client::Client;
 use mqtt_test_support::cluster::Cluster;
 use mqtt_test_support::numbered::connected;
-use mqtt_test_support::wire::{Connect, PUBACK, PUBCOMP, PUBREC, PUBREL, RECEIVE_MAXIMUM, V5, answer, two};
+use mqtt_test_support::wire::{Connect, PUBACK, PUBCOMP, PUBREC, PUBREL, RECEIVE_MAXIMUM, V3, V5, answer, two};
 use serde_json::{Value, json};
 
 use super::ctl;
@@ -195,4 +195,34 @@ fn any_node_finds_the_fullest_and_purges_it_with_one_node_down_and_knows_nothing
     broker.until("it has no contact", || call(broker, "GET /cluster").1["members"][0]["state"] == "unknown");
     let refusal = ctl(broker, &["session", "end", "dev-7", "--yes"]).unwrap_err();
     assert!(refusal.contains("nothing is changed") && refusal.contains("ctl status"), "{refusal}");
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn abandoned_sessions_are_counted_and_deleted_but_none_whose_client_has_returned() {
+    let (broker, address) = start(tempfile::tempdir().unwrap());
+    let visit = |client_id| {
+        connected(address, &Connect::kept(V3, client_id)).0.disconnect();
+        until_away(&broker, client_id);
+    };
+    let left = || column(&listed(&broker, "")["sessions"], "client_id");
+    ["test-back", "test-gone", "test-visits", "truck"].into_iter().for_each(visit);
+    assert_eq!(call(&broker, "GET /absent-sessions?absent_seconds=3600").1["count"], 0);
+    let prune =
+        |more: &[&str]| ctl(&broker, &[&["session", "prune", "--absent-for=1s", "--client-id=test-*"], more].concat());
+    broker.until("three are counted", || prune(&[]).is_err_and(|refusal| refusal.contains("delete 3 sessions")));
+
+    let selection = "/absent-sessions?absent_seconds=0&client_id=test-*";
+    let as_of = call(&broker, &format!("GET {selection}")).1["as_of"].take();
+    let _back = connect(address, "test-back");
+    visit("test-visits");
+    assert_eq!(call(&broker, &format!("DELETE {selection}&as_of={as_of}")).1, json!({ "deleted": 1, "more": false }));
+    assert_eq!(left(), json!(["test-back", "test-visits", "truck"]));
+    broker.until("ctl deletes another", || prune(&["--yes"]).unwrap() == "deleted 1 session\n");
+    assert_eq!(left(), json!(["test-back", "truck"]));
+
+    let config = std::fs::read_to_string(broker.path("broker.yaml")).unwrap();
+    std::fs::write(broker.path("broker.yaml"), config + "\nsessions: { absence_seconds_max: 1 }\n").unwrap();
+    broker.hang_up();
+    broker.until("the setting ends a session that was away before", || left() == json!(["test-back"]));
 }

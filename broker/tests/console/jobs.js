@@ -121,6 +121,23 @@ async function removeRetainedMessages({ operator, plant, round }) {
   assert.deepEqual(await retained(), [`old/${round}/a/name`]);
 }
 
+async function removeAbandonedSessions({ operator, plant, round }) {
+  for (const name of ["test-1", "test-2", "truck"]) await plant.offlineSession(`${round}-${name}`, "nothing");
+  const absent = async () => (await plant.api("GET", `absent-sessions?absent_seconds=0&client_id=${round}-t*`)).examples;
+  await until("all three are away", async () => (await absent()).length === 3);
+  await operator.visit("queues");
+  await operator.press("Find abandoned sessions");
+  await operator.dialog.getByLabel("Client id").fill(`${round}-test-*`);
+  await operator.press("Count", operator.dialog);
+  await operator.sees(operator.dialog, "No session matches");
+  await operator.looks(`${round}-abandoned`);
+  await operator.dialog.getByLabel("Away for more than").fill("0");
+  await operator.press("Count", operator.dialog);
+  await operator.sees(operator.dialog, "Delete 2 sessions?", `${round}-test-1`);
+  await operator.agrees("Delete 2 sessions", "Deleted 2 sessions");
+  assert.deepEqual(await absent(), [`${round}-truck`]);
+}
+
 async function learnWhyItWasRefused({ operator, round }) {
   await operator.visit("refusals");
   await operator.looks(`${round}-refusals`);
@@ -166,5 +183,6 @@ async function seeWhatHappened({ operator, round }) {
 }
 
 module.exports = [
-  findTheFlooder, readTopics, findTheGrowingQueue, emptyAQueue, keepOneOut, removeRetainedMessages, learnWhyItWasRefused, publish, seeWhatHappened,
+  findTheFlooder, readTopics, findTheGrowingQueue, emptyAQueue, keepOneOut, removeRetainedMessages, removeAbandonedSessions,
+  learnWhyItWasRefused, publish, seeWhatHappened,
 ];

@@ -371,7 +371,7 @@ fn killing_all_nodes_at_once_loses_nothing_acknowledged() {
 }
 
 #[test]
-#[ignore = "e2e/test ledger"]
+#[ignore = "e2e/soak kills"]
 fn the_ledger_finds_a_broker_that_acknowledges_before_the_commit() {
     let seed = seed();
     let mut lost = 0;
@@ -389,7 +389,7 @@ fn the_ledger_finds_a_broker_that_acknowledges_before_the_commit() {
 }
 
 #[test]
-#[ignore = "e2e/test ledger"]
+#[ignore = "e2e/soak kills"]
 fn the_ledger_finds_a_broker_that_lets_two_connections_hold_a_client_id() {
     let history = run(async {
         let directory = tempfile::tempdir()?;
@@ -408,7 +408,7 @@ fn the_ledger_finds_a_broker_that_lets_two_connections_hold_a_client_id() {
 }
 
 #[test]
-#[ignore = "e2e/test ledger"]
+#[ignore = "e2e/soak kills"]
 fn the_ledger_finds_a_broker_that_forgets_packet_ids() {
     let seed = seed();
     // Chance decides whether a node dies between the message and its acknowledgement.
@@ -425,7 +425,7 @@ fn the_ledger_finds_a_broker_that_forgets_packet_ids() {
 }
 
 #[test]
-#[ignore = "e2e/test ledger"]
+#[ignore = "e2e/soak kills"]
 fn the_ledger_finds_a_broker_that_does_not_mind_what_is_under_way() {
     let seed = seed();
     let checked = run(async {

@@ -185,3 +185,32 @@ fn the_golden_backup_is_restored() {
     gets_only(&mut member(address, &Connect::clean(V5, "one"), "a"), &[]);
     gets_only(&mut member(address, &Connect::clean(V5, "other"), "b"), &["job"]);
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn k16_a_broadcast_is_once_in_a_backup_and_fits_a_store_of_the_same_size_with_other_shards() {
+    const DEVICES: usize = 120;
+    const COUNT: usize = 40;
+    const STORE: &str = "storage: { size_bytes: 33554432 }";
+    let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
+    let settings = format!("{STORE}\nreplication: {{ shards: 4 }}\ndata_dir: FOLDER/data");
+    let old = Broker::start(folder, &format!("{settings}\nlisteners: [{{ url: \"mqtt://{address}\" }}]"));
+    for device in 0..DEVICES {
+        let (mut client, _) = connected(address, &Connect::kept(V5, &format!("device {device}")));
+        assert_eq!(client.subscribe("all", 1), 1);
+        client.disconnect();
+    }
+    let mut all = Numbered::subscribe(address, "all", LARGE_BYTES);
+    all.publish(address, 0..COUNT);
+    let file = old.path("backup");
+    assert_eq!(ctl_backup(&old, &[], &file).unwrap()["queued_messages"], (DEVICES + 1) * COUNT);
+    let mut reader = mqtt_backup::Reader::open(fs::File::open(&file).unwrap()).unwrap();
+    let records = std::iter::from_fn(|| reader.read().unwrap());
+    assert_eq!(records.filter(|record| record.size() >= LARGE_BYTES).count(), COUNT);
+
+    let (new, address) =
+        restoring(tempfile::tempdir().unwrap(), &file, &format!("{STORE}\nreplication: {{ shards: 3 }}"));
+    new.until("it is ready", || is_ready(&new));
+    assert_eq!(ctl_backup(&new, &[], &new.path("backup")).unwrap()["queued_messages"], (DEVICES + 1) * COUNT);
+    all.receive(address, 0..COUNT);
+}

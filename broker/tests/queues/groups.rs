@@ -195,3 +195,32 @@ fn topics_keep_their_order_when_the_node_of_a_member_dies_and_the_backlog_is_unk
         status == 200
     });
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn members_and_the_api_see_one_id_and_time_before_and_after_a_redrive() {
+    let scene = Scene::start();
+    let broker = &scene.broker;
+    declare(broker, "dead", json!({"dead_letters": true}));
+    let workers = json!({"name": "workers", "metadata": true, "dead_letter_queue": "dead"});
+    declare(broker, "jobs", json!({"filters": ["jobs/#"], "groups": [workers]}));
+    let shown = succeeds(broker, "GET", "jobs", "")["declaration"].take();
+    assert_eq!(shown["groups"][0]["adaptive_prefetch"], true);
+    assert_eq!(succeeds(broker, "PUT", "jobs", &shown.to_string())["declaration"], shown);
+    scene.connect(&Connect::clean(V5, "client")).publishes(2, "jobs/a", &user("queue-message-id", "forged"), "job");
+    let identity = |path: &str| {
+        let message = succeeds(broker, "GET", path, "")["messages"][0].take();
+        (message["id"].as_str().unwrap().to_owned(), message["stored_at_ms"].as_u64().unwrap())
+    };
+    let first = identity("jobs/messages");
+    let mut worker = scene.member("workers", "worker");
+    for _ in 0..2 {
+        let job = worker.message();
+        assert_eq!(job.property(USER), Some([text("queue-message-id"), text(&first.0)].concat()));
+        assert_eq!(identity("jobs/messages"), first);
+        worker.send(&answer_with(PUBACK, job.id, 0x80));
+        until_figure(broker, "dead", "/messages", 1);
+        assert_eq!(identity(&format!("dead/messages?since={}", first.0)), first);
+        assert_eq!(succeeds(broker, "POST", "dead/redrive", "")["redriven"], 1);
+    }
+}

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::os::unix::fs::FileExt as _;
-use std::time::Duration;
 
 use mqtt_test_support::cluster::Cluster;
 use mqtt_test_support::numbered::Numbered;
@@ -72,17 +71,13 @@ fn in_a_small_store_a_forgotten_session_loses_its_oldest_messages_and_stops_nobo
     const STORE_BYTES: usize = 32 << 20;
     const ROUNDS: usize = 20;
     const EACH_ROUND: usize = STORE_BYTES / LARGE_BYTES / 16;
-    // The budget is adjusted twice a second. A fast machine would fill the whole store in less.
-    const ROUND_MIN: Duration = Duration::from_millis(150);
     let settings = format!("storage: {{ size_bytes: {STORE_BYTES} }}\nreplication: {{ shards: 2 }}");
     let (broker, address) = start_with(tempfile::tempdir().unwrap(), &settings);
     let mut forgotten = Numbered::subscribe(address, "forgotten", LARGE_BYTES);
     let mut others = ["a", "b", "c", "d"].map(|name| Numbered::subscribe(address, name, 4 << 10));
     for round in 0..ROUNDS {
-        let begun = Instant::now();
         others.iter_mut().for_each(|other| other.publish(address, round..round + 1));
         forgotten.publish(address, round * EACH_ROUND..(round + 1) * EACH_ROUND);
-        std::thread::sleep(ROUND_MIN.saturating_sub(begun.elapsed()));
     }
     others.iter().for_each(|other| other.receive(address, 0..ROUNDS));
     let kept = forgotten.receive_newest(address, ROUNDS * EACH_ROUND);

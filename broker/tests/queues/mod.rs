@@ -13,6 +13,7 @@ mod backup_s3;
 mod backup_sent;
 mod groups;
 mod long;
+mod members;
 mod relay;
 mod scene;
 mod settings;

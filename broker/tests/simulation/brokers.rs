@@ -17,7 +17,7 @@ use mqtt_broker::limits::ClientLimits;
 use mqtt_broker::listener::Accepted;
 use mqtt_broker::replication::Settings;
 use mqtt_broker::shard::QueuePolicy;
-use mqtt_broker::storage::{Crash, Disk, Log, Options};
+use mqtt_broker::storage::{Crash, Disk, Log, Options, SizeLimit};
 use mqtt_broker::worker::{self, WorkerConfig};
 use mqtt_shard::message_queue::{Declaration, Query, QueryAnswer};
 use tokio::sync::{mpsc, oneshot};
@@ -53,6 +53,9 @@ pub(crate) struct Brokers {
     pub awaits_restore: Cell<bool>,
     /// A shard makes a snapshot after so many entries.
     pub snapshot_entries: Cell<u64>,
+    /// The size of each disk. Without one, the logs have no budget.
+    pub store_bytes: Cell<Option<u64>>,
+    pub queues: RefCell<QueuePolicy>,
     spoil: Spoil,
     /// How often a broker found that its disk had lost something.
     pub damaged: Cell<u32>,
@@ -82,6 +85,8 @@ impl Brokers {
             shards: Cell::new(world.draw(1..1 + SHARDS_MAX) as u16),
             awaits_restore: Cell::new(false),
             snapshot_entries: Cell::new(world.draw(50..500)),
+            store_bytes: Cell::new(None),
+            queues: RefCell::new(QueuePolicy::unlimited()),
             spoil,
             damaged: Cell::new(0),
         })
@@ -270,6 +275,10 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
     let clock = place.clocks.clock();
     let disk = (brokers.spoil)(Rc::new(place.disk.clone()));
     let (log, recovered) = Log::open(disk, Options { identity: place.node, limits: Default::default() }).await?;
+    if let Some(bytes) = brokers.store_bytes.get() {
+        place.disk.set_capacity_bytes(bytes);
+        log.keep_within(SizeLimit::default()).await;
+    }
     if !recovered.damaged.is_empty() {
         brokers.damaged.set(brokers.damaged.get() + 1);
     }
@@ -322,7 +331,7 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         },
         shards: brokers.shards.get(),
         factor: None,
-        queues: QueuePolicy::unlimited(),
+        queues: brokers.queues.borrow().clone(),
         repair_after: Duration::from_secs(300),
         commit_delay: Duration::ZERO,
         take_over: None,

@@ -1,8 +1,9 @@
 //! Clusters in one thread on simulated network, disks and time: every choice comes from a seed, and a seed repeats itself.
 //!
 //! `chaos` draws everything from a seed and judges every line of the contract that clients can see; it is the one to run with
-//! many seeds. `k1` to `k16` and `clocks` stage what one line promises, `groups` has Raft groups without brokers, and `bugs` proves that
-//! what is planted is found. `seeds` says how to choose seeds; `SIMULATION_LOG` shows what the brokers log (`info`, `debug`).
+//! many seeds. `k1` to `k16` and `clocks` stage what one line promises, `space` fills small stores, `groups` has Raft groups without
+//! brokers, and `bugs` proves that what is planted is found.
+//! `seeds` says how to choose seeds; `SIMULATION_LOG` shows what the brokers log (`info`, `debug`).
 
 mod brokers;
 mod bugs;
@@ -21,6 +22,7 @@ mod k6;
 mod k8;
 mod replicas;
 mod seeds;
+mod space;
 mod spoilt;
 mod subscriptions;
 mod world;

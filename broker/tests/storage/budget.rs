@@ -14,7 +14,7 @@ use mqtt_test_support::wire::{Connect, PUBACK, V5};
 use serde_json::Value;
 
 use crate::storage::clusters::{Cluster, until_led, until_whole};
-use crate::storage::servers::{Redis, Server};
+use crate::storage::servers::{Postgres, Redis, Server};
 
 const MIB: usize = 1 << 20;
 const SUCCESS: u8 = 0;
@@ -414,4 +414,61 @@ fn a_broker_on_a_full_redis_starts_and_frees_itself() {
     let queued = leave_a_long_log(&place);
     server.limit_to_what_it_uses();
     frees_itself(&place, queued);
+}
+
+/// The words of the finding of this kind.
+fn finding(broker: &Broker, kind: &str) -> Option<String> {
+    let health = broker.call("GET /api/v1/health", "").1;
+    let found = health["findings"].as_array()?.iter().find(|finding| finding["kind"] == kind)?;
+    found["what"].as_str().map(str::to_owned)
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn the_warning_names_the_largest_queue_well_before_the_first_drop() {
+    let (broker, address) = start(&format!("data_dir: FOLDER/data\nstorage: {{ size_bytes: {} }}", 32 * MIB));
+    let mut queued = queue(address, "away", 12 * MIB);
+    while finding(&broker, "storage_filling").is_none() {
+        assert!(queued * WINDOW_BYTES < 32 * MIB, "no warning");
+        assert_eq!(append(address, "away", queued..queued + 4), 4);
+        queued += 4;
+        // The status is published at intervals.
+        let counted = format!("\nmqtt_broker_queued_messages {queued}\n");
+        broker.until("all are queued", || broker.ask("GET /metrics").contains(&counted));
+    }
+    append(address, "away", queued..queued + queued / 20);
+    let words = finding(&broker, "storage_filling").expect("a finding");
+    assert!(words.contains("are dropped at 100 %, in about") && words.contains("queues: session away ("), "{words}");
+    assert!(broker.ask("GET /metrics").contains("largest_queue_bytes{kind=\"session\",name=\"away\"}"));
+    assert_eq!(broker.call("GET /api/v1/sessions", "").1["sessions"][0]["dropped_messages"], 0);
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn dead_rows_of_postgres_are_reclaimed_and_fill_the_store_only_while_a_transaction_keeps_them() {
+    const SIZE: usize = 32 * MIB;
+    let server = Postgres::start();
+    server.set("autovacuum", "off");
+    let (broker, address) = start(&format!("storage: {{ url: \"{}\" }}", server.own_url()));
+    broker.until("the size is missed", || finding(&broker, "storage_size_unknown").is_some());
+    fs::write(broker.path("storage-size"), SIZE.to_string()).expect("a file");
+    broker.until("the size is known", || finding(&broker, "storage_size_unknown").is_none());
+    let queued = queue(address, "bystander", MIB);
+    pass_through(address, 2 * SIZE, 50_000);
+    let table: usize = server.ask("SELECT pg_total_relation_size('mqtt_broker.pieces')").parse().expect("a size");
+    assert!(table < SIZE, "{table} bytes");
+
+    let mut psql = Command::new("psql");
+    let mut reader =
+        psql.args(["-Xq", "-d", &server.own_url()]).stdin(Stdio::piped()).stdout(Stdio::null()).spawn().expect("psql");
+    writeln!(reader.stdin.as_ref().expect("a pipe"), "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1;").expect("sent");
+    assert!(queue(address, "away", 2 * SIZE) < 2 * SIZE / WINDOW_BYTES, "nothing was refused");
+    broker.until("it says why", || {
+        append(address, "away", 0..5);
+        finding(&broker, "storage_full").is_some_and(|words| words.contains("Dead rows"))
+    });
+    // This closes its input, which ends the transaction.
+    reader.wait().expect("an end");
+    until_storage(&broker, "healthy");
+    drain(address, "bystander", queued);
 }

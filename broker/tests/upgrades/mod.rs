@@ -1,6 +1,7 @@
 //! This build beside the programs and the data of releases.
 //!
 //! - [`rolling`]: a cluster of a release is upgraded, rolled back and finalized, and snapshots travel between the two.
+//! - [`full_cluster`]: the same upgrade with full stores.
 //! - [`reopening`]: what a release has stored opens, and its log gives the recorded state.
 //! - [`first_release`]: what release 0.1 has stored is exported and restored.
 //! - [`shard_snapshots`]: the same commands give the same bytes.
@@ -12,6 +13,7 @@
 //! The other files in `golden` are checked by unit tests.
 
 mod first_release;
+mod full_cluster;
 mod long_queues;
 mod nodes;
 mod recording;

@@ -89,11 +89,17 @@ groups:
           runbook_url: "$DOCS/operating/monitoring.html#mqttbrokercannotstore"
       - alert: MqttStoreFilling
         expr: mqtt_broker_storage_fill_percent >= 80
-        for: 5m
+        for: 1m
         labels: { severity: warning }
         annotations:
           summary: "the volume or database of {{ $labels.pod }} is {{ $value }} % full"
-          description: "At 100 % messages are refused. Raise persistence.size or maxmemory, let subscribers take their queues, or delete sessions."
+          description: >-
+            {{ $pod := printf "{namespace=%q, pod=%q}" $labels.namespace $labels.pod -}}
+            At 100 % messages are dropped or refused, as the largest queues' overflow says.
+            {{- range query (print "mqtt_broker_storage_seconds_until_full" $pod) }} Time left: {{ .Value | humanizeDuration }}.{{ end }}
+            {{- range query (print "sort_desc(mqtt_broker_storage_largest_queue_bytes" $pod ")") }}
+            The {{ .Labels.kind }} {{ .Labels.name }} has {{ .Value | humanize1024 }}B.{{ end }}
+            Enlarge the store, let subscribers take their queues, or delete sessions.
           runbook_url: "$DOCS/operating/monitoring.html#mqttstorefilling"
       - alert: MqttCertificateExpires
         expr: mqtt_broker_certificate_expiry_timestamp_seconds - time() < 3 * 24 * 3600
@@ -123,7 +129,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "sessions on {{ $labels.pod }} lose messages because their queues are full"
-          description: "`kubectl mqtt sessions` names them. Let their clients connect, end the sessions, or raise spec.queues."
+          description: "`kubectl mqtt sessions` names them. Let their clients connect, end the sessions, enlarge the store, or raise spec.queues."
           runbook_url: "$DOCS/operating/monitoring.html#mqttqueueoverflows"
       # The leader of a partition has its metrics, so they move between pods.
       - alert: MqttMessageQueueFilling
@@ -141,6 +147,24 @@ groups:
           summary: "queue {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} is full and refuses messages"
           description: "Publishers get an error. Add members, raise the queue's limits or persistence.size, or purge it."
           runbook_url: "$DOCS/operating/monitoring.html#mqttmessagequeuefull"
+      - alert: MqttMessageQueueDrops
+        expr: sum by (namespace, mqttbroker_dev_broker, queue) (increase(mqtt_message_queue_dropped_total[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "queue {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} is full and drops messages"
+          description: "Their publishers got no error. Add members, or raise the queue's limits or persistence.size."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttmessagequeuedrops"
+      - alert: MqttDeadLetters
+        expr: |
+          sum by (namespace, mqttbroker_dev_broker, queue, group) (
+            increase(mqtt_message_queue_group_dead_lettered_total[15m]) > 0
+            or increase(mqtt_message_queue_group_discarded_total[15m]) > 0
+          )
+        labels: { severity: warning }
+        annotations:
+          summary: "group {{ $labels.group }} of queue {{ $labels.queue }} in {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} gives up messages"
+          description: "They are in its dead-letter queue, or discarded if it has none. Mend the members, then redrive the dead letters."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttdeadletters"
       - alert: MqttMessagesDropped
         expr: sum by (namespace, pod, reason) (rate(mqtt_broker_messages_dropped_total[5m])) > 1
         for: 10m

@@ -127,6 +127,9 @@ spec:
                       maximum: 1000.0
                       minimum: 1.0
                       type: integer
+                    metadata:
+                      description: MQTT 5.0 members get the id, time, publisher and attempt of each message as user properties. Needs cluster version 5.
+                      type: boolean
                     name:
                       description: Members subscribe to `$share/NAME/FILTER`. On a broker, a name belongs to the namespace that had it first.
                       maxLength: 64
@@ -143,8 +146,7 @@ spec:
                       - None
                       type: string
                     prefetch:
-                      default: 32
-                      description: Most messages in flight from each partition to one member.
+                      description: Most messages in flight from each partition to one member. Left out, it follows the pace of each member; before cluster version 5 it is 32.
                       format: int32
                       maximum: 1024.0
                       minimum: 1.0

@@ -129,7 +129,7 @@ static TESTS: &[Test] = &[
     Test("one_more_of_many_users_can_connect_soon", CLUSTER, 3600, Local, |on| {
         Box::pin(users::one_more_of_many_users_can_connect_soon(&on.cluster))
     }),
-    Test("jobs_wait_for_workers_that_follow_the_backlog", WALK, 600, Local, |on| {
+    Test("jobs_wait_for_workers_that_follow_the_backlog", CLUSTER, 600, Local, |on| {
         Box::pin(queues::jobs_wait_for_workers_that_follow_the_backlog(&on.cluster))
     }),
     Test("a_deleted_namespace_is_restored_from_a_scheduled_backup", WALK, 360, Local, |on| {

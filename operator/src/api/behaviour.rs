@@ -262,6 +262,17 @@ pub enum LogFormat {
     Json,
 }
 
+/// Persistent sessions. A change reaches the brokers while they run.
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct Sessions {
+    /// A session ends, with its subscriptions and its queue, when its client has been away for this long, whatever expiry the client has
+    /// asked for and also in MQTT 3.1.1. It needs cluster version 5. Unset or 0: no limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 4_294_967_295_i64))]
+    pub absence_seconds_max: Option<i64>,
+}
+
 /// Shared subscriptions (`$share/NAME/FILTER`). A change reaches the brokers while they run.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]

@@ -147,8 +147,8 @@ pub struct Group {
     #[schemars(range(min = 1, max = 86_400))]
     pub ack_timeout_seconds: i32,
 
-    /// Most messages in flight from each partition to one member.
-    #[serde(default = "default_prefetch")]
+    /// Most messages in flight from each partition to one member. Left out, it follows the pace of each member; before cluster version 5 it is 32.
+    #[serde(default, skip_serializing_if = "is_unset")]
     #[schemars(range(min = 1, max = 1024))]
     pub prefetch: i32,
 
@@ -161,6 +161,11 @@ pub struct Group {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub dead_letter_queue: Option<String>,
+
+    /// MQTT 5.0 members get the id, time, publisher and attempt of each message as user properties. Needs cluster version 5.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[doc(hidden)]
+    pub metadata: bool,
 }
 
 /// The order in which a group gets its messages.
@@ -288,8 +293,9 @@ fn default_ack_timeout_seconds() -> i32 {
     30
 }
 
-fn default_prefetch() -> i32 {
-    32
+/// The schema allows no prefetch of 0, so that stands for one which was left out.
+fn is_unset(prefetch: &i32) -> bool {
+    *prefetch == 0
 }
 
 fn default_deliveries_max() -> i32 {

@@ -144,7 +144,7 @@ pub struct StoreStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub free_bytes: Option<i64>,
 
-    /// Fill level, with the room that compaction needs. At 100, messages that would be stored are refused.
+    /// Fill level. At 100, the first message is dropped or refused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fill_percent: Option<i64>,
 }

@@ -5,6 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::SecretKey;
+use crate::quantity;
 
 /// Volumes of the brokers.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
@@ -65,9 +66,25 @@ pub struct Storage {
     /// Redis or Valkey, which must write everything to disk before it answers (`appendfsync always`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redis: Option<Database>,
+    /// What all brokers together may store in the database, such as `20Gi`; each gets an equal part of at least 16Mi. PostgreSQL's volume
+    /// needs half as much again, and room for its WAL. A change reaches the brokers while they run. Unset: `maxmemory` of Redis, or else
+    /// each broker assumes 8Gi.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 32))]
+    #[x_kube(
+        validation = Rule::new("isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))")
+            .message("storage.size must be a positive quantity such as 20Gi")
+    )]
+    #[doc(hidden)]
+    pub size: Option<String>,
 }
 
 impl Storage {
+    /// The bytes of `size` for one of so many brokers.
+    pub(crate) fn bytes_per_broker(&self, brokers: i32) -> Option<i128> {
+        Some(quantity::milli(self.size.as_ref()?)? / 1000 / i128::from(brokers.max(1)))
+    }
+
     /// The database and what it is called. None only in a resource that no rule has checked.
     pub fn database(&self) -> Option<(&Database, &'static str)> {
         let postgres = self.postgres.as_ref().map(|database| (database, "PostgreSQL"));

@@ -45,6 +45,11 @@ pub struct GroupDeclaration {
     pub(crate) prefetch: i32,
     pub(crate) deliveries_max: i32,
     pub(crate) dead_letter_queue: Option<String>,
+    // Older brokers refuse these two keys.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) metadata: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) adaptive_prefetch: bool,
 }
 
 /// A queue that the brokers have. Its figures are missing while a partition does not answer.
@@ -55,6 +60,8 @@ pub struct HeldQueue {
     pub(crate) ready: bool,
     /// Why it is not ready.
     pub(crate) reason: Option<String>,
+    /// Some partition has no room; an older version doesn't say.
+    pub(crate) full: Option<bool>,
     pub(crate) backlog: Option<i64>,
     pub(crate) oldest_age_seconds: Option<f64>,
     pub(crate) members: Option<i64>,

@@ -29,7 +29,7 @@ use crate::settings::ListenOn;
 pub(crate) const CONFIG_FILE: &str = "config.yaml";
 /// Name of the file with the names of the brokers whose state is in the database. Pods read it that are made while brokers move.
 pub(super) const NODES_FILE: &str = "in-database";
-/// Name of the file with the size of a volume, which a directory on a node's disk can't tell. Brokers look for it beside their
+/// Name of the file with the size of a store, which a directory or PostgreSQL can't tell. Brokers look for it beside their
 /// configuration and follow it while they run; older ones ignore it.
 const SIZE_FILE: &str = "storage-size";
 /// Mount path of the ConfigMap.
@@ -66,7 +66,7 @@ pub(super) fn build(input: &BuildInput<'_>) -> ConfigMap {
     let record = &input.plan.record;
     let nodes = record.database.as_ref().map(|_| names_in_database(record, &input.broker.names));
     let nodes = nodes.map(|names| (NODES_FILE.to_owned(), names));
-    let size = volume_bytes(input).map(|bytes| (SIZE_FILE.to_owned(), format!("{bytes}\n")));
+    let size = store_bytes(input).map(|bytes| (SIZE_FILE.to_owned(), format!("{bytes}\n")));
     ConfigMap {
         metadata: metadata(input, input.broker.names.config_map()),
         data: Some([(CONFIG_FILE.to_owned(), file)].into_iter().chain(nodes).chain(size).collect()),
@@ -74,10 +74,14 @@ pub(super) fn build(input: &BuildInput<'_>) -> ConfigMap {
     }
 }
 
-/// The size that the resource asks for, or more if the volumes have more. None while some broker has its state in a database.
-fn volume_bytes(input: &BuildInput<'_>) -> Option<i128> {
-    if input.broker.wants_database() || input.plan.moving {
+/// The size that the resource asks for, or more if the volumes have more. None while brokers move, since they share the file.
+fn store_bytes(input: &BuildInput<'_>) -> Option<i128> {
+    if input.plan.moving {
         return None;
+    }
+    if input.broker.wants_database() {
+        // Those that stay need the room of those that leave, whose shards they take over first.
+        return input.broker.spec.storage.as_ref()?.bytes_per_broker(input.broker.spec.replicas);
     }
     let bytes = |size: &str| Some(quantity::milli(size)? / 1000);
     let claims = input.observed.claims.iter().filter_map(|(_, claim)| claim.status.as_ref()?.capacity.as_ref());
@@ -163,7 +167,7 @@ fn storage(database: &Database, schema: &str) -> Value {
 }
 
 /// The sections that say how brokers treat clients, without what nobody has set.
-fn behaviour(spec: &MqttBrokerSpec, record: &ClusterRecord) -> [(&'static str, Map<String, Value>); 5] {
+fn behaviour(spec: &MqttBrokerSpec, record: &ClusterRecord) -> [(&'static str, Map<String, Value>); 6] {
     let format = spec.log.format.map(|format| match format {
         LogFormat::Text => json!("text"),
         LogFormat::Json => json!("json"),
@@ -182,6 +186,7 @@ fn behaviour(spec: &MqttBrokerSpec, record: &ClusterRecord) -> [(&'static str, M
         ("node", set([("queue_memory_bytes", queue_memory(spec).map(|bytes| json!(bytes)))])),
         ("limits", spec.limits.set().map(|(name, value)| (name.to_owned(), json!(value))).collect()),
         ("queues", set(queues)),
+        ("sessions", set([("absence_seconds_max", spec.sessions.absence_seconds_max.map(|max| json!(max)))])),
         ("log", set([("format", format), ("filter", spec.log.filter.as_ref().map(|filter| json!(filter)))])),
         ("shared_subscriptions", set([("strategy", strategy)])),
     ]

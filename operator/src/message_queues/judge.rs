@@ -13,10 +13,19 @@ use crate::{
 /// The only filter of a queue whose author may not read any more. A queue needs one, and keeps its messages when they change.
 const SUSPENDED_FILTER: &str = "$suspended";
 
+/// The cluster version from which a prefetch that is left out follows the pace of each member.
+const ADAPTIVE_PREFETCH_VERSION: u32 = 5;
+/// The number that the brokers show for a prefetch that is left out.
+const UNSET_PREFETCH: i32 = 32;
+
+/// The reason of a queue that has no room.
+pub(super) const FULL: &str = "Full";
+
 /// The broker that queues name.
 pub(super) struct Host<'a> {
     pub names: Names,
     pub auth: &'a Auth,
+    pub cluster_version: Option<u32>,
 }
 
 /// The condition `Ready` of a queue.
@@ -49,9 +58,26 @@ impl Verdict {
     /// That of a queue which is declared as its resource says.
     pub(super) fn of(held: &HeldQueue) -> Self {
         match held.ready {
+            true if held.full == Some(true) => Self::full(&held.declaration),
             true => Self { ready: Some(true), ..Self::no("Storing", "the queue stores every matching message") },
             false => Self::not_yet("PartitionsNotReady", held.reason.as_deref().unwrap_or("a partition is not ready")),
         }
+    }
+
+    /// A queue that drops its oldest messages still stores every new one, and may be meant to be full.
+    fn full(declaration: &Declaration) -> Self {
+        let (ready, effect) = match declaration.overflow.as_str() {
+            "drop_oldest" => (true, "its oldest messages are dropped"),
+            "drop_newest" => (false, "new messages are dropped"),
+            _ => (false, "new messages are refused"),
+        };
+        let room = match declaration.messages_max.or(declaration.bytes_max) {
+            Some(_) => "raise messagesMax, bytesMax or the size of the brokers' stores",
+            None => "enlarge the brokers' stores",
+        };
+        let message =
+            format!("a partition of the queue is full, and {effect}: add members to its groups, purge it, or {room}");
+        Self { ready: Some(ready), ..Self::no(FULL, message) }
     }
 }
 
@@ -181,21 +207,24 @@ impl Host<'_> {
             groups,
             deletion_policy: _,
         } = queue.spec.clone();
-        let group = |Group { name, order, ack_timeout_seconds, prefetch, deliveries_max, dead_letter_queue }| {
-            let order = match order {
-                Order::Topic => "topic",
-                Order::None => "none",
+        let group =
+            |Group { name, order, ack_timeout_seconds, prefetch, deliveries_max, dead_letter_queue, metadata }| {
+                let order = match order {
+                    Order::Topic => "topic",
+                    Order::None => "none",
+                };
+                let dead_letter_queue = dead_letter_queue.map(|name| self.queue_name(namespace, &name));
+                GroupDeclaration {
+                    name,
+                    order: order.to_owned(),
+                    ack_timeout_seconds,
+                    prefetch: if prefetch == 0 { UNSET_PREFETCH } else { prefetch },
+                    adaptive_prefetch: prefetch == 0 && self.cluster_version >= Some(ADAPTIVE_PREFETCH_VERSION),
+                    metadata,
+                    deliveries_max,
+                    dead_letter_queue,
+                }
             };
-            let dead_letter_queue = dead_letter_queue.map(|name| self.queue_name(namespace, &name));
-            GroupDeclaration {
-                name,
-                order: order.to_owned(),
-                ack_timeout_seconds,
-                prefetch,
-                deliveries_max,
-                dead_letter_queue,
-            }
-        };
         Declaration {
             owner: self.owner_of(queue),
             filters,

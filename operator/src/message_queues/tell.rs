@@ -11,7 +11,7 @@ use kube::{
 };
 use serde_json::json;
 
-use super::judge::Verdict;
+use super::judge::{FULL, Verdict};
 use crate::{
     api::{GroupStatus, MqttQueue, MqttQueueStatus, QueueColumns, condition},
     api_error,
@@ -114,6 +114,7 @@ async fn publish(Told { queue, verdict, .. }: Told, status: MqttQueueStatus, con
     }
     if !verdict.passes && said(&queue).is_none_or(|before| before.reason != verdict.reason) {
         let event = match verdict.ready {
+            _ if verdict.reason == FULL => Event::warning("QueueFull", verdict.message),
             Some(true) => Event::normal("QueueReady", verdict.message),
             _ => Event::warning("QueueNotReady", format!("{}: {}", verdict.reason, verdict.message)),
         };

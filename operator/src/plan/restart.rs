@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use serde_json::json;
 
 use crate::{
-    api::{Auth, Listener, ListenerTls, MqttBrokerSpec},
+    api::{Auth, Listener, ListenerTls, MqttBrokerSpec, Storage},
     content_hash,
 };
 
@@ -42,6 +42,8 @@ pub(crate) fn hash(
     // start only whether there are users.
     let mounted: BTreeSet<&str> = spec.mounted_secrets().map(|(name, _)| name).collect();
     let only_login = spec.auth.has_other_logins() && !spec.auth.makes_users() && spec.auth.passwords.is_none();
+    // Brokers follow the size while they run.
+    let storage = spec.storage.clone().map(|storage| Storage { size: None, ..storage });
     let optional = [
         ("listeners", listeners.clone(), listeners == json!([{ "name": "mqtt", "type": "mqtt" }])),
         ("auth", json!(auth), auth.is_empty()),
@@ -54,7 +56,7 @@ pub(crate) fn hash(
         ("repairAfter", json!(repair_after), repair_after.is_none()),
         ("commitDelay", json!(commit_delay), commit_delay.is_none()),
         ("config", json!(spec.config), spec.config.is_empty()),
-        ("storage", json!([spec.storage, database]), spec.storage.is_none()),
+        ("storage", json!([storage, database]), spec.storage.is_none()),
         ("secrets", json!(mounted), mounted.is_empty()),
         ("onlyLogin", json!(only_login), !only_login),
         ("readToken", json!(true), !spec.monitoring.has_api_readers()),

@@ -282,7 +282,7 @@ fn degraded(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Ti
     let names = Names { broker: broker.name_any(), namespace: broker.namespace().unwrap_or_default() };
     let otherwise = match space::shortage(broker, observed, &names) {
         Some(Diagnosis { reason, message }) => ConditionState::yes(reason, message),
-        None => ConditionState::no("AsExpected", ""),
+        None => ConditionState::no("AsExpected", space::unknown_size(broker, observed)),
     };
     match observed.known_cluster() {
         Err(reason) if observed.since.silent.is_some_and(|since| now.duration_since(since) >= PASSING) => {

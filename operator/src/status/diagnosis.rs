@@ -250,17 +250,18 @@ pub(super) fn of_claim(claim: &PersistentVolumeClaim, now: Timestamp) -> Option<
 /// Why a broker cannot write to its volume, or without a claim to its database, and the remedy.
 pub(super) fn of_storage(pod: &str, claim: Option<&str>, node: &Node) -> Option<Diagnosis> {
     let why = &node.storage.reason;
+    let cause = super::space::cause(node.outlook.as_ref());
     let (reason, message) = match (node.storage.state, claim) {
         (StorageState::Healthy | StorageState::Unknown, _) => return None,
         (StorageState::Full, Some(claim)) => (
             "VolumeFull",
             format!(
-                "the volume of {pod} is full (claim {claim}), what would be stored is refused: raise persistence.size"
+                "the volume of {pod} is full (claim {claim}), what would be stored is refused{cause}: raise persistence.size"
             ),
         ),
         (StorageState::Full, None) => (
             "DatabaseFull",
-            format!("the database has no room for what {pod} would store, which is refused: give it more space"),
+            format!("the database has no room for what {pod} would store, which is refused{cause}: give it more space"),
         ),
         (StorageState::Short, Some(_)) => {
             ("VolumeUnusable", format!("{pod} can't write to its volume, and tries again by itself: {why}"))

@@ -1,8 +1,8 @@
 //! What brokers are short of: space in their stores, memory, and room in the queues of sessions.
 
 use crate::{
-    api::{MqttBroker, StoreStatus},
-    broker_client::Space,
+    api::{MqttBroker, MqttBrokerStatus, StoreStatus, condition},
+    broker_client::{Outlook, Space},
     event::Event,
     names::Names,
     observe::Observed,
@@ -16,6 +16,11 @@ const FILL_WARNING_PERCENT: i64 = 80;
 const STEP_PERCENT: i64 = 5;
 /// The same for a store of unknown size.
 const STEP_BYTES: i64 = 64 << 20;
+/// A queue is named if it has one part in so many of the largest. Short ones come and go.
+const NAMED_PARTS: u64 = 8;
+
+const VOLUME_FILLING: &str = "VolumeFilling";
+const DATABASE_FILLING: &str = "DatabaseFilling";
 
 /// The store of each broker. One that does not answer keeps its last figures.
 pub(super) fn stores(broker: &MqttBroker, observed: &Observed, names: &Names) -> Vec<StoreStatus> {
@@ -38,21 +43,22 @@ fn described(broker: String, space: Space) -> StoreStatus {
         broker,
         used_bytes: space.used_bytes,
         free_bytes: if_sized(space.free_bytes),
-        fill_percent: if_sized(space.fill_percent),
+        fill_percent: (space.size_bytes > 0 || space.fill_percent > 0).then_some(space.fill_percent),
     }
 }
 
 fn has_moved(before: &StoreStatus, now: &StoreStatus) -> bool {
     let used = (now.used_bytes - before.used_bytes).abs();
-    let (Some((free_before, fill_before)), Some((free, fill))) =
-        (before.free_bytes.zip(before.fill_percent), now.free_bytes.zip(now.fill_percent))
-    else {
-        return used >= STEP_BYTES || before.free_bytes.is_some() != now.free_bytes.is_some();
+    let have_bytes_moved = match (before.free_bytes, now.free_bytes) {
+        (Some(free_before), Some(free)) => {
+            used.max((free - free_before).abs()) > (now.used_bytes + free) / 100 * STEP_PERCENT
+        }
+        (free_before, free) => used >= STEP_BYTES || free_before != free,
     };
-    let step = (now.used_bytes + free) / 100 * STEP_PERCENT;
-    used.max((free - free_before).abs()) > step
+    let (fill_before, fill) = (before.fill_percent.unwrap_or(0), now.fill_percent.unwrap_or(0));
+    have_bytes_moved
         || (fill - fill_before).abs() >= STEP_PERCENT
-        || (fill >= FILL_WARNING_PERCENT && fill_before < FILL_WARNING_PERCENT)
+        || [FILL_WARNING_PERCENT, 100].into_iter().any(|mark| fill >= mark && fill_before < mark)
 }
 
 /// Brokers that refuse work for lack of memory, or else stores that will be full soon.
@@ -65,25 +71,76 @@ pub(super) fn shortage(broker: &MqttBroker, observed: &Observed, names: &Names) 
         return Some(Diagnosis { reason: "MemoryScarce", message });
     }
     let stores = stores(broker, observed, names).into_iter();
-    let filling = stores.filter(|store| store.fill_percent >= Some(FILL_WARNING_PERCENT)).map(|store| store.broker);
-    let filling = filling.collect::<Vec<_>>().join(", ");
+    let filling: Vec<StoreStatus> = stores.filter(|store| store.fill_percent >= Some(FILL_WARNING_PERCENT)).collect();
+    let fullest = filling.iter().max_by_key(|store| store.fill_percent)?;
+    let outlook = observed.nodes.get(&fullest.broker).and_then(|node| node.outlook.as_ref());
     let (reason, store, remedy) = match broker.spec.database() {
-        None => ("VolumeFilling", "volume", "raise persistence.size"),
-        Some(_) => ("DatabaseFilling", "database", "give it more space"),
+        None => (VOLUME_FILLING, "volume", "raise persistence.size"),
+        Some(_) => (DATABASE_FILLING, "database", "give it more space and raise storage.size"),
     };
     let message = format!(
-        "the {store} of {filling} is at least {FILL_WARNING_PERCENT} % full, and at 100 % what would be stored is refused: \
-         {remedy}, let subscribers take their queues, or delete sessions"
+        "the {store} of {} is at least {FILL_WARNING_PERCENT} % full, and at 100 % messages are {}: {remedy}, let subscribers take \
+         their queues, or delete sessions",
+        filling.iter().map(|store| store.broker.as_str()).collect::<Vec<_>>().join(", "),
+        outlook.map_or("dropped or refused".to_owned(), |outlook| in_words(outlook, fullest)),
     );
-    (!filling.is_empty()).then_some(Diagnosis { reason, message })
+    Some(Diagnosis { reason, message })
+}
+
+/// The words are coarse, so that the status is not written again at every look.
+fn in_words(outlook: &Outlook, store: &StoreStatus) -> String {
+    let when = match outlook.seconds_until_full {
+        _ if store.fill_percent >= Some(100) => ", which it has reached",
+        None => "",
+        Some(0..600) => ", within ten minutes",
+        Some(600..3_600) => ", within an hour",
+        Some(3_600..21_600) => ", within six hours",
+        Some(21_600..86_400) => ", within a day",
+        Some(_) => ", in more than a day",
+    };
+    let queues = &outlook.largest_queues;
+    let large = queues.iter().filter(|queue| queue.bytes >= queues[0].bytes / NAMED_PARTS);
+    let mut names: Vec<_> =
+        large.map(|queue| format!("{} {:?}", queue.kind.replace('_', " "), one_line(&queue.name))).collect();
+    names.sort();
+    let names = if names.is_empty() { String::new() } else { format!("; the largest queues are {}", names.join(", ")) };
+    format!("{}{when}{}{names}", outlook.when_full, cause(Some(outlook)))
+}
+
+/// A clause about what has made a store short, unless that is the growth of its own data.
+pub(super) fn cause(outlook: Option<&Outlook>) -> &'static str {
+    match outlook.map(|outlook| outlook.cause.as_str()) {
+        Some("foreign_data") => "; other files, or a database's overhead and other data, take space there",
+        Some("dead_rows") => "; dead rows take space there, which a long transaction or a replication slot may keep",
+        Some("over_limit") => {
+            "; it holds more than its limit, because shards have moved there or it has become smaller"
+        }
+        _ => "",
+    }
+}
+
+/// A remark for a resource that is not degraded. Many run well without a size, so it is no fault.
+pub(super) fn unknown_size(broker: &MqttBroker, observed: &Observed) -> &'static str {
+    let is_unknown = observed.nodes.values().any(|node| node.space.is_some_and(|space| space.size_bytes == 0));
+    match is_unknown && broker.spec.storage.as_ref().is_some_and(|storage| storage.size.is_none()) {
+        true => "the size of the database is unknown, so it may fill up without a warning: set storage.size",
+        false => "",
+    }
+}
+
+/// Whether the resource is degraded by more than a filling store. One forgotten session can keep a store at 100 % for good, and that
+/// holds up no change.
+pub(crate) fn is_hindered(status: &MqttBrokerStatus) -> bool {
+    let degraded = status.condition(condition::DEGRADED).filter(|degraded| degraded.status == "True");
+    degraded.is_some_and(|degraded| ![VOLUME_FILLING, DATABASE_FILLING].contains(&degraded.reason.as_str()))
 }
 
 /// Names the session that has last lost a message. The Event stays the same until another message is lost.
 pub(crate) fn overflow(observed: &Observed) -> Option<Event> {
     let last = observed.nodes.values().filter_map(|node| node.last_overflow.as_ref()).max_by_key(|last| last.at_ms)?;
     let note = format!(
-        "the queue of session {:?} is full and has lost {} messages: let its client connect, end the session, or raise \
-         queues.messagesMax and queues.bytesMax; `kubectl mqtt sessions` lists all sessions",
+        "the queue of session {:?} is full and has lost {} messages: let its client connect, end the session, enlarge the \
+         store, or raise the limits in spec.queues if there are any; `kubectl mqtt sessions` lists all sessions",
         one_line(&last.client_id),
         last.dropped_messages
     );
@@ -94,7 +151,6 @@ pub(crate) fn overflow(observed: &Observed) -> Option<Event> {
 mod tests {
     use super::*;
     use crate::{
-        api::MqttBrokerStatus,
         broker_client::{Node, Overflow},
         fixtures::{Draft, pod},
     };
@@ -141,6 +197,23 @@ mod tests {
         assert_eq!([scene.look(399, 79), scene.look(380, 75)], [(401, filling), (380, None)]);
         scene.draft.observed.nodes.clear();
         assert_eq!(stores(&scene.broker, &scene.draft.observed, &scene.draft.broker.names).len(), 1, "it is silent");
+    }
+
+    #[test]
+    fn the_warning_names_the_large_queues_and_the_time_left() {
+        let mut scene = Scene::new();
+        let outlook = "{when_full: dropped, seconds_until_full: 900, largest_queues: \
+            [{kind: session, name: away, bytes: 90}, {kind: message_queue, name: jobs, bytes: 50}, {kind: session, name: short, bytes: 1}]}";
+        scene.draft.observed.nodes.entry("mqtt-0".to_owned()).or_default().outlook =
+            serde_yaml::from_str(outlook).unwrap();
+        for (percent, when) in [(98, "within an hour"), (100, "which it has reached"), (97, "which it has reached")] {
+            scene.look(600, percent);
+            let message = shortage(&scene.broker, &scene.draft.observed, &scene.draft.broker.names).unwrap().message;
+            let words = format!(
+                "messages are dropped, {when}; the largest queues are message queue \"jobs\", session \"away\": "
+            );
+            assert!(message.contains(&words), "{message}");
+        }
     }
 
     #[test]

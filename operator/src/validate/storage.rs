@@ -2,6 +2,9 @@
 
 use crate::api::{MqttBrokerSpec, Persistence};
 
+/// The smallest store that a broker works with.
+const BROKER_BYTES_MIN: i128 = 16 << 20;
+
 pub(super) fn check(spec: &MqttBrokerSpec, report: &mut impl FnMut(&str, String)) {
     let Some(storage) = &spec.storage else { return };
     if storage.postgres.is_some() == storage.redis.is_some() {
@@ -9,6 +12,14 @@ pub(super) fn check(spec: &MqttBrokerSpec, report: &mut impl FnMut(&str, String)
     }
     if spec.persistence != Persistence::default() {
         report("spec.persistence", "is for volumes, which spec.storage replaces: remove it".to_owned());
+    }
+    if let Some(size) =
+        storage.size.as_ref().filter(|_| storage.bytes_per_broker(spec.replicas) < Some(BROKER_BYTES_MIN))
+    {
+        report(
+            "spec.storage.size",
+            format!("is {size:?}: write a quantity of at least 16Mi for each broker, such as 20Gi"),
+        );
     }
     let schema = storage.database().and_then(|(database, _)| database.schema.as_ref());
     let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '_';

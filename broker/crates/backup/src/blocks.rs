@@ -2,7 +2,7 @@
 //! prints the content of a backup.
 //!
 //! ```text
-//!  0  4  0x184D2A5B, a skippable frame           15  1  the format, "1"
+//!  0  4  0x184D2A5B, a skippable frame           15  1  the format, "1" or "2"
 //!  4  4  16, its size                            16  4  length of the next frame
 //!  8  7  "MQTTBAK"                               20  4  CRC-32C of bytes 0..20 and that frame
 //! ```
@@ -15,7 +15,8 @@ use anyhow::{Context as _, Result, bail, ensure};
 use zstd::bulk::Compressor;
 
 const MAGIC: &[u8; 15] = b"\x5b\x2a\x4d\x18\x10\0\0\0MQTTBAK";
-const FORMAT: u8 = b'1';
+/// The formats that this release reads.
+pub(crate) const FORMATS: [u8; 2] = [1, 2];
 const HEAD_BYTES: usize = 24;
 const CHECKSUM_AT: usize = 20;
 const LEVEL: i32 = 1;
@@ -39,18 +40,19 @@ impl Place {
 
 pub(crate) struct BlockWriter<W> {
     output: W,
+    format: u8,
     compressor: Compressor<'static>,
     pub place: Place,
 }
 
 impl<W: Write> BlockWriter<W> {
-    pub(crate) fn new(output: W) -> io::Result<BlockWriter<W>> {
-        Ok(BlockWriter { output, compressor: Compressor::new(LEVEL)?, place: Place::default() })
+    pub(crate) fn new(output: W, format: u8) -> io::Result<BlockWriter<W>> {
+        Ok(BlockWriter { output, format, compressor: Compressor::new(LEVEL)?, place: Place::default() })
     }
 
     pub(crate) fn write(&mut self, content: &[u8]) -> io::Result<()> {
         let frame = self.compressor.compress(content)?;
-        let mut head = [&MAGIC[..], &[FORMAT], &(frame.len() as u32).to_le_bytes()].concat();
+        let mut head = [&MAGIC[..], &[b'0' + self.format], &(frame.len() as u32).to_le_bytes()].concat();
         self.place = self.place.after(&head, &frame);
         head.extend(self.place.checksum.to_le_bytes());
         self.output.write_all(&head)?;
@@ -90,8 +92,8 @@ impl<R: Read> BlockReader<R> {
         }
         let Some(&[format, a, b, c, d, e, f, g, h]) = head.get(MAGIC.len()..) else { bail!(cut_short(head.len())) };
         ensure!(
-            blocks > 0 || format == FORMAT,
-            "it has format {:?} at byte 15, and this release reads 1; use the release that wrote it, or another copy",
+            blocks > 0 || FORMATS.contains(&format.wrapping_sub(b'0')),
+            "it has format {:?} at byte 15, and this release reads 1 and 2; use the release that wrote it, or another copy",
             char::from(format)
         );
         let length = u32::from_le_bytes([a, b, c, d]) as usize;

@@ -9,7 +9,7 @@ use mqtt_shard::ban::{Ban, BanChange, Bans};
 use mqtt_shard::message_queue::{Catalog, Declaration};
 use serde::{Deserialize, Serialize};
 
-use crate::blocks::{BLOCK_BYTES_MAX, BlockReader, BlockWriter, Place, cut_short};
+use crate::blocks::{BLOCK_BYTES_MAX, BlockReader, BlockWriter, FORMATS, Place, cut_short};
 use crate::lines::{Context, Line};
 
 /// A block ends with the line that makes it this large.
@@ -20,6 +20,9 @@ const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Header {
+    /// The format, if it is not 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub format: Option<u8>,
     /// The release of the brokers.
     pub release: String,
     /// The time of the cut, in milliseconds since the Unix epoch.
@@ -70,6 +73,13 @@ pub struct Summary {
     pub fingerprint: u64,
 }
 
+impl Header {
+    /// Whether the backup may have a message once for several sessions.
+    pub(crate) fn has_broadcasts(&self) -> bool {
+        self.format >= Some(2)
+    }
+}
+
 impl Counts {
     fn add(&mut self, record: &Record) {
         *match record {
@@ -79,6 +89,10 @@ impl Counts {
             Record::Retained(_) => &mut self.retained_messages,
             Record::Partition(_) => &mut self.partitions,
             Record::Stored(_) => &mut self.stored_messages,
+            Record::Broadcast(broadcast) => {
+                self.queued_messages += broadcast.receivers.len() as u64;
+                return;
+            }
             Record::Complete => return,
         } += 1;
     }
@@ -110,8 +124,8 @@ impl<W: Write> Writer<W> {
     /// Begins a backup.
     pub fn new(output: W, header: Header) -> Result<Writer<W>> {
         let line = Line::Header(Box::new(header.clone()));
-        let mut writer =
-            Writer { blocks: BlockWriter::new(output)?, lines: Vec::new(), header, counts: Counts::default() };
+        let blocks = BlockWriter::new(output, header.format.unwrap_or(1))?;
+        let mut writer = Writer { blocks, lines: Vec::new(), header, counts: Counts::default() };
         writer.push(&line, 0)?;
         Ok(writer)
     }
@@ -159,6 +173,8 @@ struct Records {
 impl Records {
     fn after(line: &[u8]) -> Result<Records> {
         let Line::Header(mut header) = serde_json::from_slice(line)? else { bail!("it is no header") };
+        let format = header.format.unwrap_or(1);
+        ensure!(FORMATS.contains(&format), "format {format} is not 1 or 2; use the release that wrote it");
         header.queues.as_ref().map(QueuePolicy::check).transpose()?;
         let mut catalog = Catalog::default();
         let (dead_letters, others) = header.message_queues.iter().partition::<Vec<_>, _>(|queue| queue.dead_letters);
@@ -184,6 +200,8 @@ impl Records {
             }
             line => {
                 let record = self.context.record(line, &self.header)?;
+                let is_known = self.header.has_broadcasts() || !matches!(record, Record::Broadcast(_));
+                ensure!(is_known, "a broadcast needs \"format\":2 in the header");
                 if let Record::Partition(PartitionRecord { queue, index, .. }) = &record {
                     let declares = |known: &Declaration| known.name == *queue && *index < known.partitions;
                     let is_declared = self.header.message_queues.iter().any(declares);
@@ -202,6 +220,8 @@ pub struct Reader<R> {
     /// The content of the last block, and how much of it was read.
     lines: (Vec<u8>, usize),
     records: Records,
+    /// The number of the last line that was read.
+    line_number: u64,
     has_ended: bool,
 }
 
@@ -211,7 +231,7 @@ impl<R: Read> Reader<R> {
         let mut blocks = BlockReader::new(input);
         let first = blocks.next()?.with_context(|| cut_short(0))?;
         let records = first.content().and_then(|line| Records::after(&line)).context("its header is invalid")?;
-        Ok(Reader { blocks, lines: Default::default(), records, has_ended: false })
+        Ok(Reader { blocks, lines: Default::default(), records, line_number: 1, has_ended: false })
     }
 
     /// The next record; `None` after the last. An error names the place.
@@ -227,7 +247,8 @@ impl<R: Read> Reader<R> {
         let mut rest = &self.lines.0[self.lines.1..];
         let (start, length) = (self.lines.1, rest.skip_until(b'\n')?);
         self.lines.1 += length;
-        let (number, Place { blocks, bytes, .. }) = (self.records.counts.records() + 2, self.blocks.place);
+        self.line_number += 1;
+        let (number, Place { blocks, bytes, .. }) = (self.line_number, self.blocks.place);
         let record = self.records.next(&self.lines.0[start..start + length]);
         let record = record.with_context(|| format!("line {number}, in block {blocks}, is invalid"))?;
         self.has_ended = record.is_none();

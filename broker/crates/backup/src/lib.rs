@@ -4,8 +4,11 @@
 
 mod blocks;
 mod file;
+mod grouping;
 mod lines;
 mod restore;
+mod segment_cache;
+mod shared_queues;
 mod spool;
 mod take;
 

@@ -1,6 +1,6 @@
 //! The lines of a backup: one JSON object each, whose only key names its kind. Later releases read these, so they only gain optional keys.
 //!
-//! A subscription or a message belongs to the session or the partition before it.
+//! A subscription or a message belongs to the session or the partition before it. A broadcast names its sessions.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,11 +16,15 @@ use mqtt_model::message::{Message, MessageFields, QoS, Subscription, Subscriptio
 use mqtt_model::protocol::{Properties, parse_filter, valid_topic_name};
 use mqtt_model::shared_subscription::shared_filter;
 use mqtt_shard::Owner;
-use mqtt_shard::backup::{PartitionRecord, QueuedRecord, Record, SessionRecord, StoredRecord};
+use mqtt_shard::backup::{
+    BroadcastRecord, PartitionRecord, QueuedRecord, Receiver, Record, SessionRecord, StoredRecord,
+};
+use mqtt_shard::message_queue::{MessageId, Origin};
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::file::{Counts, Header};
+use crate::grouping::{RECEIVERS_BYTES_MAX, receiver_bytes};
 
 /// The largest message that a shard takes, with its names.
 const MESSAGE_BYTES_MAX: usize = 17 << 20;
@@ -73,6 +77,10 @@ pub(crate) enum Line {
         #[serde(default, skip_serializing_if = "is_default")]
         received: bool,
     },
+    Broadcast {
+        message: Content,
+        to: Vec<To>,
+    },
     Retained {
         message: Content,
     },
@@ -97,12 +105,38 @@ pub(crate) enum Line {
         finished_by: Vec<Arc<str>>,
         #[serde(default, skip_serializing_if = "is_default")]
         begun_by: BTreeMap<Arc<str>, u16>,
+        /// In a partition with gaps.
+        #[serde(default, skip_serializing_if = "is_default")]
+        offset: Option<u64>,
+        /// The id and the time that it got in its first queue, if it has moved.
+        #[serde(default, skip_serializing_if = "is_default")]
+        origin: Option<(String, u64)>,
     },
     End {
         records: u64,
         #[serde(default)]
         counts: Option<Counts>,
     },
+}
+
+/// A session of a broadcast, with the keys of a queued message.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct To {
+    client_id: ClientId,
+    qos: u8,
+    #[serde(default, skip_serializing_if = "is_default")]
+    retain: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    identifiers: Vec<u32>,
+    #[serde(default)]
+    stored_at_ms: Option<u64>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    shared: Option<Arc<str>>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    number: Option<u64>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    received: bool,
 }
 
 /// A message as it was published.
@@ -165,15 +199,21 @@ impl Line {
                 let (message, qos, stored_at_ms) = (Content::of(message), qos as u8, Some(stored_at_ms));
                 Line::Queued { message, qos, retain, identifiers, stored_at_ms, shared, number, received }
             }
+            Record::Broadcast(BroadcastRecord { message, receivers }) => {
+                Line::Broadcast { message: Content::of(message), to: receivers.into_iter().map(To::of).collect() }
+            }
             Record::Retained(message) => Line::Retained { message: Content::of(message) },
             Record::Unassigned { shared, message } => Line::Unassigned { shared, message: Content::of(message) },
             Record::Partition(PartitionRecord { queue, index, first, filters, histories }) => {
                 let histories = histories.into_iter().map(|(below, history)| (below, format!("{history:016x}")));
                 Line::Partition { queue, index, first, filters, histories: histories.collect() }
             }
-            Record::Stored(StoredRecord { message, stored_at_ms, failed_in, finished_by, begun_by, .. }) => {
+            Record::Stored(stored) => {
+                let (offset, origin) =
+                    (stored.offset(), stored.origin().map(|origin| (origin.id.to_string(), origin.stored_at_ms)));
+                let StoredRecord { message, stored_at_ms, failed_in, finished_by, begun_by, .. } = stored;
                 let (message, begun_by) = (Content::of(message), begun_by.into_iter().collect());
-                Line::Stored { message, stored_at_ms, failed_in, finished_by, begun_by }
+                Line::Stored { message, stored_at_ms, failed_in, finished_by, begun_by, offset, origin }
             }
             Record::Complete => return None,
         })
@@ -244,22 +284,16 @@ impl Context {
                 Line::Queued { message, qos, retain, identifiers, stored_at_ms, shared, number, received },
                 Context::Session(client_id),
             ) => {
-                check_identifiers(&identifiers)?;
-                ensure!(!received || (number.is_some() && qos == 2), "received needs a number, and QoS 2");
-                let (client_id, message, qos) = (client_id.clone(), message.checked()?, qos_of(qos)?);
-                let (stored_at_ms, shared) =
-                    (stored_at_ms.unwrap_or(header.time_ms), shared.map(checked_shared).transpose()?);
-                Record::Queued(QueuedRecord {
-                    client_id,
-                    message,
-                    qos,
-                    retain,
-                    identifiers,
-                    stored_at_ms,
-                    shared,
-                    number,
-                    received,
-                })
+                let client_id = client_id.clone();
+                let to = To { client_id, qos, retain, identifiers, stored_at_ms, shared, number, received };
+                Record::Queued(to.checked(header)?.with(message.checked()?))
+            }
+            (Line::Broadcast { message, to }, _) => {
+                let receivers = to.into_iter().map(|to| to.checked(header)).collect::<Result<Vec<_>>>()?;
+                let (_, others) = receivers.split_last().context("a broadcast has no session")?;
+                let fits = others.iter().map(receiver_bytes).sum::<usize>() < RECEIVERS_BYTES_MAX;
+                ensure!(fits, "{} sessions are too many for one broadcast; divide it", receivers.len());
+                Record::Broadcast(BroadcastRecord { message: message.checked()?, receivers })
             }
             (Line::Retained { message }, _) => {
                 ensure!(!message.payload.0.is_empty(), "a retained message has no payload");
@@ -277,17 +311,34 @@ impl Context {
                 Record::Partition(PartitionRecord { queue, index, first, filters, histories })
             }
             (
-                Line::Stored { message, stored_at_ms, failed_in, finished_by, begun_by },
+                Line::Stored { message, stored_at_ms, failed_in, finished_by, begun_by, offset, origin },
                 Context::Partition(queue, index),
             ) => {
                 let (queue, index, message) = (queue.clone(), *index, message.checked()?);
                 let begun_by = begun_by.into_iter().collect();
-                Record::Stored(StoredRecord { queue, index, message, stored_at_ms, failed_in, finished_by, begun_by })
+                ensure!(offset < Some(NUMBER_MAX), "offset {} is too large", offset.unwrap_or_default());
+                let stored = StoredRecord { queue, index, message, stored_at_ms, failed_in, finished_by, begun_by };
+                Record::Stored(stored.with_identity(offset, origin.map(checked_origin).transpose()?))
             }
             (Line::Subscription { .. } | Line::Queued { .. }, _) => bail!("it does not follow a session"),
             (Line::Stored { .. }, _) => bail!("it does not follow a partition"),
             (Line::Header(_) | Line::End { .. }, _) => bail!("a backup has one header and one end"),
         })
+    }
+}
+
+impl To {
+    fn of(Receiver { client_id, qos, retain, identifiers, stored_at_ms, shared, number, received }: Receiver) -> To {
+        let (qos, stored_at_ms) = (qos as u8, Some(stored_at_ms));
+        To { client_id, qos, retain, identifiers, stored_at_ms, shared, number, received }
+    }
+
+    fn checked(self, header: &Header) -> Result<Receiver> {
+        let To { client_id, qos, retain, identifiers, stored_at_ms, shared, number, received } = self;
+        check_identifiers(&identifiers)?;
+        ensure!(!received || (number.is_some() && qos == 2), "received needs a number, and QoS 2");
+        let (stored_at_ms, shared) = (stored_at_ms.unwrap_or(header.time_ms), shared.map(checked_shared).transpose()?);
+        Ok(Receiver { client_id, qos: qos_of(qos)?, retain, identifiers, stored_at_ms, shared, number, received })
     }
 }
 
@@ -346,6 +397,13 @@ fn qos_of(bits: u8) -> Result<QoS> {
 fn check_identifiers(identifiers: &[u32]) -> Result<()> {
     ensure!(identifiers.iter().all(|one| IDENTIFIERS.contains(one)), "{identifiers:?} are no subscription identifiers");
     Ok(())
+}
+
+fn checked_origin((id, stored_at_ms): (String, u64)) -> Result<Origin> {
+    Ok(Origin {
+        id: MessageId::parse(&id).with_context(|| format!("origin {id:?} is no id of a message"))?,
+        stored_at_ms,
+    })
 }
 
 fn checked_filter(filter: Arc<str>) -> Result<Arc<str>> {

@@ -1,5 +1,6 @@
 //! Restores a backup: reads it from its beginning, and gives each shard the records that it does not have yet.
 
+use std::collections::{BTreeMap, VecDeque};
 use std::io::Read;
 use std::time::Duration;
 
@@ -7,12 +8,15 @@ use anyhow::{Context as _, Result, bail, ensure};
 use futures_util::future::join;
 use mqtt_model::encoding::encoded;
 use mqtt_model::identity::ShardId;
-use mqtt_shard::backup::{Failure, Obstacle, Record, RestoreAnswer, RestoreBatch, RestoreRequest};
+use mqtt_shard::backup::{
+    BroadcastRecord, Failure, GROUPED_FIRST, Obstacle, Record, RestoreAnswer, RestoreBatch, RestoreRequest,
+};
 use mqtt_shard::limits::RESTORED_BANS_MAX;
 use mqtt_shard::message_queue::Catalog;
 use tokio::time::{Instant, sleep};
 
 use crate::file::{Reader, Summary};
+use crate::grouping::Grouping;
 
 /// A batch ends at so many bytes or records.
 const BATCH_BYTES: usize = 512 << 10;
@@ -35,7 +39,7 @@ pub enum Limits {
 struct Pending {
     /// How many the shard had when this attempt began.
     restored: u64,
-    /// How many were read.
+    /// The number of the next one that is read.
     read: u64,
     records: Vec<Record>,
     bytes: usize,
@@ -46,6 +50,12 @@ struct Batches<R> {
     reader: Reader<R>,
     catalog: Catalog,
     shards: Vec<Pending>,
+    /// Whether the shards take broadcasts.
+    is_grouped: bool,
+    /// Finds the broadcasts of a backup that has a copy for each session.
+    grouping: Option<Grouping>,
+    /// The rest of a broadcast, divided by shard.
+    divided: VecDeque<Record>,
 }
 
 /// Restores the backup in `input` through the node that answers `ask`. `summary` is from a [scan](crate::scan) of it; `progress` is told
@@ -67,11 +77,16 @@ pub async fn restore(
     for bans in header.bans.chunks(RESTORED_BANS_MAX) {
         insist(ask, RestoreRequest::Bans(bans.to_vec())).await?;
     }
-    let mut batches = Batches { reader: Reader::open(input)?, catalog, shards: Vec::new() };
-    for shard in (0..shards).map(ShardId) {
-        let restored = store(ask, shard, RestoreBatch::default()).await?;
-        batches.shards.push(Pending { restored, ..Pending::default() });
-    }
+    let (first, restored) = positions(ask, shards).await?;
+    let is_grouped = first == GROUPED_FIRST;
+    let mut batches = Batches {
+        reader: Reader::open(input)?,
+        catalog,
+        shards: restored.into_iter().map(|restored| Pending { restored, read: first, ..Pending::default() }).collect(),
+        is_grouped,
+        grouping: (is_grouped && !summary.header.has_broadcasts()).then(Grouping::default),
+        divided: VecDeque::new(),
+    };
     let mut next = batches.next()?;
     while let Some((shard, batch)) = next {
         // The next batch is read while this one is stored.
@@ -90,7 +105,7 @@ pub async fn restore(
 impl<R: Read> Batches<R> {
     /// The next full batch; after the last record the others, and then `None`.
     fn next(&mut self) -> Result<Option<(ShardId, RestoreBatch)>> {
-        while let Some(record) = self.reader.read()? {
+        while let Some(record) = self.next_for_one_shard()? {
             let shard = self.shard_of(&record).context("a record belongs to no shard")?;
             if self.add(shard, record) {
                 return Ok(Some((shard, self.take(shard))));
@@ -100,6 +115,43 @@ impl<R: Read> Batches<R> {
         Ok(rest.map(|shard| ShardId(shard as u16)).map(|shard| (shard, self.take(shard))))
     }
 
+    fn next_for_one_shard(&mut self) -> Result<Option<Record>> {
+        while self.divided.is_empty() {
+            match self.next_record()? {
+                Some(Record::Broadcast(broadcast)) => self.divided = self.divide(broadcast),
+                other => return Ok(other),
+            }
+        }
+        Ok(self.divided.pop_front())
+    }
+
+    fn next_record(&mut self) -> Result<Option<Record>> {
+        let Some(grouping) = &mut self.grouping else { return self.reader.read() };
+        loop {
+            if let Some(broadcast) = grouping.pop_excess() {
+                return Ok(Some(Record::Broadcast(broadcast)));
+            }
+            match self.reader.read()? {
+                Some(Record::Queued(queued)) => grouping.push(queued),
+                None => return Ok(grouping.pop().map(Record::Broadcast)),
+                other => return Ok(other),
+            }
+        }
+    }
+
+    /// A record for each shard of a broadcast; before cluster version 5, for each session.
+    fn divide(&self, BroadcastRecord { message, receivers }: BroadcastRecord) -> VecDeque<Record> {
+        if !self.is_grouped {
+            return receivers.into_iter().map(|receiver| Record::Queued(receiver.with(message.clone()))).collect();
+        }
+        let mut shards = BTreeMap::<_, Vec<_>>::new();
+        for receiver in receivers {
+            shards.entry(ShardId::of_client(&receiver.client_id, self.shards.len() as u16)).or_default().push(receiver);
+        }
+        let record = |receivers| Record::Broadcast(BroadcastRecord { message: message.clone(), receivers });
+        shards.into_values().map(record).collect()
+    }
+
     fn shard_of(&self, record: &Record) -> Option<ShardId> {
         let shards = self.shards.len() as u16;
         let of_partition = |queue: &str, index| Some(self.catalog.queues.get(queue)?.shard(index, shards));
@@ -107,6 +159,7 @@ impl<R: Read> Batches<R> {
             Record::Session(session) => Some(ShardId::of_client(&session.client_id, shards)),
             Record::Subscription { client_id, .. } => Some(ShardId::of_client(client_id, shards)),
             Record::Queued(queued) => Some(ShardId::of_client(&queued.client_id, shards)),
+            Record::Broadcast(broadcast) => Some(ShardId::of_client(&broadcast.receivers.first()?.client_id, shards)),
             Record::Retained(message) => Some(ShardId::of_topic(&message.topic, shards)),
             Record::Unassigned { shared, .. } => Some(ShardId::of_topic(shared, shards)),
             Record::Partition(partition) => of_partition(&partition.queue, partition.index),
@@ -134,12 +187,50 @@ impl<R: Read> Batches<R> {
     }
 }
 
-/// Returns when a shard has all records of a batch, with the number of all that it has.
+/// The number of the first record, and of the next one that each shard takes. Records are grouped if the cluster's version allows it,
+/// unless an earlier attempt has begun without.
+async fn positions(
+    ask: &impl AsyncFn(RestoreRequest) -> Result<RestoreAnswer, Failure>,
+    shards: u16,
+) -> Result<(u64, Vec<u64>)> {
+    let mut next = Vec::new();
+    for shard in (0..shards).map(ShardId) {
+        next.push(position(ask, shard, 0, 0).await?);
+    }
+    let has_begun_without = next.iter().any(|next| (1..GROUPED_FIRST).contains(next));
+    if has_begun_without || position(ask, ShardId(0), GROUPED_FIRST, 0).await? < GROUPED_FIRST {
+        return Ok((0, next));
+    }
+    for (shard, next) in (0..).map(ShardId).zip(&mut next) {
+        *next = position(ask, shard, GROUPED_FIRST, GROUPED_FIRST).await?;
+    }
+    Ok((GROUPED_FIRST, next))
+}
+
+/// Offers a shard records from number `first` on, until it has the cluster's version and asks for `least` or a later one.
+async fn position(
+    ask: &impl AsyncFn(RestoreRequest) -> Result<RestoreAnswer, Failure>,
+    shard: ShardId,
+    first: u64,
+    least: u64,
+) -> Result<u64> {
+    let mut waiting = Waiting::begin();
+    loop {
+        let answer = insist(ask, RestoreRequest::Store(shard, RestoreBatch { first, ..Default::default() })).await?;
+        let RestoreAnswer::Stored(restored) = answer else { bail!("the node has answered {answer:?}") };
+        if restored.obstacle.is_none() && restored.records >= least {
+            return Ok(restored.records);
+        }
+        waiting.pause(&format!("shard {} does not have the cluster's settings yet", shard.0)).await;
+    }
+}
+
+/// Returns when a shard has all records of a batch.
 async fn store(
     ask: &impl AsyncFn(RestoreRequest) -> Result<RestoreAnswer, Failure>,
     shard: ShardId,
     mut batch: RestoreBatch,
-) -> Result<u64> {
+) -> Result<()> {
     let mut waiting = Waiting::begin();
     loop {
         let answer = insist(ask, RestoreRequest::Store(shard, batch.clone())).await?;
@@ -147,7 +238,7 @@ async fn store(
         let stored = restored.records.checked_sub(batch.first);
         let stored = stored.with_context(|| format!("shard {} has lost records; start the restore again", shard.0))?;
         if stored >= batch.records.len() as u64 {
-            return Ok(restored.records);
+            return Ok(());
         }
         batch.records.drain(..stored as usize);
         batch.first = restored.records;

@@ -48,7 +48,7 @@ impl<'f> Spool<'f> {
 
 fn unwritable(folder: &Path) -> String {
     format!(
-        "cannot write a temporary file in {}; it needs room for a node's log and one shard's snapshot",
+        "cannot write a temporary file in {}; it needs room for twice a node's log and one shard's snapshot",
         folder.display()
     )
 }

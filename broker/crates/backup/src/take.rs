@@ -5,6 +5,7 @@
 //! 3. The logs up to the cut are fetched at once, so that the nodes can purge them again.
 //! 4. The messages that are between two shards at the cut are taken from their outboxes.
 //! 5. One shard after the other is loaded, gets those messages, and is exported.
+//! 6. From cluster version 5 on, the queues that share messages follow, grouped by message.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +21,7 @@ use mqtt_model::identity::{NodeId, ShardId};
 use mqtt_model::queue_segment::SegmentRead;
 use mqtt_model::state_machine::StateMachine as _;
 use mqtt_shard::backup::{
-    BackupAnswer, BackupRequest, CaptureAnswer, CaptureRequest, Cut, Failure, Record, ShardPosition, in_transit,
+    BackupAnswer, BackupRequest, CaptureAnswer, CaptureRequest, Cut, Export, Failure, Record, ShardPosition, in_transit,
 };
 use mqtt_shard::ban::Ban;
 use mqtt_shard::message_queue::QueueCommand;
@@ -28,6 +29,9 @@ use mqtt_shard::{Command, Effect, Outcome, Shard};
 use tokio::time::{Instant, sleep};
 
 use crate::file::{Header, Summary, Writer};
+use crate::grouping::Grouping;
+use crate::segment_cache::SegmentCache;
+use crate::shared_queues::{Part, SharedQueues};
 use crate::spool::Spool;
 
 /// For how long a request is repeated.
@@ -77,7 +81,7 @@ pub async fn take<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>>(
 }
 
 impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
-    async fn write(&mut self, output: impl Write, mut progress: impl FnMut(u64, u64)) -> Result<Summary> {
+    async fn write(&mut self, output: impl Write, progress: impl FnMut(u64, u64)) -> Result<Summary> {
         let BackupAnswer::Positions(here, positions) = self.insist(BackupRequest::Positions).await? else { bail!(ODD) };
         for (shard, position) in (0..).map(ShardId).zip(&positions) {
             let source = self.capture(shard, here, position).await?;
@@ -90,23 +94,85 @@ impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
         };
         ensure!(cut.shards.len() == positions.len(), ODD);
         self.fetch_logs(&cut).await?;
-        let mut arrivals = self.arrivals(&cut).await?;
-        let (mut writer, expected) =
-            (Writer::new(output, header(&cut, bans))?, cut.shards.iter().map(|shard| shard.records).sum());
-        for shard in (0..cut.shards.len() as u16).map(ShardId) {
-            let mut state = self.load(shard).await?;
-            let refused = self.close(shard, &mut state, &cut, arrivals.remove(&shard).unwrap_or_default()).await?;
+        self.export(&cut, header(&cut, bans), output, progress).await
+    }
+
+    async fn export<W: Write>(
+        &self,
+        cut: &Cut,
+        header: Header,
+        output: W,
+        mut progress: impl FnMut(u64, u64),
+    ) -> Result<Summary> {
+        let (mut arrivals, mut first) = (self.arrivals(cut).await?, Some(self.load(ShardId(0)).await?));
+        // Until an upgrade is finalized, the previous release must be able to restore the backup.
+        let groups = first.as_ref().is_some_and(|state| state.version().has_space_rule());
+        let mut writer = Writer::new(output, Header { format: groups.then_some(2), ..header })?;
+        let expected = cut.shards.iter().map(|shard| shard.records).sum();
+        let mut tell =
+            |writer: &Writer<W>| progress(writer.counts().records() - writer.counts().subscriptions, expected);
+        let (mut queues, mut cache, shards) =
+            (SharedQueues::default(), SegmentCache::default(), cut.shards.len() as u16);
+        for shard in (0..shards).map(ShardId) {
+            let mut state = match first.take() {
+                Some(state) => state,
+                None => self.load(shard).await?,
+            };
+            let refused = self.close(shard, &mut state, cut, arrivals.remove(&shard).unwrap_or_default()).await?;
             refused.into_iter().try_for_each(|record| writer.write(record))?;
-            for piece in state.export(&cut.catalog) {
+            let Export { pieces, shared } = state.export_with(&cut.catalog, groups);
+            for piece in pieces {
                 let parts = self.read(shard, piece.needs()).await?;
-                let records =
-                    piece.finish(&parts).with_context(|| format!("a queue segment of shard {} is damaged", shard.0))?;
+                let records = piece.finish(&parts).with_context(|| damaged(shard))?;
                 records.into_iter().try_for_each(|record| writer.write(record))?;
-                progress(writer.counts().records() - writer.counts().subscriptions, expected);
+                tell(&writer);
             }
-            self.release(true, shard.0 + 1).await;
+            for queue in shared {
+                self.keep_captures().await;
+                queues.add(shard, queue);
+            }
+            if !queues.is_empty() {
+                cache.spool(shard, state.segments(), self.folder)?;
+            }
+            drop(state);
+            if queues.is_empty() || queues.is_full() || shard.0 + 1 == shards {
+                let write = |record| writer.write(record).map(|()| tell(&writer));
+                self.export_shared(std::mem::take(&mut queues), std::mem::take(&mut cache), write).await?;
+                self.release(true, shard.0 + 1).await;
+            }
         }
         writer.finish()
+    }
+
+    /// Writes each message of these queues with all sessions that have it.
+    async fn export_shared(
+        &self,
+        queues: SharedQueues,
+        mut cache: SegmentCache,
+        mut write: impl FnMut(Record) -> Result<()>,
+    ) -> Result<()> {
+        let (mut grouping, mut parts) = (Grouping::default(), queues.into_parts().peekable());
+        loop {
+            self.keep_captures().await;
+            if let Some(broadcast) = if parts.peek().is_some() { grouping.pop_excess() } else { grouping.pop() } {
+                write(Record::Broadcast(broadcast))?;
+                continue;
+            }
+            match parts.next() {
+                None => return Ok(()),
+                Some(Part::Message(queued)) => grouping.push(queued),
+                Some(Part::Run(shard, piece)) => {
+                    if let Some(missing) = piece.needs().and_then(|read| cache.missing(shard, read)) {
+                        cache.add(shard, &missing, self.read(shard, Some(&missing)).await?);
+                    }
+                    let bytes = piece.needs().and_then(|read| cache.read(shard, read));
+                    for record in bytes.and_then(|bytes| piece.finish(&bytes)).with_context(|| damaged(shard))? {
+                        let Record::Queued(queued) = record else { continue };
+                        grouping.push(queued);
+                    }
+                }
+            }
+        }
     }
 
     /// Captures the replica on the node that is asked, which spares the links; or else the leader's.
@@ -276,8 +342,13 @@ fn unreadable(shard: ShardId) -> String {
     format!("shard {} cannot be read; use the program of the brokers' release", shard.0)
 }
 
+fn damaged(shard: ShardId) -> String {
+    format!("a queue segment of shard {} is damaged", shard.0)
+}
+
 fn header(cut: &Cut, bans: Vec<Ban>) -> Header {
     Header {
+        format: None,
         release: cut.release.clone(),
         time_ms: cut.time_ms,
         cluster: Some(format!("{:016x}", cut.cluster)),

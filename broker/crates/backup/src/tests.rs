@@ -1,5 +1,7 @@
 //! The file of a backup.
 
+mod broadcasts;
+
 use crate::{Reader, pack, scan, verify};
 
 /// A backup of format 1 with every kind of line and every key, and its lines. Later releases must read both.

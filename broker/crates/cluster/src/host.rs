@@ -21,6 +21,7 @@ pub(super) mod ports;
 mod receiver;
 mod replicas;
 pub(super) mod session_queues;
+mod space;
 
 use std::cell::{RefCell, RefMut};
 use std::rc::Rc;
@@ -35,6 +36,7 @@ use mqtt_runtime::latency::Latencies;
 use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, RestoreBatch, Restored, ShardPosition};
 use mqtt_shard::bus::{ToCluster, ToWorker};
 use mqtt_shard::message_queue::{Change, PartitionId, PartitionStatus, Query, QueryAnswer, QueueCommand};
+use mqtt_shard::space::Outlook;
 use mqtt_shard::{
     Command, Destination, Fanout, Outcome, Page, PublishOnce, SessionList, SharedGroups, StoredSession, Subscribed,
     Subscribers, Subscriptions, Totals,
@@ -140,7 +142,7 @@ impl ShardHost {
         self.inspections.borrow_mut().ask(&self.io);
         self.partition_queries.borrow_mut().tick(&self.io);
         self.captures.borrow_mut().tick();
-        self.leaders.shared().levels.measure(&self.io, &self.replicas);
+        self.leaders.measure();
         self.receiver().tick();
         self.leaders.tick();
         self.io.end_of_turn.ask();
@@ -172,6 +174,12 @@ impl ShardHost {
                 leaders.with(shard, |led| led.asked_partition(from, read, partition, query));
             }
             ShardFrame::QueueLevel { bytes } => leaders.shared().levels.announced(from.node, bytes),
+            ShardFrame::Capacity(capacity) => {
+                leaders.shared().stores.announced(from.node, capacity);
+                io.end_of_turn.ask();
+            }
+            ShardFrame::Usage { shard, report } => leaders.reported(from, shard, *report),
+
             // To an origin.
             ShardFrame::Replies { shard, replies } => {
                 let mut origin = self.origin();
@@ -279,6 +287,19 @@ impl Shards for ShardHost {
                     ReplyTo::Nobody,
                 );
             }
+            ToCluster::CountOlder { connection, client_id }
+                if self.io.deps.directory.cluster_version().has_space_rule() =>
+            {
+                let shard = shard_of(&client_id);
+                request(
+                    shard,
+                    Command::MessageQueues(QueueCommand::CountOlder(client_id)),
+                    ReplyTo::CountOlder(connection),
+                );
+            }
+            ToCluster::CountOlder { connection, .. } => {
+                self.io.to_worker(connection, ToWorker::CountedOlder { connection, count: Some(0) });
+            }
             ToCluster::Chosen { token, chosen } => match self.leaders.awaiting(token) {
                 Some(leader) => leader.borrow_mut().chosen(chosen),
                 None => self.origin().chosen(token, chosen),
@@ -319,6 +340,7 @@ impl Shards for ShardHost {
         self.io.link_up(peer);
         self.origin().link_up(peer.node);
         self.leaders.shared().levels.link_up(peer.node);
+        self.leaders.shared().stores.link_up(&self.io, peer.node);
         self.leaders.each(|leader| leader.link_up(peer));
         self.io.end_of_turn.ask();
     }
@@ -336,7 +358,10 @@ impl Shards for ShardHost {
 
     fn frame(&self, from: NodeIncarnation, frame: Bytes) {
         match ShardFrame::decode(&frame) {
-            Some(frame) => self.handle(from, frame),
+            Some(mut frame) => {
+                self.receiver().share_messages(&mut frame);
+                self.handle(from, frame);
+            }
             None => tracing::warn!(node = %from.node, "ignored a frame of an unknown version"),
         }
     }
@@ -351,7 +376,7 @@ impl Shards for ShardHost {
 
     fn settings_changed(&self) {
         // Until the next tick, publishers could fill the small store of a new cluster.
-        self.leaders.shared().levels.measure(&self.io, &self.replicas);
+        self.leaders.measure();
         self.leaders.each(|leader| leader.propose_settings());
     }
 
@@ -482,7 +507,12 @@ impl Shards for ShardHost {
     }
 
     fn is_behind(&self) -> bool {
-        self.origin().is_behind()
+        let origin = self.origin();
+        origin.is_behind() || self.leaders.shared().stores.pauses_publishers(&self.io, origin.message_bytes())
+    }
+
+    fn outlook(&self) -> Option<Outlook> {
+        self.leaders.shared().stores.outlook(self.io.me().node)
     }
 
     fn commit_latencies(&self) -> Latencies {

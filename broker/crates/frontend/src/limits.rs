@@ -134,6 +134,18 @@ pub const LEASE_IDS_DISTANCE: u64 = 16_384;
 /// Milliseconds for which a worker keeps a message of a message queue that its member may not read, or that is too large for it. The
 /// partition may lease it to the same member again at once.
 pub const UNSENDABLE_LEASE_MS: u64 = 1_000;
+/// Fewest messages that a member of a group without `prefetch` may have in flight. With one, it could not show that it works concurrently.
+pub(crate) const PACED_WINDOW_MIN: u32 = 2;
+/// Most such messages, unless the member finishes more within [`PACED_BURST_MS`]. Also the fewest for one that needs many at once.
+pub(crate) const PACED_WINDOW_WIDE: u32 = 128;
+/// Fewest leases that each partition may give to a member with such a window.
+pub(crate) const PACED_CREDIT_WIDE: u32 = 32;
+/// Milliseconds of work that a fast member holds, which have to cover a commit and the way to its client.
+pub(crate) const PACED_BURST_MS: u64 = 200;
+/// Fewest milliseconds without an acknowledgement after which a member's unsent messages return to the group.
+pub(crate) const PACED_STALL_MS: u64 = 500;
+/// Milliseconds after which a worker asks again how many messages of a session go before its leases. Some may have been dropped.
+pub(crate) const RECOUNT_MS: u64 = 500;
 /// Milliseconds of one tick of a worker's timer, which is the precision of keep-alive and time-outs.
 pub const TICK_MS: u64 = 100;
 /// Milliseconds that clients stay connected to a node that has lost the majority, in case it regains it (K3).
@@ -166,6 +178,12 @@ pub const MEMORY_LARGE_BYTES: usize = 16 * 1024;
 pub const HELD_MEMORY_PERCENT: u64 = 10;
 /// Once the kernel's send buffers take that part, a socket with a large one takes no more than so many unsent bytes.
 pub const UNSENT_BYTES_MAX: u32 = 64 << 10;
+/// Large send buffers of a worker beyond which a socket that is sent much of a persistent queue takes only [`BURST_BYTES`] unsent.
+pub(crate) const BURSTS_UNLIMITED_MAX: usize = 64;
+/// Bytes of a persistent queue that are copied for one client. Beyond it, payloads of [`BURST_SHARED_BYTES_MIN`] are shared.
+pub(crate) const BURST_BYTES: usize = 16 << 10;
+/// Smaller payloads are always copied.
+pub(crate) const BURST_SHARED_BYTES_MIN: usize = 512;
 /// Large send buffers that a worker measures in one tick.
 pub const SEND_BUFFERS_PER_TICK_MAX: usize = 1024;
 /// A connection that holds less is neither counted nor closed.

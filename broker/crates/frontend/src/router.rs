@@ -120,7 +120,7 @@ impl Router {
         self.queues.shards_of(subscription)
     }
 
-    /// The slots and the shared subscriptions of this worker for which [`Router::shards_of_group`] may have grown since the last call.
+    /// The slots and the shared subscriptions of this worker whose groups have got a route since the last call.
     pub fn take_members_of_new_groups(&mut self) -> Vec<(u32, Arc<str>)> {
         let groups = self.queues.take_new_groups();
         if groups.is_empty() {

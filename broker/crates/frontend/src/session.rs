@@ -25,7 +25,7 @@ pub(crate) use backlog::{Backlog, BacklogBounds, Held, Identifiers, TakenList, W
 pub(crate) use crossing::{Crossing, Source};
 pub(crate) use exchanges::{Digest, ExchangeStatus, Exchanges};
 use group_leases::GroupLeases;
-pub(crate) use group_leases::{GroupLease, WaitingLease};
+pub(crate) use group_leases::{GroupLease, HandoverQuestion, LeaseCheck, WaitingLease};
 use leased::Leased;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::{Message, QoS, Subscription, SubscriptionOptions};
@@ -484,6 +484,9 @@ impl Session {
     }
 
     fn note(&mut self, ack: Option<Ack>) -> bool {
+        if let Some(Ack::Done(_) | Ack::Completed(_)) = ack {
+            self.finish_own();
+        }
         if self.params.persistent
             && let Some(ack) = ack
         {

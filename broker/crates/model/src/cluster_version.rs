@@ -18,11 +18,14 @@ pub enum ClusterVersion {
     V3,
     /// Long queues lie in sealed segments and are limited by the disk; message queues can be declared.
     V4,
+    /// All shards of a store share its space by one rule, segments are compacted, and a backlog may have gaps.
+    V5,
 }
 
 impl ClusterVersion {
     /// All versions, the oldest first.
-    pub const ALL: [ClusterVersion; 3] = [ClusterVersion::V2, ClusterVersion::V3, ClusterVersion::V4];
+    pub const ALL: [ClusterVersion; 4] =
+        [ClusterVersion::V2, ClusterVersion::V3, ClusterVersion::V4, ClusterVersion::V5];
     /// The oldest version that this release supports.
     pub const OLDEST: ClusterVersion = Self::ALL[0];
     /// The newest version that this release supports.
@@ -34,6 +37,7 @@ impl ClusterVersion {
             ClusterVersion::V2 => 2,
             ClusterVersion::V3 => 3,
             ClusterVersion::V4 => 4,
+            ClusterVersion::V5 => 5,
         }
     }
 
@@ -48,7 +52,20 @@ impl ClusterVersion {
             ClusterVersion::V2 => 2,
             ClusterVersion::V3 => 5,
             ClusterVersion::V4 => 6,
+            ClusterVersion::V5 => 7,
         }
+    }
+
+    /// Whether shards know since when the client of each session is away.
+    #[doc(hidden)]
+    pub fn has_absences(self) -> bool {
+        self >= ClusterVersion::V5
+    }
+
+    /// Whether queues follow the rule of `docs/internals/space.md`.
+    #[doc(hidden)]
+    pub fn has_space_rule(self) -> bool {
+        self >= ClusterVersion::V5
     }
 }
 

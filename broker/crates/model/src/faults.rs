@@ -90,6 +90,12 @@ bugs! {
     ForgetGroupLeases = "forget-group-leases",
     /// A backup takes the shards where it finds them, although messages pass between them (K16).
     CutAnywhere = "cut-anywhere",
+    /// Another program's file on one node makes queues drop messages (K14).
+    DropForForeignFiles = "drop-for-foreign-files",
+    /// A message counts once for each session that waits for it (K14).
+    CountEveryCopy = "count-every-copy",
+    /// Unread messages are dropped while a message queue keeps its history (K14).
+    KeepHistory = "keep-history",
 }
 
 thread_local! {

@@ -3,7 +3,7 @@
 //! All parts of a node use the same [`Clock`], so they never disagree about the time, and a simulation can control it.
 //!
 //! - *Steady time* never goes back, cannot be set, and continues while the machine is suspended. Leases use it.
-//! - *Wall time* is for people, and for how long the whole cluster was down. Nothing else uses it, since it may jump.
+//! - *Wall time* is for people, and for how long the whole cluster was down. It may jump, so cluster time approaches it only slowly.
 //! - *Cluster time* decides when sessions, wills and messages expire, on every node. The leader of the control group sends it
 //!   with each renewal of a lease; between renewals, a node advances it by its steady clock for a limited time.
 //!
@@ -82,8 +82,15 @@ impl Clock {
 
     /// The cluster's time according to the steady clock, however old the last renewal is; `None` before the first.
     pub fn estimated_cluster_ms(&self) -> Option<u64> {
+        self.estimated_cluster_at_ms(self.steady_ms())
+    }
+
+    /// The same at a steady time. A caller that goes on to [`Clock::follow`] must not read the steady clock twice: the time between
+    /// the readings would be added to the cluster's.
+    #[doc(hidden)]
+    pub fn estimated_cluster_at_ms(&self, steady_ms: u64) -> Option<u64> {
         let known = self.0.limit_ms.load(Ordering::Acquire) > 0;
-        known.then(|| self.steady_ms().saturating_add_signed(self.0.offset_ms.load(Ordering::Acquire)))
+        known.then(|| steady_ms.saturating_add_signed(self.0.offset_ms.load(Ordering::Acquire)))
     }
 
     /// The wall time that corresponds to a cluster time.

@@ -33,7 +33,11 @@ impl StateMachine for Shard {
     }
 
     fn payload_bytes(&self) -> u64 {
-        (self.stored_bytes() - self.sealed_bytes() + self.retained.bytes() + self.traffic.bytes()) as u64
+        let mut queued = self.stored_bytes() - self.sealed_bytes();
+        if self.version.has_space_rule() {
+            queued = queued - self.queued.resident_bytes() + self.queued.snapshot_bytes();
+        }
+        (queued + self.retained.bytes() + self.traffic.bytes()) as u64
     }
 
     fn segments(&self) -> Vec<Rc<Segment>> {
@@ -236,7 +240,8 @@ impl Shard {
             }
             Command::FireWill { client_id, epoch, fanout } => self.fire_will(&client_id, epoch, fanout, effects),
             Command::Tick => {
-                self.message_queues.trim_histories(self.now_ms, &mut self.work);
+                self.message_queues.tick(self.now_ms, self.version, &mut self.work);
+                self.recent_pages.expire(self.now_ms);
                 self.begin_sweep();
                 self.defer(Rest::PassTime(limits::TICK_DUE_MAX));
                 Outcome::Done
@@ -244,7 +249,11 @@ impl Shard {
             Command::Retain { message, publisher_epoch: 0 } => self.retain(message, 0),
             Command::Retain { message, publisher_epoch } => self.keep(message, publisher_epoch),
             Command::Enqueue { client_id, epoch, filter, messages, next } => {
-                self.enqueue(&client_id, epoch, &filter, messages, next, effects)
+                let page = self.store_page((origin, seq), &messages);
+                self.enqueue(&client_id, epoch, &filter, Some(page), next, effects)
+            }
+            Command::EnqueueAgain { client_id, epoch, filter, page, next } => {
+                self.enqueue(&client_id, epoch, &filter, self.recent_pages.get(page), next, effects)
             }
             Command::Released { client_id, epoch } => {
                 self.released(&client_id, epoch, effects);
@@ -286,6 +295,9 @@ impl Shard {
                 Outcome::Done
             }
             Command::SetVersion(version) => {
+                if version.has_absences() && !self.version.has_absences() {
+                    self.absences_from_ms = self.now_ms;
+                }
                 self.version = self.version.max(version);
                 Outcome::Done
             }
@@ -298,6 +310,7 @@ impl Shard {
                 Some(session) if session.absent_owner() == Some(&owner) => self.delete_session(&client_id, effects),
                 _ => Outcome::NotFound,
             },
+            Command::DeleteAbsent { client_id, epoch } => self.delete_absent(&client_id, epoch, effects),
             Command::DropQueued { client_id, removal } => return self.begin_removal((origin, seq), client_id, removal),
             Command::Redistribute(moves) => self.redistribute(moves, effects),
             Command::Relayed(relayed) => {
@@ -309,6 +322,10 @@ impl Shard {
             }
             Command::SetQueueBudget(bytes) => {
                 self.set_queue_budget(bytes);
+                Outcome::Done
+            }
+            Command::Space(command) => {
+                self.space_command(command);
                 Outcome::Done
             }
             Command::MessageQueues(command) => return self.queue_command((origin, seq), command, effects),
@@ -352,7 +369,8 @@ impl Shard {
                 Outcome::Refused(Refusal::Quota)
             }
             command if is_publish(command) => Outcome::Stored(1),
-            Command::Enqueue { client_id, epoch, filter, .. } => {
+            Command::Enqueue { client_id, epoch, filter, .. }
+            | Command::EnqueueAgain { client_id, epoch, filter, .. } => {
                 let Some(session) = in_epoch(client_id, epoch) else { return Some(Outcome::Stale) };
                 Outcome::Pending(session.durable.retained_backlog.place(filter).cloned())
             }
@@ -364,6 +382,7 @@ impl Shard {
             Command::PublishOnce(publish) => return self.once_again((origin, seq), publish),
             Command::Relay { from, number, .. } => self.relayed_before((*from, false), *number),
             Command::RetainRelayed { from, number, .. } => self.relayed_before((*from, true), *number),
+            Command::DeleteAbsent { client_id, .. } if self.sessions.contains_key(client_id) => Outcome::NotFound,
             Command::DropQueued { removal, .. } => self.removed_before((origin, seq), *removal),
             Command::Restore(_) => Outcome::Restored(self.restore.answer(None)),
             _ => Outcome::Done,

@@ -1,9 +1,11 @@
 //! A backlog: messages in the order in which they were stored, of which only the newest are in memory. It holds the part of a
 //! session's queue that cannot be sent yet, and all of a partition. `docs/internals/queues.md` has the reasons.
 //!
-//! Messages have consecutive offsets. The older ones lie in [runs](run) within queue segments; the newer ones are the *tail*, until
-//! they are [sealed](sealing).
+//! Messages get consecutive offsets. The older ones lie in [runs](run) within queue segments; the newer ones are the *tail*, until
+//! they are [sealed](sealing). Messages that are removed from runs leave gaps.
 
+pub(crate) mod compaction;
+mod extents;
 pub(crate) mod run;
 pub(crate) mod sealing;
 pub(crate) mod segments;
@@ -22,9 +24,9 @@ use crate::queue::{Account, QueueTotals, Queued, QueuedRecord};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Backlog {
-    /// Offset of the oldest message.
-    first: u64,
     runs: VecDeque<Run>,
+    /// Offset of the oldest message of the tail, or of the next one.
+    tail_first: u64,
     /// The newest messages, and when each was stored.
     tail: VecDeque<(Queued, u64)>,
     tail_bytes: usize,
@@ -43,6 +45,7 @@ pub(crate) enum Part<'b> {
 /// A backlog in a snapshot.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct BacklogRecord {
+    /// Offset of the first run if the tail follows the last without a gap; otherwise that of the tail.
     first: u64,
     runs: VecDeque<Run>,
     tail: Vec<(QueuedRecord, u64)>,
@@ -50,8 +53,8 @@ pub(crate) struct BacklogRecord {
 
 impl EmptyValue for Backlog {
     const EMPTY: &'static Self = &Backlog {
-        first: 0,
         runs: VecDeque::new(),
+        tail_first: 0,
         tail: VecDeque::new(),
         tail_bytes: 0,
         amount: Amount { items: 0, bytes: 0 },
@@ -62,17 +65,17 @@ impl EmptyValue for Backlog {
 impl Backlog {
     /// An empty backlog whose next message has this offset.
     pub(crate) fn at(first: u64) -> Backlog {
-        Backlog { first, ..Backlog::default() }
+        Backlog { tail_first: first, ..Backlog::default() }
     }
 
     /// Offset of the oldest message, or of the next one.
     pub(crate) fn first(&self) -> u64 {
-        self.first
+        self.runs.front().map_or(self.tail_first, |run| run.first)
     }
 
     /// Offset of the next message.
     pub(crate) fn end(&self) -> u64 {
-        self.first + self.amount.items as u64
+        self.tail_first + self.tail.len() as u64
     }
 
     pub(crate) fn amount(&self) -> Amount {
@@ -92,6 +95,21 @@ impl Backlog {
         self.addressed > 0
     }
 
+    pub(crate) fn runs(&self) -> &VecDeque<Run> {
+        &self.runs
+    }
+
+    /// The messages of the tail, with their offsets.
+    pub(crate) fn tail(&self) -> impl Iterator<Item = (u64, &Queued)> {
+        (self.tail_first..).zip(self.tail.iter().map(|(queued, _)| queued))
+    }
+
+    /// The number of messages below an offset.
+    pub(crate) fn count_below(&self, offset: u64) -> u64 {
+        let runs = self.runs.iter().take_while(|run| run.first < offset);
+        runs.map(|run| run.count_below(offset)).sum::<u64>() + self.tail_index(Start::Offset(offset)) as u64
+    }
+
     /// The run with the oldest messages.
     pub(crate) fn oldest_run(&self) -> Option<&Run> {
         self.runs.front()
@@ -109,7 +127,7 @@ impl Backlog {
     pub(crate) fn bytes_below(&self, offset: u64) -> usize {
         let runs = self.runs.iter().take_while(|run| run.first < offset);
         let tail = self.tail.iter().take(self.tail_index(Start::Offset(offset)));
-        runs.map(|run| run.front(offset - run.first).bytes).sum::<usize>()
+        runs.map(|run| run.front(run.count_below(offset)).bytes).sum::<usize>()
             + tail.map(|(queued, _)| queued.size()).sum::<usize>()
     }
 
@@ -124,14 +142,14 @@ impl Backlog {
             bytes += queued.size();
             has_room
         });
-        let offsets = self.tail_first() + from as u64..;
+        let offsets = self.tail_first + from as u64..;
         Part::Tail(offsets.zip(tail).map(|(offset, (queued, at_ms))| Item::of(offset, queued, *at_ms)).collect())
     }
 
     /// All messages, in order.
     pub(crate) fn parts(&self) -> impl Iterator<Item = Part<'_>> {
         let tail =
-            (self.tail_first()..).zip(&self.tail).map(|(offset, (queued, at_ms))| Item::of(offset, queued, *at_ms));
+            (self.tail_first..).zip(&self.tail).map(|(offset, (queued, at_ms))| Item::of(offset, queued, *at_ms));
         self.runs.iter().map(Part::Run).chain(std::iter::once_with(|| Part::Tail(tail.collect())))
     }
 
@@ -145,13 +163,9 @@ impl Backlog {
         self.runs.get(self.runs.partition_point(|run| !start.includes(run.end() - 1, run.last_at_ms)))
     }
 
-    fn tail_first(&self) -> u64 {
-        self.end() - self.tail.len() as u64
-    }
-
     fn tail_index(&self, start: Start) -> usize {
         match start {
-            Start::Offset(offset) => (offset.clamp(self.tail_first(), self.end()) - self.tail_first()) as usize,
+            Start::Offset(offset) => (offset.clamp(self.tail_first, self.end()) - self.tail_first) as usize,
             Start::Time(time_ms) => self.tail.partition_point(|(_, at_ms)| *at_ms < time_ms),
         }
     }
@@ -167,7 +181,7 @@ impl Backlog {
     /// Takes out the oldest message, if it is in the tail. The totals still count it.
     pub(crate) fn pop(&mut self) -> Option<Queued> {
         let (queued, _) = self.tail.pop_front_if(|_| self.runs.is_empty())?;
-        self.first += 1;
+        self.tail_first += 1;
         self.forget(&queued);
         Some(queued)
     }
@@ -185,22 +199,47 @@ impl Backlog {
             return self.pop().inspect(|queued| totals.subtract(account, queued)).is_some().into();
         };
         let dropped = run.drop_front(count);
-        self.first += dropped.items as u64;
         self.amount -= dropped;
         totals.subtract_sealed(account, dropped);
         if let Some(run) = self.runs.pop_front_if(|run| run.is_empty()) {
-            self.addressed -= usize::from(run.has_addressed);
-            totals.release_run(run.segment);
+            self.addressed -= usize::from(run.has_addressed());
+            totals.release_run(&run);
         }
         dropped.items as u64
     }
 
     /// Drops all messages below an offset.
     pub(crate) fn drop_below(&mut self, offset: u64, totals: &mut QueueTotals, account: Account<'_>) {
-        while self.first < offset && self.drop_some(offset - self.first, totals, account) > 0 {}
-        if self.is_empty() && self.runs.capacity() > 0 {
-            *self = Backlog::at(self.first);
+        while self.first() < offset && !self.is_empty() {
+            self.drop_some(self.runs.front().map_or(1, |run| run.count_below(offset)), totals, account);
         }
+        if self.is_empty() && self.runs.capacity() > 0 {
+            *self = Backlog::at(self.tail_first);
+        }
+    }
+
+    /// Removes the messages of the run with this index but `kept`, which were read from it, and returns their number.
+    pub(crate) fn keep_in_run(
+        &mut self,
+        index: usize,
+        kept: &[Item],
+        totals: &mut QueueTotals,
+        account: Account<'_>,
+    ) -> u64 {
+        let Some(old) = self.runs.get(index).cloned() else { return 0 };
+        let mut removed = old.amount();
+        if let Some(new) = old.with_only(kept) {
+            removed -= new.amount();
+            totals.hold_run(&new);
+            self.runs[index] = new;
+        } else {
+            self.addressed -= usize::from(old.has_addressed());
+            self.runs.remove(index);
+        }
+        self.amount -= removed;
+        totals.subtract_sealed(account, removed);
+        totals.release_run(&old);
+        removed.items as u64
     }
 
     /// Drops the oldest runs if all their messages have expired, and the expired messages of the tail; returns their number. This
@@ -235,15 +274,16 @@ impl Backlog {
     /// The backlog for a snapshot; `place` returns the index of a message.
     pub(crate) fn record(&self, place: &mut impl FnMut(&Stored) -> usize) -> BacklogRecord {
         let tail = self.tail.iter().map(|(queued, at_ms)| (queued.record(place), *at_ms)).collect();
-        BacklogRecord { first: self.first, runs: self.runs.clone(), tail }
+        let has_gap = self.runs.back().is_some_and(|run| run.end() < self.tail_first);
+        BacklogRecord { first: if has_gap { self.tail_first } else { self.first() }, runs: self.runs.clone(), tail }
     }
 
     /// Restores a backlog from a snapshot; `None` if a message is missing.
     pub(crate) fn restored(BacklogRecord { first, runs, tail }: BacklogRecord, messages: &[Stored]) -> Option<Backlog> {
-        let mut backlog = Backlog::at(first);
+        let mut backlog = Backlog::at(runs.back().map_or(first, |run| run.end().max(first)));
         for run in &runs {
             backlog.amount += run.amount();
-            backlog.addressed += usize::from(run.has_addressed);
+            backlog.addressed += usize::from(run.has_addressed());
         }
         backlog.runs = runs;
         for (record, at_ms) in tail {

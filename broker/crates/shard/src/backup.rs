@@ -9,6 +9,7 @@ pub(crate) mod export;
 mod protocol;
 mod record;
 pub(crate) mod restore;
+mod sharing;
 
 pub use cut::{InTransit, OutboxPositions, ShardPosition, in_transit, is_consistent};
 pub use export::Piece;
@@ -17,3 +18,9 @@ pub use protocol::{
 };
 pub use record::{PartitionRecord, QueuedRecord, Record, SessionRecord, StoredRecord};
 pub use restore::{Obstacle, RestoreBatch, Restored};
+#[doc(hidden)]
+pub use {
+    export::Export,
+    record::{BroadcastRecord, Receiver},
+    restore::GROUPED_FIRST,
+};

@@ -325,6 +325,9 @@ pub enum ToCluster {
         /// Connections that have passed CONNECT.
         connections: u32,
     },
+    /// Asks how many messages of a persistent session go before its leases. Answered by [`ToWorker::CountedOlder`].
+    #[doc(hidden)]
+    CountOlder { connection: ConnectionId, client_id: ClientId },
 }
 
 /// A message to a worker, from the cluster thread or, for [`ToWorker::FromPeer`] and [`ToWorker::PeerTook`], from
@@ -466,4 +469,7 @@ pub enum ToWorker {
     /// Disconnects clients, at most this many per second, and ignores them from then on (DISCONNECT 0x9D or 0x9C;
     /// before 5.0: close).
     Drain { rate: u32 },
+    /// The answer to [`ToCluster::CountOlder`]; without a count if the shard could not be asked.
+    #[doc(hidden)]
+    CountedOlder { connection: ConnectionId, count: Option<u32> },
 }

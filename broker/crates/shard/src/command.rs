@@ -16,6 +16,7 @@ use crate::message_queue::QueueCommand;
 use crate::policy_record;
 use crate::queue::removal::Removal;
 use crate::queue_policy::QueuePolicy;
+use crate::space::SpaceCommand;
 
 /// One entry of a shard's log: a batch of commands.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -215,6 +216,28 @@ pub enum Command {
         client_id: ClientId,
         /// The messages.
         removal: Removal,
+    },
+    /// Deletes a session whose client is away. Answered with [`Outcome::NotFound`] if the client has connected since. From version 5 on.
+    #[doc(hidden)]
+    DeleteAbsent {
+        /// The client id.
+        client_id: ClientId,
+        /// The epoch of its last connection.
+        epoch: u64,
+    },
+    /// Limits the queues, or takes space back. From version 5 on.
+    #[doc(hidden)]
+    Space(SpaceCommand),
+    /// [`Command::Enqueue`] with the messages of an earlier one, which the leader writes in its place. If the shard has forgotten them,
+    /// it answers as if the queue were too full. From version 5 on.
+    #[doc(hidden)]
+    EnqueueAgain {
+        client_id: ClientId,
+        epoch: u64,
+        filter: Arc<str>,
+        /// The origin and the number of that command.
+        page: (NodeIncarnation, u64),
+        next: Option<RetainedPosition>,
     },
 }
 

@@ -25,6 +25,8 @@ mod session;
 mod shares;
 mod small_map;
 mod snapshot;
+#[doc(hidden)]
+pub mod space;
 mod state_machine;
 mod steps;
 mod streams;
@@ -49,6 +51,10 @@ pub use queue_policy::{Overflow, PolicyError, QueueClass, QueueLimits, QueuePoli
 pub use retained::Page;
 pub use retained::inspection::{PROBE_TOPIC, RetainedLevel};
 pub use retained::newer_topics::NewerTopics;
+#[doc(hidden)]
+pub use retained::recent_pages::ProposedPages;
+#[doc(hidden)]
+pub use session::absence::{AbsentSessions, AbsentWanted};
 pub use session::ranking::{ListedSession, SessionOrder, SessionRanking, SessionsWanted};
 pub use session::shared_subscriptions::Unassigned;
 pub use session::{Attached, SessionPlace};

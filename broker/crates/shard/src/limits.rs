@@ -29,6 +29,10 @@ pub const APPLY_WORK_MAX: usize = 4096;
 /// Expiries of sessions and retained messages, and wills, that a shard handles in one batch. It resumes after `DUE_PAUSE`, so that other
 /// commands come in between.
 pub const TICK_DUE_MAX: usize = 128;
+/// Absent sessions that one node finds for deletion at a time.
+pub(crate) const ABSENT_BATCH_ITEMS_MAX: usize = 512;
+/// Bytes of their client ids, not counting the last one.
+pub(crate) const ABSENT_BATCH_BYTES_MAX: usize = 32 << 10;
 /// Unpublished wills and unclosed evicted connections that a shard's leader handles in one batch.
 pub const UNFINISHED_PAGE_ITEMS: usize = 256;
 /// Default of `queues.messages_max`: messages in the queue of one persistent session. At the limit, `queues.overflow`
@@ -200,6 +204,10 @@ pub const GROUP_WAITING_MAX: usize = 1024;
 /// Bytes of these and of those in flight; same policy.
 pub const GROUP_WINDOW_BYTES_MAX: usize = 16 << 20;
 
+/// Memory for the offsets and topics of the messages that a group has parked in a partition, not counting the last window. At the limit,
+/// later messages wait behind them.
+pub(crate) const GROUP_PARKED_MEMORY_BYTES_MAX: usize = 16 << 20;
+
 /// Message queues of a cluster. Further declarations are refused.
 pub const MESSAGE_QUEUES_MAX: usize = 128;
 
@@ -226,6 +234,10 @@ pub const GROUP_NAME_BYTES_MAX: usize = 64;
 
 /// Greatest acknowledgement timeout of a group.
 pub const ACK_TIMEOUT_SECONDS_MAX: u64 = 86_400;
+
+/// Leases from each partition that a member of a group without `prefetch` gets until its worker knows its pace.
+#[doc(hidden)]
+pub const GROUP_CREDIT_FIRST: u16 = 4;
 
 /// Greatest prefetch of a group.
 pub const GROUP_PREFETCH_MAX: u64 = 1024;

@@ -10,12 +10,20 @@ mod changes;
 mod command;
 mod declaration;
 mod dispatch;
+mod finished;
 mod group;
 mod members;
+mod metadata;
+mod offsets;
+mod parked;
 mod partition;
 mod queries;
+mod reading;
 mod record;
+mod restore;
+mod space;
 mod status;
+mod sweep;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,8 +34,9 @@ use mqtt_model::message::{EncodedMessage, Message, QoS};
 
 use self::members::{Lease, LeaseKey, Member, MemberKey};
 use self::partition::{Admission, Partition};
-pub(crate) use self::record::{PartitionRecord, QueuesRecord};
+pub(crate) use self::record::{PartitionRecord, QueuesRecord, SweepRecord};
 use crate::backlog::sealing::Candidates;
+use crate::backup::StoredRecord;
 use crate::command::{Effect, Outcome, Refusal};
 use crate::outbox::Requester;
 use crate::queue::stored::{Outline, Stored};
@@ -35,10 +44,14 @@ use crate::queue::{QueueTotals, Queued};
 use crate::queue_policy::Overflow;
 use crate::state_machine::Shard;
 
+#[doc(hidden)]
+pub use address::LeaseKind;
 pub use address::{LeaseAddress, MessageId, PartitionAddress, PartitionId, QueueId, QueueRoute};
 pub use catalog::{Catalog, CatalogError, DeclaredQueue};
 pub use command::{Change, MemberCommand, Membership, QueueCommand, Start, Verdict};
 pub use declaration::{Declaration, GroupDeclaration, Order};
+#[doc(hidden)]
+pub use metadata::Origin;
 pub use queries::PageRead;
 pub use status::{GroupStatus, MessagePage, PartitionStatus, Query, QueryAnswer, QueuedMessage};
 
@@ -58,6 +71,8 @@ pub(crate) struct MessageQueues {
     changed: BTreeSet<PartitionId>,
     /// Partitions with messages that wait for room in the outboxes.
     blocked: BTreeSet<PartitionId>,
+    /// Restored messages of partitions with gaps, which are sealed together. Empty between two entries.
+    restoring: Vec<StoredRecord>,
 }
 
 impl MessageQueues {
@@ -72,17 +87,24 @@ impl MessageQueues {
         address.is_some_and(|address| address.partition.queue.0 > self.catalog.revision)
     }
 
-    /// When a partition has next to trim its history.
-    pub(crate) fn next_due_ms(&self) -> Option<u64> {
-        self.partitions.values().filter_map(Partition::history_due_ms).min()
+    /// When a partition has next to trim its history, or to be swept.
+    pub(crate) fn next_due_ms(&self, version: ClusterVersion) -> Option<u64> {
+        let sweeps = self.partitions.values().filter(|_| version.has_space_rule()).filter_map(Partition::sweep_due_ms);
+        self.partitions.values().filter_map(Partition::history_due_ms).chain(sweeps).min()
     }
 
-    /// Removes the acknowledged messages that were kept for long enough.
-    pub(crate) fn trim_histories(&mut self, now_ms: u64, work: &mut usize) {
+    /// Removes the acknowledged messages that were kept for long enough, and begins the sweeps that are due.
+    pub(crate) fn tick(&mut self, now_ms: u64, version: ClusterVersion, work: &mut usize) {
         let is_due = |partition: &&mut Partition| partition.history_due_ms().is_some_and(|at_ms| at_ms <= now_ms);
         for partition in self.partitions.values_mut().filter(is_due) {
             *work += partition.log.work();
             partition.trim_history(now_ms, &mut self.totals);
+            if version.has_space_rule() {
+                partition.trim_finished(now_ms, &mut self.totals);
+            }
+        }
+        if version.has_space_rule() {
+            self.begin_sweeps(now_ms);
         }
     }
 
@@ -139,11 +161,23 @@ impl Shard {
                 if catalog.revision > self.message_queues.catalog.revision =>
             {
                 self.work += catalog.queues.len() + self.message_queues.members.len();
+                if self.version.has_space_rule() {
+                    // A new group, or a new history, must not bring finished messages back.
+                    let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
+                    partitions.values_mut().for_each(|partition| partition.discard_finished(totals));
+                }
                 self.message_queues.declare(catalog, shard, shards, effects);
             }
             QueueCommand::Declare { .. } => {}
             QueueCommand::Member(membership, command) => {
                 self.member_command((requester.0, membership), command, effects)
+            }
+            QueueCommand::CountOlder(client_id) => {
+                let queue = self.sessions.get(&client_id).map(|session| &session.durable.queue);
+                let count = queue
+                    .filter(|queue| queue.has_shared() || queue.backlog.has_addressed())
+                    .map_or(0, |queue| queue.len());
+                return Some(Outcome::Stored(u32::try_from(count).unwrap_or(u32::MAX)));
             }
             QueueCommand::Change(partition, change) => {
                 return self.change_partition(requester, partition, change, effects);
@@ -164,7 +198,15 @@ impl Shard {
         let bytes = queued.size();
         let declared = &partition.queue.declaration;
         let must_store = is_moved && (!declared.dead_letters || declared.overflow == Overflow::Refuse);
-        match if must_store { Admission::Store } else { partition.make_room(bytes, free, totals) } {
+        let admission = match self.space.overflow_of(id.queue) {
+            _ if must_store => Admission::Store,
+            Some(overflow) if !is_moved || overflow != Overflow::Refuse => partition.turn_away(overflow),
+            _ => partition.make_room(bytes, free, self.version, totals),
+        };
+        if self.version.has_space_rule() {
+            partition.end_restored_ids();
+        }
+        match admission {
             Admission::Store => partition.push(queued, self.now_ms, recoveries, totals),
             Admission::Drop => return Outcome::Stored(0),
             Admission::Refuse => return Outcome::Refused(Refusal::Quota),

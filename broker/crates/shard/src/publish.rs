@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use mqtt_model::message::EncodedMessage;
+use mqtt_model::shared_subscription::Member;
 
 use crate::command::{Effect, Outcome, Refusal};
 use crate::message_queue::PartitionAddress;
@@ -12,6 +13,7 @@ use crate::queue::stored::{Outline, Stored};
 use crate::queue_policy::Overflow;
 use crate::receivers::{Match, Receivers};
 use crate::session::subscriptions::filter_work;
+use crate::space::NoRoom;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 
@@ -35,8 +37,38 @@ pub(crate) struct Broadcast {
     matches: u32,
     /// `None` once it has the outcome.
     publisher: Option<Publisher>,
-    /// A queue was full, and its policy is to refuse.
-    is_refused: bool,
+    fate: Fate,
+}
+
+/// What has become of a message so far. A later variant overrides an earlier one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fate {
+    Dropped,
+    /// A queue whose policy is to refuse was full. The publisher must not get a success for a message that no queue has (K1, K9).
+    Refused,
+    /// One session that does not read must not keep the message from the others.
+    Stored,
+    /// A queue below its share of the store loses no acknowledged message (K14).
+    RefusedBelowShare,
+}
+
+impl Fate {
+    fn of(result: Result<(), NoRoom>) -> Fate {
+        match result {
+            Ok(()) => Fate::Stored,
+            Err(NoRoom::Overflow(Overflow::Refuse)) => Fate::Refused,
+            Err(NoRoom::Overflow(_)) => Fate::Dropped,
+            Err(NoRoom::BelowShare) => Fate::RefusedBelowShare,
+        }
+    }
+
+    fn outcome(self, matches: u32) -> Outcome {
+        match self {
+            Fate::Dropped => Outcome::Stored(0),
+            Fate::Stored => Outcome::Stored(matches),
+            Fate::Refused | Fate::RefusedBelowShare => Outcome::Refused(Refusal::Quota),
+        }
+    }
 }
 
 impl Shard {
@@ -49,11 +81,13 @@ impl Shard {
             let outcome = self.append(partition, encoded, is_moved);
             return self.published(publisher, outcome, effects);
         }
-        if message.recipient.is_some() {
-            let outcome = match self.has_room_for(message.size()) {
-                true => self.dispatch(encoded.decode(), effects),
-                false => Outcome::Refused(Refusal::Quota),
-            };
+        if let Some(recipient) = message.recipient {
+            let outcome =
+                match Member::parse(recipient).map_or(Ok(()), |member| self.check_space(member.client_id, effects)) {
+                    Ok(()) if self.has_room_for(message.size()) => self.dispatch(encoded.decode(), effects),
+                    Ok(()) => Outcome::Refused(Refusal::Quota),
+                    no_room => Fate::of(no_room).outcome(1),
+                };
             return self.published(publisher, outcome, effects);
         }
         let (receivers, matches) = Receivers::of(&message, &self.matching, &mut self.work);
@@ -64,7 +98,7 @@ impl Shard {
         let message = Stored::of_encoded(&self.spill_buffer, encoded, outline, self.now_ms);
         let (matches, publisher) = (matches as u32, Some(publisher));
         self.broadcast(
-            Broadcast { message, retained_topic, receivers, matches, publisher, is_refused: false },
+            Broadcast { message, retained_topic, receivers, matches, publisher, fate: Fate::Dropped },
             effects,
         );
     }
@@ -72,30 +106,26 @@ impl Shard {
     /// Queues a message for further sessions until the step is over.
     pub(crate) fn broadcast(&mut self, mut broadcast: Broadcast, effects: &mut Vec<Effect>) {
         while let Some(receiver) = broadcast.receivers.next(&self.matching, &mut self.work) {
-            match self.queue_for(receiver, &broadcast, effects) {
-                Ok(()) => {
-                    if let Some(publisher) = broadcast.publisher.take() {
-                        self.published(publisher, Outcome::Stored(broadcast.matches), effects);
-                    }
-                }
-                // One session that does not read must not keep the message from the others. But if its policy is to refuse, the
-                // publisher must not get a success for a message that no queue has (K1, K9).
-                Err(overflow) => broadcast.is_refused |= overflow == Overflow::Refuse,
+            broadcast.fate = broadcast.fate.max(Fate::of(self.queue_for(receiver, &broadcast, effects)));
+            let is_certain = |_: &mut Publisher| broadcast.fate == Fate::Stored && !self.may_refuse_below_share();
+            if let Some(publisher) = broadcast.publisher.take_if(is_certain) {
+                self.published(publisher, Outcome::Stored(broadcast.matches), effects);
             }
             if self.is_step_over() {
                 return self.defer(Rest::Broadcast(broadcast));
             }
         }
         if let Some(publisher) = broadcast.publisher {
-            let outcome = if broadcast.is_refused { Outcome::Refused(Refusal::Quota) } else { Outcome::Stored(0) };
-            self.published(publisher, outcome, effects);
+            self.published(publisher, broadcast.fate.outcome(broadcast.matches), effects);
         }
     }
 
-    /// Queues a message for a session, or returns the policy of its full queue.
-    fn queue_for(&mut self, receiver: Match, broadcast: &Broadcast, effects: &mut Vec<Effect>) -> Result<(), Overflow> {
+    /// Queues a message for a session.
+    fn queue_for(&mut self, receiver: Match, broadcast: &Broadcast, effects: &mut Vec<Effect>) -> Result<(), NoRoom> {
         let Match { client_id, qos, retain, mut identifiers } = receiver;
-        let Some(session) = self.sessions.get_mut(&client_id) else { return Err(Overflow::DropNewest) };
+        let Some(session) = self.sessions.get_mut(&client_id) else {
+            return Err(NoRoom::Overflow(Overflow::DropNewest));
+        };
         if let Some(topic) = &broadcast.retained_topic
             && let Some(retained_backlog) = session.retained_backlog_if_any()
         {
@@ -106,7 +136,8 @@ impl Shard {
         identifiers.sort_unstable();
         let message = broadcast.message.clone();
         let queued = Queued { message, qos, retain, received: false, identifiers: identifiers.into() };
-        self.enqueue_for(&client_id, queued, effects)?;
+        self.check_space(&client_id, effects)?;
+        self.enqueue_for(&client_id, queued, effects).map_err(NoRoom::Overflow)?;
         if is_held {
             effects.push(Effect::Deliverable(client_id));
         }

@@ -3,6 +3,7 @@
 
 pub(crate) mod block_deque;
 pub(crate) mod budget;
+mod interned;
 pub(crate) mod long_queues;
 pub(crate) mod overflow;
 pub(crate) mod peek;
@@ -70,7 +71,7 @@ impl Identifiers {
         self.0.as_deref().cloned().unwrap_or_default()
     }
 
-    fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.0.as_deref().map_or(0, |identifiers| size_of::<Vec<u32>>() + size_of_val(&identifiers[..]))
     }
 }

@@ -1,9 +1,11 @@
 //! The retained messages of a shard: for each topic, the last message published with RETAIN.
 
+mod admission;
 pub(crate) mod backlog;
 pub(crate) mod inspection;
 pub(crate) mod newer_topics;
 pub(crate) mod publisher_epochs;
+pub(crate) mod recent_pages;
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;

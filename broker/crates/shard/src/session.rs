@@ -1,5 +1,6 @@
 //! A session, as its shard stores it.
 
+pub(crate) mod absence;
 pub(crate) mod connections;
 pub(crate) mod ended_incarnations;
 pub(crate) mod evictions;
@@ -56,6 +57,8 @@ pub(crate) struct Durable {
     pub will: Option<Box<Will>>,
     /// When the session expires; only while no client is connected.
     pub expires_at_ms: Option<u64>,
+    /// When the client has left, while it is away from a session that never expires; 0 if that is unknown.
+    pub left_at_ms: u64,
     pub subscriptions: SmallMap<SubscriptionOptions>,
     /// The size of their filters, for the limits.
     pub filters_bytes: usize,
@@ -76,6 +79,7 @@ impl EmptyValue for Durable {
     const EMPTY: &'static Self = &Durable {
         will: None,
         expires_at_ms: None,
+        left_at_ms: 0,
         subscriptions: SmallMap::Empty,
         filters_bytes: 0,
         queue: Sparse::NONE,

@@ -2,6 +2,7 @@
 //! queued messages comes first; the messages follow one after the other and are not decoded.
 
 mod backlogs;
+mod space;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
@@ -18,6 +19,7 @@ use mqtt_model::state_machine::Image;
 use serde::{Deserialize, Serialize};
 
 use self::backlogs::{Backlogs, BacklogsDraft};
+use self::space::SpaceRecord;
 use crate::command::{Destination, Holder, Owner, Will};
 use crate::limits;
 use crate::outbox::leases::{LeaseRecord, MessageLeases};
@@ -44,6 +46,7 @@ const fn format(version: ClusterVersion) -> u8 {
         ClusterVersion::V2 => 6,
         ClusterVersion::V3 => 8,
         ClusterVersion::V4 => 9,
+        ClusterVersion::V5 => 10,
     }
 }
 
@@ -147,6 +150,7 @@ impl Shard {
             .collect();
         let leases = self.leases.records(|message| messages.place(message));
         let backlogs = self.finish_backlogs(backlogs, &mut messages);
+        let space = self.version.has_space_rule().then(|| self.space_record(&mut messages, draft.departures_ms));
         let mut head = Chunks::default();
         head.push(&(
             format(self.version),
@@ -172,6 +176,9 @@ impl Shard {
         if self.version >= ClusterVersion::V4 {
             head.extend(backlogs);
         }
+        if let Some(space) = space {
+            head.push(&space);
+        }
         Image { head: head.finish(), kept: messages.places.all }
     }
 
@@ -181,6 +188,7 @@ impl Shard {
         let items = session.durable.queue.items().len();
         let digest = |(packet_id, exchange): (&u16, &Exchange)| Some((client_id.clone(), *packet_id, exchange.digest?));
         draft.digests.extend(session.durable.exchanges.iter().filter_map(digest));
+        draft.departures_ms.extend(session.is_absent_without_expiry().then_some(session.durable.left_at_ms));
         draft.queue = (items > 0).then_some((client_id, 0));
         let backlog = draft.backlogs.write_session(session, &mut draft.messages) / WORK_BYTES;
         SESSION_WORK
@@ -257,16 +265,9 @@ impl Shard {
         let version =
             version.ok_or_else(|| invalid(format!("version {first} is not known; run the release that wrote it")))?;
         let (state, rest) = postcard::take_from_bytes::<State>(rest).map_err(unreadable)?;
-        let (digests, rest) = match version >= ClusterVersion::V3 {
-            true => postcard::take_from_bytes::<Digests>(rest).map_err(unreadable)?,
-            false => (Digests::new(), rest),
-        };
-        let (backlogs, rest) = match version >= ClusterVersion::V4 {
-            true => postcard::take_from_bytes::<Backlogs>(rest)
-                .map(|(found, rest)| (Some(found), rest))
-                .map_err(unreadable)?,
-            false => (None, rest),
-        };
+        let (digests, rest) = take_if::<Digests>(version >= ClusterVersion::V3, rest).map_err(unreadable)?;
+        let (backlogs, rest) = take_if::<Backlogs>(version >= ClusterVersion::V4, rest).map_err(unreadable)?;
+        let (space, rest) = take_if::<SpaceRecord>(version.has_space_rule(), rest).map_err(unreadable)?;
         let messages = stored(&self.spill_buffer, &state.messages, bytes.slice_ref(rest))
             .ok_or_else(|| invalid("it is longer or shorter than it says".into()))?;
         let mut shard = Shard::on(self.spill_buffer.clone());
@@ -286,12 +287,18 @@ impl Shard {
         shard.retained = Retained::restored(state.retained);
         shard.unassigned = state.unassigned;
         shard.publisher_epochs = PublisherEpochs::restored(state.publisher_epochs);
+        let mut departures_ms = space.iter().flat_map(|space| &space.departures_ms);
         for (record, queue) in state.sessions {
             let mut session = session(record, queue, &messages).ok_or_else(missing)?;
             session.classify(&shard.queue_policy);
+            if session.is_absent_without_expiry()
+                && let Some(at_ms @ 1..) = departures_ms.next().copied()
+            {
+                session.durable.left_at_ms = at_ms;
+            }
             shard.sessions.insert(session);
         }
-        for (client_id, packet_id, digest) in digests {
+        for (client_id, packet_id, digest) in digests.unwrap_or_default() {
             let exchange =
                 shard.sessions.get_mut(&client_id).and_then(|session| session.durable.exchanges.get_mut(&packet_id));
             exchange.ok_or_else(|| invalid("an exchange is missing".into()))?.digest = Some(digest);
@@ -312,6 +319,9 @@ impl Shard {
                 .restore_backlogs(backlogs, &messages)
                 .ok_or_else(|| invalid("a part of a backlog is missing".into()))?;
         }
+        if let Some(space) = space {
+            shard.restore_space(space, &messages).ok_or_else(missing)?;
+        }
         shard.rebuild();
         *self = shard;
         Ok(())
@@ -330,6 +340,7 @@ pub struct Draft {
     queue: Option<(ClientId, usize)>,
     sessions: Chunks,
     digests: Digests,
+    departures_ms: Vec<u64>,
     backlogs: BacklogsDraft,
     messages: Messages,
     wills: WillsDraft,
@@ -355,6 +366,11 @@ impl Messages {
         }
         place
     }
+}
+
+/// Reads a part that only some versions have.
+fn take_if<'b, T: Deserialize<'b>>(is_there: bool, bytes: &'b [u8]) -> postcard::Result<(Option<T>, &'b [u8])> {
+    if is_there { postcard::take_from_bytes(bytes).map(|(part, rest)| (Some(part), rest)) } else { Ok((None, bytes)) }
 }
 
 /// Reads the messages in `bytes`; `None` if they do not match `records`.

@@ -23,6 +23,7 @@ use crate::queue::{Account, QueueTotals};
 use crate::queue_policy::QueuePolicy;
 use crate::receivers::Matching;
 use crate::retained::publisher_epochs::PublisherEpochs;
+use crate::retained::recent_pages::RecentPages;
 use crate::retained::{Page, Retained};
 use crate::session::evictions::Evictions;
 use crate::session::session_shares::SessionShares;
@@ -30,6 +31,7 @@ use crate::session::shared_subscriptions::Strays;
 use crate::session::subscriptions::{filter_work, set_matching};
 use crate::session::wills::Wills;
 use crate::session::{Attached, SessionPlace, Sessions};
+use crate::space::Space;
 use crate::steps::Rest;
 use crate::streams::{Expected, Streams};
 
@@ -55,6 +57,9 @@ pub struct Shard {
     pub(crate) dropped_queue_expired: u64,
     pub(crate) traffic: Outboxes,
     pub(crate) retained: Retained,
+    pub(crate) recent_pages: RecentPages,
+    /// Before this time, no session gets retained messages for which the shard has no room.
+    pub(crate) next_rationed_page_ms: u64,
     pub(crate) refused_retained_full: u64,
     pub(crate) refused_retained_share: u64,
     pub(crate) publisher_epochs: PublisherEpochs,
@@ -68,10 +73,13 @@ pub struct Shard {
     pub(crate) wanted: BTreeSet<Arc<str>>,
     /// Sessions that will expire, by time.
     pub(crate) expiries: BTreeSet<(u64, ClientId)>,
+    /// An absence whose beginning is unknown counts from this time: that of the upgrade to version 5, or of the restore.
+    pub(crate) absences_from_ms: u64,
     pub(crate) queued: QueueTotals,
     pub(crate) backlogs: SessionBacklogs,
     /// The disk budget that a leader has set last.
     pub(crate) budget_bytes: Option<u64>,
+    pub(crate) space: Space,
     pub(crate) message_queues: MessageQueues,
     pub(crate) segment_io: SegmentIo,
     pub(crate) restore: Restore,
@@ -145,6 +153,7 @@ impl Shard {
 
     /// Computes everything that is derived from the sessions, after a snapshot has restored them into an empty shard.
     pub(crate) fn rebuild(&mut self) {
+        self.space.follow(&self.queue_policy);
         self.queued.reset_protected(self.queue_policy.protected());
         for session in self.sessions.values() {
             self.session_shares.add(session);
@@ -268,8 +277,17 @@ impl Shard {
     /// When a [`Command::Tick`] will have something to do, in milliseconds of the shard's clock.
     pub fn next_due_ms(&self) -> Option<u64> {
         let expiry = self.expiries.first().map(|(at, _)| *at);
-        let of_parts = [self.wills.next_due_ms(), self.evictions.next_due_ms(), self.retained.next_due_ms()];
-        [expiry, self.sweep_due_ms(), self.message_queues.next_due_ms()].into_iter().chain(of_parts).flatten().min()
+        let of_parts = [
+            self.wills.next_due_ms(),
+            self.evictions.next_due_ms(),
+            self.retained.next_due_ms(),
+            self.recent_pages.next_due_ms(),
+        ];
+        [expiry, self.sweep_due_ms(), self.message_queues.next_due_ms(self.version)]
+            .into_iter()
+            .chain(of_parts)
+            .flatten()
+            .min()
     }
 
     /// The cluster version by whose rules the shard applies entries.

@@ -19,10 +19,11 @@ use crate::outbox::Requester;
 use crate::publish::{Broadcast, Publisher};
 use crate::queue::relief::{Relief, Shrink, Survey};
 use crate::queue::removal::Removing;
-use crate::queue::sweep::Sweep;
+use crate::queue::sweep::{RunSweep, Sweep};
 use crate::session::SessionPlace;
 use crate::session::ended_incarnations::EndedIncarnation;
 use crate::session::subscriptions::{LeftBehind, Request};
+use crate::space::orders::Reclaim;
 use crate::state_machine::Shard;
 
 /// The remaining work of a long command.
@@ -36,6 +37,8 @@ pub(crate) enum Rest {
     Classify(SessionPlace),
     EndIncarnation(EndedIncarnation),
     Sweep(Sweep),
+    SweepRuns(RunSweep),
+    Reclaim(Reclaim),
     Survey(Survey),
     Relieve(Relief),
     Shrink(Shrink),
@@ -83,6 +86,8 @@ impl Shard {
             Rest::BeginExpiry(place) => return self.begin_expiry(place),
             Rest::EndIncarnation(ended) => return self.resume_ending(ended, effects),
             Rest::Sweep(sweep) => return self.sweep_next(sweep),
+            Rest::SweepRuns(sweep) => return self.sweep_next_run(sweep),
+            Rest::Reclaim(reclaim) => return self.reclaim(reclaim),
             Rest::Survey(survey) => return self.survey(survey),
             Rest::Relieve(relief) => return self.relieve(relief),
             Rest::Shrink(shrink) => return self.shrink(shrink, effects),

@@ -1,5 +1,6 @@
 //! Tests of the shard's rules, and random histories: all replicas stay equal, and a snapshot is equivalent to the log.
 
+mod absence;
 mod backlogs;
 mod exactly_once;
 mod golden;
@@ -12,8 +13,10 @@ mod queue_policy;
 mod removal;
 mod replicas;
 mod retained;
+mod retained_copies;
 mod session_shares;
 mod shares;
+mod space;
 mod steps;
 mod versions;
 mod wills;

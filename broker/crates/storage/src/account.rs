@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
-use super::budget::{Budget, Demand, QueueBytes};
+use super::budget::{Budget, Demand, Fill, QueueBytes};
 use super::disk::{Disk, Space};
 use super::size_limit::SizeLimit;
 
@@ -20,6 +20,8 @@ const CONGESTED_FOR_MAX: Duration = Duration::from_secs(5);
 const BLOCK_BYTES: u64 = 4 << 10;
 /// No snapshot takes these last bytes: the log needs them to acknowledge and to delete.
 const LOG_BYTES_MIN: u64 = 16 << 10;
+/// Dead rows count once they take one part in so many of the store. Fewer come and go with every vacuum.
+const DEAD_PARTS: u64 = 8;
 
 /// The space of one log.
 #[derive(Default)]
@@ -29,6 +31,8 @@ pub(super) struct Account {
     /// `None`: the log has no budget.
     budget: Cell<Option<Budget>>,
     is_full: Cell<bool>,
+    /// The dead rows that count, as of the last measurement.
+    dead_bytes: Cell<u64>,
     /// Size of the segments, as of the last change of their number.
     log_bytes: Cell<u64>,
     /// Bytes of the snapshots that are being written.
@@ -87,6 +91,22 @@ impl Account {
         self.is_full.get()
     }
 
+    pub(super) fn dead_bytes(&self) -> u64 {
+        self.dead_bytes.get()
+    }
+
+    /// Dead rows fill the store, but take no room from the queues: to drop messages would only make more of them.
+    fn count_dead_rows(&self, fill: &mut Fill, bytes: u64) {
+        let counts = fill.size_bytes > 0 && bytes > fill.size_bytes / DEAD_PARTS;
+        self.dead_bytes.set(if counts { bytes } else { 0 });
+        if counts {
+            fill.used_bytes += bytes;
+            fill.free_bytes = fill.free_bytes.saturating_sub(bytes);
+            fill.is_full |= fill.free_bytes == 0;
+            fill.percent = (fill.used_bytes * 100 / fill.size_bytes).max(fill.percent).min(100);
+        }
+    }
+
     /// Measures the store, and then makes the budget for `demand`: that of the replicas, and the bytes of queue segments.
     pub(super) async fn plan(&self, disk: &dyn Disk, demand: impl FnOnce() -> (Demand, QueueBytes)) -> Budget {
         let finished = self.unmeasured_bytes.get();
@@ -97,7 +117,8 @@ impl Account {
         self.unmeasured_bytes.set(self.unmeasured_bytes.get().saturating_sub(finished));
         let space = self.space.get().unwrap_or(Space::unlimited(0));
         let (demand, queue_bytes) = demand();
-        let budget = Budget::of(space, self.size_limit.borrow().bytes(), demand, queue_bytes, self.is_full());
+        let mut budget = Budget::of(space, self.size_limit.borrow().bytes(), demand, queue_bytes, self.is_full());
+        self.count_dead_rows(&mut budget.fill, disk.dead_bytes(demand.sharing_nodes));
         let fill = budget.fill;
         match (self.is_full.replace(fill.is_full), fill.is_full) {
             (false, true) => tracing::warn!(

@@ -115,6 +115,12 @@ pub trait Disk {
         Box::pin(ready(Ok(Space::unlimited(0))))
     }
 
+    /// This node's share of the bytes that are deleted and cannot be reused yet, which [`Disk::space`] leaves out.
+    #[doc(hidden)]
+    fn dead_bytes(&self, _sharing_nodes: u64) -> u64 {
+        0
+    }
+
     /// All files and their lengths, ordered by name. Ignores files without a [`FileName`]. The length of a queue segment may be
     /// taken from its name.
     fn list(&self) -> Pending<Vec<(FileName, u64)>>;

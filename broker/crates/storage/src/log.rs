@@ -329,6 +329,12 @@ impl Log {
         self.hold.shared.account.budget().map(|budget| budget.fill)
     }
 
+    /// The dead rows of a database among the used bytes of [`Log::fill`].
+    #[doc(hidden)]
+    pub fn dead_bytes(&self) -> u64 {
+        self.hold.shared.account.dead_bytes()
+    }
+
     /// The room for snapshots and queue segments at the last measurement; `None` without a budget, and for a store in memory.
     pub fn queue_room(&self) -> Option<QueueRoom> {
         let shared = &self.hold.shared;

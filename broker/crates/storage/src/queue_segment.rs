@@ -155,10 +155,18 @@ impl SegmentFiles {
         let at_byte = |Damaged(offset)| damaged(file, &format!("is damaged at byte {offset}"));
         let table = self.read_places(file, std::iter::once(0..table_bytes(id) as u64)).await?.concat();
         let table = Table::decode(id, &table).map_err(at_byte)?;
-        let read = self.read_places(file, ranges.iter().map(|range| table.place_of(range))).await?;
-        let mut decompressor = Decompressor::new()?;
-        let parts = ranges.iter().zip(read).map(|(range, bytes)| table.content(range, &bytes, &mut decompressor));
-        parts.map(|part| part.map_err(at_byte)).collect()
+        // Ranges that may share a block are read as one.
+        let are_close =
+            |one: &Range<u32>, next: &Range<u32>| (one.end..one.end + blocks::BLOCK_BYTES as u32).contains(&next.start);
+        let span = |close: &[Range<u32>]| close[0].start..close[close.len() - 1].end;
+        let read = self.read_places(file, ranges.chunk_by(are_close).map(|close| table.place_of(&span(close)))).await?;
+        let (mut decompressor, mut parts) = (Decompressor::new()?, Vec::with_capacity(ranges.len()));
+        for (close, bytes) in ranges.chunk_by(are_close).zip(read) {
+            let content = table.content(&span(close), &bytes, &mut decompressor).map_err(at_byte)?;
+            let within = |position: u32| (position - close[0].start) as usize;
+            parts.extend(close.iter().map(|range| content.slice(within(range.start)..within(range.end))));
+        }
+        Ok(parts)
     }
 
     async fn read_places(&self, file: FileName, places: impl Iterator<Item = Range<u64>>) -> io::Result<Vec<Bytes>> {

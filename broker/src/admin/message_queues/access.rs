@@ -9,6 +9,7 @@ use mqtt_shard::Outcome;
 use mqtt_shard::message_queue::{
     Catalog, Change, DeclaredQueue, MessagePage, PartitionId, PartitionStatus, Query, QueryAnswer,
 };
+use mqtt_shard::space::QueueName;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
@@ -72,7 +73,15 @@ impl<'s> Access<'s> {
     }
 
     pub(super) async fn describe(&self, queue: &DeclaredQueue) -> Description {
-        Description::of(queue, self.statuses(queue).await, self.times())
+        Description::of(queue, self.statuses(queue).await, self.times(), self.fills_store(queue))
+    }
+
+    /// Whether this node's store is at its limit, with this queue among the largest. A partition that drops for it cannot tell.
+    fn fills_store(&self, queue: &DeclaredQueue) -> bool {
+        let status = self.shared.node.cluster.status.borrow();
+        let Some(outlook) = status.outlook.as_ref().filter(|outlook| outlook.percent >= 100) else { return false };
+        let name = QueueName::MessageQueue(queue.declaration.name.clone());
+        outlook.largest.iter().any(|large| large.name == name && large.bytes >= outlook.largest[0].bytes / 2)
     }
 
     /// The status of every partition, by index.

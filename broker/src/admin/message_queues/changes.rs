@@ -8,7 +8,7 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use futures_util::future::join_all;
-use mqtt_shard::message_queue::{Change, DeclaredQueue, PartitionStatus};
+use mqtt_shard::message_queue::{Change, DeclaredQueue, PartitionId, PartitionStatus, Query as PartitionQuery, Start};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -24,6 +24,8 @@ use crate::limits::{QUEUE_POLL_INTERVAL, QUEUE_WORK_TIME};
 #[serde(deny_unknown_fields, expecting = "an object with the key to")]
 struct Seek {
     to: String,
+    /// Whether the group gives up the unfinished messages before the position.
+    discard: Option<bool>,
 }
 
 #[derive(Deserialize)]
@@ -49,13 +51,33 @@ pub(in crate::admin) async fn seek(
     names: Result<Path<(String, String)>, PathRejection>,
     body: Bytes,
 ) -> Result<Json<Description>, Failure> {
-    let (Path((name, group)), Json(Seek { to })) = (names?, Json::from_bytes(&body)?);
+    let (Path((name, group)), Json(Seek { to, discard })) = (names?, Json::from_bytes(&body)?);
     let access = Access::open(&shared).await?;
     let queue = access.queue(&name)?;
     let group = group_of(queue, &group)?;
-    let starts = Position::parse("to", &to, access.times())?.starts(&access, queue).await?;
+    let position = Position::parse("to", &to, access.times())?;
+    let mut starts = position.starts(&access, queue).await?;
+    // A time says which messages are unwanted. An id does not: members get partitions and topics in no common order.
+    if !discard.unwrap_or(matches!(position, Position::All(_))) {
+        let kept =
+            partitions(queue).zip(starts).map(|(partition, start)| keep_unfinished(&access, partition, &group, start));
+        starts = join_all(kept).await.into_iter().collect::<Result<_, _>>()?;
+    }
     change_all(&access, queue, starts.into_iter().map(|start| Change::Seek(group.clone(), start)).collect()).await?;
     Ok(Json(access.describe(queue).await))
+}
+
+/// `start`, or the oldest message that the group has not finished if that comes first. What it finishes meanwhile is only repeated.
+async fn keep_unfinished(
+    access: &Access<'_>,
+    partition: PartitionId,
+    group: &Arc<str>,
+    start: Start,
+) -> Result<Start, Unanswered> {
+    let find = |from, group| access.read(partition, PartitionQuery::Read { from, group, count: 0 });
+    let wanted = find(start, None).await?.next;
+    let unfinished = find(Start::Offset(0), Some(group.clone())).await?.next;
+    Ok(Start::Offset(wanted.min(unfinished)))
 }
 
 /// Makes one change in each partition; returns the number of messages.
@@ -88,9 +110,10 @@ pub(in crate::admin) async fn redrive(
     Ok(Json(json!({ "redriven": redriven, "remaining": remaining, "until": until.to_string() })))
 }
 
-/// Returns how many messages below `end` have moved, and how many remain.
+/// Returns how many messages below `end` have moved, and how many remain at most.
 async fn redrive_partition(access: &Access<'_>, status: &PartitionStatus, end: u64) -> (u64, u64) {
     let (mut moved, mut first, end) = (0, status.first, end.min(status.end));
+    let mut messages = status.messages();
     while first < end && access.elapsed() < QUEUE_WORK_TIME {
         let Ok(count) = access.change(status.partition, Change::Redrive(end)).await else { break };
         moved += count;
@@ -98,7 +121,7 @@ async fn redrive_partition(access: &Access<'_>, status: &PartitionStatus, end: u
         if now.first == first {
             sleep(QUEUE_POLL_INTERVAL).await;
         }
-        first = now.first;
+        (first, messages) = (now.first, now.messages());
     }
-    (moved, end.saturating_sub(first))
+    (moved, end.saturating_sub(first).min(messages))
 }

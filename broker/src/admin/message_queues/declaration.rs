@@ -38,6 +38,11 @@ struct GroupBody {
     prefetch: Option<u16>,
     deliveries_max: Option<u16>,
     dead_letter_queue: Option<Arc<str>>,
+    // These two are shown only if true, so that during an upgrade a node of the older release accepts what a newer one shows.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    metadata: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    adaptive_prefetch: Option<bool>,
 }
 
 impl QueueBody {
@@ -79,6 +84,8 @@ impl QueueBody {
 impl GroupBody {
     fn into_declaration(self) -> GroupDeclaration {
         let default = GroupDeclaration::named(&self.name);
+        // An answer has a number as the prefetch of every group. Sent back, an adaptive one stays so unless that number was changed.
+        let has_default_prefetch = self.prefetch.is_none_or(|prefetch| prefetch == default.prefetch);
         GroupDeclaration {
             name: self.name,
             order: self.order.unwrap_or(default.order),
@@ -86,6 +93,8 @@ impl GroupBody {
             prefetch: self.prefetch.unwrap_or(default.prefetch),
             deliveries_max: self.deliveries_max.unwrap_or(default.deliveries_max),
             dead_letter_queue: self.dead_letter_queue,
+            metadata: self.metadata.unwrap_or(default.metadata),
+            adaptive_prefetch: has_default_prefetch && self.adaptive_prefetch.unwrap_or(self.prefetch.is_none()),
         }
     }
 
@@ -97,6 +106,8 @@ impl GroupBody {
             prefetch: Some(group.prefetch),
             deliveries_max: Some(group.deliveries_max),
             dead_letter_queue: group.dead_letter_queue.clone(),
+            metadata: group.metadata.then_some(true),
+            adaptive_prefetch: group.adaptive_prefetch.then_some(true),
         }
     }
 }

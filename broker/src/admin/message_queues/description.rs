@@ -10,6 +10,9 @@ use super::access::Unanswered;
 use super::declaration::QueueBody;
 use super::position::Times;
 
+/// A partition that has overflowed stays full until it has room for one part in so many more: it drops many messages at a time.
+const FULL_PARTS: u64 = 8;
+
 #[derive(Debug, Serialize)]
 pub(in crate::admin) struct Description {
     name: Arc<str>,
@@ -18,6 +21,8 @@ pub(in crate::admin) struct Description {
     pub(super) ready: bool,
     /// Why not.
     reason: Option<String>,
+    /// Some partition has no room for further messages, so `overflow` decides.
+    full: Option<bool>,
     backlog: Option<u64>,
     messages: Option<u64>,
     bytes: Option<u64>,
@@ -28,6 +33,7 @@ pub(in crate::admin) struct Description {
     seconds_until_full: Option<u64>,
     refused: Option<u64>,
     dropped: Option<u64>,
+    expired: Option<u64>,
     groups: Vec<GroupDescription>,
 }
 
@@ -50,6 +56,7 @@ impl Description {
         queue: &DeclaredQueue,
         answers: Result<Vec<PartitionStatus>, Unanswered>,
         times: Times,
+        fills_store: bool,
     ) -> Description {
         let reason = match &answers {
             Ok(partitions) => partitions.iter().find_map(|partition| why_not_ready(queue, partition)),
@@ -65,6 +72,7 @@ impl Description {
             declaration: QueueBody::of(&queue.declaration),
             ready: reason.is_none(),
             reason,
+            full: all.map(|all| all.iter().any(|one| is_full(one) || (fills_store && one.dropped > 0))),
             backlog: sum(|partition| partition.backlog),
             messages: all.map(messages),
             bytes: sum(|partition| partition.bytes),
@@ -73,6 +81,7 @@ impl Description {
             seconds_until_full: least(|partition| partition.seconds_until_full),
             refused: sum(|partition| partition.refused),
             dropped: sum(|partition| partition.dropped),
+            expired: sum(|partition| partition.expired),
             groups,
         }
     }
@@ -101,7 +110,7 @@ impl GroupDescription {
 
 /// How many messages the partitions keep.
 pub(super) fn messages(partitions: &[PartitionStatus]) -> u64 {
-    partitions.iter().map(|partition| partition.end.saturating_sub(partition.first)).sum()
+    partitions.iter().map(PartitionStatus::messages).sum()
 }
 
 /// What a group has waiting and in flight; `None` if a partition does not have the group.
@@ -111,6 +120,12 @@ pub(super) fn group_backlog(partitions: &[PartitionStatus], group: &str) -> Opti
 
 fn parts<'p>(partitions: &'p [PartitionStatus], group: &str) -> Option<Vec<&'p GroupStatus>> {
     partitions.iter().map(|partition| partition.groups.iter().find(|part| *part.name == *group)).collect()
+}
+
+fn is_full(partition: &PartitionStatus) -> bool {
+    let mean_bytes = partition.bytes / partition.end.saturating_sub(partition.first).max(1);
+    let has_overflowed = partition.refused + partition.dropped > 0;
+    partition.room_bytes < mean_bytes.max(1) || (has_overflowed && partition.room_bytes < partition.bytes / FULL_PARTS)
 }
 
 fn why_not_ready(queue: &DeclaredQueue, status: &PartitionStatus) -> Option<String> {

@@ -5,10 +5,13 @@ use std::fmt;
 use axum::http::StatusCode;
 use jiff::Timestamp;
 use mqtt_runtime::clock::{CLUSTER_TIME_AHEAD_MAX_MS, Clock};
-use mqtt_shard::message_queue::{DeclaredQueue, MessageId, Query, QueueId, Start};
+use mqtt_shard::message_queue::{
+    Declaration, DeclaredQueue, MessageId, PartitionId, Query, QueueId, QueuedMessage, Start,
+};
 
 use super::Failure;
 use super::access::{Access, partitions};
+use crate::limits::QUEUE_WORK_TIME;
 
 /// The value of `since` or `to`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,7 +33,7 @@ pub(super) struct Cursor {
     pub offsets: Vec<u64>,
 }
 
-/// Converts between the cluster's time, in which messages are stored, and wall time.
+/// The cluster's time, and its conversion to wall time. The time at which a message was stored is never converted: it would then change.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::admin) struct Times {
     cluster_ms: u64,
@@ -45,7 +48,7 @@ impl Position {
         let time = || {
             // In a query, a `+` that was not percent-encoded arrives as a space.
             let time: Timestamp = text.parse().or_else(|_| text.replace(' ', "+").parse()).ok()?;
-            Some(times.cluster_at_ms(u64::try_from(time.as_millisecond()).unwrap_or(0)))
+            Some(u64::try_from(time.as_millisecond()).unwrap_or(0))
         };
         let position = match text {
             "earliest" => Some(Position::EARLIEST),
@@ -71,20 +74,47 @@ impl Position {
             Position::All(start) => return Ok(partitions(queue).map(|_| start).collect()),
             Position::Message(id) => id,
         };
-        let name = &queue.declaration.name;
-        let gone = || Failure::gone(format!("queue {name} does not keep message {id}; give a time, or earliest"));
-        let own = partitions(queue).nth(id.partition.into()).ok_or_else(gone)?;
-        let page = access.read(own, Query::Read { from: Start::Offset(id.offset), group: None, count: 1 }).await?;
-        let stored_at_ms = match page.messages.first() {
-            Some(message) if message.id == id => message.stored_at_ms,
+        let QueuedMessage { id: place, stored_at_ms, .. } = find(access, queue, id).await?;
+        let start = |partition: PartitionId| {
+            if partition.index == place.partition { Start::Offset(place.offset) } else { Start::Time(stored_at_ms) }
+        };
+        Ok(partitions(queue).map(start).collect())
+    }
+}
+
+/// The message with an id. A dead letter keeps its id, also when it is redriven, so its place has to be searched.
+async fn find(access: &Access<'_>, queue: &DeclaredQueue, id: MessageId) -> Result<QueuedMessage, Failure> {
+    let Declaration { name, dead_letters, groups, .. } = &queue.declaration;
+    let read = |partition, offset, count| {
+        access.read(partition, Query::Read { from: Start::Offset(offset), group: None, count })
+    };
+    if let Some(own) = partitions(queue).nth(id.partition.into()) {
+        let mut page = read(own, id.offset, 1).await?;
+        match page.messages.pop() {
+            Some(message) if message.id == id => return Ok(message),
             None if page.next == id.offset && page.next < page.end => {
                 return Err(Failure::unavailable(&format!("message {id} cannot be read at the moment")));
             }
-            _ => return Err(gone()),
-        };
-        let start = |partition| if partition == own { Start::Offset(id.offset) } else { Start::Time(stored_at_ms) };
-        Ok(partitions(queue).map(start).collect())
+            _ => {}
+        }
     }
+    let has_redrives = groups.iter().any(|group| group.dead_letter_queue.is_some());
+    for partition in partitions(queue) {
+        let mut next = (*dead_letters || (has_redrives && partition.index == id.partition)).then_some(0);
+        while let Some(offset) = next {
+            if access.elapsed() >= QUEUE_WORK_TIME {
+                return Err(Failure::gone(format!(
+                    "message {id} has left its place, and queue {name} is too long to search for it; give a time"
+                )));
+            }
+            let page = read(partition, offset, u32::MAX).await?;
+            next = (page.next < page.end).then_some(page.next);
+            if let Some(message) = page.messages.into_iter().find(|message| message.origin().id == id) {
+                return Ok(message);
+            }
+        }
+    }
+    Err(Failure::gone(format!("queue {name} does not keep message {id}; give a time, or earliest")))
 }
 
 /// Reads a duration such as `1h30m`.
@@ -145,7 +175,7 @@ impl fmt::Display for Cursor {
 }
 
 impl Times {
-    /// A small difference between the clocks is ignored, so that a message has the same time in every answer of every node.
+    /// A small difference between the clocks is ignored, so that an expiry has the same time in every answer of every node.
     pub(in crate::admin) fn of(clock: &Clock) -> Times {
         let wall_ms = clock.wall_ms();
         let cluster_ms = clock.estimated_cluster_ms().unwrap_or(wall_ms);
@@ -159,10 +189,6 @@ impl Times {
 
     pub(in crate::admin) fn wall_at_ms(self, cluster_ms: u64) -> u64 {
         cluster_ms.saturating_add_signed(self.wall_ahead_ms)
-    }
-
-    fn cluster_at_ms(self, wall_ms: u64) -> u64 {
-        wall_ms.saturating_add_signed(self.wall_ahead_ms.saturating_neg())
     }
 }
 
@@ -201,11 +227,11 @@ mod tests {
     }
 
     #[test]
-    fn times_follow_a_wall_clock_that_was_set_and_ignore_jitter() {
+    fn expiries_follow_a_wall_clock_that_was_set_and_positions_do_not() {
         assert_eq!(times(NOW_MS + 7).wall_at_ms(NOW_MS - 5), NOW_MS - 5);
         let set_back = times(NOW_MS - 3_600_000);
         assert_eq!(set_back.wall_at_ms(NOW_MS), NOW_MS - 3_600_000);
         let parse = |text| Position::parse("since", text, set_back).unwrap();
-        assert_eq!([parse("2027-01-15T07:00:00Z"), parse("0s")], [Position::All(Start::Time(NOW_MS)); 2]);
+        assert_eq!([parse("2027-01-15T08:00:00Z"), parse("0s")], [Position::All(Start::Time(NOW_MS)); 2]);
     }
 }

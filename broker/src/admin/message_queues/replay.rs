@@ -11,7 +11,7 @@ use axum::extract::{self, Path, State};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use futures_util::future::join_all;
-use mqtt_shard::message_queue::{DeclaredQueue, MessagePage, PartitionId, Query, QueuedMessage, Start};
+use mqtt_shard::message_queue::{DeclaredQueue, MessagePage, Origin, PartitionId, Query, QueuedMessage, Start};
 use serde::{Deserialize, Serialize};
 
 use super::access::{Access, partitions};
@@ -185,13 +185,14 @@ impl Reader {
 
 impl ShownMessage {
     fn of(queued: QueuedMessage, times: Times) -> ShownMessage {
-        let QueuedMessage { id, stored_at_ms, message, failed_in } = queued;
+        let Origin { id, stored_at_ms } = queued.origin();
+        let QueuedMessage { message, failed_in, .. } = queued;
         // JSON needs six bytes for most control characters.
         let is_text = |text: &&str| text.bytes().all(|byte| byte >= b' ' || b"\t\n\r".contains(&byte));
         let text = str::from_utf8(&message.payload).ok().filter(is_text);
         ShownMessage {
             id: id.to_string(),
-            stored_at_ms: times.wall_at_ms(stored_at_ms),
+            stored_at_ms,
             topic: message.topic.clone(),
             qos: message.qos as u8,
             retain: message.retain,

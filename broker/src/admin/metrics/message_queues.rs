@@ -20,9 +20,9 @@ use crate::limits::QUEUE_METRICS_WAIT;
 /// Name, type, help, and the value at a cluster time.
 type Metric<T> = (&'static str, MetricType, &'static str, fn(&T, u64) -> Option<u64>);
 
-const OF_PARTITION: [Metric<PartitionStatus>; 9] = [
+const OF_PARTITION: [Metric<PartitionStatus>; 10] = [
     ("backlog", Gauge, "Messages that some group has not finished, by queue and partition", |of, _| Some(of.backlog)),
-    ("messages", Gauge, "Messages that are kept, also for replay", |of, _| Some(of.end.saturating_sub(of.first))),
+    ("messages", Gauge, "Messages that are kept, also for replay", |of, _| Some(of.messages())),
     ("bytes", Gauge, "Size of the messages that are kept", |of, _| Some(of.bytes)),
     ("room_bytes", Gauge, "Bytes that the backlog may still grow by", |of, _| Some(of.room_bytes)),
     ("oldest_age_seconds", Gauge, "Age of the backlog's oldest message, or 0", |of, now| age(of.oldest_at_ms, now)),
@@ -32,6 +32,7 @@ const OF_PARTITION: [Metric<PartitionStatus>; 9] = [
     ("stored", Counter, "Messages that were stored", |of, _| Some(of.end)),
     ("refused", Counter, "Messages that a full partition has refused", |of, _| Some(of.refused)),
     ("dropped", Counter, "Messages that a full partition has dropped", |of, _| Some(of.dropped)),
+    ("expired", Counter, "Messages that expired before all groups had finished them", |of, _| Some(of.expired)),
 ];
 
 const OF_GROUP: [Metric<GroupStatus>; 8] = [

@@ -6,12 +6,13 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use mqtt_cluster::control::status::{Stage, Status};
-use mqtt_storage::Health;
+use mqtt_storage::{Fill, Health};
 use serde::{Deserialize, Serialize};
 
 use super::history::{self, Period};
 use super::journal::shortened;
 use super::limits::{NAMED_MAX, PROBE_LOSS_SHOWN_MS, QUEUE_FULL_SHOWN_MS};
+use super::outlook::StoreOutlook;
 use super::verdict::{Verdict, judge};
 use super::{MemberQuestion, ask_all, watch};
 use crate::admin::Shared;
@@ -50,6 +51,8 @@ pub(super) struct NodeFacts {
     pub reload_errors: Vec<String>,
     pub store: Store,
     pub fill_percent: u64,
+    pub outlook: StoreOutlook,
+    pub size_is_unknown: bool,
     /// Its damaged replicas in words, and whether one of them cannot be rebuilt.
     pub damaged: Vec<String>,
     pub damage_is_stuck: bool,
@@ -140,6 +143,8 @@ impl NodeFacts {
                 Health::Failed(reason) => Store::Failed(reason.clone()),
             },
             fill_percent: status.fill.percent,
+            outlook: StoreOutlook::of(&status, &trends.fill_rate, steady_ms),
+            size_is_unknown: status.fill.size_bytes == 0 && status.fill != Fill::default(),
             damaged: status.describe_damaged().take(NAMED_MAX).collect(),
             damage_is_stuck: status.damaged.values().any(|replica| replica.stage == Stage::Stuck),
             memory_scarce: node.memory.was_scarce_lately(),

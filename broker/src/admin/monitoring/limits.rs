@@ -29,7 +29,11 @@ pub(super) const HISTORY_SECONDS_MAX: u64 = 86_400;
 pub(super) const HISTORY_POINTS_MAX: u64 = 360;
 
 /// A store is filling from here on, as in the operator's conditions and the chart's alerts.
-pub(super) const FILL_WARNING_PERCENT: u64 = 80;
+pub(in crate::admin) const FILL_WARNING_PERCENT: u64 = 80;
+/// The growth of a store is noted in steps of one part in so many of its limit.
+pub(super) const FILL_STEP_PARTS: u64 = 200;
+/// The time left follows from so many of the last steps.
+pub(super) const FILL_STEPS_MAX: u64 = 16;
 /// Shards that have had no leader for so long are critical.
 pub(super) const LEADERLESS_CRITICAL_MS: u64 = 10_000;
 /// For so long a queue is called full after it has lost a message.

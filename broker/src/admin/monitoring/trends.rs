@@ -9,6 +9,7 @@ use mqtt_shard::message_queue::PartitionStatus;
 use super::limits::{
     FIGHT_TAKEOVERS, GROWTH_AT_ONCE_MESSAGES, GROWTH_MESSAGES, NAMED_MAX, QUEUE_FULL_SHOWN_MS, SAMPLE_MS,
 };
+use super::outlook::FillRate;
 
 const SAMPLES_PER_MINUTE: usize = (60_000 / SAMPLE_MS) as usize;
 
@@ -25,6 +26,7 @@ pub(super) struct Trends {
     pub leaderless_since_ms: Option<u64>,
     /// When the probe last lost a message, on the same clock.
     pub probe_lost_at_ms: Option<u64>,
+    pub fill_rate: FillRate,
 }
 
 #[derive(Default)]

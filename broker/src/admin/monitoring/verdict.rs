@@ -1,6 +1,7 @@
 //! Whether the cluster is healthy, as a pure function of the facts. Each finding says what is wrong and what to do next.
 
 mod of_node;
+mod of_store;
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

@@ -38,6 +38,9 @@ async fn look_for_events(shared: &Arc<Shared>) {
             probe_lost: node.probe.findings().lost,
             ..Look::default()
         };
+        if let Some(outlook) = &look.status.outlook {
+            node.monitor.memory().trends.fill_rate.note(look.steady_ms, outlook);
+        }
         if changes.needs_answers(&look.status) {
             let by_node = List::by(|item| text(item, "node"));
             let answers = gather(shared, Question::Node, usize::MAX, by_node).await.unwrap_or_default();

@@ -101,8 +101,8 @@ paths:
       - { name: group, in: path, required: true, example: billing, schema: { $ref: '#/components/schemas/QueueGroupName' } }
     post:
       operationId: seekMessageQueueGroup
-      summary: 'sets the position of a group: `{"to": "1h"}`, or any other value of `since`'
-      requestBody: { required: true, content: { application/json: { schema: { type: object, additionalProperties: false, properties: { to: { $ref: '#/components/schemas/QueuePosition' } } } } } }
+      summary: 'sets the position of a group: `{"to": "1h"}`, or any other value of `since`. `discard` gives up the unfinished messages before it; the default is false for an id, otherwise true'
+      requestBody: { required: true, content: { application/json: { schema: { type: object, additionalProperties: false, properties: { to: { $ref: '#/components/schemas/QueuePosition' }, discard: { type: [boolean, 'null'] } } } } } }
       responses:
         '200':
           description: the queue
@@ -173,7 +173,9 @@ components:
               name: { $ref: '#/components/schemas/QueueGroupName' }
               order: { enum: [topic, none, null], default: topic }
               ack_timeout_seconds: { type: [integer, 'null'], minimum: 1, maximum: 86400, default: 30 }
-              prefetch: { type: [integer, 'null'], minimum: 1, maximum: 1024, default: 32, description: Messages in flight from each partition to one member. }
+              prefetch: { type: [integer, 'null'], minimum: 1, maximum: 1024, description: 'Messages in flight from each partition to one member. Left out, it follows the pace of each member; before cluster version 5 it is 32.' }
+              adaptive_prefetch: { type: [boolean, 'null'], description: 'Answers have it, beside a `prefetch` of 32, if `prefetch` was left out. It has no effect beside another number.' }
+              metadata: { type: [boolean, 'null'], default: false, description: 'MQTT 5.0 members get the user properties `queue-message-id`, `queue-stored-at-ms`, `queue-publisher` and `queue-attempt`. Needs cluster version 5.' }
               deliveries_max: { type: [integer, 'null'], minimum: 1, maximum: 1000, default: 5, description: Failed deliveries until a message moves to the dead-letter queue. }
               dead_letter_queue: { type: [string, 'null'], description: A queue with `dead_letters`. }
     MessageQueue:
@@ -183,6 +185,7 @@ components:
         declaration: { $ref: '#/components/schemas/Declaration' }
         ready: { type: boolean, description: It stores every matching message from now on. }
         reason: { type: [string, 'null'], description: Why not. }
+        full: { type: [boolean, 'null'], description: 'Some partition has no room for further messages, so `overflow` decides.' }
         backlog: { $ref: '#/components/schemas/Figure' }
         messages: { $ref: '#/components/schemas/Figure' }
         bytes: { $ref: '#/components/schemas/Figure' }
@@ -191,6 +194,7 @@ components:
         seconds_until_full: { type: [integer, 'null'], description: Of the first partition to be full; also null if none grows. }
         refused: { $ref: '#/components/schemas/Figure' }
         dropped: { $ref: '#/components/schemas/Figure' }
+        expired: { $ref: '#/components/schemas/Figure' }
         groups:
           type: array
           items:
@@ -209,7 +213,7 @@ components:
     QueuedMessage:
       type: object
       properties:
-        id: { type: string, description: No other message ever has it. }
+        id: { type: string, description: No other message ever has it. From cluster version 5 on a dead letter keeps its id and its time. }
         stored_at_ms: { type: integer }
         topic: { type: string }
         qos: { type: integer }

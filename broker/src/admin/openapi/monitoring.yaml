@@ -71,7 +71,7 @@ components:
         kind:
           enum: [no_majority, not_ready, restoring, node_unreachable, node_silent, node_draining, node_catching_up, node_not_ready, shards_without_leader,
             under_replicated, reload_failed, storage_filling, storage_full, storage_unavailable, storage_failed, replica_damaged, memory_scarce,
-            probe_lost, backlog_growing, queue_full, client_id_fight]
+            probe_lost, backlog_growing, queue_full, client_id_fight, storage_size_unknown]
         severity: { enum: [warning, critical] }
         what: { type: string }
         next_step: { type: string }
@@ -116,7 +116,24 @@ components:
         used_bytes: { type: integer }
         free_bytes: { type: integer }
         live_bytes: { type: integer, description: 'Sessions, queued and retained messages.' }
-        fill_percent: { type: integer, description: 'At 100, what would be stored is refused.' }
+        fill_percent: { type: integer, description: 'At 100, the first message is dropped or refused.' }
+    Outlook:
+      type: object
+      description: What happens when the store is 100 % full. Absent without a store.
+      properties:
+        cause: { enum: [queues, over_limit, foreign_data, dead_rows, own_data], description: 'What decides `fill_percent`. `over_limit`: shards have moved in or were restored, or the store has shrunk.' }
+        when_full: { enum: [dropped, refused, dropped or refused], description: What happens to messages then. }
+        seconds_until_full: { type: [integer, 'null'], description: At the recent rate; null unless the queues grow. }
+        largest_queues:
+          type: array
+          description: Up to five. Sessions are among them once the store is a quarter full.
+          items:
+            type: object
+            properties:
+              kind: { enum: [session, message_queue] }
+              name: { type: string }
+              bytes: { type: integer }
+              overflow: { enum: [drop_oldest, drop_newest, refuse] }
     Overflow:
       type: object
       description: The session that last lost a message to its full queue, for 15 minutes.
@@ -136,6 +153,7 @@ components:
         engine: { enum: [files, postgres, redis, memory], description: Where the node stores its state. }
         storage: { $ref: '#/components/schemas/Storage' }
         space: { $ref: '#/components/schemas/Space' }
+        outlook: { $ref: '#/components/schemas/Outlook' }
         memory_scarce: { type: boolean, description: Present if memory was scarce within the last minute. }
         last_overflow: { $ref: '#/components/schemas/Overflow' }
     Figures:
@@ -150,6 +168,7 @@ components:
         draining: { type: boolean, description: It drains or has drained. Left out otherwise. }
         storage: { $ref: '#/components/schemas/Storage' }
         space: { $ref: '#/components/schemas/Space' }
+        outlook: { $ref: '#/components/schemas/Outlook' }
         memory_scarce: { type: boolean, description: Present if memory was scarce within the last minute. }
         last_overflow: { $ref: '#/components/schemas/Overflow' }
         listeners: { type: array, items: { type: string }, description: Their URLs. }

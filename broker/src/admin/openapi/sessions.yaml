@@ -22,6 +22,31 @@ paths:
       operationId: endSessionByPath
       summary: ends a session
       responses: { '204': { description: it is ended }, default: { $ref: '#/components/responses/Error' } }
+  /absent-sessions:
+    get:
+      operationId: countAbsentSessions
+      summary: counts the sessions whose clients have been away for longer than `absent_seconds`; from cluster version 5 on
+      parameters:
+        - { name: absent_seconds, in: query, required: true, schema: { type: integer, minimum: 0, maximum: 4294967295 } }
+        - { name: client_id, in: query, description: A pattern in which `*` stands for any text., schema: { type: string, minLength: 1, maxLength: 256, default: '*' } }
+        - { name: as_of, in: query, description: 'The `as_of` of a count: only sessions that it has counted.', schema: { type: integer, minimum: 0, maximum: 9007199254740991 } }
+      responses:
+        '200':
+          description: their number; the answer is 503 unless every shard was searched
+          content: { application/json: { schema: { $ref: '#/components/schemas/AbsentSessions' } } }
+        default: { $ref: '#/components/responses/Error' }
+    delete:
+      operationId: deleteAbsentSessions
+      summary: deletes a batch of them with their subscriptions and queues, but none whose client has returned; repeat it while `more` is true
+      parameters:
+        - { name: absent_seconds, in: query, required: true, schema: { type: integer, minimum: 0, maximum: 4294967295 } }
+        - { name: client_id, in: query, description: A pattern in which `*` stands for any text., schema: { type: string, minLength: 1, maxLength: 256, default: '*' } }
+        - { name: as_of, in: query, description: 'The `as_of` of a count: only sessions that it has counted.', schema: { type: integer, minimum: 0, maximum: 9007199254740991 } }
+      responses:
+        '200':
+          description: so many are deleted
+          content: { application/json: { schema: { type: object, properties: { deleted: { type: integer }, more: { type: boolean } } } } }
+        default: { $ref: '#/components/responses/Error' }
   /session:
     delete:
       operationId: endSession
@@ -81,6 +106,14 @@ components:
         dropped_messages: { type: integer, description: 'Lost to a full queue, or dropped by an administrator.' }
         waits_for: { enum: [client, acknowledgements, delivery, null], description: 'The `client`, which is away, its `acknowledgements`, or only the `delivery`.' }
         queue_class: { type: [string, 'null'], description: The first of `queues.classes` that matches the session. }
+    AbsentSessions:
+      type: object
+      properties:
+        count: { type: integer }
+        queued_messages: { type: integer }
+        queued_bytes: { type: integer, description: A message counts for each queue that has it. }
+        examples: { type: array, items: { type: string }, description: Up to five of their client ids. }
+        as_of: { type: integer, description: "The time of the count, by the cluster's clock." }
     SessionOfNode:
       type: object
       # A leader of an older release does not tell `expires_at_ms`.

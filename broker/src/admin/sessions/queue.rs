@@ -119,8 +119,7 @@ pub(super) async fn read(shared: &Shared, wanted: MessagesWanted) -> Result<Opti
         };
     let (mut messages, mut bytes, clock) = (Vec::new(), 0, &shared.node.clock);
     for PeekedMessage { id, message, stored_at_ms, in_flight } in &found {
-        let mut shown =
-            json!(ShownMessage::of(message, Some(clock.wall_at_ms(*stored_at_ms)), payload_bytes_max, clock));
+        let mut shown = json!(ShownMessage::of(message, Some(*stored_at_ms), payload_bytes_max, clock));
         (shown["id"], shown["in_flight"]) = (id.to_string().into(), (*in_flight).into());
         bytes += shown.to_string().len();
         if bytes > MEMBER_ANSWER_BYTES_MAX && !messages.is_empty() {

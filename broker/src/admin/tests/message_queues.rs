@@ -187,7 +187,7 @@ async fn an_id_begins_at_its_message_and_at_its_time_in_other_partitions() {
     store(&cluster, 1, [4, 7]);
     let id = "00000000000000ab-0-2";
     assert_eq!(replay(&cluster, &format!("since={id}"), "").await.0, [5, 6, 7]);
-    cluster.ok("POST", "/orders/groups/mail/seek", &json!({ "to": id }).to_string()).await;
+    cluster.ok("POST", "/orders/groups/mail/seek", &json!({ "to": id, "discard": true }).to_string()).await;
     let seek = |index, start| (index, Change::Seek("mail".into(), start));
     assert_eq!(cluster.queues().changes, [seek(0, Start::Offset(2)), seek(1, Start::Time(5)), seek(2, Start::Time(5))]);
 

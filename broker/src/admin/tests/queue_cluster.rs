@@ -114,7 +114,8 @@ impl Queues {
             QueueRequest::Catalog(answer) => answer.send(Ok(self.catalog.clone())).unwrap(),
             QueueRequest::Declare(declaration, answer) => {
                 let name = declaration.name.clone();
-                let declared = self.catalog.declare(*declaration, 0xab, 0).map(|_| self.catalog.queues[&name].clone());
+                let declaration = declaration.for_version(ClusterVersion::V4).unwrap();
+                let declared = self.catalog.declare(declaration, 0xab, 0).map(|_| self.catalog.queues[&name].clone());
                 self.follow_catalog();
                 answer.send(declared.map_err(Into::into)).unwrap();
             }
@@ -167,6 +168,8 @@ impl Queues {
                     refused: 0,
                     dropped: 0,
                     groups: Vec::new(),
+                    gaps: 0,
+                    expired: 0,
                 };
                 let known = self.partitions.entry(partition).or_insert(Partition { status, messages: Vec::new() });
                 if std::mem::replace(&mut known.status.revision, queue.revision) != queue.revision {

@@ -2,7 +2,7 @@
 
 use mqtt_cluster::node::api::{LedSessions, Peek, SessionRequest};
 use mqtt_model::cluster_version::ClusterVersion;
-use mqtt_shard::{ListedSession, Outcome, PeekedMessage, QueuedId, Removal};
+use mqtt_shard::{AbsentSessions, ListedSession, Outcome, PeekedMessage, QueuedId, Removal};
 use serde_json::{Value, json};
 
 use super::*;
@@ -31,6 +31,13 @@ pub(super) fn answer(request: SessionRequest, version: ClusterVersion) {
             };
             answer.send(peek).unwrap();
         }
+        SessionRequest::FindAbsent(wanted, answer) => {
+            let mut found = AbsentSessions::default();
+            (found.count, found.batch) = (1, vec![("a".into(), 1)]);
+            let first = u16::from(wanted.client_id == "without-leader");
+            answer.send(((first..16).map(ShardId).collect(), found)).unwrap();
+        }
+        SessionRequest::DeleteAbsent(sessions, answer) => answer.send(sessions.len()).unwrap(),
         SessionRequest::Remove(_, _, answer) if version < ClusterVersion::V4 => answer.send(Err(version)).unwrap(),
         SessionRequest::Remove(_, Removal::All, answer) => answer.send(Ok(Outcome::Done)).unwrap(),
         SessionRequest::Remove(_, Removal::First(wanted), answer) => {
@@ -75,4 +82,24 @@ async fn the_answers_about_the_queues_of_sessions_are_as_described() {
 
     let (code, body) = ask(start(healthy(), None).await, "POST /api/v1/session/purge?client_id=a", "").await;
     assert!(code == 409 && body.contains("ctl finalize"), "{body}");
+}
+
+#[tokio::test]
+async fn absent_sessions_are_deleted_only_by_a_clear_request_that_all_shards_answer() {
+    let address = start(Status { cluster_version: ClusterVersion::V5, ..healthy() }, None).await;
+    for method in ["GET", "DELETE"] {
+        for (query, code) in [
+            ("absent_seconds=0&client_id=a*&as_of=7", 200),
+            ("client_id=a*", 400),
+            ("absent_seconds=1&clientid=a*", 400),
+            ("absent_seconds=1&client_id=", 400),
+            (&format!("absent_seconds=1&client_id={}", "a".repeat(257)), 400),
+            ("absent_seconds=1&client_id=without-leader", 503),
+        ] {
+            let (answered, body) = ask(address, &format!("{method} /api/v1/absent-sessions?{query}"), "").await;
+            assert_eq!(answered, code, "{method} {query}: {body}");
+        }
+    }
+    let older = start(Status { cluster_version: ClusterVersion::V4, ..healthy() }, None).await;
+    assert_eq!(ask(older, "DELETE /api/v1/absent-sessions?absent_seconds=1", "").await.0, 409);
 }

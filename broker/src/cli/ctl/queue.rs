@@ -43,10 +43,12 @@ pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &QueueQu
             let redriven = redrive(broker, name)?;
             answer(asked, &json!({ "redriven": redriven }), |_| format!("{redriven} dead letters are redriven\n"))
         }
-        QueueQuestion::Seek { name, group, to } => {
+        QueueQuestion::Seek { name, group, to, discard } => {
             ensure!(!group.is_empty(), "--group is empty; give the name of a group");
             let path = format!("{}/groups/{}/seek", path(name)?, encoded(group));
-            answer(asked, &broker.ask("POST", &path, &json!({ "to": to }))?, |queue| table(GROUP, &queue["groups"]))
+            // A broker of an earlier release refuses the key.
+            let body = discard.map_or_else(|| json!({ "to": to }), |discard| json!({ "to": to, "discard": discard }));
+            answer(asked, &broker.ask("POST", &path, &body)?, |queue| table(GROUP, &queue["groups"]))
         }
     })
 }
@@ -88,7 +90,14 @@ fn read_declaration(file: &Path) -> Result<Value> {
 }
 
 fn declaration(flags: &DeclarationFlags) -> Value {
-    let group = |name| json!({ "name": name, "dead_letter_queue": flags.dead_letter_queue });
+    let group = |name| {
+        let mut group = json!({ "name": name, "dead_letter_queue": flags.dead_letter_queue });
+        // An older broker refuses the key.
+        if flags.metadata {
+            group["metadata"] = true.into();
+        }
+        group
+    };
     json!({
         "filters": flags.filter,
         "dead_letters": flags.dead_letters,
@@ -177,9 +186,20 @@ fn show(queue: &Value) -> String {
     let lines: String = lines.map(|(key, value)| format!("{key}: {value}\n")).collect();
     let groups = match queue["groups"].as_array().is_none_or(Vec::is_empty) {
         true => String::new(),
-        false => format!("\n{}\n{}", table(GROUP, &queue["groups"]), table(GROUP_DECLARATION, &declared["groups"])),
+        false => format!("\n{}\n{}", table(GROUP, &queue["groups"]), group_declarations(&declared["groups"])),
     };
     format!("{}\n{lines}{groups}", table(QUEUE, &json!([queue])))
+}
+
+fn group_declarations(groups: &Value) -> String {
+    let row = |group: &Value| {
+        let mut row = group.clone();
+        if group["adaptive_prefetch"] == true {
+            row["prefetch"] = "adaptive".into();
+        }
+        row
+    };
+    table(GROUP_DECLARATION, &groups.as_array().into_iter().flatten().map(row).collect())
 }
 
 fn messages(messages: &Value) -> String {
@@ -228,6 +248,7 @@ const GROUP_DECLARATION: Columns = &[
     ("PREFETCH", "prefetch"),
     ("DELIVERIES", "deliveries_max"),
     ("DEAD-LETTER QUEUE", "dead_letter_queue"),
+    ("METADATA", "metadata"),
 ];
 const MESSAGE: Columns =
     &[("ID", "id"), ("AGO", "stored_at_ms"), ("TOPIC", "topic"), ("FAILED IN", "failed_in"), ("PAYLOAD", "payload")];

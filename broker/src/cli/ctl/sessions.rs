@@ -1,6 +1,6 @@
 //! `mqtt-broker ctl sessions` and `mqtt-broker ctl session`.
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 
 use super::confirm::confirm;
@@ -46,6 +46,14 @@ pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &Session
         SessionAction::Drop { client_id, id, yes } => Session { broker, client_id }.drop_first(id.clone(), *yes)?,
         SessionAction::Purge { client_id, yes } => Session { broker, client_id }.purge(*yes)?,
         SessionAction::End { client_id, yes } => Session { broker, client_id }.end(*yes)?,
+        SessionAction::Prune { absent_for, client_id, dry_run, yes } => {
+            let path = format!("/api/v1/absent-sessions?absent_seconds={absent_for}&client_id={}", encoded(client_id));
+            let found = broker.ask("GET", &path, &Value::Null)?;
+            match dry_run {
+                true => (found.clone(), format!("would delete {}\n", describe_absent(&found))),
+                false => prune(broker, &path, &found, *yes)?,
+            }
+        }
     };
     Ok(answer(asked, &value, |_| text.clone()))
 }
@@ -61,6 +69,42 @@ pub(super) fn list(
     let sort = sort.unwrap_or(if asked.output == Output::Table { "queued_messages" } else { "client_id" });
     let query = format!("sort={}&search={}", encoded(sort), encoded(search.unwrap_or_default()));
     Ok(answer(asked, &pages(broker, "sessions", &query, limit)?, |all| table(SESSION, &all["sessions"])))
+}
+
+/// Deletes the absent sessions that were `found`, and none whose absence has become long enough only since.
+fn prune(broker: &AdminClient, path: &str, found: &Value, yes: bool) -> Result<(Value, String)> {
+    let (path, mut deleted, mut has_more) = (format!("{path}&as_of={}", found["as_of"]), 0, found["count"] != 0);
+    if has_more {
+        confirm(&format!("delete {}", describe_absent(found)), yes)?;
+    }
+    while has_more {
+        let done = broker.ask("DELETE", &path, &Value::Null);
+        let done = done.with_context(|| format!("stopped after {}; run the command again", sessions(deleted)))?;
+        deleted += done["deleted"].as_u64().unwrap_or(0);
+        has_more = done["more"] == true;
+    }
+    Ok((json!({ "deleted": deleted }), format!("deleted {}\n", sessions(deleted))))
+}
+
+fn describe_absent(found: &Value) -> String {
+    let count = found["count"].as_u64().unwrap_or(0);
+    let mut names: Vec<&str> = found["examples"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+    if count > names.len() as u64 {
+        names.push("…");
+    }
+    match count {
+        0 => sessions(0),
+        _ => format!(
+            "{} with {} ({})",
+            sessions(count),
+            counted(&found["queued_messages"]),
+            printable(&names.join(", "))
+        ),
+    }
+}
+
+fn sessions(count: u64) -> String {
+    if count == 1 { "1 session".to_owned() } else { format!("{count} sessions") }
 }
 
 /// The session of a command. Each action returns its answer for programs, and for people.

@@ -102,7 +102,7 @@ fn stores(members: &Value) -> String {
             "used": bytes("used_bytes"),
             "free": bytes("free_bytes").filter(|_| is_sized),
             "live": bytes("live_bytes"),
-            "fill": is_sized.then(|| format!("{} %", space["fill_percent"])),
+            "fill": (is_sized || space["fill_percent"] != 0).then(|| format!("{} %", space["fill_percent"])),
         }))
     };
     let rows: Vec<Value> = members.as_array().into_iter().flatten().filter_map(row).collect();

@@ -65,6 +65,9 @@ pub enum QueueQuestion {
         /// A duration (1h), an RFC 3339 time, the id of a message, earliest or latest
         #[arg(long, value_name = "POSITION")]
         to: String,
+        /// Give up the unfinished messages before the position [default: false for an id, otherwise true]
+        #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+        discard: Option<bool>,
     },
 }
 
@@ -99,6 +102,10 @@ pub struct DeclarationFlags {
     /// Where the groups put messages that have failed too often
     #[arg(long, value_name = "NAME", requires = "group")]
     pub dead_letter_queue: Option<String>,
+    /// Give MQTT 5.0 members the id, time, publisher and attempt of each message as user properties
+    #[arg(long, requires = "group")]
+    #[doc(hidden)]
+    pub metadata: bool,
     /// Number of partitions, which cannot change [default: as it is, or 4]
     #[arg(long, value_name = "N")]
     pub partitions: Option<u16>,

@@ -2,12 +2,13 @@
 
 use clap::{Arg, ArgMatches, Subcommand};
 
+use super::monitoring::seconds;
 use super::{Question, at_least_one};
 
 /// What `mqtt-broker ctl` can do about sessions.
 #[derive(Clone, Debug, Subcommand)]
 pub enum SessionQuestion {
-    /// Look into the queue of a persistent session, drop messages from it, or end the session
+    /// Look into the queue of a persistent session, drop messages from it, end the session, or prune abandoned ones
     #[command(subcommand)]
     Session(SessionAction),
     /// `sessions` with `--sort` or `--search`.
@@ -52,6 +53,22 @@ pub enum SessionAction {
     End {
         /// The client id
         client_id: String,
+        /// Do not ask first
+        #[arg(long, short)]
+        yes: bool,
+    },
+    /// Count the sessions whose clients have been away for long, and delete them with their subscriptions and queues
+    #[doc(hidden)]
+    Prune {
+        /// Those whose clients have been away for longer than this, such as 12h or 30d
+        #[arg(long, value_name = "DURATION", value_parser = seconds)]
+        absent_for: u32,
+        /// Only those whose client id matches this pattern, in which * stands for any text
+        #[arg(long, value_name = "PATTERN", default_value = "*")]
+        client_id: String,
+        /// Only count them
+        #[arg(long, conflicts_with = "yes")]
+        dry_run: bool,
         /// Do not ask first
         #[arg(long, short)]
         yes: bool,

@@ -57,6 +57,9 @@ impl Backup {
         while let Some(record) = file.read().expect("a record") {
             match record {
                 Record::Queued(queued) => content.add(&queued.client_id, &queued.message.payload),
+                Record::Broadcast(broadcast) => {
+                    broadcast.receivers.iter().for_each(|to| content.add(&to.client_id, &broadcast.message.payload));
+                }
                 Record::Unassigned { message, .. } => {
                     of_kind(Kind::Member).for_each(|member| content.add(&member.name, &message.payload));
                 }

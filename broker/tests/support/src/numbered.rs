@@ -81,7 +81,7 @@ impl Numbered {
         assert_eq!(self.receive_newest(address, numbers.end), numbers, "the messages of {}", self.name);
     }
 
-    /// The same for a session that may lose its oldest messages, also while it reads; returns those that it got after the last gap.
+    /// The same for a session that may have lost its oldest messages; returns those that it got.
     #[track_caller]
     pub fn receive_newest(&self, address: SocketAddr, end: usize) -> Range<usize> {
         let (mut client, present) = connected(address, &Connect::kept(V5, &self.name));
@@ -97,9 +97,8 @@ impl Numbered {
             client.try_send(&answer(PUBACK, message.id));
             let number = self.number(&message);
             let got = got.get_or_insert(number..number);
-            if number >= got.end {
-                let start = if number == got.end { got.start } else { number };
-                (*got, progress) = (start..number + 1, Instant::now());
+            if number == got.end {
+                (got.end, progress) = (number + 1, Instant::now());
             } else {
                 let is_excused = message.dup() || self.again.contains(&number);
                 assert!(got.contains(&number) && is_excused, "{} got {number} after {got:?}", self.name);

@@ -108,3 +108,26 @@ async fn pods_reach_both_places_until_all_brokers_have_moved() {
     let said = stage.broker.status.as_ref().unwrap().storage.clone().unwrap_or_default();
     assert!(said.starts_with("PostgreSQL, from which") || said.starts_with("volumes; PostgreSQL keeps"), "{said}");
 }
+
+#[test]
+fn a_size_must_leave_each_broker_a_store_and_restarts_none() {
+    let sized =
+        |size: &str| crate::fixtures::broker(&SPEC.replace("storage: {", &format!("storage: {{size: {size}, ")));
+    assert_eq!(
+        ["48Mi", "47Mi", "much"].map(|size| crate::validate::validate(&sized(size)).is_ok()),
+        [true, false, false]
+    );
+    let hash = |size| crate::plan::restart::hash(&sized(size).spec, "i", "", None, None);
+    assert_eq!(hash("1Gi"), hash("null"));
+}
+
+#[tokio::test]
+async fn brokers_are_told_their_part_of_the_size_and_the_longest_absence() {
+    let mut stage =
+        Stage::new(&SPEC.replace("storage: {", "sessions: {absenceSecondsMax: 60}, storage: {size: 3Gi, ")).await;
+    stage.server.insert(SECRET, url("postgres://mqtt:secret@db/mqtt"));
+    stage.reconcile().await.unwrap();
+    let files = stage.server.get("/api/v1/namespaces/ns/configmaps/mqtt-config").unwrap()["data"].take();
+    assert_eq!(files["storage-size"], "1073741824\n");
+    assert!(files["config.yaml"].as_str().unwrap().contains("sessions:\n  absence_seconds_max: 60\n"), "{files}");
+}

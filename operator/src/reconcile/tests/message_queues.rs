@@ -19,6 +19,7 @@ pub(super) struct Catalog {
     /// Messages of each queue; unknown while a partition does not answer.
     backlog: Option<i64>,
     oldest_age_seconds: i64,
+    is_full: bool,
     /// The answer to every declaration.
     refusal: Option<StatusCode>,
     requests: Vec<String>,
@@ -32,7 +33,7 @@ impl Catalog {
         let groups = declaration["groups"].as_array().unwrap().iter();
         let groups = groups.map(|group| json!({"name": group["name"], "backlog": self.backlog, "members": members}));
         json!({
-            "name": name, "declaration": declaration, "ready": self.backlog.is_some(),
+            "name": name, "declaration": declaration, "ready": self.backlog.is_some(), "full": self.is_full,
             "reason": self.backlog.is_none().then_some("partition 1 has no leader"), "backlog": self.backlog, "members": members,
             "oldest_age_seconds": self.backlog.map(|_| self.oldest_age_seconds), "groups": groups.collect::<Vec<_>>(),
         })
@@ -402,4 +403,33 @@ async fn older_brokers_are_not_asked_and_the_queue_says_why() {
         stage.says("ns/jobs", "False", "ClusterVersionTooOld", remedy);
         assert_eq!(stage.condition("Ready").0, "True");
     }
+}
+
+#[tokio::test]
+async fn a_prefetch_that_is_left_out_becomes_adaptive_with_cluster_version_5() {
+    let mut stage = Stage::with_catalog().await;
+    stage.queue("team/jobs", "{filters: [a], groups: [{name: unset}, {name: set, prefetch: 32, metadata: true}]}");
+    for (version, adaptive) in [(4, Value::Null), (5, json!(true))] {
+        stage.cluster.lock().unwrap()["cluster_version"] = json!(version);
+        assert_eq!(stage.round().await, ["put team.jobs"]);
+        assert!(stage.round().await.is_empty());
+        let groups = stage.declared("team.jobs")["groups"].take();
+        assert_eq!((&groups[0]["adaptive_prefetch"], groups[0].get("metadata")), (&adaptive, None));
+        assert_eq!((groups[1].get("adaptive_prefetch"), &groups[1]["metadata"]), (None, &json!(true)));
+    }
+}
+
+#[tokio::test]
+async fn a_full_queue_says_what_happens_to_messages_until_it_has_room() {
+    let mut stage = Stage::with_catalog().await;
+    stage.queue("ns/jobs", JOBS);
+    stage.queue("ns/ring", "{filters: [ring], overflow: DropOldest, messagesMax: 40}");
+    stage.round().await;
+    stage.catalog.lock().unwrap().is_full = true;
+    stage.round().await;
+    stage.says("ns/jobs", "False", "Full", "new messages are refused: add members to its groups, purge it, or enlarge");
+    stage.says("ns/ring", "True", "Full", "oldest messages are dropped");
+    stage.catalog.lock().unwrap().is_full = false;
+    stage.round().await;
+    stage.says("ns/jobs", "True", "Storing", "");
 }

@@ -8,6 +8,7 @@ use mqtt_model::identity::{ClientId, GroupId, NodeId, NodeIncarnation, ShardId};
 use mqtt_runtime::latency::Latencies;
 use mqtt_runtime::progress::size;
 use mqtt_shard::Totals;
+use mqtt_shard::space::Outlook;
 use mqtt_storage::{Fill, Health};
 use serde::{Deserialize, Serialize};
 
@@ -188,12 +189,36 @@ pub struct Status {
     pub storage: Health,
     /// How full this node's store is.
     pub fill: Fill,
+    /// How far the queues of that store are from their limit; `None` where the rule for space does not apply.
+    #[doc(hidden)]
+    pub outlook: Option<Outlook>,
+    /// What fills that store most.
+    #[doc(hidden)]
+    pub fill_cause: FillCause,
     /// Messages lost to full queues.
     pub overflows: Overflows,
     /// The cluster waits for this node to restore a backup.
     pub must_restore: bool,
     /// The cluster awaits or receives a restore.
     pub restoring: bool,
+}
+
+/// What brings a store nearest to dropping or refusing messages.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FillCause {
+    /// Its live data, of which the largest queues meet their policy at the limit.
+    Queues,
+    /// The same, and it is beyond the limit: a shard has moved here or was restored, or the store has become smaller.
+    OverLimit,
+    /// What other programs store there.
+    ForeignData,
+    /// Deleted rows that its database has not reclaimed.
+    DeadRows,
+    /// All files of the node together.
+    #[default]
+    OwnData,
 }
 
 /// The messages that sessions lost to their full queues while this node led their shards. Unlike the counts of the shards, this does

@@ -1,12 +1,14 @@
 //! Decides what the cluster's time is, from the reports of a majority to the leader of the control group.
 //!
-//! While the cluster lives, its time advances with the steady clocks of its nodes, and no wall clock matters. The
+//! While the cluster lives, its time advances with the steady clocks of its nodes, and wall clocks only [`slew`] it. The
 //! leader uses its own steady clock, unless that differs from the median of the voters': a single steady clock that
 //! leaps changes nothing. Only if no node of a majority knows the time (at the bootstrap, or after all were down) do
 //! wall clocks tell how much time has passed: the median of a majority, so that one wrong clock decides nothing. The
 //! time never goes back behind the time of applied entries.
 //!
 //! Pure: the reports are the input.
+
+use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 
@@ -42,7 +44,24 @@ pub(crate) const REPORT_FRESH_MS: u64 = 2_000;
 /// If the leader's steady clock differs by this much from the median of the voters', it has leapt or stood still.
 pub(crate) const STEADY_CLOCK_DIFFERS_MS: u64 = 1_000;
 
+/// A report may have waited so long in a process that stood still, and then shows a time that is behind by as much.
+const REPORT_DELAY_MAX_MS: u64 = 60_000;
+
+/// The cluster's time is slewed by one millisecond at most once in this time.
+pub(crate) const SLEW_INTERVAL_MS: u64 = 100;
+
+/// A smaller difference from the wall clocks is left alone.
+const SLEW_FROM_MS: i64 = 10;
+
+/// Wall clocks that are further ahead were set. Catching up with them would expire sessions and messages early.
+const SLEW_FORWARD_MAX_MS: i64 = 10_000;
+
 impl TimeReport {
+    /// How far its wall clock is ahead of the cluster's time. A delay of the report does not change that.
+    pub(crate) fn wall_ahead_ms(&self) -> Option<i64> {
+        Some(offset(self.wall_ms, self.cluster_ms?))
+    }
+
     /// The same report, as it would read now if it arrived `by_ms` ago.
     #[must_use]
     pub fn aged(self, by_ms: u64) -> TimeReport {
@@ -62,6 +81,32 @@ pub(crate) fn agree(own_ms: Option<u64>, reports: &[TimeReport], wall_offset_ms:
     }
     let wall_ms = median(reports.iter().map(|report| report.wall_ms))?;
     Some(u64::try_from(i128::from(wall_ms) - i128::from(wall_offset_ms)).unwrap_or(0).max(applied_ms))
+}
+
+/// Whether the reports are behind the leader's time `own_ms` only because they were delayed. Their wall clocks are then behind the
+/// leader's `wall_ms` by just as much, which is not so after a leap of a steady clock.
+pub(crate) fn are_delayed(own_ms: u64, wall_ms: u64, reports: &[TimeReport]) -> bool {
+    let explains = |report: &&TimeReport| {
+        let delay_ms = report.cluster_ms.map(|known_ms| own_ms.abs_diff(known_ms));
+        let leap_ms = report.wall_ahead_ms().map(|ahead_ms| ahead_ms.abs_diff(offset(wall_ms, own_ms)));
+        delay_ms.is_some_and(|ms| ms <= REPORT_DELAY_MAX_MS) && leap_ms.is_some_and(|ms| ms <= STEADY_CLOCK_DIFFERS_MS)
+    };
+    median(reports.iter().filter_map(|report| report.cluster_ms)).is_some_and(|known_ms| known_ms < own_ms)
+        && reports.iter().filter(explains).count() > reports.len() / 2
+}
+
+/// The millisecond, if any, that brings the cluster's time closer to the wall clocks of most reports. People read stored times as wall time.
+pub(crate) fn slew(reports: &[TimeReport]) -> i64 {
+    let most_are = |range: RangeInclusive<i64>| {
+        reports.iter().filter_map(TimeReport::wall_ahead_ms).filter(|ms| range.contains(ms)).count() > reports.len() / 2
+    };
+    i64::from(most_are(SLEW_FROM_MS..=SLEW_FORWARD_MAX_MS)) - i64::from(most_are(i64::MIN..=-SLEW_FROM_MS))
+}
+
+/// A member's time after a renewal. The leader read `granted_ms` at some moment of the round trip, so the member keeps its own time if
+/// that fits. Any guess at the moment would add its error to the leader's own clock with each renewal.
+pub(crate) fn follow(own_ms: Option<u64>, granted_ms: u64, round_trip_ms: u64) -> u64 {
+    own_ms.unwrap_or(granted_ms).clamp(granted_ms, granted_ms.saturating_add(round_trip_ms))
 }
 
 /// How far a wall clock is ahead of the cluster's time.
@@ -110,6 +155,40 @@ mod tests {
         }
         let suspended = [Some(NOON + HOUR); 3].map(|known| report(known, NOON, NOON));
         assert_eq!(agree(Some(NOON + HOUR), &suspended, 0), Some(NOON + HOUR), "all machines slept for an hour");
+    }
+
+    #[test]
+    fn a_slow_renewal_moves_only_a_clock_that_is_wrong() {
+        for own_ms in [NOON, NOON + 700, NOON + 900] {
+            assert_eq!(follow(Some(own_ms), NOON, 900), own_ms);
+        }
+        assert_eq!(
+            [None, Some(NOON - HOUR), Some(NOON + HOUR)].map(|own_ms| follow(own_ms, NOON, 6)),
+            [NOON, NOON, NOON + 6]
+        );
+    }
+
+    #[test]
+    fn delayed_reports_are_told_from_a_leap() {
+        let reports = [report(Some(NOON), NOON, NOON); 3];
+        assert!(are_delayed(NOON + 1_500, NOON + 1_500, &reports));
+        assert!(!are_delayed(NOON + 1_500, NOON, &reports), "the steady clock has leapt");
+        assert!(!are_delayed(NOON + HOUR, NOON + HOUR, &reports), "both clocks have leapt");
+        assert!(!are_delayed(NOON - 1_500, NOON - 1_500, &reports), "both clocks have stood still");
+    }
+
+    #[test]
+    fn the_time_is_slewed_towards_most_wall_clocks_unless_they_were_set_forward() {
+        for (walls, step_ms) in [
+            (&[NOON + 3, NOON - 3, NOON][..], 0),
+            (&[NOON + 500, NOON + 400, 0], 1),
+            (&[NOON - HOUR, NOON - 400, NOON], -1),
+            (&[NOON - HOUR, NOON], 0),
+            (&[NOON + HOUR], 0),
+        ] {
+            let reports: Vec<_> = walls.iter().map(|wall_ms| report(Some(NOON), NOON, *wall_ms)).collect();
+            assert_eq!(slew(&reports), step_ms, "{walls:?}");
+        }
     }
 
     #[test]

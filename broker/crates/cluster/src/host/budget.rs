@@ -1,4 +1,4 @@
-//! The disk budget of the queues. Each node tells the others its *level*: how large the queues of one shard may become on it. A leader
+//! The disk budget of cluster version 4. Each node tells the others its *level*: how large the queues of one shard may become on it. A leader
 //! writes the lowest level among its shard's replicas to the log.
 
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ use crate::host::io::Io;
 use crate::host::replicas::Replicas;
 
 /// Queues leave one part in so many of the room to segments that wait to be removed, and to growth until the next level is in force.
-const SLACK_PARTS: u64 = 8;
+pub(super) const SLACK_PARTS: u64 = 8;
 /// The smaller shards together may always grow by one part in so many of what is left.
 const GROWTH_PARTS: u64 = 16;
 /// Other files have *crowded out* the queues if they leave less than one part in so many of the room, and less than so many bytes.
@@ -33,7 +33,7 @@ pub(super) struct Levels {
 impl Levels {
     /// Called at intervals, and when a setting changes: finds this node's level, and announces it if it has changed.
     pub(super) fn measure(&mut self, io: &Io, replicas: &Replicas) {
-        let Some(room) = io.deps.log.queue_room().filter(|_| io.deps.directory.cluster_version() >= ClusterVersion::V4)
+        let Some(room) = io.deps.log.queue_room().filter(|_| io.deps.directory.cluster_version() == ClusterVersion::V4)
         else {
             return;
         };
@@ -66,13 +66,16 @@ impl Levels {
     }
 }
 
+/// The room to plan with. Queues that are crowded out drop nothing for that: the node becomes full, and the others go on.
+pub(super) fn usable(room: QueueRoom) -> QueueRoom {
+    let is_crowded_out = room.now_bytes < CROWDED_BYTES.min(room.alone_bytes / CROWDED_PARTS);
+    if is_crowded_out { QueueRoom { now_bytes: room.alone_bytes, ..room } } else { room }
+}
+
 /// The highest level at which the queues of these shards fit beside `other_bytes`, if each grows a little. `None` while something else
-/// has taken much of the room that they use: that is no reason to drop messages. Nor is it if they are crowded out, however short they
-/// are: the node then becomes full, and the others go on.
-fn level(mut room: QueueRoom, other_bytes: u64, usages: &[QueueUsage]) -> Option<u64> {
-    if room.now_bytes < CROWDED_BYTES.min(room.alone_bytes / CROWDED_PARTS) {
-        room.now_bytes = room.alone_bytes;
-    }
+/// has taken much of the room that they use: that is no reason to drop messages.
+fn level(room: QueueRoom, other_bytes: u64, usages: &[QueueUsage]) -> Option<u64> {
+    let room = usable(room);
     let used = other_bytes + usages.iter().map(|usage| usage.bytes).sum::<u64>();
     if used > room.now_bytes && used <= room.alone_bytes - room.alone_bytes / SLACK_PARTS {
         return None;

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::host::barrier::Scope;
 use crate::host::origin::slow_shards::Question;
+use crate::host::space::{Capacity, Report};
 use crate::limits::LIST_BYTES_MAX;
 
 /// One frame. New variants go to the end.
@@ -77,6 +78,10 @@ pub(super) enum ShardFrame {
     AskPartition { shard: ShardId, read: u64, partition: PartitionId, query: Query },
     /// Answers `AskPartition`.
     Partition { read: u64, answer: QueryAnswer },
+    /// To all nodes, when it has changed: what the sender's store can take. From link protocol 7 on, as is the next.
+    Capacity(Capacity),
+    /// From a leader to all nodes, when it has changed.
+    Usage { shard: ShardId, report: Box<Report> },
 }
 
 /// A part of what a session has, as [`Outcome::Opened`] tells it.

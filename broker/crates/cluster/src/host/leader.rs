@@ -16,6 +16,7 @@ mod redistribution;
 mod session_reader;
 mod sessions;
 mod slow_readers;
+mod space;
 pub(super) mod wills;
 
 use std::cell::RefCell;
@@ -44,12 +45,14 @@ use self::queries::{Queries, SearchThrottle};
 use self::redistribution::Redistribution;
 pub(super) use self::session_reader::SessionReader;
 use self::sessions::OverflowLog;
+use self::space::Reporting;
 use self::wills::Wills;
 use crate::control::status::Overflows;
 use crate::host::budget::Levels;
 use crate::host::frames::ShardFrame;
 use crate::host::io::Io;
 use crate::host::origin::{LeaderRequest, OriginPort, ReplyTo};
+use crate::host::space::Stores;
 
 pub(super) struct Leader {
     io: Rc<Io>,
@@ -71,6 +74,7 @@ pub(super) struct Leader {
     redistribution: Redistribution,
     queries: Queries,
     partitions: Partitions,
+    space: Reporting,
 }
 
 /// The counters of the leaders on one thread, and their shares of its time and of the links.
@@ -80,6 +84,7 @@ pub(super) struct Shared {
     pub overflows: Overflows,
     pub large_answers: LargeAnswers,
     pub levels: Levels,
+    pub stores: Stores,
     /// The shards that are doing what has fallen due.
     pub expiring: BTreeSet<ShardId>,
     /// Delayed commands will be proposed soon; those of all shards together, so that one write to the log has them all.
@@ -137,6 +142,7 @@ impl Leader {
                 redistribution: Redistribution::default(),
                 queries: Queries::default(),
                 partitions: Partitions::default(),
+                space: Reporting::default(),
             })
         });
         leader.borrow_mut().start_term();
@@ -302,6 +308,7 @@ impl Leader {
             self.redistribute();
         }
         self.answer_barriers();
+        self.report_if_changed();
     }
 
     /// Carries out an effect that an earlier leader may already have carried out, or tried to over a link that was lost.
@@ -340,6 +347,7 @@ impl Leader {
             LeaderRequest::Relay { to, .. } => self.relays.rewind(to),
             LeaderRequest::Will(will) => self.wills.fired(&will),
             LeaderRequest::Redistribution { term } if term == self.term => self.redistributed(outcome),
+            LeaderRequest::Space { is_order } => self.space_command_answered(is_order),
             LeaderRequest::Redistribution { .. } | LeaderRequest::Expiry => {}
         }
     }
@@ -376,12 +384,13 @@ impl Leader {
         differences.into_iter().flatten().for_each(|command| self.submit(command));
         self.propose_catalog();
         self.propose_budget();
+        self.tick_space();
     }
 
     /// Proposes the lowest level of the replicas that can be reached; also the same again, while the queues are beyond it.
     fn propose_budget(&self) {
         // If the shard has an older version, `SetVersion` is ahead of this command in the same stream.
-        if self.read(Shard::version).max(self.io.deps.directory.cluster_version()) < ClusterVersion::V4 {
+        if self.read(Shard::version).max(self.io.deps.directory.cluster_version()) != ClusterVersion::V4 {
             return;
         }
         let budget = self.read(Shard::last_queue_budget);
@@ -412,6 +421,7 @@ impl Leader {
         self.relays.rewind_node(peer.node);
         self.resume_unfinished(Some(peer));
         self.relay_to_node(peer);
+        self.repeat_report();
     }
 
     pub(super) fn link_down(&mut self, peer: NodeIncarnation) {
@@ -424,6 +434,7 @@ impl Leader {
         // Reports of arrived messages, and the catalog, may have been dropped with the origin's commands.
         self.relays = Relays::default();
         self.partitions = Partitions::default();
+        self.space = Reporting::default();
         self.propose_ends(&self.io.deps.directory.ended());
     }
 

@@ -18,6 +18,7 @@ use crate::host::leader::{Leader, Shared};
 use crate::host::origin::slow_shards::Question;
 use crate::host::origin::{LeaderRequest, OriginPort, ReplyTo};
 use crate::host::replicas::Replicas;
+use crate::host::space::Report;
 use crate::limits::{ACK_BATCH_DELAY, DUE_PAUSE};
 
 /// The leaders of the shards that this node leads.
@@ -159,6 +160,9 @@ impl Leaders {
     /// Proposes the collected commands. Those that nobody waits for follow after a while, if nothing else has taken them along.
     /// With a commit delay, all do.
     pub(super) fn end_turn(self: &Rc<Self>) {
+        if self.shared().stores.plan() {
+            self.each(Leader::follow_plans);
+        }
         let mut is_delaying = false;
         self.each(|leader| is_delaying |= leader.end_turn());
         if is_delaying && !std::mem::replace(&mut self.shared().has_delay_timer, true) {
@@ -172,7 +176,22 @@ impl Leaders {
         }
     }
 
+    /// Measures this node's store.
+    pub(super) fn measure(&self) {
+        self.shared().levels.measure(&self.io, &self.replicas);
+        self.shared().stores.measure(&self.io, &self.replicas);
+    }
+
+    pub(super) fn reported(&self, from: NodeIncarnation, shard: ShardId, report: Report) {
+        self.shared().stores.reported(from.node, shard, report);
+        if from.node == self.io.me().node {
+            self.with(shard, Leader::report_arrived);
+        }
+        self.io.end_of_turn.ask();
+    }
+
     pub(super) fn tick(&self) {
+        self.shared().stores.tick(&self.io);
         let overdue = self.shared().large_answers.tick();
         overdue.into_iter().for_each(|to| self.send_large_answers(to));
         for (shard, leader) in self.led.borrow().iter() {
@@ -183,6 +202,7 @@ impl Leaders {
 
     pub(super) fn link_down(&self, peer: NodeIncarnation) {
         self.shared().large_answers.link_down(peer);
+        self.shared().stores.link_down(peer.node);
         self.each(|leader| leader.link_down(peer));
     }
 

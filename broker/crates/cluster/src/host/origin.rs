@@ -234,6 +234,10 @@ impl Origin {
             (ReplyTo::EndExchange { connection, packet_id }, outcome) => {
                 to_worker(connection, ToWorker::ExchangeEnded { connection, packet_id, outcome });
             }
+            (ReplyTo::CountOlder(connection), outcome) => {
+                let count = if let Outcome::Stored(count) = outcome { Some(count) } else { None };
+                to_worker(connection, ToWorker::CountedOlder { connection, count });
+            }
             (ReplyTo::Enqueue { connection, token }, outcome) => {
                 to_worker(connection, ToWorker::Enqueued { connection, token, outcome });
             }
@@ -327,8 +331,12 @@ impl Origin {
     }
 
     pub(super) fn is_behind(&self) -> bool {
-        self.streams.values().any(CommandStream::is_behind)
-            || self.streams.values().map(CommandStream::message_bytes).sum::<usize>() >= STREAMS_MESSAGE_BYTES_MAX
+        self.streams.values().any(CommandStream::is_behind) || self.message_bytes() >= STREAMS_MESSAGE_BYTES_MAX
+    }
+
+    /// Bytes of the messages in flight to all shards.
+    pub(super) fn message_bytes(&self) -> usize {
+        self.streams.values().map(CommandStream::message_bytes).sum()
     }
 }
 

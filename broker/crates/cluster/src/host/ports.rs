@@ -216,8 +216,11 @@ pub(crate) trait Shards {
     /// Bytes of this node's commands that no shard has answered.
     fn unanswered_bytes(&self) -> usize;
 
-    /// Whether shards have so much of this node's messages still to store that other commands wait long.
+    /// Whether shards have so much of this node's messages still to store that other commands wait long, or a store could overflow.
     fn is_behind(&self) -> bool;
+
+    /// How far this node's store is from dropping or refusing messages; `None` without the space rule.
+    fn outlook(&self) -> Option<mqtt_shard::space::Outlook>;
 
     /// Figures of the shards that this node leads.
     fn totals(&self) -> Totals;

@@ -1,6 +1,7 @@
 //! This node as the receiver of messages: it accepts those from the outboxes of shards for its subscribers, runs their barriers,
 //! and reads retained messages.
 
+mod copies;
 mod leases;
 mod retained_reads;
 
@@ -15,6 +16,7 @@ use mqtt_model::shared_subscription::MessageLease;
 use mqtt_shard::bus::{LeaseEnd, ToWorker};
 use mqtt_shard::{Page, RetainedPosition};
 
+use self::copies::Copies;
 use self::leases::EndedLeases;
 pub(super) use self::retained_reads::{PageRequest, Reader};
 use self::retained_reads::{ReadStep, Reads};
@@ -35,13 +37,23 @@ pub(super) struct Receiver {
     ended_leases: EndedLeases,
     barriers: Barriers,
     reads: Reads,
+    copies: Copies,
 }
 
 impl Receiver {
     pub(super) fn new(io: Rc<Io>, origin: OriginPort) -> Receiver {
         let (barriers, reads) = (Barriers::new(io.keys.clone()), Reads::new(io.keys.clone()));
-        let (relayed, leased, ended_leases) = Default::default();
-        Receiver { io, origin, relayed, leased, ended_leases, barriers, reads }
+        let (relayed, leased, ended_leases, copies) = Default::default();
+        Receiver { io, origin, relayed, leased, ended_leases, barriers, reads, copies }
+    }
+
+    /// Replaces the messages in a frame from another node by the equal ones that clients here are getting already.
+    pub(super) fn share_messages(&mut self, frame: &mut ShardFrame) {
+        match frame {
+            ShardFrame::Deliver { deliveries, .. } => self.copies.share_deliveries(deliveries),
+            ShardFrame::Retained { messages, .. } => self.copies.share_payloads(messages),
+            _ => {}
+        }
     }
 
     /// Handles a message for the connected subscribers of this incarnation.
@@ -168,6 +180,7 @@ impl Receiver {
     /// Repeats unanswered requests: they are lost without a leader or a link.
     pub(super) fn tick(&mut self) {
         self.ended_leases.tick();
+        self.copies.sweep();
         debug_assert_eq!(self.barriers.waiting(), self.reads.held(), "barriers are for reads that somebody wants (K9)");
         let step = self.barriers.tick(|| everybody(&self.io));
         self.take_step(step);

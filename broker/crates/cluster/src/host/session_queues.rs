@@ -3,7 +3,10 @@
 use futures_util::future::join_all;
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{ClientId, ShardId};
-use mqtt_shard::{Command, ListedSession, Outcome, PeekedMessage, QueuePlace, Removal, SessionRanking, SessionsWanted};
+use mqtt_shard::{
+    AbsentSessions, AbsentWanted, ClientEpoch, Command, ListedSession, Outcome, PeekedMessage, QueuePlace, Removal,
+    SessionRanking, SessionsWanted,
+};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
@@ -21,6 +24,12 @@ pub enum SessionRequest {
     Peek(ClientId, QueuePlace, usize, oneshot::Sender<Peek>),
     /// Drops messages from a session's queue. Fails with the cluster version if that is too old.
     Remove(ClientId, Removal, oneshot::Sender<Result<Outcome, ClusterVersion>>),
+    /// The shards that this node has searched as their confirmed leader, and their absent sessions.
+    #[doc(hidden)]
+    FindAbsent(AbsentWanted, oneshot::Sender<(Vec<ShardId>, AbsentSessions)>),
+    /// Deletes sessions that such a search has found, unless their clients have returned. The answer is how many it has deleted.
+    #[doc(hidden)]
+    DeleteAbsent(Vec<ClientEpoch>, oneshot::Sender<usize>),
 }
 
 /// The first sessions that one node has found.
@@ -54,12 +63,14 @@ impl ShardHost {
     /// Every requester may have gone before its answer.
     pub(super) fn serve_session_request(&self, request: SessionRequest) {
         let reader = |shard| self.leaders.with(shard, |leader| leader.session_reader());
+        let shards = (0..self.io.deps.directory.shards()).map(ShardId);
+        let led = shards.filter_map(|shard| Some((shard, reader(shard)?)));
         match request {
-            SessionRequest::List(wanted, answer) => {
-                let shards = (0..self.io.deps.directory.shards()).map(ShardId);
-                let led = shards.filter_map(|shard| Some((shard, reader(shard)?))).collect();
-                self.io.deps.tasks.spawn(list(led, wanted, answer));
+            SessionRequest::List(wanted, answer) => self.io.deps.tasks.spawn(list(led.collect(), wanted, answer)),
+            SessionRequest::FindAbsent(wanted, answer) => {
+                self.io.deps.tasks.spawn(find_absent(led.collect(), wanted, answer))
             }
+            SessionRequest::DeleteAbsent(sessions, answer) => self.delete_absent(sessions, answer),
             SessionRequest::Describe(client_id, answer) => {
                 let read =
                     |shard| self.leaders.with(shard, |leader| leader.read(|state| state.listed_session(&client_id)));
@@ -84,6 +95,26 @@ impl ShardHost {
             },
         }
     }
+
+    fn delete_absent(&self, sessions: Vec<ClientEpoch>, answer: oneshot::Sender<usize>) {
+        let delete = |(client_id, epoch): ClientEpoch| {
+            let (shard, (done, outcome)) = (self.io.shard_of_client(&client_id), oneshot::channel());
+            self.origin().administer(shard, Command::DeleteAbsent { client_id, epoch }, done, |outcome| {
+                outcome == Outcome::Done
+            });
+            outcome
+        };
+        let outcomes: Vec<_> = sessions.into_iter().map(delete).collect();
+        self.io.deps.tasks.spawn(async move {
+            let mut deleted = 0;
+            for outcome in outcomes {
+                // The requester must not take a refusal for the end of its work.
+                let Ok(is_deleted) = outcome.await else { return };
+                deleted += usize::from(is_deleted);
+            }
+            let _ = answer.send(deleted);
+        });
+    }
 }
 
 /// Searches one shard after the other, so that a turn of the cluster thread has one step at most.
@@ -97,4 +128,20 @@ async fn list(led: Vec<(ShardId, SessionReader)>, wanted: SessionsWanted, answer
         tokio::task::yield_now().await;
     }
     let _ = answer.send(LedSessions { shards, sessions: ranking.into_list() });
+}
+
+async fn find_absent(
+    led: Vec<(ShardId, SessionReader)>,
+    wanted: AbsentWanted,
+    answer: oneshot::Sender<(Vec<ShardId>, AbsentSessions)>,
+) {
+    let confirmed = join_all(led.iter().map(|(_, reader)| reader.confirm())).await;
+    let (mut shards, mut found) = (Vec::new(), AbsentSessions::default());
+    for ((shard, reader), is_confirmed) in led.iter().zip(confirmed) {
+        if is_confirmed && !answer.is_closed() && reader.find_absent(&wanted, &mut found).await {
+            shards.push(*shard);
+        }
+        tokio::task::yield_now().await;
+    }
+    let _ = answer.send((shards, found));
 }

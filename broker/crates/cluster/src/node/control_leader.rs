@@ -28,6 +28,8 @@ pub(super) struct ControlLeader {
     heard: BTreeMap<NodeIncarnation, (Instant, Report)>,
     /// Each node's last report about time, after this node's steady time at its arrival in milliseconds.
     clocks: BTreeMap<NodeId, (u64, TimeReport)>,
+    /// The steady time before which the cluster's time is not slewed again.
+    slew_at_ms: u64,
     term: u64,
     /// When a majority last confirmed this leader.
     confirmed_at: Option<Instant>,
@@ -93,10 +95,30 @@ impl ControlLeader {
         (reports.len() > voters.len() / 2).then_some(reports)
     }
 
+    /// The cluster's time at `now_ms` of steady time, by the reports of a majority.
+    fn agree_on_time(
+        &mut self,
+        clock: &Clock,
+        now_ms: u64,
+        reports: &[TimeReport],
+        wall_offset_ms: i64,
+    ) -> Option<u64> {
+        let cluster_ms = match clock.estimated_cluster_at_ms(now_ms) {
+            Some(own_ms) if time::are_delayed(own_ms, clock.wall_ms(), reports) => own_ms,
+            own_ms => time::agree(own_ms, reports, wall_offset_ms)?,
+        };
+        if now_ms < self.slew_at_ms {
+            return Some(cluster_ms);
+        }
+        self.slew_at_ms = now_ms + time::SLEW_INTERVAL_MS;
+        Some(cluster_ms.saturating_add_signed(time::slew(reports)))
+    }
+
     /// How far the wall clocks of most members are ahead of the cluster's time; `None` without enough recent reports.
     fn walls_ahead_ms(&self, control: &Control, clock: &Clock) -> Option<i64> {
         let (fresh, cluster_ms) = (self.fresh_clocks(clock.steady_ms()), clock.known_cluster_ms()?);
-        let ahead: Vec<i64> = fresh.map(|(_, report)| time::offset(report.wall_ms, cluster_ms)).collect();
+        let ahead_ms = |report: TimeReport| report.wall_ahead_ms().unwrap_or(time::offset(report.wall_ms, cluster_ms));
+        let ahead: Vec<i64> = fresh.map(|(_, report)| ahead_ms(report)).collect();
         time::median(ahead.iter().copied()).filter(|_| ahead.len() > control.members.len() / 2)
     }
 
@@ -207,7 +229,7 @@ impl ClusterNode {
         let (version, wall_offset_ms) = group.with(|control| (control.version, control.wall_offset_ms));
         // Without reports from a majority the time is unknown, and no lease may be granted.
         let reports = leader.majority_clocks(&group.replication_status().voters, now_ms).ok_or(None)?;
-        let cluster_ms = time::agree(self.clock.estimated_cluster_ms(), &reports, wall_offset_ms).ok_or(None)?;
+        let cluster_ms = leader.agree_on_time(&self.clock, now_ms, &reports, wall_offset_ms).ok_or(None)?;
         self.clock.follow(cluster_ms, now_ms, self.is_alone());
         let control = self.control();
         let ahead_ms = control.as_ref().and_then(|control| leader.walls_ahead_ms(control, &self.clock));

@@ -70,12 +70,12 @@ impl ClusterNode {
     /// differs from those of most members, and once that it agrees again.
     fn follow_time(&self, sent_ms: u64, time: ClusterTime, wall_differs: &mut bool) {
         let now_ms = self.clock.steady_ms();
-        // The leader read its clock at some time between the request and the answer.
         let round_trip_ms = now_ms.saturating_sub(sent_ms);
         if round_trip_ms > LEASE.as_millis() as u64 {
             return;
         }
-        self.clock.follow(time.cluster_ms.saturating_add(round_trip_ms / 2), now_ms, self.is_alone());
+        let cluster_ms = time::follow(self.clock.estimated_cluster_at_ms(now_ms), time.cluster_ms, round_trip_ms);
+        self.clock.follow(cluster_ms, now_ms, self.is_alone());
         let ahead_ms = time::offset(self.clock.wall_ms(), time.wall_ms);
         let differs = ahead_ms.unsigned_abs() > time::WALL_CLOCK_DIFFERS_MS;
         match (std::mem::replace(wall_differs, differs), differs) {

@@ -87,6 +87,9 @@ impl ClusterNode {
     }
 
     pub(super) async fn declare(&self, declaration: Box<Declaration>) -> Result<Arc<DeclaredQueue>, QueueError> {
+        // The version is known once this node has caught up.
+        self.current_catalog().await?;
+        let declaration = Box::new(declaration.for_version(self.cluster_version()).map_err(CatalogError::Conflict)?);
         let request = ControlRequest::DeclareQueue {
             declaration: declaration.clone(),
             history: self.random_history(&declaration.name),

@@ -3,16 +3,23 @@
 use std::time::Duration;
 
 use mqtt_model::identity::GroupId;
-use mqtt_storage::{Health, Log};
+use mqtt_shard::space::Outlook;
+use mqtt_storage::{Fill, Health, Log};
 use tokio::time::Instant;
 
-use crate::control::status::{DamagedReplica, Stage, Status};
+use crate::control::status::{DamagedReplica, FillCause, Stage, Status};
 use crate::node::ClusterNode;
 use crate::node::restore::describe_restore;
 
 /// After a write failed for want of space, the disk counts as full for this long, even if smaller writes succeed. A
 /// replica that a full disk has stopped tries again within five seconds, so the report stays until the disk has space.
 const FULL_FOR: Duration = Duration::from_secs(10);
+/// Foreign data matters when it takes one part in so many of the room.
+const FOREIGN_PARTS: u64 = 8;
+/// Below this fill level, the node's own files are no danger: history, garbage and the log give way.
+const OWN_DATA_PERCENT: u64 = 98;
+/// Live data is over its limit when it exceeds it by one part in so many, which is more than arrives before an order takes effect.
+const EXCESS_PARTS: u64 = 16;
 
 /// The health of the log, except that a full disk stays reported for [`FULL_FOR`].
 #[derive(Default)]
@@ -64,6 +71,9 @@ impl ClusterNode {
         status.syncs = self.log.sync_latencies();
         status.storage = storage;
         status.fill = self.log.fill().unwrap_or_default();
+        status.outlook = self.host().outlook();
+        (status.fill.percent, status.fill_cause) =
+            fill_level(status.fill, occupant(&self.log), status.outlook.as_ref());
         status.not_ready = self.why_not_ready(&status);
         status
     }
@@ -109,5 +119,49 @@ impl ClusterNode {
         let member = control.reachable().find(|member| !self.reaches(member.origin.node))?;
         let why = self.links.failure(&member.address).map(|why| format!(" ({why})")).unwrap_or_default();
         Some(format!("no link to {} at {}{why}", member.name, member.address))
+    }
+}
+
+/// What would be to blame if the store itself ran out of space.
+fn occupant(log: &Log) -> FillCause {
+    match log.queue_room() {
+        _ if log.dead_bytes() > 0 => FillCause::DeadRows,
+        Some(room) if room.now_bytes < room.alone_bytes - room.alone_bytes / FOREIGN_PARTS => FillCause::ForeignData,
+        _ => FillCause::OwnData,
+    }
+}
+
+/// The percentage that is 100 where the first message is dropped or refused: by the limit of the queues, or by the store itself.
+fn fill_level(fill: Fill, occupant: FillCause, outlook: Option<&Outlook>) -> (u64, FillCause) {
+    let Some(outlook) = outlook else { return (fill.percent, occupant) };
+    let is_own = occupant == FillCause::OwnData;
+    let of_store = if is_own && fill.percent < OWN_DATA_PERCENT { 0 } else { fill.percent };
+    let is_store_first = fill.is_full || of_store > outlook.percent;
+    let is_over = outlook.used_bytes > outlook.limit_bytes + outlook.limit_bytes / EXCESS_PARTS;
+    let cause = match occupant {
+        FillCause::OwnData if is_over => FillCause::OverLimit,
+        FillCause::OwnData if !is_store_first => FillCause::Queues,
+        _ => occupant,
+    };
+    (of_store.max(outlook.percent).min(100), cause)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::FillCause::*;
+    use super::*;
+
+    #[test]
+    fn the_fill_level_is_that_of_the_queues_unless_the_store_runs_out_first() {
+        let level = |percent, occupant, used_bytes: u64| {
+            let outlook = Outlook { percent: used_bytes.min(99), used_bytes, limit_bytes: 100, ..Outlook::default() };
+            fill_level(Fill { percent, is_full: percent == 100, ..Fill::default() }, occupant, Some(&outlook))
+        };
+        assert_eq!(level(70, OwnData, 80), (80, Queues));
+        assert_eq!(level(90, OwnData, 5), (5, Queues), "history gives way");
+        assert_eq!(level(100, OwnData, 5), (100, OwnData));
+        assert_eq!(level(90, ForeignData, 5), (90, ForeignData));
+        assert_eq!(level(50, ForeignData, 85), (85, ForeignData));
+        assert_eq!(level(100, OwnData, 130), (100, OverLimit));
     }
 }

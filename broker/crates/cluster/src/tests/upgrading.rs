@@ -1,6 +1,6 @@
 //! The cluster version: when it rises, and whom it keeps out. `tests/upgrades` runs older releases themselves.
 
-use mqtt_model::cluster_version::ClusterVersion::{V2, V4};
+use mqtt_model::cluster_version::ClusterVersion::{V2, V5};
 
 use super::*;
 use crate::links::frames::Hello;
@@ -61,10 +61,10 @@ fn the_version_rises_only_when_asked_and_while_every_member_is_there() {
         cluster.until_whole().await;
         assert!(cluster.has_version(V2) && cluster.links_to_older_release().await);
 
-        assert_eq!(cluster.node("b").finalize().await, Ok(V4));
-        let is_recorded = |node: &Node| node.log.identity().is_some_and(|record| record[0] == 4);
+        assert_eq!(cluster.node("b").finalize().await, Ok(V5));
+        let is_recorded = |node: &Node| node.log.identity().is_some_and(|record| record[0] == 5);
         cluster.until("every volume has the version", |cluster| cluster.nodes.values().all(is_recorded)).await;
-        cluster.until("all know the version", |cluster| cluster.has_version(V4)).await;
+        cluster.until("all know the version", |cluster| cluster.has_version(V5)).await;
         assert!(!cluster.links_to_older_release().await);
     });
 }
@@ -78,7 +78,7 @@ fn a_node_that_starts_without_a_majority_knows_the_version_from_its_volume() {
         cluster.kill("b").await;
         cluster.kill("c").await;
         cluster.restart(&first).await;
-        cluster.until("it knows the version", |cluster| cluster.has_version(V4)).await;
+        cluster.until("it knows the version", |cluster| cluster.has_version(V5)).await;
         assert!(!cluster.links_to_older_release().await);
     });
 }

@@ -171,6 +171,11 @@ impl Packets {
                 shared.bytes -= taken;
                 count -= taken;
                 if self.written < *at || !payload.is_empty() {
+                    // A slow reader may never reach the last payload.
+                    if self.written > self.copied.len() / 2 {
+                        shared.payloads.iter_mut().for_each(|(at, _)| *at -= self.written);
+                        self.copied.drain(..std::mem::take(&mut self.written));
+                    }
                     return;
                 }
                 shared.payloads.pop_front();

@@ -18,7 +18,7 @@ pub(super) struct QueueRoutes {
     filters: Trie<Vec<Arc<Partition>>>,
     /// For each name of a group: how many routes of each shard have it.
     groups: BTreeMap<Box<str>, BTreeMap<ShardId, usize>>,
-    /// The names that another shard has announced since [`QueueRoutes::take_new_groups`].
+    /// The names of the groups that have got a route since [`QueueRoutes::take_new_groups`].
     new_groups: BTreeSet<Box<str>>,
     /// Number of routes that were ever added.
     added: u64,
@@ -65,11 +65,8 @@ impl QueueRoutes {
             return false;
         }
         for &group in &route.groups {
-            let routes = self.groups.entry(group.into()).or_default().entry(shard).or_default();
-            *routes += 1;
-            if *routes == 1 {
-                self.new_groups.insert(group.into());
-            }
+            *self.groups.entry(group.into()).or_default().entry(shard).or_default() += 1;
+            self.new_groups.insert(group.into());
         }
         if let Some(filter) = route.filter {
             self.added += 1;

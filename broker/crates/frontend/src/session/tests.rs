@@ -166,11 +166,12 @@ fn a_second_subscription_to_a_filter_replaces_the_first() {
 
 /// Adds a lease at QoS 1, and sends the oldest that waits if it may be sent; returns its packet id.
 fn lease(session: &mut Session) -> Option<u16> {
-    let lease = GroupLease { member: 1, shard: ShardId(0), number: 1, ack_timeout_seconds: 1 };
+    let lease =
+        GroupLease { member: 1, shard: ShardId(0), number: 1, ack_timeout_seconds: 1, kind: Default::default() };
     let options = SubscriptionOptions { qos: QoS::AtLeastOnce, ..Default::default() };
     session.add_lease(WaitingLease { lease, message: Message::default(), options });
     let next = session.next_lease()?;
-    session.send_lease(next.lease, next.options.qos)
+    session.send_lease(next.lease, next.options.qos, 0)
 }
 
 #[test]
@@ -185,7 +186,7 @@ fn a_lease_takes_no_packet_id_that_is_in_flight() {
     for _ in 0..2 * LEASE_IDS {
         let packet_id = lease(&mut session).unwrap();
         assert!(!in_flight.contains(&packet_id));
-        assert!(session.acknowledge_lease(packet_id).is_some());
+        assert!(session.acknowledge_lease(packet_id, 0).is_some());
         seen.insert(packet_id);
     }
     assert_eq!(seen.len() as u64, LEASE_IDS - 2);
@@ -196,7 +197,7 @@ fn leases_wait_when_their_packet_ids_are_used_up() {
     let mut session = session(false, u16::MAX);
     let packet_ids: Vec<u16> = std::iter::from_fn(|| lease(&mut session)).collect();
     assert_eq!(packet_ids.iter().collect::<HashSet<_>>().len() as u64, LEASE_IDS);
-    session.acknowledge_lease(packet_ids[7]);
+    session.acknowledge_lease(packet_ids[7], 0);
     assert_eq!(lease(&mut session), Some(packet_ids[7]));
 }
 
@@ -211,6 +212,6 @@ fn an_ephemeral_session_waits_for_a_packet_id_that_a_lease_holds() {
         last = packet_id;
     }
     assert_eq!(last, held - 1);
-    session.acknowledge_lease(held);
+    session.acknowledge_lease(held, 0);
     assert_eq!(session.admit(QoS::AtLeastOnce, true), Admission::Send(Some(held)));
 }

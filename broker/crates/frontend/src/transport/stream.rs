@@ -13,6 +13,9 @@ use crate::transport::activity::{Quiet, quiet};
 use crate::transport::send_buffer::SendBuffer;
 use crate::transport::websocket::WebSocket;
 
+/// The encrypted bytes that rustls buffers by default.
+const TLS_UNSENT_BYTES: usize = 64 << 10;
+
 /// Any other byte stream, such as one of a simulated network.
 pub trait Duplex: AsyncRead + AsyncWrite + Send {}
 
@@ -110,6 +113,20 @@ impl Stream {
             Stream::Tls(stream) => Some(SendBuffer(stream.get_ref().0)),
             Stream::Web(stream) => stream.below().send_buffer(),
             Stream::Other(_) | Stream::Closed => None,
+        }
+    }
+
+    /// Limits the unsent bytes in the kernel, and those in TLS; 0 restores the defaults.
+    pub(crate) fn limit_unsent(&mut self, bytes: u32) {
+        match self {
+            Stream::Tcp(socket) => SendBuffer(socket).limit_unsent(bytes),
+            Stream::Tls(stream) => {
+                let (socket, tls) = stream.get_mut();
+                SendBuffer(socket).limit_unsent(bytes);
+                tls.set_buffer_limit(Some(if bytes == 0 { TLS_UNSENT_BYTES } else { bytes as usize }));
+            }
+            Stream::Web(stream) => stream.below_mut().limit_unsent(bytes),
+            Stream::Other(_) | Stream::Closed => {}
         }
     }
 

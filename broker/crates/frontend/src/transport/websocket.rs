@@ -186,6 +186,10 @@ impl WebSocket {
         &self.stream
     }
 
+    pub(super) fn below_mut(&mut self) -> &mut Stream {
+        &mut self.stream
+    }
+
     /// Closes the WebSocket for writing.
     pub fn poll_shutdown(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         if !self.writing.closed {

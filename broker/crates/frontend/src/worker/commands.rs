@@ -13,6 +13,7 @@ use super::publish::fanout::Routed;
 use super::subscribe::filter_work;
 use super::{Core, Ending};
 use crate::connection::State;
+use crate::worker::members::HANDOVER_TOKEN;
 
 impl Core {
     /// Carries out a command. Returns its remaining messages if the work has reached `ends`.
@@ -48,6 +49,8 @@ impl Core {
             ToWorker::Acknowledged { .. } | ToWorker::Deliver { .. } => {}
             ToWorker::Settled { connection, token } => self.settled(connection.into(), token),
             ToWorker::Unsettled { connection, token } => self.unsettled(connection.into(), token),
+            ToWorker::Arrived { connection, token: HANDOVER_TOKEN } => self.handover_answered(connection.into(), None),
+            ToWorker::CountedOlder { connection, count } => self.handover_answered(connection.into(), count),
             ToWorker::Arrived { connection, token } => self.arrived(connection.into(), token),
             ToWorker::Echo { token } => {
                 self.peers.hurry();

@@ -25,7 +25,7 @@ impl Ids {
 
     /// A token that no pending request of this worker has.
     pub(crate) fn token(&mut self) -> u32 {
-        self.token = self.token.wrapping_add(1);
+        self.token = (self.token + 1) % crate::worker::members::HANDOVER_TOKEN;
         self.token
     }
 

@@ -3,14 +3,17 @@
 //! This file begins and ends memberships. [`table`] has their state and the reports for shards, and [`leases`] delivers their messages.
 //! A member joins when its client gets SUBACK or CONNACK, so that no message comes before those.
 
+mod credit;
+mod handover;
 mod leases;
 mod table;
 
 use std::sync::Arc;
 
+pub(super) use self::handover::HANDOVER_TOKEN;
 pub(crate) use self::table::Members;
 use super::Core;
-use crate::session::Session;
+use crate::session::{HandoverQuestion, Session};
 
 impl Core {
     /// Registers a subscription of the client at `slot` in each shard that has its group and does not know the member yet.
@@ -35,13 +38,15 @@ impl Core {
         let filters: Vec<_> = of_groups.map(|subscription| subscription.filter.clone()).collect();
         for filter in &filters {
             self.join_group(slot, filter);
+            self.begin_handover(slot, HandoverQuestion::Count);
         }
     }
 
-    /// The same for the subscriptions of all clients whose groups have appeared in a shard.
+    /// The same for the subscriptions of all clients whose groups have got a new route.
     pub(crate) fn join_new_groups(&mut self) {
         for (slot, subscription) in self.router.take_members_of_new_groups() {
             self.join_group(slot, &subscription);
+            self.begin_handover(slot, HandoverQuestion::Arrivals);
         }
     }
 
@@ -66,7 +71,8 @@ impl Core {
     #[inline]
     pub(crate) fn report_members(&mut self) {
         if self.connections.members.has_reports() {
-            for report in self.connections.members.take_reports(self.index) {
+            let now = self.now();
+            for report in self.connections.members.take_reports(self.index, now) {
                 self.tell(report);
             }
         }

@@ -30,6 +30,8 @@ const SNAPSHOT_PAUSE: Duration = Duration::from_secs(1);
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// On a store that is fuller, consumed segments do not wait for others to be freed with.
 const FILL_PERCENT_MAX: u64 = 70;
+/// There, a snapshot may write so many times the bytes that it frees.
+const TIGHT_SNAPSHOT_COST: u64 = 8;
 
 /// Runs until the segments are closed.
 pub(crate) async fn keep_up<S: StateMachine>(replica: Weak<Replica<S>>, segments: Rc<QueueSegments>) {
@@ -118,7 +120,8 @@ impl<S: StateMachine> Replica<S> {
         let in_snapshot = self.parts.snapshots.newest().map(|(_, stored)| stored.segments).unwrap_or_default();
         let stale = in_snapshot.ids().iter().filter(|id| in_state.binary_search(id).is_err());
         let stale_bytes: u64 = stale.map(|id| u64::from(id.bytes)).sum();
-        *stale_since = (stale_bytes > self.parts.snapshots.bytes()).then(|| stale_since.unwrap_or(now));
+        let worth_bytes = self.parts.snapshots.bytes() / if segments.is_tight() { TIGHT_SNAPSHOT_COST } else { 1 };
+        *stale_since = (stale_bytes > worth_bytes).then(|| stale_since.unwrap_or(now));
         if let Some(since) = *stale_since {
             if stale_bytes >= STALE_SEGMENT_BYTES_MAX || now >= since + STALE_SEGMENTS_KEPT_FOR || segments.is_tight() {
                 self.snapshot_early();

@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::rc::Rc;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::Map;
 use serde::{Deserialize, Serialize};
 
 use super::Backlog;
-use super::run::{Run, Slot};
+use super::extents::covering;
+use super::run::{Contents, Details, Expiry, Run, Slot};
 use super::segments::SegmentIo;
 use crate::limits;
 use crate::queue::QueueTotals;
@@ -21,6 +23,9 @@ const SIZE_RATIO_MAX: usize = 4;
 
 /// A tail of this size is worth a file.
 const OWN_SEGMENT_BYTES_MIN: usize = limits::SEGMENT_BYTES / 4;
+
+/// Extents of a new run. It needs several if messages of other queues lie between its own.
+const RUN_EXTENTS_MAX: usize = 64;
 
 /// Sealed messages for each unit of [`limits::APPLY_WORK_MAX`].
 const SEALED_ITEMS_PER_WORK: usize = 4;
@@ -87,23 +92,34 @@ pub(crate) struct Sealing {
     content: Vec<u8>,
     /// Where each message is, by the address of its bytes: the queues of a shard share them.
     places: Map<usize, Range<u32>>,
-    runs: u32,
+    version: ClusterVersion,
     items: usize,
 }
 
 impl Sealing {
-    pub(crate) fn begin(io: &SegmentIo) -> Sealing {
-        Sealing { number: io.next_number(), content: Vec::new(), places: Map::default(), runs: 0, items: 0 }
+    pub(crate) fn begin(io: &SegmentIo, version: ClusterVersion) -> Sealing {
+        Sealing { number: io.next_number(), content: Vec::new(), places: Map::default(), version, items: 0 }
     }
 
     /// Turns the tail of a backlog into runs, as far as the segment has room.
     pub(crate) fn add(&mut self, backlog: &mut Backlog, totals: &mut QueueTotals) {
         while let Some(run) = self.next_run(backlog, totals) {
-            backlog.addressed += usize::from(run.has_addressed);
+            backlog.addressed += usize::from(run.has_addressed());
+            totals.hold_run(&run);
             backlog.runs.push_back(run);
-            self.runs += 1;
         }
         backlog.tail.shrink_to_fit();
+    }
+
+    /// Seals the tail of a backlog, whose next message then gets a later offset. False if the segment has no room for the whole tail.
+    pub(crate) fn leave_gap(&mut self, backlog: &mut Backlog, next: u64, totals: &mut QueueTotals) -> bool {
+        self.add(backlog, totals);
+        // Later messages may get the addresses of the sealed ones.
+        self.places.clear();
+        if backlog.tail.is_empty() {
+            backlog.tail_first = next;
+        }
+        backlog.tail.is_empty()
     }
 
     fn next_run(&mut self, backlog: &mut Backlog, totals: &mut QueueTotals) -> Option<Run> {
@@ -112,16 +128,17 @@ impl Sealing {
             segment: self.number,
             messages: 0..0,
             slots: 0..0,
-            first: backlog.tail_first(),
+            first: backlog.tail_first,
             dropped: 0,
             count: 0,
             bytes: 0,
             first_at_ms,
             last_at_ms: first_at_ms,
             expires_at_ms: 0,
-            has_addressed: false,
+            contents: Contents::Unaddressed,
         };
         let (mut slots, mut previous_end) = (Vec::new(), 0);
+        let (mut places, mut expiries, mut is_shared, own_from) = (Vec::new(), Vec::new(), false, self.content.len());
         while run.bytes < limits::RUN_BYTES_MAX as u64
             && let Some(place) = self.place_next(backlog)
             && let Some((queued, at_ms)) = backlog.tail.pop_front()
@@ -140,7 +157,13 @@ impl Sealing {
             run.count += 1;
             run.bytes += queued.size() as u64;
             run.expires_at_ms = run.expires_at_ms.max(queued.message.expires_at_ms());
-            run.has_addressed |= queued.message.is_for_one();
+            if queued.message.is_for_one() {
+                run.contents = Contents::Addressed;
+            }
+            is_shared |= queued.message.kept().is_in_several_queues() || (place.start as usize) < own_from;
+            places.push(place);
+            expiries.push((queued.message.expires_at_ms(), queued.size()));
+            backlog.tail_first += 1;
             backlog.tail_bytes -= queued.size();
             backlog.addressed -= usize::from(queued.message.is_for_one());
             totals.leave_memory(&queued);
@@ -151,6 +174,15 @@ impl Sealing {
             self.content = postcard::to_extend(slot, std::mem::take(&mut self.content)).unwrap_or_default();
         }
         run.slots = start..self.content.len() as u32;
+        if self.version.has_space_rule() {
+            run.contents = Contents::Detailed(Box::new(Details {
+                has_addressed: run.has_addressed(),
+                is_shared,
+                extents: covering(places, RUN_EXTENTS_MAX),
+                expiry: Expiry::of(expiries),
+                kept_slots: None,
+            }));
+        }
         (!run.is_empty()).then_some(run)
     }
 
@@ -172,8 +204,8 @@ impl Sealing {
 
     /// Seals the segment, unless it is empty. Returns the work in units of [`limits::APPLY_WORK_MAX`].
     pub(crate) fn finish(self, io: &mut SegmentIo, totals: &mut QueueTotals) -> usize {
-        if self.runs > 0 {
-            totals.add_segment(io.seal(self.content.into()), self.runs);
+        if self.items > 0 {
+            totals.add_segment(io.seal(self.content.into()));
         }
         self.items / SEALED_ITEMS_PER_WORK
     }

@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use mqtt_model::identity::{Incarnation, NodeId, NodeIncarnation};
+use mqtt_model::identity::{ClientId, Incarnation, NodeId, NodeIncarnation};
 use mqtt_model::message::{Message, Subscription};
 use mqtt_model::queue_segment::SegmentRead;
 use mqtt_model::shared_subscription::Member;
 
 use super::record::{QueuedRecord, Record, SessionRecord};
+use super::sharing::sharing;
 use crate::backlog::run::Item;
 use crate::backlog::segments::SegmentTable;
 use crate::backlog::{Backlog, Part};
@@ -30,6 +31,16 @@ type Finish<'s> = Box<dyn FnOnce(&[Bytes]) -> Option<Vec<Record>> + 's>;
 pub struct Piece<'s> {
     read: Option<SegmentRead>,
     finish: Finish<'s>,
+}
+
+/// The pieces of a shard, of which some can be grouped by message.
+#[doc(hidden)]
+pub struct Export<'s> {
+    /// All records but those in `shared`.
+    pub pieces: Box<dyn Iterator<Item = Piece<'s>> + 's>,
+    /// The queues that have a message in common with another one. Their pieces outlive the shard; one that needs a read comes with the
+    /// time of its first message.
+    pub shared: Box<dyn Iterator<Item = Vec<(u64, Piece<'static>)>> + 's>,
 }
 
 impl<'s> Piece<'s> {
@@ -83,6 +94,12 @@ impl Shard {
 
     /// All records after the [closing entry](Shard::closing_entry), with the partitions of the queues in `catalog`.
     pub fn export<'s>(&'s self, catalog: &'s Catalog) -> impl Iterator<Item = Piece<'s>> {
+        self.export_with(catalog, false).pieces
+    }
+
+    /// The same; if `groups`, with the queues that share messages apart.
+    #[doc(hidden)]
+    pub fn export_with<'s>(&'s self, catalog: &'s Catalog, groups: bool) -> Export<'s> {
         let mut sessions: Vec<&Session> = self
             .sessions
             .values()
@@ -96,15 +113,22 @@ impl Shard {
         let orphans = self.backlogs.orphans.iter().flat_map(|backlog| {
             Piece::of_backlog(backlog, self.queued.segments(), |item| Record::unassigned(item.message.decode()))
         });
-        sessions
-            .into_iter()
-            .flat_map(|session| self.export_session(session))
+        let is_apart = if groups { sharing(&sessions, self.queued.segments()) } else { vec![false; sessions.len()] };
+        let sessions = sessions.into_iter().zip(is_apart);
+        let shared = sessions.clone().filter(|(_, is_apart)| *is_apart);
+        let shared = shared.map(|(session, _)| self.export_queue(session).collect());
+        let pieces = sessions
+            .flat_map(|(session, is_apart)| {
+                let queue = (!is_apart).then(|| self.export_queue(session)).into_iter().flatten();
+                std::iter::once(Shard::export_session(session)).chain(queue.map(|(_, piece)| -> Piece<'s> { piece }))
+            })
             .chain(retained.chain(unassigned).map(|record| Piece::of(vec![record])))
             .chain(orphans)
-            .chain(self.message_queues.export(catalog))
+            .chain(self.message_queues.export(catalog, self.version));
+        Export { pieces: Box::new(pieces), shared: Box::new(shared) }
     }
 
-    fn export_session<'s>(&'s self, session: &'s Session) -> impl Iterator<Item = Piece<'s>> {
+    fn export_session(session: &Session) -> Piece<'_> {
         let (client_id, durable) = (&session.client_id, &*session.durable);
         let mut records = vec![Record::Session(SessionRecord {
             client_id: client_id.clone(),
@@ -118,42 +142,57 @@ impl Shard {
             subscription: Subscription { filter: filter.clone(), options },
             awaits_retained: durable.retained_backlog.place(filter).is_some(),
         }));
-        // What may have been sent is sent again, though it has expired.
-        let record = move |item: Item, number: Option<u64>, received| {
-            let Item { message, qos, retain, identifiers, at_ms: stored_at_ms, .. } = item;
-            let mut message = message.decode();
-            (number.is_some() || !self.has_expired(&message)).then(|| {
-                let (client_id, shared) = (client_id.clone(), take_shared(&mut message));
-                Record::Queued(QueuedRecord {
-                    client_id,
-                    message,
-                    qos,
-                    retain,
-                    identifiers,
-                    stored_at_ms,
-                    shared,
-                    number,
-                    received,
-                })
-            })
-        };
-        for (queued, number) in durable.queue.items().iter().zip(durable.queue.first()..) {
-            let Some(queued) = queued.as_ref().filter(|queued| queued.received || !queued.is_stub()) else { continue };
+        Piece::of(records)
+    }
+
+    fn export_queue(&self, session: &Session) -> impl Iterator<Item = (u64, Piece<'static>)> {
+        let (client_id, durable, now_ms) = (&session.client_id, &*session.durable, self.now_ms);
+        let head = durable.queue.numbered(0).filter(|(_, queued)| queued.received || !queued.is_stub());
+        let head = head.filter_map(|(number, queued)| {
             let item = Item::of(number, queued, queued.message.stored_at_ms());
-            records.extend(record(
-                item,
-                (number <= durable.sent_to || queued.received).then_some(number),
-                queued.received,
-            ));
-        }
-        let backlog =
-            Piece::of_backlog(&durable.queue.backlog, self.queued.segments(), move |item| record(item, None, false));
-        std::iter::once(Piece::of(records)).chain(backlog)
+            let number = (number <= durable.sent_to || queued.received).then_some(number);
+            queued_record(client_id, item, number, queued.received, now_ms)
+        });
+        let backlog = durable.queue.backlog.parts().map(move |part| {
+            let client_id = client_id.clone();
+            let records = move |items: Vec<Item>| {
+                items.into_iter().filter_map(|item| queued_record(&client_id, item, None, false, now_ms)).collect()
+            };
+            match part {
+                Part::Tail(items) => (0, Piece::of(records(items))),
+                Part::Run(run) => {
+                    let at_ms = durable.queue.backlog.stored_at_ms(run.span().start).unwrap_or(0);
+                    let (read, run) = (self.queued.segments().read_of(run), run.clone());
+                    (at_ms, Piece { read, finish: Box::new(move |parts| run.items(parts).map(records)) })
+                }
+            }
+        });
+        std::iter::once((0, Piece::of(head.collect()))).chain(backlog)
     }
 
     fn has_expired(&self, message: &Message) -> bool {
         message.expires_at_ms.is_some_and(|at_ms| at_ms <= self.now_ms)
     }
+}
+
+/// The record of a queued message, unless it has expired. One with a `number` may have been sent, and is sent again all the same.
+fn queued_record(client_id: &ClientId, item: Item, number: Option<u64>, received: bool, now_ms: u64) -> Option<Record> {
+    let Item { message, qos, retain, identifiers, at_ms: stored_at_ms, .. } = item;
+    let mut message = message.decode();
+    (number.is_some() || message.expires_at_ms.is_none_or(|at_ms| at_ms > now_ms)).then(|| {
+        let (client_id, shared) = (client_id.clone(), take_shared(&mut message));
+        Record::Queued(QueuedRecord {
+            client_id,
+            message,
+            qos,
+            retain,
+            identifiers,
+            stored_at_ms,
+            shared,
+            number,
+            received,
+        })
+    })
 }
 
 /// Removes the recipient of a message, and returns its shared subscription.

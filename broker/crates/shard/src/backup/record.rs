@@ -40,6 +40,9 @@ pub enum Record {
     Stored(StoredRecord),
     /// The last record that a restore gives each shard. No backup has it.
     Complete,
+    /// A message in the queues of several sessions. From cluster version 5 on.
+    #[doc(hidden)]
+    Broadcast(BroadcastRecord),
 }
 
 /// A persistent session without its subscriptions and messages.
@@ -77,6 +80,28 @@ pub struct QueuedRecord {
     /// Its queue number, if it may have been sent: the client knows it by the packet id of that number.
     pub number: Option<u64>,
     /// PUBREC has arrived.
+    pub received: bool,
+}
+
+/// The next message in the queues of some sessions.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct BroadcastRecord {
+    pub message: Message,
+    pub receivers: Vec<Receiver>,
+}
+
+/// A [`QueuedRecord`] without its message.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Receiver {
+    pub client_id: ClientId,
+    pub qos: QoS,
+    pub retain: bool,
+    pub identifiers: Vec<u32>,
+    pub stored_at_ms: u64,
+    pub shared: Option<Arc<str>>,
+    pub number: Option<u64>,
     pub received: bool,
 }
 
@@ -120,6 +145,7 @@ impl Record {
         match self {
             Record::Queued(QueuedRecord { message, .. })
             | Record::Stored(StoredRecord { message, .. })
+            | Record::Broadcast(BroadcastRecord { message, .. })
             | Record::Unassigned { message, .. }
             | Record::Retained(message) => message.size(),
             Record::Session(session) => session.client_id.len(),
@@ -127,5 +153,21 @@ impl Record {
             Record::Partition(partition) => partition.filters.iter().map(|filter| filter.len()).sum(),
             Record::Complete => 0,
         }
+    }
+}
+
+impl QueuedRecord {
+    #[doc(hidden)]
+    pub fn split(self) -> (Message, Receiver) {
+        let QueuedRecord { client_id, message, qos, retain, identifiers, stored_at_ms, shared, number, received } =
+            self;
+        (message, Receiver { client_id, qos, retain, identifiers, stored_at_ms, shared, number, received })
+    }
+}
+
+impl Receiver {
+    pub fn with(self, message: Message) -> QueuedRecord {
+        let Receiver { client_id, qos, retain, identifiers, stored_at_ms, shared, number, received } = self;
+        QueuedRecord { client_id, message, qos, retain, identifiers, stored_at_ms, shared, number, received }
     }
 }

@@ -12,7 +12,7 @@ use mqtt_model::message::{EncodedMessage, Message, QoS, Subscription};
 use mqtt_model::shared_subscription::{Kind, Member, shared_filter};
 use serde::{Deserialize, Serialize};
 
-use super::record::{QueuedRecord, Record, SessionRecord};
+use super::record::{BroadcastRecord, Receiver, Record, SessionRecord};
 use crate::command::Effect;
 use crate::limits;
 use crate::queue::stored::{Outline, Stored};
@@ -23,6 +23,11 @@ use crate::session::subscriptions::{filter_work, set_matching};
 use crate::session::{Session, SessionPlace};
 use crate::state_machine::Shard;
 use crate::steps::Rest;
+
+/// The number of the first record of a restore that has [`Record::Broadcast`]s. One without them has other records under each number,
+/// so neither may resume the other.
+#[doc(hidden)]
+pub const GROUPED_FIRST: u64 = 1 << 62;
 
 /// Consecutive records for one shard. Without any, it only asks how far the shard is.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -79,6 +84,12 @@ impl Shard {
         if self.version < ClusterVersion::V4 || self.catalog_revision() < batch.catalog_revision {
             return self.restore.answer(Some(Obstacle::Settings));
         }
+        if self.version.has_space_rule() && self.restore.records == 0 && batch.first == GROUPED_FIRST {
+            self.restore.records = GROUPED_FIRST;
+        }
+        if self.restore.records >= GROUPED_FIRST && batch.first < GROUPED_FIRST {
+            return Restored { records: 0, obstacle: None };
+        }
         let known = self.restore.records.checked_sub(batch.first).map_or(usize::MAX, |known| known as usize);
         let mut messages = Messages::default();
         for record in batch.records.into_iter().skip(known) {
@@ -114,13 +125,21 @@ impl Shard {
             Record::Subscription { client_id, subscription, awaits_retained } => {
                 self.restore_subscription(&client_id, subscription, awaits_retained, effects);
             }
-            Record::Queued(queued) => self.restore_queued(queued, messages),
+            Record::Queued(queued) => {
+                let (message, receiver) = queued.split();
+                self.restore_broadcast(&message, [receiver], messages);
+            }
+            Record::Broadcast(BroadcastRecord { message, receivers }) => {
+                self.work += receivers.len();
+                self.restore_broadcast(&message, receivers, messages);
+            }
             Record::Retained(message) => self.retained.replace(message, 0),
             Record::Unassigned { shared, message } => self.unassigned.put(message.with_recipient(member(&shared, ""))),
             Record::Partition(partition) => self.message_queues.restore_partition(partition),
-            Record::Stored(stored) => self.message_queues.restore_message(stored, &self.spill_buffer, self.now_ms),
+            Record::Stored(stored) => self.restore_stored(stored),
             Record::Complete => {
                 self.message_queues.wake_all();
+                self.absences_from_ms = self.now_ms;
                 self.defer(Rest::BeginExpiry(SessionPlace::default()));
             }
         }
@@ -168,27 +187,43 @@ impl Shard {
         effects.extend((options.qos > QoS::AtMostOnce).then(|| Effect::RouteAdded(member(&filter, client_id))));
     }
 
-    fn restore_queued(&mut self, record: QueuedRecord, messages: &mut Messages) {
-        let QueuedRecord { client_id, message, qos, retain, identifiers, stored_at_ms, shared, number, received } =
-            record;
+    fn restore_broadcast(
+        &mut self,
+        message: &Message,
+        receivers: impl IntoIterator<Item = Receiver>,
+        messages: &mut Messages,
+    ) {
         self.plan_sweep(message.expires_at_ms.unwrap_or(u64::MAX));
+        let mut common = None;
+        for receiver in receivers {
+            let Some(session) = self.sessions.get(&receiver.client_id) else { continue };
+            let at_ms = session.durable.queue.backlog.next_time(receiver.stored_at_ms, self.now_ms);
+            let mut store = |message: &Message| {
+                let encoded = EncodedMessage::from(message);
+                let stored = messages.entry(encoded.bytes().clone()).or_insert_with(|| {
+                    let outline = Outline::of(&encoded.view());
+                    Stored::of_encoded(&self.spill_buffer, encoded, outline, at_ms)
+                });
+                stored.clone()
+            };
+            let stored = match &receiver.shared {
+                Some(shared) => {
+                    self.sharing.insert(session.client_id.clone());
+                    store(&message.clone().with_recipient(member(shared, &receiver.client_id)))
+                }
+                None => common.get_or_insert_with(|| store(message)).clone(),
+            };
+            self.restore_queued(stored, receiver, at_ms);
+        }
+    }
+
+    fn restore_queued(&mut self, message: Stored, receiver: Receiver, at_ms: u64) {
+        let Receiver { client_id, qos, retain, identifiers, number, received, .. } = receiver;
         let Some(session) = self.sessions.get_mut(&client_id) else { return };
-        let message: Message = match shared {
-            Some(shared) => {
-                self.sharing.insert(session.client_id.clone());
-                message.with_recipient(member(&shared, &client_id))
-            }
-            None => message,
-        };
         let queue = &session.durable.queue;
-        let (encoded, at_ms) = (EncodedMessage::from(&message), queue.backlog.next_time(stored_at_ms, self.now_ms));
-        let message = messages.entry(encoded.bytes().clone()).or_insert_with(|| {
-            let outline = Outline::of(&encoded.view());
-            Stored::of_encoded(&self.spill_buffer, encoded, outline, at_ms)
-        });
         let numbers = queue.next()..queue.first().saturating_add(limits::SESSION_SPAN_MAX);
         let number = number.filter(|number| numbers.contains(number) && queue.backlog.is_empty());
-        let queued = Queued { message: message.clone(), qos, retain, received, identifiers: identifiers.into() };
+        let queued = Queued { message, qos, retain, received, identifiers: identifiers.into() };
         self.queued.add(session.account(), &queued);
         match number {
             Some(number) => {

@@ -31,7 +31,7 @@ pub struct MessageId {
     pub history: u64,
     /// Index of the partition.
     pub partition: u16,
-    /// Position in the partition: from 0, without gaps.
+    /// Position in the partition: from 0, in the order of storing.
     pub offset: u64,
 }
 
@@ -68,6 +68,19 @@ pub struct LeaseAddress {
     pub ack_timeout_seconds: u32,
 }
 
+/// What limits the leases in flight. It follows the [`LeaseAddress`] in a recipient.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum LeaseKind {
+    /// The `prefetch` of the group.
+    #[default]
+    Fixed,
+    /// The pace of the member.
+    Paced,
+    /// The same, and a delivery of the message has failed.
+    PacedRetry,
+}
+
 impl PartitionId {
     /// The index of the partition that stores a topic, among so many.
     pub fn index_of(topic: &str, partitions: u16) -> u16 {
@@ -102,7 +115,9 @@ impl<'r> QueueRoute<'r> {
 impl<'a> PartitionAddress<'a> {
     /// Decodes a recipient; `None` if it is of another kind.
     pub fn parse(text: &'a str) -> Option<PartitionAddress<'a>> {
-        let mut fields = text.strip_prefix("\0p")?.split('/');
+        // An origin may follow.
+        let address = text.strip_prefix("\0p")?;
+        let mut fields = address[..address.bytes().position(|byte| byte == 0).unwrap_or(address.len())].split('/');
         Some(PartitionAddress { partition: PartitionId::parse(&mut fields)?, group: fields.next().zip(fields.next()) })
     }
 
@@ -126,7 +141,32 @@ impl LeaseAddress {
 
     /// The recipient.
     pub fn text(&self) -> Arc<str> {
-        format!("\0l{}/{}/{}", self.membership.worker, self.membership.number, self.ack_timeout_seconds).into()
+        self.text_of(LeaseKind::Fixed)
+    }
+
+    /// The recipient of a lease of this kind.
+    #[doc(hidden)]
+    pub fn text_of(&self, kind: LeaseKind) -> Arc<str> {
+        let Membership { worker, number } = self.membership;
+        format!("\0l{worker}/{number}/{}{}", self.ack_timeout_seconds, kind.suffix()).into()
+    }
+}
+
+impl LeaseKind {
+    /// The kind in the recipient of a lease.
+    pub fn parse(text: &str) -> LeaseKind {
+        [LeaseKind::Paced, LeaseKind::PacedRetry]
+            .into_iter()
+            .find(|kind| text.ends_with(kind.suffix()))
+            .unwrap_or_default()
+    }
+
+    fn suffix(self) -> &'static str {
+        match self {
+            LeaseKind::Fixed => "",
+            LeaseKind::Paced => "/p",
+            LeaseKind::PacedRetry => "/r",
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use super::MessageQueues;
 use super::address::{PartitionAddress, PartitionId};
 use super::command::{Change, Start};
+use super::metadata::Origin;
 use crate::backlog::run::Item;
 use crate::command::{Effect, Outcome};
 use crate::limits;
@@ -33,27 +34,33 @@ impl Shard {
             return None;
         };
         self.work += partition.log.work() + items.len();
+        if self.version.has_space_rule() {
+            // A seek must not bring finished messages back.
+            partition.discard_finished(totals);
+        }
         let (name, start) = match change {
             Change::Redrive(below) => return Some(self.redrive(id, items, below, effects)),
             Change::Purge(None) => {
+                let purged = partition.held().items;
                 partition.drop_below(end, totals);
-                return Some(stored(end - first));
+                return Some(stored(purged));
             }
             Change::Purge(Some(name)) => (name, Start::Offset(end)),
             Change::Seek(name, start) => (name, start),
         };
-        let Some(group) = partition.groups.get_mut(&name) else { return Some(Outcome::NotFound) };
+        let Some(group) = partition.groups.get(&name) else { return Some(Outcome::NotFound) };
         let offset = match start {
             Start::Offset(offset) => offset.clamp(first, end),
             Start::Time(_) => {
                 items.iter().find(|item| start.includes(item.offset, item.at_ms)).map_or(end, |item| item.offset)
             }
         };
-        let backlog = group.window().len() as u64 + (end - group.state.next);
-        group.seek(offset, totals);
+        let before = group.begun().items + partition.held_from(group.state.next).items;
+        let after = partition.held_from(offset).items;
+        partition.groups.entry(name).and_modify(|group| group.seek(offset, totals));
         partition.keep_from(offset);
         self.message_queues.wake(id);
-        Some(stored(backlog.abs_diff(end - offset)))
+        Some(stored(before.abs_diff(after)))
     }
 
     /// Sends the oldest dead letters below an offset back. Those whose group has gone stay, at the end of the partition.
@@ -66,10 +73,21 @@ impl Shard {
         items.retain(|item| item.offset < below && self.traffic.bytes() < limits::SHARD_OUTBOX_BYTES_MAX / 2);
         // Dead letters that all readers of this queue have acknowledged are dealt with.
         let finished_to = if partition.groups.is_empty() { 0 } else { partition.finished_to() };
-        partition.drop_below(items.last().map_or(0, |last| last.offset + 1), totals);
+        let (end, has_gaps) = (items.last().map_or(0, |last| last.offset + 1), self.version.has_space_rule());
+        if has_gaps {
+            let count = items
+                .extract_if(.., |item| partition.is_unfinished(item.offset) && item.expires_at_ms() <= self.now_ms)
+                .count();
+            partition.sweep.expired += count as u64;
+            self.dropped_queue_expired += count as u64;
+        }
+        items.retain(|item| if has_gaps { partition.is_unfinished(item.offset) } else { item.offset >= finished_to });
+        let ids: Vec<_> = items.iter().map(|item| partition.message_id(item.offset)).collect();
+        partition.drop_below(end, totals);
         let mut moved = 0;
-        for item in items.into_iter().filter(|item| item.offset >= finished_to) {
+        for (item, message_id) in items.into_iter().zip(ids) {
             let message = item.message.decode();
+            let origin = Origin::of(&message, message_id, item.at_ms);
             let address = message.recipient.clone().unwrap_or_default();
             let exists = |(queue, group): &(&str, &str)| {
                 let declaration = self.message_queues.catalog.queues.get(*queue).map(|queue| &queue.declaration);
@@ -77,8 +95,11 @@ impl Shard {
             };
             match PartitionAddress::parse(&address).and_then(|address| address.group).filter(exists) {
                 Some(failed_in) => {
-                    self.send_to_queue(failed_in.0, message, failed_in, effects);
+                    self.send_to_queue(failed_in.0, message, origin, failed_in, effects);
                     moved += 1;
+                }
+                None if has_gaps && Origin::parse(&address).is_none() => {
+                    self.append(id, message.with_recipient(Origin::append(Some(origin), address.clone())).into(), true);
                 }
                 None => _ = self.append(id, item.message, true),
             }
@@ -87,6 +108,6 @@ impl Shard {
     }
 }
 
-fn stored(count: u64) -> Outcome {
+fn stored(count: usize) -> Outcome {
     Outcome::Stored(u32::try_from(count).unwrap_or(u32::MAX))
 }

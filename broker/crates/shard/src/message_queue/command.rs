@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use mqtt_model::identity::ShardId;
+use mqtt_model::identity::{ClientId, ShardId};
 use serde::{Deserialize, Serialize};
 
 use super::address::PartitionId;
@@ -25,6 +25,10 @@ pub enum QueueCommand {
     /// An administrator's change of a partition. Answered with [`Outcome::Stored`](crate::Outcome::Stored) and the number of messages
     /// that it has removed or moved, or with `NotFound`; with `Done` if it was repeated.
     Change(PartitionId, Change),
+    /// Asks how many messages of a session go before its leases: all, if one may be of a shared subscription, and otherwise none.
+    /// Answered with [`Outcome::Stored`](crate::Outcome::Stored). From cluster version 5 on.
+    #[doc(hidden)]
+    CountOlder(ClientId),
 }
 
 /// One subscription of one connection to a declared group. It is unique in an incarnation of its node.
@@ -51,6 +55,17 @@ pub enum MemberCommand {
     Settle(Vec<(u64, Verdict)>),
     /// The member has gone. All its open leases return, also those in transit, and count as no failure.
     Leave,
+    /// Sets the most leases from each partition in groups without `prefetch`. From cluster version 5 on.
+    #[doc(hidden)]
+    Credit(u16),
+    /// The member has stalled. Its credit becomes 0, and the leases that its client has not been sent return. From cluster version 5 on.
+    #[doc(hidden)]
+    Suspend {
+        /// The new number of the membership. Leases in transit have the old one, so they cannot overtake those that return.
+        successor: u64,
+        /// The numbers of the leases that it keeps, in order.
+        sent: Vec<u64>,
+    },
 }
 
 /// The result of a lease.

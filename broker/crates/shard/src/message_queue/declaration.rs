@@ -1,8 +1,11 @@
-//! The declaration of a message queue. Logs and snapshots hold these types, so they never change.
+//! The declaration of a message queue. Logs and snapshots hold these types, so their bytes never change.
+
+mod encoding;
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::protocol::parse_filter;
 use serde::{Deserialize, Serialize};
 
@@ -42,7 +45,7 @@ pub struct Declaration {
 }
 
 /// A group of a message queue.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupDeclaration {
     /// Its members subscribe to `$share/NAME/FILTER`.
     pub name: Arc<str>,
@@ -56,6 +59,12 @@ pub struct GroupDeclaration {
     pub deliveries_max: u16,
     /// Name of a queue with [`Declaration::dead_letters`].
     pub dead_letter_queue: Option<Arc<str>>,
+    /// Members get the id, time, publisher and attempt of each message as user properties. From cluster version 5 on.
+    #[doc(hidden)]
+    pub metadata: bool,
+    /// The author has not set `prefetch`, so it follows the pace of each member. From cluster version 5 on.
+    #[doc(hidden)]
+    pub adaptive_prefetch: bool,
 }
 
 /// The order in which a group gets its messages.
@@ -132,6 +141,25 @@ impl Declaration {
         Ok(())
     }
 
+    /// The declaration as a cluster of this version can store it: before version 5, every prefetch is fixed.
+    ///
+    /// # Errors
+    /// If it asks for something that the version does not have.
+    #[doc(hidden)]
+    pub fn for_version(mut self, version: ClusterVersion) -> Result<Declaration, PolicyError> {
+        if version.has_space_rule() {
+            return Ok(self);
+        }
+        if let Some(index) = self.groups.iter().position(|group| group.metadata) {
+            let remedy = format!(
+                "it needs cluster version 5, and this cluster has {version}; finish the upgrade with `mqtt-broker ctl finalize`"
+            );
+            wrong(&format!("groups[{index}].metadata"), true, remedy)?;
+        }
+        self.groups.iter_mut().for_each(|group| group.adaptive_prefetch = false);
+        Ok(self)
+    }
+
     fn check_filters(&self) -> Result<(), PolicyError> {
         let count = self.filters.len();
         match (self.dead_letters, count) {
@@ -170,6 +198,8 @@ impl GroupDeclaration {
             prefetch: 32,
             deliveries_max: 5,
             dead_letter_queue: None,
+            metadata: false,
+            adaptive_prefetch: false,
         }
     }
 

@@ -1,4 +1,4 @@
-//! The way of messages out of a partition: into the windows of its groups, to members, and to other queues. Groups work at the end of
+//! The way of messages out of a partition: from the windows of its groups to members, and to other queues. Groups work at the end of
 //! an entry, once for all its commands.
 
 use std::sync::Arc;
@@ -6,11 +6,11 @@ use std::sync::Arc;
 use mqtt_model::message::{Message, MessageView};
 
 use super::MessageQueues;
-use super::address::{LeaseAddress, PartitionAddress, PartitionId};
-use super::command::Start;
+use super::address::{LeaseAddress, LeaseKind, PartitionAddress, PartitionId};
 use super::declaration::DEAD_LETTER_PREFIX;
 use super::group::Job;
 use super::members::{Lease, MemberKey};
+use super::metadata::{Origin, add_metadata};
 use crate::backlog::sealing::Sealing;
 use crate::command::{Destination, Effect};
 use crate::limits;
@@ -21,59 +21,39 @@ use crate::state_machine::Shard;
 impl Shard {
     /// Takes one step of the work for message queues at the end of an entry. False if there is none.
     pub(crate) fn tend_message_queues(&mut self, effects: &mut Vec<Effect>) -> bool {
+        if !self.message_queues.restoring.is_empty() {
+            self.restore_with_gaps();
+        }
         let queues = &mut self.message_queues;
         let Some(id) = queues.changed.first().copied() else {
             return queues.candidates.are_due() && self.seal_partitions();
         };
-        let partition = queues.partitions.get_mut(&id);
-        let awake =
-            partition.as_ref().and_then(|partition| partition.groups.iter().find(|(_, group)| group.is_awake()));
-        match awake.map(|(name, _)| name.clone()) {
+        let Some(partition) = queues.partitions.get_mut(&id) else { return queues.changed.remove(&id) };
+        if partition.sweep.is_running() {
+            let expired = partition.sweep.expired;
+            self.work += partition.sweep_next(&mut self.segment_io, self.now_ms, &mut queues.totals).unwrap_or(0);
+            self.dropped_queue_expired += partition.sweep.expired - expired;
+            return true;
+        }
+        match partition.groups.iter().find(|(_, group)| group.is_awake()).map(|(name, _)| name.clone()) {
             Some(name) => _ = self.read_window(id, &name).and_then(|()| self.lease_window(id, &name, effects)),
             None => {
-                partition.into_iter().for_each(|partition| partition.follow_groups(self.now_ms, &mut queues.totals));
+                partition.follow_groups(self.now_ms, self.version, &mut queues.totals);
                 queues.changed.remove(&id);
             }
         }
         true
     }
 
-    /// Reads the next messages into the window of a group, if it has room. `None` if the replica has to supply them first.
-    fn read_window(&mut self, id: PartitionId, name: &str) -> Option<()> {
-        let plenty_bytes = self.heads_bytes_plenty();
-        let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
-        let partition = partitions.get_mut(&id)?;
-        let (group, is_dead_letter) = (partition.groups.get_mut(name)?, partition.queue.declaration.dead_letters);
-        let from = group.state.next;
-        if from >= partition.log.end() || !group.may_read(totals, plenty_bytes) {
-            return Some(());
-        }
-        let items = self.segment_io.read(partition.log.part_from(Start::Offset(from)), totals.segments())?;
-        group.state.next = items.last().map_or(partition.log.end(), |last| last.offset + 1);
-        self.work += items.len();
-        for item in items.into_iter().filter(|item| item.offset >= from) {
-            let message = item.message.view();
-            let failed_in = message.recipient.and_then(PartitionAddress::parse).and_then(|address| address.group);
-            let is_for_another = !is_dead_letter && failed_in.is_some_and(|(_, only)| only != name);
-            if is_for_another || message.expires_at_ms.is_some_and(|at_ms| at_ms <= self.now_ms) {
-                continue;
-            }
-            let (offset, stored_at_ms, topic) = (item.offset, item.at_ms, delivered_topic(&message, is_dead_letter));
-            let job =
-                Job { queued: item.into_queued(&self.spill_buffer), topic, stored_at_ms, failures: 0, lease: None };
-            group.add(offset, job, totals);
-        }
-        Some(())
-    }
-
     /// Leases the waiting messages of a group to its members, through the outboxes for their nodes.
     fn lease_window(&mut self, id: PartitionId, name: &Arc<str>, effects: &mut Vec<Effect>) -> Option<()> {
-        let (recoveries, plenty_bytes) = (self.recoveries(), self.heads_bytes_plenty());
-        let MessageQueues { partitions, leases, totals, blocked, .. } = &mut self.message_queues;
+        let recoveries = self.recoveries();
+        let MessageQueues { partitions, leases, blocked, .. } = &mut self.message_queues;
         let partition = partitions.get_mut(&id)?;
         let group = partition.groups.get_mut(name)?;
         group.sleep();
         let declaration = partition.queue.declaration.group(name)?;
+        let (has_metadata, mut attempts) = (declaration.metadata && self.version.has_space_rule(), Vec::new());
         let lease = |(node, membership): MemberKey, offset: u64, job: &Job| {
             if self.traffic.bytes() >= limits::SHARD_OUTBOX_BYTES_MAX / 2 {
                 return None;
@@ -81,7 +61,20 @@ impl Shard {
             let mut message = job.queued.message.message();
             let address = LeaseAddress { membership, ack_timeout_seconds: declaration.ack_timeout_seconds };
             let fields = message.fields_mut();
-            (fields.topic, fields.recipient) = (job.topic.clone(), Some(address.text()));
+            if has_metadata {
+                let origin =
+                    Origin::of(fields, partition.state.message_id(&partition.queue, id, offset), job.stored_at_ms);
+                // Only the failures are known from before a restore, and from before the group had metadata.
+                let attempt = job.attempts.max(job.failures).saturating_add(1);
+                add_metadata(fields, origin, attempt);
+                attempts.push((offset, attempt));
+            }
+            let kind = match (declaration.adaptive_prefetch && self.version.has_space_rule(), job.failures) {
+                (false, _) => LeaseKind::Fixed,
+                (true, 0) => LeaseKind::Paced,
+                (true, _) => LeaseKind::PacedRetry,
+            };
+            (fields.topic, fields.recipient) = (job.topic.clone(), Some(address.text_of(kind)));
             let (to, message) =
                 (Destination::LeaseHolder(node), Stored::new(&self.spill_buffer, &message, self.now_ms));
             let key = (node, self.traffic.put(to, OutboxEntry { message, behalf: OnBehalfOf::Nobody }, recoveries));
@@ -94,12 +87,10 @@ impl Shard {
             }
             Some(key)
         };
-        if !group.assign(declaration, &mut self.work, lease) {
-            blocked.insert(id);
-        } else if group.state.next < partition.log.end() && group.may_read(totals, plenty_bytes) {
-            group.wake();
-        }
-        Some(())
+        let has_leased_all = group.assign(declaration, &mut self.work, lease);
+        attempts.into_iter().for_each(|(offset, attempt)| group.set_attempts(offset, attempt));
+        blocked.extend((!has_leased_all).then_some(id));
+        self.plan_read(id, name, has_leased_all)
     }
 
     /// Puts a message into the outbox for its partition of another queue, if there is such a queue. `failed_in` names a queue and a group.
@@ -107,6 +98,7 @@ impl Shard {
         &mut self,
         name: &str,
         message: Message,
+        origin: Origin,
         failed_in: (&str, &str),
         effects: &mut Vec<Effect>,
     ) {
@@ -114,18 +106,26 @@ impl Shard {
         let index = PartitionId::index_of(&message.topic, queue.declaration.partitions);
         let address = PartitionAddress { partition: PartitionId { queue: queue.id, index }, group: Some(failed_in) };
         let to = Destination::Shard(queue.shard(index, self.message_queues.shards));
-        let message = Stored::new(&self.spill_buffer, &message.with_recipient(address.text()), self.now_ms);
+        let recipient = Origin::append(self.version.has_space_rule().then_some(origin), address.text());
+        let message = Stored::new(&self.spill_buffer, &message.with_recipient(recipient), self.now_ms);
         self.traffic.put(to, OutboxEntry { message, behalf: OnBehalfOf::Nobody }, self.recoveries());
         effects.push(Effect::Relayable(to));
     }
 
     fn seal_partitions(&mut self) -> bool {
         let MessageQueues { partitions, candidates, totals, .. } = &mut self.message_queues;
-        let mut sealing = Sealing::begin(&self.segment_io);
+        let (mut sealing, mut were_read) = (Sealing::begin(&self.segment_io, self.version), Vec::new());
         for id in candidates.select(|id| partitions.get(id).map_or(0, |partition| partition.log.tail_bytes())) {
-            partitions.entry(id).and_modify(|partition| sealing.add(&mut partition.log, totals));
+            let Some(partition) = partitions.get_mut(&id) else { continue };
+            let was_read = partition.log.tail().next().is_some_and(|(first, _)| first < partition.read_to());
+            were_read.extend((was_read && self.version.has_space_rule()).then_some(id));
+            sealing.add(&mut partition.log, totals);
         }
         self.work += sealing.finish(&mut self.segment_io, totals);
+        // Behind an unfinished message, finished ones are sealed too. They stop counting at once.
+        were_read
+            .into_iter()
+            .for_each(|id| _ = partitions.entry(id).and_modify(|partition| partition.discard_finished(totals)));
         true
     }
 }

@@ -1,16 +1,21 @@
 //! A group's progress in one partition, and the choice of a member for each message.
 //!
 //! The group has read the messages below its position. Those that it has not finished are its *window*: each waits, or is leased to a
-//! member. So acknowledgements may come in any order, and nothing needs to be read twice.
+//! member. So acknowledgements may come in any order, and nothing needs to be read twice unless it is parked.
+
+mod look_ahead;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
 
+use mqtt_model::flow::Amount;
 use serde::{Deserialize, Serialize};
 
+use self::look_ahead::HotTopics;
 use super::declaration::{GroupDeclaration, Order};
 use super::members::{LeaseKey, MemberKey};
+use super::parked::Parked;
 use crate::limits;
 use crate::queue::{Account, QueueTotals, Queued};
 
@@ -27,6 +32,11 @@ pub(super) struct Group {
     topics: BTreeMap<Arc<str>, BTreeMap<(u64, LeaseKey), MemberKey>>,
     /// It may have something to do.
     is_awake: bool,
+    pub parked: Parked,
+    /// It reads one more run although its window is full, and parks the messages of these topics. `None` between two entries.
+    pub hot_topics: Option<HotTopics>,
+    /// Runs that it has read in this entry while it parked or passed over messages.
+    pub passed_runs: usize,
 }
 
 /// The plain part of a group.
@@ -49,6 +59,8 @@ pub(super) struct Job {
     pub topic: Arc<str>,
     pub stored_at_ms: u64,
     pub failures: u16,
+    /// Its leases so far, if the group has metadata.
+    pub attempts: u16,
     pub lease: Option<LeaseKey>,
 }
 
@@ -56,7 +68,19 @@ pub(super) struct Job {
 pub(super) struct Seat {
     pub filter: Arc<str>,
     pub receive_maximum: u16,
+    credit: Option<u16>,
     pub in_flight: u16,
+}
+
+impl Seat {
+    fn leases_max(&self, declaration: &GroupDeclaration) -> u16 {
+        match self.credit {
+            _ if !declaration.adaptive_prefetch => self.receive_maximum.min(declaration.prefetch),
+            // The worker keeps what exceeds the Receive Maximum, so that the client does not wait for commits.
+            Some(credit) if self.receive_maximum > 0 => credit,
+            _ => self.receive_maximum.min(limits::GROUP_CREDIT_FIRST),
+        }
+    }
 }
 
 impl Group {
@@ -84,7 +108,23 @@ impl Group {
 
     /// The lowest offset that it has not finished.
     pub(super) fn finished_to(&self) -> u64 {
-        self.window.first_key_value().map_or(self.state.next, |(offset, _)| *offset)
+        let of_window = self.window.first_key_value().map_or(self.state.next, |(offset, _)| *offset);
+        self.parked.offsets().first().map_or(of_window, |parked| parked.min(of_window))
+    }
+
+    /// The messages that it has read and not finished.
+    pub(super) fn begun(&self) -> Amount {
+        let parked = self.parked.offsets().amount();
+        Amount { items: self.window.len() + parked.items, bytes: self.window_bytes + parked.bytes }
+    }
+
+    /// Whether it has yet to finish the message at an offset.
+    pub(super) fn needs(&self, offset: u64) -> bool {
+        offset >= self.state.next || self.window.contains_key(&offset) || self.parked.offsets().contains(offset)
+    }
+
+    pub(super) fn set_attempts(&mut self, offset: u64, attempts: u16) {
+        self.window.entry(offset).and_modify(|job| job.attempts = attempts);
     }
 
     pub(super) fn wake(&mut self) {
@@ -129,6 +169,7 @@ impl Group {
         while let Some(oldest) = self.window.keys().next().copied().filter(|oldest| *oldest < offset) {
             self.finish(oldest, totals);
         }
+        self.parked.remove_below(offset);
         self.state.next = self.state.next.max(offset);
     }
 
@@ -139,10 +180,14 @@ impl Group {
     }
 
     /// Adds a member, or changes it.
-    pub(super) fn seat(&mut self, member: MemberKey, filter: &str, receive_maximum: u16) {
-        let seat =
-            self.seats.entry(member).or_insert_with(|| Seat { filter: filter.into(), receive_maximum, in_flight: 0 });
-        seat.receive_maximum = receive_maximum;
+    pub(super) fn seat(&mut self, member: MemberKey, filter: &str, receive_maximum: u16, credit: Option<u16>) {
+        let seat = self.seats.entry(member).or_insert_with(|| Seat {
+            filter: filter.into(),
+            receive_maximum,
+            credit,
+            in_flight: 0,
+        });
+        (seat.receive_maximum, seat.credit) = (receive_maximum, credit);
     }
 
     /// Removes a member whose leases have ended.
@@ -184,9 +229,10 @@ impl Group {
         work: &mut usize,
         mut lease: impl FnMut(MemberKey, u64, &Job) -> Option<LeaseKey>,
     ) -> bool {
-        let has_room = |seat: &Seat| seat.in_flight < seat.receive_maximum.min(declaration.prefetch);
+        let has_room = |seat: &Seat| seat.in_flight < seat.leases_max(declaration);
         let mut free = if self.waiting.is_empty() { VecDeque::new() } else { self.in_rotation(has_room) };
         let (mut after, mut draining) = (Bound::Unbounded, BTreeSet::new());
+        let mut waiting_topic = None;
         while !free.is_empty()
             && let Some((&offset, job)) = self
                 .waiting
@@ -196,6 +242,9 @@ impl Group {
         {
             after = Bound::Excluded(offset);
             *work += 1;
+            if waiting_topic.as_ref() == Some(&job.topic) {
+                continue;
+            }
             let leases = self.topics.get(&job.topic).filter(|_| declaration.order == Order::Topic);
             let last = leases.and_then(BTreeMap::last_key_value);
             let pinned = last.map(|(_, member)| *member);
@@ -214,6 +263,7 @@ impl Group {
             let Some(member) =
                 (!must_wait).then(|| free.iter().position(takes)).flatten().and_then(|place| free.remove(place))
             else {
+                waiting_topic = Some(job.topic.clone());
                 continue;
             };
             let Some(key) = lease(member, offset, job) else { return false };

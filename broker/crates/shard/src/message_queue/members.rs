@@ -12,6 +12,7 @@ use super::address::PartitionId;
 use super::command::{MemberCommand, Membership, Verdict};
 use super::declaration::DEAD_LETTER_PREFIX;
 use super::group::intersects;
+use super::metadata::Origin;
 use super::partition::Partition;
 use crate::command::Effect;
 use crate::state_machine::Shard;
@@ -26,6 +27,9 @@ pub(super) struct Member {
     group: Arc<str>,
     filter: Arc<str>,
     receive_maximum: u16,
+    /// A snapshot has it in its part for cluster version 5.
+    #[serde(skip)]
+    credit: Option<u16>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -39,14 +43,14 @@ pub(super) struct Lease {
 
 impl Partition {
     /// Seats a member if the partition has its group and may have messages for it. Other queues may have a group of the same name.
-    fn seat(&mut self, key: MemberKey, Member { group, filter, receive_maximum }: &Member) -> bool {
+    fn seat(&mut self, key: MemberKey, Member { group, filter, receive_maximum, credit }: &Member) -> bool {
         let Some(group) = self.groups.get_mut(group) else { return false };
         let is_reader = match self.queue.declaration.dead_letters {
             true => filter.starts_with(DEAD_LETTER_PREFIX),
             false => self.state.filters.iter().any(|stored| intersects(filter, stored)),
         };
         if is_reader {
-            group.seat(key, filter, *receive_maximum);
+            group.seat(key, filter, *receive_maximum, *credit);
         }
         is_reader
     }
@@ -66,6 +70,16 @@ impl MessageQueues {
         });
     }
 
+    /// The credits of all members, in their order.
+    pub(crate) fn credits(&self) -> Vec<Option<u16>> {
+        self.members.values().map(|member| member.credit).collect()
+    }
+
+    pub(crate) fn restore_credits(&mut self, credits: Vec<Option<u16>>) {
+        self.members.values_mut().zip(credits).for_each(|(member, credit)| member.credit = credit);
+        self.seat_members();
+    }
+
     /// The incarnations of a node up to this one have ended, and with them their members.
     pub(crate) fn forget_node(&mut self, gone: NodeIncarnation) {
         let is_gone = |(node, _): &&MemberKey| node.node == gone.node && node.incarnation <= gone.incarnation;
@@ -77,7 +91,10 @@ impl MessageQueues {
         let Some((group, filter)) = subscription.strip_prefix("$share/").and_then(|rest| rest.split_once('/')) else {
             return;
         };
-        let member = Member { group: group.into(), filter: filter.into(), receive_maximum };
+        self.put_member(key, Member { group: group.into(), filter: filter.into(), receive_maximum, credit: None });
+    }
+
+    fn put_member(&mut self, key: MemberKey, member: Member) {
         let seated: Vec<_> = self
             .partitions
             .iter_mut()
@@ -85,6 +102,25 @@ impl MessageQueues {
             .collect();
         self.members.insert(key, member);
         seated.into_iter().for_each(|id| self.wake(id));
+    }
+
+    /// Replaces a member by a successor that has only the leases which were `sent`. The others count as no attempt.
+    fn replace(&mut self, old: MemberKey, successor: u64, sent: &[u64], credit: Option<u16>) {
+        let Some(member) = self.members.get(&old).cloned() else { return };
+        let (node, membership) = (old.0, Membership { number: successor, ..old.1 });
+        self.put_member((node, membership), Member { credit, ..member });
+        let of_node = self.leases.range_mut((node, 0)..=(node, u64::MAX));
+        for (key, lease) in of_node.filter(|(_, lease)| lease.membership == old.1) {
+            let partition = self.partitions.get_mut(&lease.partition);
+            let Some(group) = partition.and_then(|partition| partition.groups.get_mut(&lease.group)) else { continue };
+            if sent.binary_search(&key.1).is_ok() {
+                lease.membership = membership;
+                group.count_lease(*key, (node, membership), &lease.topic, lease.offset);
+            } else if let Some(job) = group.window().get(&lease.offset).filter(|job| job.lease == Some(*key)) {
+                group.set_attempts(lease.offset, job.attempts.saturating_sub(1));
+            }
+        }
+        self.leave(&[old]);
     }
 
     /// Removes members, which are in order. Their messages wait again.
@@ -106,7 +142,7 @@ impl MessageQueues {
     /// Ends a lease. Returns the message if it has to move to a dead-letter queue.
     fn settle(&mut self, key: LeaseKey, verdict: Verdict) -> Option<DeadLetter> {
         let Lease { membership, partition: id, group: name, offset, topic } = self.leases.remove(&key)?;
-        let Partition { queue, groups, .. } = self.partitions.get_mut(&id)?;
+        let Partition { queue, groups, state, .. } = self.partitions.get_mut(&id)?;
         let (group, declaration) = (groups.get_mut(&name)?, queue.declaration.group(&name)?);
         group.wake();
         self.changed.insert(id);
@@ -124,18 +160,16 @@ impl MessageQueues {
         *counter += 1;
         let job = group.finish(offset, &mut self.totals)?;
         let to = declaration.dead_letter_queue.clone().filter(|_| verdict != Verdict::Done)?;
-        Some(DeadLetter {
-            message: job.queued.message.message(),
-            to,
-            queue: queue.declaration.name.clone(),
-            group: name,
-        })
+        let message = job.queued.message.message();
+        let origin = Origin::of(&message, state.message_id(queue, id, offset), job.stored_at_ms);
+        Some(DeadLetter { message, origin, to, queue: queue.declaration.name.clone(), group: name })
     }
 }
 
 /// A message that has failed in a group of a queue, and the name of its dead-letter queue.
 struct DeadLetter {
     message: Message,
+    origin: Origin,
     to: Arc<str>,
     queue: Arc<str>,
     group: Arc<str>,
@@ -147,6 +181,18 @@ impl Shard {
             MemberCommand::Join { subscription, receive_maximum } => {
                 self.work += self.message_queues.partitions.len();
                 self.message_queues.join(member, &subscription, receive_maximum);
+            }
+            MemberCommand::Credit(credit) => {
+                self.work += self.message_queues.partitions.len();
+                if self.version.has_space_rule()
+                    && let Some(known) = self.message_queues.members.get(&member).cloned()
+                {
+                    self.message_queues.put_member(member, Member { credit: Some(credit), ..known });
+                }
+            }
+            MemberCommand::Suspend { successor, sent } => {
+                self.work += self.message_queues.partitions.len() + self.message_queues.leases.len() / 8;
+                self.message_queues.replace(member, successor, &sent, self.version.has_space_rule().then_some(0));
             }
             MemberCommand::Leave => {
                 self.work += self.message_queues.partitions.len() + self.message_queues.leases.len() / 16;
@@ -164,10 +210,10 @@ impl Shard {
                     {
                         continue;
                     }
-                    if let Some(DeadLetter { message, to, queue, group }) =
+                    if let Some(DeadLetter { message, origin, to, queue, group }) =
                         self.message_queues.settle((member.0, number), verdict)
                     {
-                        self.send_to_queue(&to, message, (&queue, &group), effects);
+                        self.send_to_queue(&to, message, origin, (&queue, &group), effects);
                     }
                 }
             }

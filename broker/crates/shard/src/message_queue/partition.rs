@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 
 use super::address::{MessageId, PartitionId, QueueRoute};
 use super::catalog::DeclaredQueue;
 use super::group::Group;
+use super::sweep::Sweep;
 use crate::backlog::Backlog;
 use crate::limits;
 use crate::queue::budget::protected_room;
@@ -32,6 +34,7 @@ pub(super) struct Partition {
     pub log: Backlog,
     pub groups: BTreeMap<Arc<str>, Group>,
     pub state: PartitionState,
+    pub sweep: Sweep,
 }
 
 /// The plain part of a partition.
@@ -58,9 +61,26 @@ pub(super) enum Admission {
     Refuse,
 }
 
+impl PartitionState {
+    pub(super) fn message_id(&self, queue: &DeclaredQueue, partition: PartitionId, offset: u64) -> MessageId {
+        let recoveries =
+            self.recoveries.iter().rfind(|(from, _)| *from <= offset).map_or(0, |(_, recoveries)| *recoveries);
+        let earlier = self.restored.iter().find(|(below, _)| offset < *below).map(|(_, history)| *history);
+        let history = earlier.unwrap_or(queue.history.wrapping_add(recoveries.into()));
+        MessageId { history, partition: partition.index, offset }
+    }
+}
+
 impl Partition {
     pub(super) fn new(id: PartitionId, queue: Arc<DeclaredQueue>) -> Partition {
-        Partition { id, queue, log: Backlog::default(), groups: BTreeMap::new(), state: PartitionState::default() }
+        Partition {
+            id,
+            queue,
+            log: Backlog::default(),
+            groups: BTreeMap::new(),
+            state: PartitionState::default(),
+            sweep: Sweep::default(),
+        }
     }
 
     /// Follows a declaration. A new group begins with the oldest message.
@@ -78,6 +98,7 @@ impl Partition {
         }
         if declaration.keep_seconds != self.queue.declaration.keep_seconds {
             self.state.marks.clear();
+            self.sweep.mark = None;
         }
         self.queue = queue;
     }
@@ -100,15 +121,13 @@ impl Partition {
         filters.map(|filter| route(filter).text()).collect()
     }
 
-    pub(super) fn message_ids(&self) -> impl Fn(u64) -> MessageId + 'static {
-        let (history, partition) = (self.queue.history, self.id.index);
-        let (recoveries, restored) = (self.state.recoveries.clone(), self.state.restored.clone());
-        move |offset| {
-            let recoveries =
-                recoveries.iter().rfind(|(from, _)| *from <= offset).map_or(0, |(_, recoveries)| *recoveries);
-            let earlier = restored.iter().find(|(below, _)| offset < *below).map(|(_, history)| *history);
-            MessageId { history: earlier.unwrap_or(history.wrapping_add(recoveries.into())), partition, offset }
-        }
+    pub(super) fn message_id(&self, offset: u64) -> MessageId {
+        self.state.message_id(&self.queue, self.id, offset)
+    }
+
+    /// The next message is a new one. If the partition of a backup has ended with a gap, it must not get an id from there.
+    pub(super) fn end_restored_ids(&mut self) {
+        self.state.restored.iter_mut().for_each(|(below, _)| *below = self.log.end().min(*below));
     }
 
     /// Below each of these offsets, the ids of the messages have this history.
@@ -116,8 +135,7 @@ impl Partition {
         let (restored, recoveries) = (self.state.restored.iter(), self.state.recoveries.iter());
         let changes = restored.map(|(below, _)| *below).chain(recoveries.map(|(from, _)| *from));
         let ends: BTreeSet<u64> = changes.chain([self.log.end()]).filter(|end| *end > self.log.first()).collect();
-        let id = self.message_ids();
-        ends.into_iter().map(|end| (end, id(end - 1).history)).collect()
+        ends.into_iter().map(|end| (end, self.message_id(end - 1).history)).collect()
     }
 
     /// Has an empty partition continue one of a backup, whose messages follow.
@@ -145,7 +163,7 @@ impl Partition {
         if self.groups.is_empty() { self.log.first() } else { self.finished_to() }
     }
 
-    fn keeps_history(&self) -> bool {
+    pub(super) fn keeps_history(&self) -> bool {
         self.queue.declaration.keep_seconds.is_some() || self.queue.declaration.keep_bytes.is_some()
     }
 
@@ -155,26 +173,33 @@ impl Partition {
         (share(self.queue.declaration.messages_max), share(self.queue.declaration.bytes_max))
     }
 
-    fn share_of(&self, limit: Option<u64>) -> Option<u64> {
+    pub(super) fn share_of(&self, limit: Option<u64>) -> Option<u64> {
         Some(limit? / u64::from(self.queue.declaration.partitions.max(1)))
     }
 
-    /// Decides about a message of so many bytes while `free` are left in the shard. History gives way to it first.
-    pub(super) fn make_room(&mut self, bytes: usize, free: usize, totals: &mut QueueTotals) -> Admission {
+    /// Decides about a message of so many bytes while `free` are left in the shard. Finished messages give way to it first.
+    pub(super) fn make_room(
+        &mut self,
+        bytes: usize,
+        free: usize,
+        version: ClusterVersion,
+        totals: &mut QueueTotals,
+    ) -> Admission {
         let ((messages_max, bytes_max), before) = (self.limits(), self.log.amount().bytes);
         let overflow = self.queue.declaration.overflow;
         let can_fit = bytes as u64 <= bytes_max && bytes <= protected_room(0, free + before);
         for _ in 0..DROPS_MAX {
-            let (has, first) = (self.log.amount(), self.log.first());
+            let (has, first) = (self.held(), self.log.first());
             let is_within_limits = (has.items as u64) < messages_max && (has.bytes + bytes) as u64 <= bytes_max;
             if is_within_limits && bytes <= protected_room(has.bytes, free + (before - has.bytes)) {
                 break;
             }
             let is_history = first < self.acknowledged_to();
+            if can_fit && !is_history && version.has_space_rule() && self.give_way(totals) {
+                continue;
+            }
             if !can_fit || self.log.is_empty() || !(is_history || overflow == Overflow::DropOldest) {
-                let is_refused = overflow == Overflow::Refuse;
-                *(if is_refused { &mut self.state.refused } else { &mut self.state.dropped }) += 1;
-                return if is_refused { Admission::Refuse } else { Admission::Drop };
+                return self.turn_away(overflow);
             }
             self.state.dropped += u64::from(!is_history);
             self.drop_below(first + 1, totals);
@@ -182,36 +207,56 @@ impl Partition {
         Admission::Store
     }
 
+    /// Counts a new message for which there is no room.
+    pub(super) fn turn_away(&mut self, overflow: Overflow) -> Admission {
+        let is_refused = overflow == Overflow::Refuse;
+        *(if is_refused { &mut self.state.refused } else { &mut self.state.dropped }) += 1;
+        if is_refused { Admission::Refuse } else { Admission::Drop }
+    }
+
     pub(super) fn push(&mut self, queued: Queued, now_ms: u64, recoveries: u32, totals: &mut QueueTotals) {
         if recoveries > self.state.recoveries.last().map_or(0, |(_, recoveries)| *recoveries) {
             self.state.recoveries.push((self.log.end(), recoveries));
         }
         totals.add(Account::NOBODY, &queued);
+        self.sweep.plan(queued.message.expires_at_ms());
         self.log.push(queued, now_ms);
     }
 
-    /// Drops the messages below an offset, also for the groups.
+    /// Drops the messages below an offset, also for the groups, and the removed ones that are then the oldest.
     pub(super) fn drop_below(&mut self, offset: u64, totals: &mut QueueTotals) {
         self.log.drop_below(offset, totals, Account::NOBODY);
+        let removed = &mut self.sweep.removed;
+        if !removed.is_empty() {
+            while removed.contains(self.log.first()) && !self.log.is_empty() {
+                self.log.drop_below(removed.next_absent(self.log.first()), totals, Account::NOBODY);
+            }
+            removed.remove(0..self.log.first());
+        }
         self.groups.values_mut().for_each(|group| group.forget_below(self.log.first(), totals));
     }
 
-    /// The groups may have moved: drops what all have finished, or has it checked soon if the queue keeps a history.
-    pub(super) fn follow_groups(&mut self, now_ms: u64, totals: &mut QueueTotals) {
-        if self.keeps_history() {
-            self.state.check_ms.get_or_insert(now_ms + HISTORY_CHECK_MS);
-        } else {
-            self.log.drop_below(self.finished_to(), totals, Account::NOBODY);
+    /// The groups may have moved: drops the oldest messages if all have finished them. A history, and finished messages behind an
+    /// unfinished one, are checked soon.
+    pub(super) fn follow_groups(&mut self, now_ms: u64, version: ClusterVersion, totals: &mut QueueTotals) {
+        self.drop_below(if self.keeps_history() { 0 } else { self.finished_to() }, totals);
+        let has_read_a_run = || self.log.oldest_run().is_some_and(|run| run.span().end <= self.read_to());
+        let may_have_finished = || version.has_space_rule() && has_read_a_run() && self.finished_at_most().items > 0;
+        if self.state.check_ms.is_none() && (self.keeps_history() || may_have_finished()) {
+            self.state.check_ms = Some(now_ms + HISTORY_CHECK_MS);
         }
     }
 
     /// A group was set back: what it reads again is kept anew afterwards.
     pub(super) fn keep_from(&mut self, offset: u64) {
         self.state.marks.iter_mut().for_each(|(_, below)| *below = offset.min(*below));
+        self.sweep.mark.iter_mut().for_each(|(_, below, _)| *below = offset.min(*below));
     }
 
     pub(super) fn history_due_ms(&self) -> Option<u64> {
-        self.state.check_ms.into_iter().chain(self.state.marks.front().map(|(at_ms, _)| *at_ms)).min()
+        let marks =
+            [self.state.marks.front().map(|(at_ms, _)| *at_ms), self.sweep.mark.as_ref().map(|(at_ms, ..)| *at_ms)];
+        marks.into_iter().flatten().chain(self.state.check_ms).min()
     }
 
     pub(super) fn trim_history(&mut self, now_ms: u64, totals: &mut QueueTotals) {
@@ -233,8 +278,10 @@ impl Partition {
             while self.log.first() < finished_to && self.log.amount().bytes > unfinished + keep_bytes as usize {
                 let (excess, has) = (self.log.amount().bytes - unfinished - keep_bytes as usize, self.log.oldest_run());
                 let count = has.map_or(0, |run| excess * run.amount().items / run.amount().bytes.max(1)) as u64;
-                self.log.drop_some(count.clamp(1, finished_to - self.log.first()), totals, Account::NOBODY);
+                let finished = has.map_or(1, |run| run.offsets().take_while(|offset| *offset < finished_to).count());
+                self.log.drop_some(count.clamp(1, finished as u64), totals, Account::NOBODY);
             }
         }
+        self.drop_below(self.log.first(), totals);
     }
 }

@@ -1,12 +1,13 @@
 //! The leader's read-only view of its partitions.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use mqtt_model::queue_segment::SegmentRead;
 
 use super::address::{MessageId, PartitionAddress, PartitionId};
 use super::command::Start;
+use super::metadata::Origin;
 use super::partition::Partition;
 use super::status::{GroupStatus, MessagePage, PartitionStatus, QueuedMessage};
 use crate::backlog::Part;
@@ -20,10 +21,11 @@ pub struct PageRead {
     tail: Vec<Item>,
     from: Start,
     count: usize,
-    /// For the backlog of a group: its name, its position, and the unfinished offsets below that.
-    group: Option<(String, u64, BTreeSet<u64>)>,
+    /// The group whose backlog is read.
+    group: Option<String>,
     is_dead_letter: bool,
-    message_id: Box<dyn Fn(u64) -> MessageId>,
+    /// The messages of the run or tail that are kept, and that the group has not finished, by offset.
+    ids: BTreeMap<u64, MessageId>,
     first: u64,
     end: u64,
 }
@@ -47,18 +49,11 @@ impl PageRead {
             let mut message = item.message.decode();
             let address = message.fields_mut().recipient.take().unwrap_or_default();
             let failed_in = PartitionAddress::parse(&address).and_then(|address| address.group);
-            let is_wanted = self.group.as_ref().is_none_or(|(name, next, window)| {
-                let is_for_it = self.is_dead_letter || failed_in.is_none_or(|(_, only)| only == name);
-                is_for_it && (item.offset >= *next || window.contains(&item.offset))
-            });
-            if is_wanted {
+            let is_for = |name: &String| self.is_dead_letter || failed_in.is_none_or(|(_, only)| only == name);
+            if let Some(&id) = self.ids.get(&item.offset).filter(|_| self.group.as_ref().is_none_or(is_for)) {
+                message.fields_mut().recipient = Origin::parse(&address).map(|_| address.clone());
                 let failed_in = failed_in.map(|(queue, group)| (queue.into(), group.into()));
-                page.messages.push(QueuedMessage {
-                    id: (self.message_id)(item.offset),
-                    stored_at_ms: item.at_ms,
-                    message,
-                    failed_in,
-                });
+                page.messages.push(QueuedMessage { id, stored_at_ms: item.at_ms, message, failed_in });
             }
         }
         Some(page)
@@ -66,17 +61,21 @@ impl PageRead {
 }
 
 impl Partition {
-    /// Its status while `free` bytes are left in the shard, without what only the leader knows.
-    fn status(&self, free: usize) -> PartitionStatus {
-        let (log, amount) = (&self.log, self.log.amount());
+    /// Its status, without what only the leader knows.
+    fn status(&self, shard: &Shard) -> PartitionStatus {
+        let log = &self.log;
+        let (amount, needed) = match shard.version.has_space_rule() {
+            true => (self.kept(), self.unfinished()),
+            false => (log.amount(), self.held_from(self.acknowledged_to())),
+        };
         let groups = self.groups.iter().map(|(name, group)| {
-            let unfinished = group.window().len() as u64 + (log.end() - group.state.next);
-            let oldest = group.window().values().next().map(|job| job.stored_at_ms);
+            let unfinished = (group.begun().items + self.held_from(group.state.next).items) as u64;
+            let oldest = group.window().get(&group.finished_to()).map(|job| job.stored_at_ms);
             GroupStatus {
                 name: name.clone(),
                 waiting: unfinished - group.in_flight() as u64,
                 in_flight: group.in_flight() as u64,
-                oldest_at_ms: oldest.or_else(|| log.stored_at_ms(group.state.next)),
+                oldest_at_ms: oldest.or_else(|| log.stored_at_ms(group.finished_to())).filter(|_| unfinished > 0),
                 members: group.members() as u64,
                 acknowledged: group.state.acknowledged,
                 failed: group.state.failed,
@@ -86,11 +85,16 @@ impl Partition {
         });
         let groups: Vec<_> = groups.collect();
         // History gives way to new messages, so it counts as room.
-        let (acknowledged_to, (messages_max, bytes_max)) = (self.acknowledged_to(), self.limits());
-        let history = log.bytes_below(acknowledged_to);
-        let (needed, mean) = (amount.bytes - history, amount.bytes.div_ceil(amount.items.max(1)).max(1) as u64);
-        let of_messages = messages_max.saturating_sub(log.end() - acknowledged_to).saturating_mul(mean);
-        let of_disk = protected_room(needed, free + history) as u64;
+        let ((messages_max, bytes_max), history) = (self.limits(), log.amount().bytes.saturating_sub(needed.bytes));
+        let mean = amount.bytes.div_ceil(amount.items.max(1)).max(1) as u64;
+        let of_messages = messages_max.saturating_sub(needed.items as u64).saturating_mul(mean);
+        let is_filling = shard.space.limits().is_some_and(|limits| limits.is_filling);
+        let of_disk = match shard.space.protected_bytes_max() {
+            _ if shard.space.overflow_of(self.id.queue).is_some() => 0,
+            // Only the store says that the queue is full.
+            Some(queue_bytes_max) => self.room_within(queue_bytes_max, is_filling, needed.bytes as u64).max(mean),
+            None => protected_room(needed.bytes, shard.unprotected_bytes() + history) as u64,
+        };
         PartitionStatus {
             partition: self.id,
             queue: self.queue.declaration.name.clone(),
@@ -104,12 +108,22 @@ impl Partition {
                 true => log.stored_at_ms(log.first()),
                 false => groups.iter().filter_map(|group| group.oldest_at_ms).min(),
             },
-            room_bytes: of_disk.min(of_messages).min(bytes_max.saturating_sub(needed as u64)),
+            room_bytes: of_disk.min(of_messages).min(bytes_max.saturating_sub(needed.bytes as u64)),
             seconds_until_full: None,
             refused: self.state.refused,
             dropped: self.state.dropped,
             groups,
+            gaps: (log.end() - log.first()).saturating_sub(amount.items as u64),
+            expired: self.sweep.expired,
         }
+    }
+
+    /// An estimate of its room under the store's limit for the whole queue. The other partitions are taken to be as large, unless the
+    /// queue would then be full, or the store fuller than it is.
+    fn room_within(&self, queue_bytes_max: u64, is_filling: bool, bytes: u64) -> u64 {
+        let is_likely = |share: &u64| bytes <= if is_filling { *share } else { share / 2 };
+        let share = self.share_of(Some(queue_bytes_max)).filter(is_likely);
+        share.unwrap_or(queue_bytes_max).saturating_sub(bytes)
     }
 }
 
@@ -127,7 +141,7 @@ impl Shard {
 
     /// The status of a partition. Its leader adds whether it is routed, and when it will be full.
     pub fn partition_status(&self, id: PartitionId) -> Option<PartitionStatus> {
-        Some(self.message_queues.partitions.get(&id)?.status(self.unprotected_bytes()))
+        Some(self.message_queues.partitions.get(&id)?.status(self))
     }
 
     /// Begins to read up to `count` messages of a partition, or of the backlog of one of its groups. `None` if there is no such.
@@ -142,7 +156,7 @@ impl Shard {
         let mut backlog = None;
         if let Some(name) = group {
             let group = partition.groups.get(name)?;
-            backlog = Some((name.to_owned(), group.state.next, group.window().keys().copied().collect()));
+            backlog = Some(group);
             if let Start::Offset(offset) = &mut from {
                 *offset = group.finished_to().max(*offset);
             }
@@ -151,14 +165,18 @@ impl Shard {
             Part::Run(run) => (Some((run.clone(), self.message_queues.totals.segments().read_of(run)?)), Vec::new()),
             Part::Tail(tail) => (None, tail),
         };
+        let offsets = run.iter().flat_map(|(run, _)| run.offsets()).chain(tail.iter().map(|item| item.offset));
+        let kept = offsets.filter(|offset| !self.version.has_space_rule() || partition.is_kept(*offset));
+        let wanted = kept.filter(|offset| backlog.is_none_or(|group| group.needs(*offset)));
+        let ids = wanted.map(|offset| (offset, partition.message_id(offset))).collect();
         Some(PageRead {
             run,
             tail,
             from,
             count,
-            group: backlog,
+            group: group.map(str::to_owned),
             is_dead_letter: partition.queue.declaration.dead_letters,
-            message_id: Box::new(partition.message_ids()),
+            ids,
             first: partition.log.first(),
             end: partition.log.end(),
         })

@@ -13,7 +13,9 @@ use super::catalog::Catalog;
 use super::dispatch::delivered_topic;
 use super::group::{Group, GroupState, Job};
 use super::members::{Lease, LeaseKey, Member, MemberKey};
+use super::parked::Parked;
 use super::partition::{Partition, PartitionState};
+use super::sweep::Sweep;
 use crate::backlog::sealing::Candidates;
 use crate::backlog::{Backlog, BacklogRecord};
 use crate::queue::stored::Stored;
@@ -48,7 +50,45 @@ struct JobRecord {
     lease: Option<LeaseKey>,
 }
 
+/// What a partition has from cluster version 5 on.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct SweepRecord {
+    sweep: Sweep,
+    /// In the order of their names.
+    groups: Vec<ParkedRecord>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct ParkedRecord {
+    parked: Parked,
+    /// The messages in the window that have any, by offset.
+    attempts: Vec<(u64, u16)>,
+}
+
 impl MessageQueues {
+    /// In the order of the partitions.
+    pub(crate) fn sweep_records(&self) -> Vec<SweepRecord> {
+        let of_group = |group: &Group| {
+            let attempts = group.window().iter().map(|(offset, job)| (*offset, job.attempts));
+            ParkedRecord { parked: group.parked.clone(), attempts: attempts.filter(|(_, count)| *count > 0).collect() }
+        };
+        let record = |partition: &Partition| SweepRecord {
+            sweep: partition.sweep.clone(),
+            groups: partition.groups.values().map(of_group).collect(),
+        };
+        self.partitions.values().map(record).collect()
+    }
+
+    pub(crate) fn restore_sweeps(&mut self, records: Vec<SweepRecord>) {
+        for (partition, SweepRecord { sweep, groups }) in self.partitions.values_mut().zip(records) {
+            partition.sweep = sweep;
+            for (group, ParkedRecord { parked, attempts }) in partition.groups.values_mut().zip(groups) {
+                group.parked = parked;
+                attempts.into_iter().for_each(|(offset, count)| group.set_attempts(offset, count));
+            }
+        }
+    }
+
     pub(crate) fn record(&self) -> QueuesRecord {
         QueuesRecord {
             catalog: self.catalog.clone(),
@@ -89,18 +129,22 @@ impl MessageQueues {
         let QueuesRecord { catalog, shards, members, leases, segments, candidates, blocked } = record;
         let mut queues =
             MessageQueues { catalog, shards, members, leases, candidates, blocked, ..MessageQueues::default() };
-        segments.into_iter().for_each(|id| queues.totals.add_segment(Segment::stored(id), 0));
+        segments.into_iter().for_each(|id| queues.totals.add_segment(Segment::stored(id)));
         for PartitionRecord { id, state, log, groups } in partitions {
             let (queue, log) = (queues.catalog.by_id(id.queue)?.clone(), Backlog::restored(log, messages)?);
             log.count(&mut queues.totals, Account::NOBODY);
-            let mut partition = Partition { id, queue, log, groups: BTreeMap::new(), state };
+            let mut partition = Partition { id, queue, log, groups: BTreeMap::new(), state, sweep: Sweep::default() };
             for (name, state, jobs) in groups {
                 let group = partition.groups.entry(name).or_insert(Group::restored(state));
                 for JobRecord { offset, queued, stored_at_ms, failures, lease } in jobs {
                     let queued = Queued::restored(queued, messages)?;
                     let topic =
                         delivered_topic(&queued.message.encoded().view(), partition.queue.declaration.dead_letters);
-                    group.add(offset, Job { queued, topic, stored_at_ms, failures, lease }, &mut queues.totals);
+                    group.add(
+                        offset,
+                        Job { queued, topic, stored_at_ms, failures, attempts: 0, lease },
+                        &mut queues.totals,
+                    );
                 }
             }
             queues.partitions.insert(id, partition);

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::address::{MessageId, PartitionId};
 use super::command::Start;
+use super::metadata::Origin;
 
 /// A question about a partition. The leader answers after a majority has confirmed its leadership.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -26,6 +27,7 @@ pub enum Query {
 
 /// The answer to a [`Query`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(from = "AnswerRecord", into = "AnswerRecord")]
 pub enum QueryAnswer {
     /// The shard does not have the partition or the group, or not yet.
     NotFound,
@@ -33,6 +35,21 @@ pub enum QueryAnswer {
     Status(PartitionStatus),
     /// Answers [`Query::Read`].
     Page(MessagePage),
+}
+
+/// An answer as it is sent.
+#[derive(Serialize, Deserialize)]
+#[serde(rename = "QueryAnswer")]
+enum AnswerRecord {
+    NotFound,
+    Status(PartitionStatus),
+    Page(MessagePage),
+    /// Before cluster version 5 both numbers are 0, and this is not sent.
+    SweptStatus {
+        status: PartitionStatus,
+        gaps: u64,
+        expired: u64,
+    },
 }
 
 /// The state of a partition. Its counters begin with the partition.
@@ -66,6 +83,14 @@ pub struct PartitionStatus {
     pub dropped: u64,
     /// Its groups, by name.
     pub groups: Vec<GroupStatus>,
+    /// Offsets from `first` to `end` whose messages have left.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub gaps: u64,
+    /// Messages that have expired before all groups had finished them.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub expired: u64,
 }
 
 /// The state of a group in one partition.
@@ -107,7 +132,7 @@ pub struct MessagePage {
 /// A message in a partition.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct QueuedMessage {
-    /// Its id.
+    /// Its id in this queue.
     pub id: MessageId,
     /// When it was stored, in milliseconds since the Unix epoch.
     pub stored_at_ms: u64,
@@ -115,4 +140,46 @@ pub struct QueuedMessage {
     pub message: Message,
     /// For a dead letter: the queue and the group where it has failed. In any other queue: it was redriven, and only this group gets it.
     pub failed_in: Option<(Arc<str>, Arc<str>)>,
+}
+
+impl PartitionStatus {
+    /// Number of the messages that are kept.
+    #[doc(hidden)]
+    pub fn messages(&self) -> u64 {
+        self.end.saturating_sub(self.first + self.gaps)
+    }
+}
+
+impl QueuedMessage {
+    /// The id and the time that it got in its first queue.
+    #[doc(hidden)]
+    pub fn origin(&self) -> Origin {
+        Origin::of(&self.message, self.id, self.stored_at_ms)
+    }
+}
+
+impl From<QueryAnswer> for AnswerRecord {
+    fn from(answer: QueryAnswer) -> AnswerRecord {
+        match answer {
+            QueryAnswer::NotFound => AnswerRecord::NotFound,
+            QueryAnswer::Status(status @ PartitionStatus { gaps: 0, expired: 0, .. }) => AnswerRecord::Status(status),
+            QueryAnswer::Status(status) => {
+                AnswerRecord::SweptStatus { gaps: status.gaps, expired: status.expired, status }
+            }
+            QueryAnswer::Page(page) => AnswerRecord::Page(page),
+        }
+    }
+}
+
+impl From<AnswerRecord> for QueryAnswer {
+    fn from(record: AnswerRecord) -> QueryAnswer {
+        match record {
+            AnswerRecord::NotFound => QueryAnswer::NotFound,
+            AnswerRecord::Status(status) => QueryAnswer::Status(status),
+            AnswerRecord::SweptStatus { status, gaps, expired } => {
+                QueryAnswer::Status(PartitionStatus { gaps, expired, ..status })
+            }
+            AnswerRecord::Page(page) => QueryAnswer::Page(page),
+        }
+    }
 }

@@ -1,5 +1,5 @@
-//! The room for the queues of a shard: `queues.per_shard.queue_bytes_max` if that is set, and otherwise the disk budget, which the
-//! leader writes to the log.
+//! The room for the queues of a shard: `queues.per_shard.queue_bytes_max` if that is set, and otherwise the disk budget of cluster
+//! version 4. Under the [space rule](crate::space) only its memory limits a shard.
 
 use mqtt_model::cluster_version::ClusterVersion;
 
@@ -47,6 +47,9 @@ impl Shard {
             return Room { others, bytes_max: configured, unprotected: None };
         }
         let resident_max = self.sealed_bytes() + limits::SHARD_RESIDENT_BYTES_MAX;
+        if self.space.limits().is_some() {
+            return Room { others, bytes_max: resident_max, unprotected: Some(limits::UNLIMITED as usize) };
+        }
         let Some(budget) = self.queue_budget() else {
             return Room { others, bytes_max: configured.min(resident_max), unprotected: None };
         };

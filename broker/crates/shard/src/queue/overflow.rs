@@ -119,6 +119,7 @@ impl Shard {
             self.queued.reset_protected(policy.protected());
             self.defer(Rest::Classify(SessionPlace::default()));
         }
+        self.space.follow(&policy);
         self.queue_policy = policy;
         self.next_relief_ms = 0;
     }

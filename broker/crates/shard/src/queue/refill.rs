@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::ClientId;
 use mqtt_model::spill_buffer::SpillBuffer;
@@ -78,9 +79,10 @@ impl Session {
 impl Shard {
     /// The size up to which the head of a connected client's queue is filled.
     pub(crate) fn head_bytes_max(&self) -> usize {
-        match self.queued.resident_bytes() < self.heads_bytes_plenty() {
-            true => limits::HEAD_BYTES_MAX,
-            false => limits::RUN_BYTES_MAX,
+        match self.queued.resident_bytes() / self.heads_bytes_plenty() {
+            0 => limits::HEAD_BYTES_MAX,
+            2.. if self.version.has_space_rule() => limits::RUN_BYTES_MIN,
+            _ => limits::RUN_BYTES_MAX,
         }
     }
 
@@ -90,7 +92,7 @@ impl Shard {
             self.refill(client_id, effects);
         } else if !self.backlogs.orphans.is_empty() && self.unassigned.bytes() < limits::RUN_BYTES_MAX {
             self.adopt_orphans(effects);
-        } else if self.backlogs.candidates.are_due() {
+        } else if self.backlogs.candidates.are_due() && self.is_worth_sealing() {
             self.seal_sessions();
         } else {
             return false;
@@ -110,8 +112,14 @@ impl Shard {
             self.dropped_queue_expired += queue.backlog.drop_some(u64::MAX, &mut self.queued, account);
             return;
         }
-        let taken =
-            take_oldest(&mut queue.backlog, &mut self.queued, account, &mut self.segment_io, &self.spill_buffer);
+        let taken = take_oldest(
+            &mut queue.backlog,
+            &mut self.queued,
+            account,
+            &mut self.segment_io,
+            &self.spill_buffer,
+            self.version,
+        );
         for queued in taken.into_iter().flatten() {
             self.work += 1;
             if queued.message.expires_at_ms() <= self.now_ms {
@@ -145,11 +153,18 @@ impl Shard {
     /// Makes the oldest messages of a deleted session unassigned.
     fn adopt_orphans(&mut self, effects: &mut Vec<Effect>) {
         let Some(backlog) = self.backlogs.orphans.front_mut() else { return };
-        if backlog.oldest_run().is_some_and(|run| !run.has_addressed) {
+        if backlog.oldest_run().is_some_and(|run| !run.has_addressed()) {
             backlog.drop_some(u64::MAX, &mut self.queued, Account::NOBODY);
             return;
         }
-        let taken = take_oldest(backlog, &mut self.queued, Account::NOBODY, &mut self.segment_io, &self.spill_buffer);
+        let taken = take_oldest(
+            backlog,
+            &mut self.queued,
+            Account::NOBODY,
+            &mut self.segment_io,
+            &self.spill_buffer,
+            self.version,
+        );
         for queued in taken.into_iter().flatten() {
             self.work += 1;
             self.queued.subtract(Account::NOBODY, &queued);
@@ -161,6 +176,11 @@ impl Shard {
         if let Some(rest) = self.backlogs.orphans.pop_front_if(|backlog| !backlog.has_addressed()) {
             self.forget_backlog(rest, Account::NOBODY);
         }
+    }
+
+    /// The tails count a broadcast for each session, and would be sealed after every other message.
+    fn is_worth_sealing(&self) -> bool {
+        !self.version.has_space_rule() || self.queued.resident_bytes() >= limits::SEGMENT_BYTES / 2
     }
 
     /// The sessions for the next segment. It is freed only with its last run, so they should lose their messages at the same time.
@@ -181,7 +201,7 @@ impl Shard {
     }
 
     fn seal_sessions(&mut self) {
-        let mut sealing = Sealing::begin(&self.segment_io);
+        let mut sealing = Sealing::begin(&self.segment_io, self.version);
         for client_id in self.sessions_to_seal() {
             if let Some(session) = self.sessions.get_mut(&client_id) {
                 sealing.add(&mut session.durable.queue.backlog, &mut self.queued);
@@ -200,14 +220,21 @@ fn take_oldest(
     account: Account<'_>,
     io: &mut SegmentIo,
     spill_buffer: &SpillBuffer,
+    version: ClusterVersion,
 ) -> Option<SmallVec<[Queued; 1]>> {
     let Some(run) = backlog.oldest_run() else { return Some(backlog.pop().into_iter().collect()) };
     let items = io.read(Part::Run(run), totals.segments())?;
+    let is_shared = run.is_shared() && version.has_space_rule();
     backlog.drop_some(u64::MAX, totals, account);
-    let mut taken: SmallVec<_> = items.into_iter().map(|item| item.into_queued(spill_buffer)).collect();
+    let mut taken: SmallVec<[Queued; 1]> = items.into_iter().map(|item| item.into_queued(spill_buffer)).collect();
     if faults::has(Bug::RepeatSegment) {
         taken.extend(taken.clone());
     }
-    taken.iter().for_each(|queued| totals.add(account, queued));
+    for queued in &mut taken {
+        if is_shared {
+            queued.message = totals.intern(queued.message.clone());
+        }
+        totals.add(account, queued);
+    }
     Some(taken)
 }

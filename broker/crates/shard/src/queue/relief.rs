@@ -8,12 +8,14 @@ use std::collections::{BTreeMap, BinaryHeap};
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ClientId;
 
+use crate::backlog::Part;
+use crate::backlog::segments::SegmentIo;
 use crate::command::{Effect, Owner};
 use crate::limits;
 use crate::queue::overflow::{drop_oldest, droppable_from};
 use crate::queue::stored::Stored;
-use crate::queue::{Queued, without_content};
-use crate::session::SessionPlace;
+use crate::queue::{Account, QueueTotals, Queued, without_content};
+use crate::session::{Session, SessionPlace};
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 
@@ -72,8 +74,24 @@ pub(crate) struct Shrink {
     client_id: ClientId,
     /// The bytes that it keeps.
     keeps: usize,
+    goal: Goal,
     loses: Loses,
     has_dropped: bool,
+}
+
+/// When queues have shrunk enough.
+#[derive(Clone, Copy)]
+pub(crate) enum Goal {
+    /// The shard has room within its own limit.
+    Relief,
+    /// The queues of its sessions have no more live bytes than these.
+    LiveBytes(u64),
+}
+
+impl Shrink {
+    pub(crate) fn new(client_id: ClientId, keeps: usize, goal: Goal) -> Shrink {
+        Shrink { client_id, keeps, goal, loses: Loses::Waiting, has_dropped: false }
+    }
 }
 
 /// The losses of a queue, in order. All come before those of smaller queues: a client that acknowledges nothing holds up nobody.
@@ -144,12 +162,12 @@ impl Shard {
         };
         self.work += RANK_WORK;
         self.defer(Rest::Relieve(relief));
-        self.defer(Rest::Shrink(Shrink { client_id, keeps, loses: Loses::Waiting, has_dropped: false }));
+        self.defer(Rest::Shrink(Shrink::new(client_id, keeps, Goal::Relief)));
     }
 
     /// Drops the oldest messages of a queue until it is small enough, or the shard has enough room.
     pub(crate) fn shrink(&mut self, mut shrink: Shrink, effects: &mut Vec<Effect>) {
-        while !self.is_relieved() {
+        while !self.has_reached(shrink.goal) {
             if self.is_step_over() {
                 return self.defer(Rest::Shrink(shrink));
             }
@@ -159,7 +177,13 @@ impl Shard {
             let queue = &mut *session.durable.queue;
             let (oldest, next) = match shrink.loses {
                 Loses::Waiting => {
-                    let dropped = drop_oldest(session, &mut self.queued, unsent, u64::MAX);
+                    let dropped = match shrink.goal {
+                        Goal::Relief => Some(drop_oldest(session, &mut self.queued, unsent, u64::MAX)),
+                        Goal::LiveBytes(_) => {
+                            drop_towards(session, shrink.keeps, &mut self.queued, &mut self.segment_io)
+                        }
+                    };
+                    let Some(dropped) = dropped else { continue };
                     session.durable.dropped += dropped;
                     self.dropped_queue_full += dropped;
                     self.work += usize::from(dropped > 0);
@@ -210,11 +234,42 @@ impl Shard {
         !old.received
     }
 
+    pub(crate) fn has_reached(&self, goal: Goal) -> bool {
+        match goal {
+            Goal::Relief => self.is_relieved(),
+            Goal::LiveBytes(bytes) => self.session_live_bytes() <= bytes,
+        }
+    }
+
     /// Whether enough room was made.
     fn is_relieved(&self) -> bool {
         let shard_max = self.room().bytes_max;
         self.stored_bytes() <= shard_max - relief_bytes(shard_max)
     }
+}
+
+/// Drops the oldest waiting message or run of a queue that is to keep so many bytes, and returns the number of messages. A run that is
+/// much of that is split; `None` if the replica has to supply it first.
+fn drop_towards(session: &mut Session, keeps: usize, totals: &mut QueueTotals, io: &mut SegmentIo) -> Option<u64> {
+    let (unsent, sent_to) = (droppable_from(session), session.durable.sent_to);
+    let account = Account { owner: session.owner.as_ref(), class: session.class };
+    let queue = &mut *session.durable.queue;
+    if let Some(oldest) = queue.take_oldest(unsent, sent_to) {
+        totals.subtract(account, &oldest);
+        return Some(1);
+    }
+    let mut excess = queue.bytes() - keeps;
+    let Some(backlog) = queue.backlog.if_any() else { return Some(0) };
+    let Some(run) = backlog.oldest_run().filter(|run| run.amount().bytes > excess + keeps / 32) else {
+        return Some(backlog.drop_some(u64::MAX, totals, account));
+    };
+    let mut items = io.read(Part::Run(run), totals.segments())?;
+    items.retain(|item| {
+        let stays = excess == 0;
+        excess = excess.saturating_sub(item.size());
+        stays
+    });
+    Some(backlog.keep_in_run(0, &items, totals, account))
 }
 
 /// The room that is made at a time in a shard with this limit.

@@ -5,11 +5,13 @@ use std::rc::Rc;
 use mqtt_model::flow::Amount;
 use mqtt_model::queue_segment::Segment;
 
-use crate::backlog::run::Run;
-use crate::backlog::segments::SegmentTable;
+use crate::backlog::run::{Run, SLOT_BYTES_MIN};
+use crate::backlog::segments::{Moves, SegmentTable};
 use crate::command::Owner;
 use crate::limits;
 use crate::queue::Queued;
+use crate::queue::interned::Interned;
+use crate::queue::stored::Stored;
 use crate::queue_policy::{ClassNumber, ClassSet};
 use crate::shares::Shares;
 
@@ -26,6 +28,9 @@ pub(crate) struct QueueTotals {
     /// The same for each user with a name.
     shares: Shares,
     segments: SegmentTable,
+    /// The size that the messages in memory would have in a segment.
+    unsealed_bytes: usize,
+    interned: Interned,
 }
 
 /// The user and the class for which a queue counts.
@@ -48,6 +53,31 @@ impl QueueTotals {
     /// The part of `distinct_bytes` that is not in segments.
     pub(crate) fn resident_bytes(&self) -> usize {
         self.distinct_bytes - self.segments.bytes()
+    }
+
+    /// The size that the messages in memory would have in a segment, without the copies that readers share. So reading never adds
+    /// more to it than it takes from the live bytes of the segments.
+    pub(crate) fn unsealed_bytes(&self) -> usize {
+        self.unsealed_bytes.saturating_sub(self.interned.bytes())
+    }
+
+    /// About the size of the messages in memory in a snapshot, where an entry takes an eighth of what it counts for.
+    pub(crate) fn snapshot_bytes(&self) -> usize {
+        self.unsealed_bytes + self.resident_bytes().saturating_sub(self.unsealed_bytes) / 8
+    }
+
+    pub(crate) fn interned(&self) -> &Interned {
+        &self.interned
+    }
+
+    /// The equal message that a queue has read before, or else this one. The caller must [add](QueueTotals::add) it.
+    pub(crate) fn intern(&mut self, message: Stored) -> Stored {
+        self.interned.intern(message)
+    }
+
+    /// Whether any protected queue has a message.
+    pub(crate) fn has_protected(&self) -> bool {
+        self.protected.items > 0
     }
 
     /// The part of `distinct_bytes` that protected queues take, by their share of `bytes`.
@@ -120,7 +150,9 @@ impl QueueTotals {
         self.items += 1;
         self.bytes += queued.size();
         self.distinct_bytes += queued.entry_size();
+        self.unsealed_bytes += SLOT_BYTES_MIN;
         if queued.message.kept().enter_queue() {
+            self.unsealed_bytes += queued.message.kept().len();
             self.distinct_bytes += queued.message.size() + limits::QUEUE_ENTRY_BYTES;
         }
     }
@@ -133,16 +165,30 @@ impl QueueTotals {
         self.leave_memory(queued);
     }
 
-    /// A segment with so many runs was sealed, or restored with none.
-    pub(crate) fn add_segment(&mut self, segment: Rc<Segment>, runs: u32) {
-        self.distinct_bytes += self.segments.add(segment, runs);
+    /// A segment was sealed or restored.
+    pub(crate) fn add_segment(&mut self, segment: Rc<Segment>) {
+        self.change_segments(|segments| segments.add(segment));
+    }
+
+    pub(crate) fn add_moves(&mut self, moves: Moves) {
+        self.change_segments(|segments| segments.add_moves(moves));
+    }
+
+    fn change_segments(&mut self, change: impl FnOnce(&mut SegmentTable)) {
+        self.distinct_bytes -= self.segments.bytes();
+        change(&mut self.segments);
+        self.distinct_bytes += self.segments.bytes();
+    }
+
+    pub(crate) fn hold_run(&mut self, run: &Run) {
+        self.segments.hold(run);
     }
 
     pub(crate) fn restore_run(&mut self, account: Account<'_>, run: &Run) {
         self.add_protected(account, run.amount());
         self.items += run.amount().items;
         self.bytes += run.amount().bytes;
-        self.segments.hold(run.segment);
+        self.hold_run(run);
     }
 
     /// Messages have left a run.
@@ -152,15 +198,17 @@ impl QueueTotals {
         self.bytes -= amount.bytes;
     }
 
-    /// A run of this segment has gone.
-    pub(crate) fn release_run(&mut self, segment: u64) {
-        self.distinct_bytes -= self.segments.release(segment);
+    pub(crate) fn release_run(&mut self, run: &Run) {
+        self.change_segments(|segments| segments.release(run));
     }
 
     /// A message of a queue takes no memory any more: it has left the queue, or was sealed.
     pub(crate) fn leave_memory(&mut self, queued: &Queued) {
         self.distinct_bytes -= queued.entry_size();
+        self.unsealed_bytes -= SLOT_BYTES_MIN;
         if queued.message.kept().leave_queue() {
+            self.interned.forget(&queued.message);
+            self.unsealed_bytes -= queued.message.kept().len();
             self.distinct_bytes -= queued.message.size() + limits::QUEUE_ENTRY_BYTES;
         }
     }

@@ -7,15 +7,17 @@
 use std::sync::Arc;
 
 use mqtt_model::identity::ClientId;
-use mqtt_model::message::{Message, QoS};
+use mqtt_model::message::QoS;
 use mqtt_model::sparse::EmptyValue;
 use serde::{Deserialize, Serialize};
 
+use crate::backlog::Backlog;
 use crate::command::{Effect, Outcome, RetainedPosition};
-use crate::limits;
 use crate::queue::Queued;
 use crate::queue::stored::Stored;
+use crate::retained::admission::Placement;
 use crate::retained::newer_topics::NewerTopics;
+use crate::retained::recent_pages::StoredPage;
 use crate::session::connections::held;
 use crate::small_map::SmallMap;
 use crate::state_machine::Shard;
@@ -82,50 +84,73 @@ impl Shard {
         client_id: &ClientId,
         epoch: u64,
         filter: &str,
-        messages: Vec<Message>,
+        page: Option<StoredPage>,
         next: Option<RetainedPosition>,
         effects: &mut Vec<Effect>,
     ) -> Outcome {
-        let (stored_bytes, shard_room) = (self.stored_bytes(), self.room());
         let Some(session) = held(&mut self.sessions, client_id, epoch) else { return Outcome::Stale };
         let Some(place) = session.durable.retained_backlog.place(filter).cloned() else {
             return Outcome::Pending(None);
         };
         let Some(options) = session.durable.subscriptions.get(filter).copied() else { return Outcome::Pending(None) };
-        let policy = self.queue_policy.limits(session.class);
-        let (queue, shard_max) = (&session.durable.queue, shard_room.bytes_max);
-        // The other half of the queue, and of the shard, stays free for new messages. Others may keep the shard fuller for ever, so an
-        // empty queue still gets a page, and a large one while that makes no queue lose messages soon.
-        let half_full = queue.len() as u64 > policy.messages_max / 2
-            || queue.bytes() as u64 > policy.bytes_max / 2
-            || (stored_bytes > shard_max / 2 && queue.len() > 0);
-        let bytes: usize = messages.iter().map(|message| message.size() + limits::QUEUE_ENTRY_BYTES).sum();
-        let room = if bytes > 2 * limits::RETAINED_PAGE_BYTES_MAX { shard_max / 8 * 7 } else { shard_max };
-        let is_too_much = stored_bytes > shard_max / 2
-            && (stored_bytes + bytes + limits::QUEUE_SHARE_BYTES_MIN > room
-                || !policy.is_within_share(session, bytes, &self.queued, shard_room));
-        if (half_full || is_too_much) && !messages.is_empty() {
+        let Some((placement, mut page)) = page.and_then(|page| Some((self.admit_page(client_id, &page)?, page))) else {
             return Outcome::Pending(Some(place));
-        }
+        };
+        let Some(session) = self.sessions.get_mut(client_id) else { return Outcome::Stale };
         let mut wanted = Vec::new();
-        for message in messages {
+        for stored in &mut page.messages {
+            let encoded = stored.encoded();
+            let message = encoded.view();
             let qos = options.qos.min(message.qos);
-            let echo = options.no_local && message.publisher == *client_id;
-            if qos == QoS::AtMostOnce || echo || session.durable.retained_backlog.is_superseded(&message.topic) {
-                continue;
+            let echo = options.no_local && message.publisher == &**client_id;
+            if qos > QoS::AtMostOnce && !echo && !session.durable.retained_backlog.is_superseded(message.topic) {
+                wanted.push((stored, qos));
             }
-            let identifiers = Vec::from_iter(options.identifier).into();
-            let message = Stored::new(&self.spill_buffer, &message, self.now_ms);
-            wanted.push(Queued { message, qos, retain: true, received: false, identifiers });
         }
         session.durable.retained_backlog.advance(filter, next);
         session.durable.retained_backlog.shrink();
-        for queued in wanted {
-            // A message without room is counted, and no publisher waits for it.
-            let _ = self.enqueue_for(client_id, queued, effects);
+        self.work += wanted.len();
+        for (stored, qos) in wanted {
+            let identifiers = Vec::from_iter(options.identifier).into();
+            let queued = Queued { message: stored.clone(), qos, retain: true, received: false, identifiers };
+            match self.enqueue_shared(client_id, &queued, placement) {
+                Some(copy) => *stored = copy,
+                // A message without room is counted, and no publisher waits for it.
+                None => _ = self.enqueue_for(client_id, queued, effects),
+            }
         }
+        self.recent_pages.mark_queued(page);
         effects.push(Effect::Deliverable(client_id.clone()));
         let Some(session) = held(&mut self.sessions, client_id, epoch) else { return Outcome::Stale };
         Outcome::Pending(session.durable.retained_backlog.place(filter).cloned())
+    }
+
+    /// Queues the copy of a message that all sessions of the shard share, and returns it. `None` before cluster version 5, or if the
+    /// queue is at a limit of its own.
+    fn enqueue_shared(&mut self, client_id: &str, queued: &Queued, placement: Placement) -> Option<Stored> {
+        let (room, head_bytes_max) = (self.room(), self.head_bytes_max());
+        let session = self.sessions.get_mut(client_id).filter(|_| self.version.has_space_rule())?;
+        let (policy, amount) = (self.queue_policy.limits(session.class), session.durable.queue.amount());
+        if amount.items as u64 >= policy.messages_max
+            || (amount.bytes + queued.size()) as u64 > policy.bytes_max
+            || !policy.is_within_share(session, queued.size(), &self.queued, room)
+        {
+            return None;
+        }
+        let copy = self.queued.intern(queued.message.clone());
+        let queued = Queued { message: copy.clone(), ..queued.clone() };
+        self.queued.add(session.account(), &queued);
+        if placement == Placement::Head {
+            let queue = &mut *session.durable.queue;
+            while let Some(earlier) = queue.backlog.if_any().and_then(Backlog::pop) {
+                queue.push(earlier);
+            }
+            queue.backlog = Default::default();
+            queue.push(queued);
+        } else {
+            self.backlogs.push(session, queued, self.now_ms, head_bytes_max);
+        }
+        self.plan_sweep(copy.expires_at_ms());
+        Some(copy)
     }
 }

@@ -58,9 +58,11 @@ impl Shard {
         self.epochs += 1;
         let was_present = self.sessions.contains_key(&client_id);
         let session = self.sessions.get_or_create(&client_id);
-        let durable = session.durable.if_any();
-        if let Some(at) = durable.and_then(|durable| durable.expires_at_ms.take()) {
-            self.expiries.remove(&(at, client_id.clone()));
+        if let Some(durable) = session.durable.if_any() {
+            durable.left_at_ms = 0;
+            if let Some(at) = durable.expires_at_ms.take() {
+                self.expiries.remove(&(at, client_id.clone()));
+            }
         }
         self.session_shares.subtract(session);
         session.epoch = self.epochs;
@@ -176,6 +178,7 @@ impl Shard {
         }
         match session.expiry_seconds {
             0 => self.delete(client_id, effects),
+            NEVER if self.version.has_absences() => session.durable.left_at_ms = self.now_ms,
             NEVER => {}
             seconds => {
                 let at = self.now_ms.saturating_add(u64::from(seconds) * 1000);

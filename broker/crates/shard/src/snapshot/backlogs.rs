@@ -84,7 +84,7 @@ impl Shard {
             backlogs;
         self.restore = restore;
         (self.budget_bytes, self.segment_io.sealed, self.backlogs.candidates) = (budget_bytes, sealed, candidates);
-        segments.into_iter().for_each(|id| self.queued.add_segment(Segment::stored(id), 0));
+        segments.into_iter().for_each(|id| self.queued.add_segment(Segment::stored(id)));
         for (client_id, record) in sessions {
             *self.sessions.get_mut(&client_id)?.durable.queue.backlog = Backlog::restored(record, messages)?;
         }

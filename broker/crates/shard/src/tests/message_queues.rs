@@ -1,6 +1,13 @@
 //! Message queues in a cluster of one shard.
 
+mod gaps;
+mod metadata;
+mod mixes;
+mod version_5;
+
 use std::ops::Range;
+
+use mqtt_model::cluster_version::ClusterVersion;
 
 use super::replicas::{Replicas, number_of, numbered};
 use super::*;
@@ -444,4 +451,45 @@ fn a_wrong_declaration_names_its_field_and_changes_nothing() {
     let declare =
         |number: usize| catalog.declare(Declaration { name: number.to_string().into(), ..jobs(&[]) }, 1, 0).is_ok();
     assert_eq!((0..200).map(declare).filter(|is_declared| *is_declared).count(), limits::MESSAGE_QUEUES_MAX - 1);
+}
+
+#[test]
+fn a_credit_replaces_prefetch_and_receive_maximum_only_in_an_adaptive_group() {
+    for (adaptive_prefetch, counts) in [(true, [4, 60, 64]), (false, [20, 0, 20])] {
+        let mut queues = Queues::of(&[]);
+        queues.replicas.say(NODE_A, Command::SetVersion(ClusterVersion::V5));
+        queues.declare(jobs(&[GroupDeclaration { adaptive_prefetch, ..group("a") }]));
+        queues.publish(0..200, 5);
+        queues.join(1, "$share/a/jobs/#", 20);
+        let first = queues.leases();
+        queues.member(1, MemberCommand::Credit(64));
+        let more = queues.leases();
+        queues.replicas.restart();
+        queues.settle(&first, Verdict::Done);
+        queues.settle(&more, Verdict::Done);
+        let next = queues.leases();
+        queues.replicas.restart();
+        assert_eq!([first.len(), more.len(), next.len()], counts);
+        queues.join(1, "$share/a/jobs/#", 0);
+        queues.settle(&next, Verdict::Done);
+        assert!(queues.leases().is_empty());
+    }
+}
+
+#[test]
+fn a_suspended_member_keeps_its_sent_topics_and_returns_the_others() {
+    let mut queues = Queues::of(&[]).upgraded();
+    queues.declare(jobs(&[GroupDeclaration { adaptive_prefetch: true, ..group("a") }]));
+    queues.publish(0..6, 3);
+    queues.join(1, "$share/a/jobs/#", 20);
+    let sent = Got { member: 3, ..queues.leases().remove(0) };
+    queues.join(2, "$share/a/jobs/#", 20);
+    queues.member(1, MemberCommand::Suspend { successor: 3, sent: vec![sent.lease] });
+    queues.replicas.restart();
+    let holders = |got: Vec<Got>| Vec::from_iter(got.iter().map(|got| (got.number, got.member)));
+    assert_eq!(holders(queues.work()), [(1, 2), (2, 2), (4, 2), (5, 2)]);
+    queues.member(3, MemberCommand::Credit(4));
+    assert_eq!(holders(queues.work()), [(3, 3)]);
+    queues.settle(&[sent], Verdict::Done);
+    assert_eq!(queues.status("jobs").backlog, 0);
 }

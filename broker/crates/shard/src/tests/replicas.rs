@@ -92,9 +92,9 @@ impl Replicas {
 
 /// A message of about 4 KB whose payload begins with a number.
 pub(super) fn numbered(topic: &str, number: usize) -> Message {
-    message(topic, &format!("{number:<4000}"))
+    message(topic, &(format!("{number:<20}") + &" ".repeat(3_980)))
 }
 
 pub(super) fn number_of(payload: &[u8]) -> usize {
-    std::str::from_utf8(payload).unwrap().trim_end().parse().unwrap()
+    std::str::from_utf8(&payload[..payload.len().min(20)]).unwrap().trim_end().parse().unwrap()
 }

@@ -16,6 +16,7 @@ pub(crate) mod redis;
 mod server;
 mod socket;
 mod tls;
+mod vacuum;
 
 use std::collections::BTreeMap;
 use std::future::{Future, ready};
@@ -33,6 +34,7 @@ pub(crate) use self::claim::Claimant;
 use self::claim::claim;
 use self::lane::{Job, Lane};
 use self::server::{Purpose, Request, Server};
+use self::vacuum::DeadRows;
 use super::{Disk, Durability, Extent, FileName, Pending, PendingWrite, Space, WriteError};
 use crate::limits;
 
@@ -53,6 +55,8 @@ struct Known {
     files: Mutex<BTreeMap<FileName, u64>>,
     /// Why requests wait, for each purpose that has some waiting.
     troubles: Mutex<BTreeMap<Purpose, String>>,
+    /// `None` if the database frees space at once.
+    dead_rows: Option<DeadRows>,
 }
 
 impl Known {
@@ -63,21 +67,21 @@ impl Known {
     /// Records the effect of a request that was carried out.
     fn note(&self, request: &Request) {
         let mut files = lock(&self.files);
+        let deleted = |bytes| self.dead_rows.iter().for_each(|dead| dead.add(bytes));
         match request {
             Request::Write { file, offset, bytes } => {
                 files.insert(*file, offset + bytes.len() as u64);
             }
-            Request::Truncate { file, length: 0 } => {
-                files.remove(file);
-            }
+            Request::Truncate { file, length: 0 } => deleted(files.remove(file).unwrap_or(0)),
             Request::Truncate { file, length } => {
                 if let Some(known) = files.get_mut(file) {
+                    deleted(known.saturating_sub(*length));
                     *known = (*known).min(*length);
                 }
             }
             Request::Rename { from, to } => {
                 if let Some(length) = files.remove(from) {
-                    files.insert(*to, length);
+                    deleted(files.insert(*to, length).unwrap_or(0));
                 }
             }
             Request::Heartbeat | Request::Read(_) | Request::RaiseStart(_) | Request::Measure => {}
@@ -126,13 +130,19 @@ impl Database {
                     }
                 };
                 let server = Rc::new(server);
-                let known = Arc::new(Known { files: Mutex::new(claimed.files), ..Known::default() });
+                let dead_rows = S::NEEDS_VACUUM.then(DeadRows::default);
+                let known = Arc::new(Known { files: Mutex::new(claimed.files), dead_rows, ..Known::default() });
                 let (log, log_lane) = Lane::new(Purpose::Log, &server, &known);
                 let (bulk, bulk_lane) = Lane::new(Purpose::Bulk, &server, &known);
                 let (read, read_lane) = Lane::new(Purpose::Read, &server, &known);
-                let _ = tell
-                    .send(Ok((Database { log, bulk, read, known, is_measurable: S::IS_MEASURABLE }, claimed.origin)));
-                tokio::join!(log_lane.run(), bulk_lane.run(), read_lane.run());
+                let _ = tell.send(Ok((
+                    Database { log, bulk, read, known: known.clone(), is_measurable: S::IS_MEASURABLE },
+                    claimed.origin,
+                )));
+                tokio::select! {
+                    _ = async { tokio::join!(log_lane.run(), bulk_lane.run(), read_lane.run()) } => {}
+                    () = vacuum::run(&*server, &known) => {}
+                }
             });
         })?;
         told.await.unwrap_or_else(|_| Err(stopped()))
@@ -249,6 +259,10 @@ impl Disk for Database {
                 _ => Space::unlimited(own_bytes),
             })
         })
+    }
+
+    fn dead_bytes(&self, sharing_nodes: u64) -> u64 {
+        self.known.dead_rows.as_ref().map_or(0, |dead| dead.share(sharing_nodes))
     }
 
     fn list(&self) -> Pending<Vec<(FileName, u64)>> {

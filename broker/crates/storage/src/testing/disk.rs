@@ -56,6 +56,8 @@ pub struct SimulatedDisk {
 struct Platter {
     rng: StdRng,
     faults: Faults,
+    /// What other programs take of the capacity.
+    foreign_bytes: u64,
     incarnation: u64,
     names: BTreeMap<FileName, usize>,
     durable_names: BTreeMap<FileName, usize>,
@@ -123,6 +125,13 @@ impl Platter {
         let more = changes.saturating_sub(self.committed);
         self.committed += more;
         for change in self.journal.drain(..more as usize) {
+            // No crash brings the file back, and long simulations need the memory.
+            if let NameChange::Remove(file) = change
+                && let Some(inode) = self.durable_names.get(&file)
+                && !self.names.values().any(|named| named == inode)
+            {
+                self.inodes[*inode] = Inode::default();
+            }
             change.apply(&mut self.durable_names);
         }
     }
@@ -143,6 +152,10 @@ impl Platter {
 
     fn used_bytes(&self) -> u64 {
         self.names.values().map(|inode| self.inodes[*inode].data.len() as u64).sum()
+    }
+
+    fn free_bytes(&self) -> u64 {
+        self.faults.capacity_bytes.saturating_sub(self.used_bytes() + self.foreign_bytes)
     }
 
     fn cut_power(&mut self) {
@@ -200,6 +213,7 @@ impl SimulatedDisk {
         let platter = Platter {
             rng: StdRng::seed_from_u64(seed),
             faults,
+            foreign_bytes: 0,
             incarnation: 0,
             names: BTreeMap::new(),
             durable_names: BTreeMap::new(),
@@ -235,6 +249,12 @@ impl SimulatedDisk {
     /// Changes the capacity. Existing data stays.
     pub fn set_capacity_bytes(&self, capacity_bytes: u64) {
         self.platter.borrow_mut().faults.capacity_bytes = capacity_bytes;
+    }
+
+    /// Lets the files of other programs take so much of the capacity.
+    #[doc(hidden)]
+    pub fn set_foreign_bytes(&self, foreign_bytes: u64) {
+        self.platter.borrow_mut().foreign_bytes = foreign_bytes;
     }
 
     /// The next write reports this error, after its bytes were written.
@@ -343,7 +363,8 @@ impl Disk for SimulatedDisk {
         self.query(|platter| {
             let size_bytes = platter.faults.capacity_bytes.min(Space::UNLIMITED_BYTES);
             let own_bytes = platter.used_bytes();
-            Ok(Space { size_bytes, free_bytes: size_bytes.saturating_sub(own_bytes), own_bytes, reserve_bytes: 0 })
+            let free_bytes = size_bytes.saturating_sub(own_bytes + platter.foreign_bytes);
+            Ok(Space { size_bytes, free_bytes, own_bytes, reserve_bytes: 0 })
         })
     }
 
@@ -376,7 +397,7 @@ impl Disk for SimulatedDisk {
         self.query(move |platter| {
             // Spilled data does not count, since it is lost with the process anyway.
             let bytes: u64 = pieces.iter().map(|piece| piece.len() as u64).sum();
-            if platter.used_bytes().saturating_add(bytes) > platter.faults.capacity_bytes {
+            if bytes > platter.free_bytes() {
                 return Err(io::ErrorKind::StorageFull.into());
             }
             let mut file = Bytes::from(pieces.concat());
@@ -391,7 +412,7 @@ impl Disk for SimulatedDisk {
     fn write(&self, file: FileName, offset: u64, buffers: Vec<Bytes>, durability: Durability) -> PendingWrite {
         let begin = move |platter: &mut Platter| {
             let inode = platter.inode(file);
-            let free = platter.faults.capacity_bytes.saturating_sub(platter.used_bytes());
+            let free = platter.free_bytes();
             let data = &mut platter.inodes[inode].data;
             let bytes: usize = buffers.iter().map(Bytes::len).sum();
             let fits = (free as usize).saturating_add(data.len()).saturating_sub(offset as usize);

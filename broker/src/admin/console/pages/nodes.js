@@ -75,7 +75,7 @@ function nodeList() {
 /** @param {Space | undefined} space */
 function store(space) {
   if (!space) return "In memory";
-  if (!space.size_bytes) return `${size(space.used_bytes)} used`;
+  if (!space.size_bytes) return [`${size(space.used_bytes)} used`, h("small", {}, "Size unknown")];
   return [
     h("span", { class: space.fill_percent >= FILL_WARNING_PERCENT ? "bad" : "" }, `${space.fill_percent} % full`),
     meter(space.fill_percent / 100),

@@ -1,17 +1,21 @@
 // The queues of persistent sessions.
 
 import { parameter, queueLink } from "../address.js";
-import { h, text } from "../dom.js";
+import { confirm, failure, openDialog } from "../dialog.js";
+import { h, show, text } from "../dom.js";
 import { ago, count, duration, number, rate, size, until } from "../format.js";
 import { total } from "../health.js";
 import { live, read, Slopes } from "../live.js";
-import { badge, card, heading, note, quiet, search } from "../parts.js";
+import { badge, button, card, field, form, heading, input, note, quiet, search, select } from "../parts.js";
+import { ask } from "../requests.js";
 import { from, list } from "../table.js";
 
 /** @import { Cluster, Known, Session } from "../answers.js" */
 /** @import { Child } from "../dom.js" */
 /** @typedef {{ messages_max: number, bytes_max: number, per_shard: { queue_bytes_max: number } }} Policy */
+/** @typedef {{ count: number, queued_messages: number, examples: string[], as_of: number }} Absent */
 
+const UNITS = [["86400", "days"], ["3600", "hours"], ["60", "minutes"]];
 const NEVER_SECONDS = 0xffff_ffff;
 /** The value of a limit that stands for the disk. */
 const UNLIMITED = 1e15;
@@ -79,10 +83,62 @@ export function queuesPage() {
     ],
   });
   return [
-    heading("Session queues", "What waits for clients with a persistent session.", search("search", "Search sessions", "Client id", queues.restart)),
+    heading("Session queues", "What waits for clients with a persistent session.", search("search", "Search sessions", "Client id", queues.restart),
+      button("Find abandoned sessions", findAbandoned)),
     card("Persistent sessions", total("sessions"), queues.element),
     live(readPolicy, limits, { seconds: 30 }).element,
   ];
+}
+
+/** Asks which sessions are abandoned, and counts them. */
+function findAbandoned() {
+  const time = input({ type: "number", min: "0", value: "30", required: true });
+  const unit = select(UNITS, "86400");
+  const pattern = input({ value: "*", required: true });
+  const status = h("div", { role: "alert", class: "whole" });
+  const submit = async () => {
+    const selection = { absent_seconds: String(Number(time.value) * Number(unit.value)), client_id: pattern.value };
+    try {
+      /** @type {Absent} */
+      const found = await ask("GET", "absent-sessions", selection);
+      if (!found.count || !dialog.open) return show(status, note("info", "No session matches."));
+      dialog.close();
+      deleteAbandoned(selection, found);
+    } catch (error) {
+      show(status, failure(error));
+    }
+  };
+  const fields = [field("Away for more than", time, "wide"), field("Unit", unit), field("Client id, with * for any text", pattern, "whole")];
+  const buttons = h("div", { class: "actions whole end" }, h("button", { class: "primary" }, "Count"));
+  const dialog = openDialog("Find abandoned sessions", form(submit, fields, status, buttons));
+  time.focus();
+}
+
+/**
+ * Asks, and deletes the sessions that were counted.
+ * @param {Record<string, string>} selection
+ * @param {Absent} found
+ */
+function deleteAbandoned(selection, found) {
+  const names = found.examples.join(", ") + (found.count > found.examples.length ? ", …" : "");
+  confirm({
+    title: `Delete ${count(found.count, "session")}?`,
+    consequence: [
+      `Their subscriptions and ${count(found.queued_messages, "queued message")} are deleted too. This cannot be undone. A session whose client returns first is kept.`,
+      h("code", { class: "quote" }, text(names, 300)),
+    ],
+    action: `Delete ${count(found.count, "session")}`,
+    act: async (progress, isWanted) => {
+      for (let all = 0; ;) {
+        /** @type {{ deleted: number, more: boolean }} */
+        const { deleted, more } = await ask("DELETE", "absent-sessions", { ...selection, as_of: String(found.as_of) });
+        all += deleted;
+        const result = `Deleted ${count(all, "session")}${more ? " so far" : ""}.`;
+        if (!more || !isWanted()) return result;
+        progress(result);
+      }
+    },
+  });
 }
 
 /** @returns {Promise<Policy | null>} Null unless the cluster can have long queues and answers. */

@@ -1,38 +1,15 @@
 //! The findings that follow from what one node says of itself, with or without a majority.
 
-use super::Finding;
-use crate::admin::monitoring::facts::{NodeFacts, Store};
+use super::{Finding, of_store};
+use crate::admin::monitoring::facts::NodeFacts;
 use crate::admin::monitoring::journal::Severity::{Critical, Warning};
 use crate::admin::monitoring::journal::shortened;
-use crate::admin::monitoring::limits::FILL_WARNING_PERCENT;
 
 pub(super) fn findings(name: &str, node: &NodeFacts) -> Vec<Finding> {
-    let own = [store(name, node), damage(name, node), probe(name, node), reload(name, node), memory(name, node)];
-    own.into_iter().flatten().map(|finding| finding.on(name)).chain(queues(node)).chain(fights(node)).collect()
-}
-
-fn store(name: &str, node: &NodeFacts) -> Option<Finding> {
-    let make_room = "Enlarge it, let subscribers take their queues, or delete sessions or retained messages.";
-    let (kind, severity, state, next_step) = match &node.store {
-        Store::Failed(reason) => (
-            "storage_failed",
-            Critical,
-            format!("has failed: {reason}"),
-            "Check its disk or database, then restart the node.",
-        ),
-        Store::Full => ("storage_full", Critical, "is full: what would be stored is refused".to_owned(), make_room),
-        Store::Short(reason) => (
-            "storage_unavailable",
-            Warning,
-            format!("accepts no writes for now: {reason}"),
-            "Check its disk or database; the node tries again by itself.",
-        ),
-        Store::Healthy if node.fill_percent >= FILL_WARNING_PERCENT => {
-            ("storage_filling", Warning, format!("is {} % full", node.fill_percent), make_room)
-        }
-        Store::Healthy => return None,
-    };
-    Some(Finding::new(kind, severity, format!("The store of {name} {state}."), next_step))
+    let own =
+        [of_store::state(name, node), damage(name, node), probe(name, node), reload(name, node), memory(name, node)];
+    let own = own.into_iter().flatten().map(|finding| finding.on(name));
+    own.chain(queues(node)).chain(fights(node)).chain(of_store::unknown_size(node)).collect()
 }
 
 fn damage(name: &str, node: &NodeFacts) -> Option<Finding> {
@@ -68,7 +45,7 @@ fn memory(name: &str, node: &NodeFacts) -> Option<Finding> {
 fn queues(node: &NodeFacts) -> impl Iterator<Item = Finding> {
     let session = node.full_session.iter().map(|client_id| {
         let what = format!("The queue of session {} is full and has lately lost messages.", shortened(client_id));
-        let next_step = "Bring its client back, purge or end the session, or raise the limits of `queues`.";
+        let next_step = "Bring its client back, purge or end the session, enlarge the store, or raise the limits of `queues` if they are set.";
         Finding { client_id: Some(client_id.clone()), ..Finding::new("queue_full", Warning, what, next_step) }
     });
     let of_queue = |kind, queue: &String, what| {

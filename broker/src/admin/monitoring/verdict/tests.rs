@@ -100,7 +100,8 @@ fn each_fault_of_the_cluster_is_found() {
 #[test]
 fn each_fault_of_another_node_is_found() {
     type Fault = fn(&mut NodeFacts);
-    let faults: [(Fault, Status, &str); 15] = [
+    let faults: [(Fault, Status, &str); 16] = [
+        (|node| node.size_is_unknown = true, Status::Warning, "storage_size_unknown"),
         (|node| node.cluster = None, Status::Warning, "node_not_ready"),
         (|node| node.reload_errors = vec!["acl".into()], Status::Warning, "reload_failed"),
         (|node| node.fill_percent = 80, Status::Warning, "storage_filling"),

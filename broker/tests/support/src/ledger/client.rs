@@ -174,6 +174,12 @@ impl Sender {
         self.send(&Packet::Publish(Publish { dup, qos, retain: true, topic, packet_id, properties, payload })).await
     }
 
+    pub async fn publish_expiring(&mut self, packet_id: u16, topic: &str, payload: &[u8], seconds: u32) -> Result<()> {
+        let expiry = PropertiesBuilder::new().int(PropertyId::MessageExpiryInterval, seconds);
+        let (dup, qos, properties) = (false, QoS::AtLeastOnce, expiry.properties());
+        self.send(&Packet::Publish(Publish { dup, qos, retain: false, topic, packet_id, properties, payload })).await
+    }
+
     /// PUBACK.
     pub async fn acknowledge(&mut self, packet_id: u16) -> Result<()> {
         self.send(&Packet::PubAck(success(packet_id))).await

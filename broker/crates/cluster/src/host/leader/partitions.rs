@@ -117,7 +117,7 @@ impl Handle {
 
 /// When a partition will be full if its backlog goes on growing as it has since it was `before`.
 fn seconds_until_full(status: &PartitionStatus, before: u64, elapsed: Duration) -> Option<u64> {
-    let mean_bytes = status.bytes.checked_div(status.end - status.first)?.max(1);
+    let mean_bytes = (status.bytes / status.messages().max(1)).max(1);
     let room = status.room_bytes / mean_bytes;
     match status.backlog.saturating_sub(before) {
         _ if room == 0 => Some(0),

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::flow::Window;
 use mqtt_model::identity::NodeIncarnation;
-use mqtt_shard::{Command, Entry, Expected, Numbered, Shard};
+use mqtt_shard::{Command, Entry, Expected, Numbered, ProposedPages, Shard};
 
 use super::deliveries::Deliveries;
 use crate::host::origin::command_stream::command_bytes;
@@ -23,6 +23,7 @@ pub(crate) struct Proposals {
     /// Commands for the next entries, and [`command_bytes`] of each.
     gathered: VecDeque<(Numbered, usize)>,
     gathered_bytes: usize,
+    pages: ProposedPages,
     /// Somebody waits for one of them, or they have waited long enough.
     is_urgent: bool,
     /// There is a commit delay: no command is urgent before [`Proposals::hurry`].
@@ -73,7 +74,7 @@ impl Proposals {
             } else if seq >= applied_next {
                 continue;
             }
-            let (command, bytes) = carried(command);
+            let (command, bytes) = carried(self.pages.shorten(shard, (origin, seq), command));
             self.is_urgent |= !self.delays_all && !is_unhurried(&command);
             self.gathered_bytes += bytes;
             self.gathered.push_back((Numbered { origin, seq, command }, bytes));
@@ -124,6 +125,7 @@ impl Proposals {
         self.entries.release(1);
         self.accepted.clear();
         self.gathered.clear();
+        self.pages = ProposedPages::default();
         self.gathered_bytes = 0;
         self.is_urgent = false;
     }

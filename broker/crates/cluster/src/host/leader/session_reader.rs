@@ -1,6 +1,6 @@
 //! The reads of a shard's sessions for administrators. They take steps, between which other tasks run.
 
-use mqtt_shard::{PeekedMessage, QueuePlace, SessionPlace, SessionRanking};
+use mqtt_shard::{AbsentSessions, AbsentWanted, PeekedMessage, QueuePlace, SessionPlace, SessionRanking};
 
 use super::{Handle, Leader};
 use crate::host::session_queues::Peek;
@@ -26,6 +26,21 @@ impl SessionReader {
         let step = |leader: &mut Leader, place| leader.read(|state| state.rank_sessions(place, ranking));
         self.0.in_steps(SessionPlace::default(), step).await;
         self.0.with(|_| ()).is_some()
+    }
+
+    /// Adds the shard's absent sessions to `found`. False if the leadership has ended meanwhile, or the shard does not know them yet.
+    pub(crate) async fn find_absent(&self, wanted: &AbsentWanted, found: &mut AbsentSessions) -> bool {
+        let knows = || self.0.with(|leader| leader.read(|state| state.version().has_absences())) == Some(true);
+        if !knows() {
+            return false;
+        }
+        let before = found.clone();
+        let step = |leader: &mut Leader, place| leader.read(|state| state.find_absent(place, wanted, &before, found));
+        self.0.in_steps(SessionPlace::default(), step).await;
+        if !knows() {
+            *found = before;
+        }
+        knows()
     }
 
     /// Reads up to `count` messages of a queue. `None` if the leadership has ended, or a queue segment cannot be read.

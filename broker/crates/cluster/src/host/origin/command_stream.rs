@@ -43,6 +43,8 @@ pub(crate) enum ReplyTo {
     Begun(Vec<Message>),
     /// A connection that puts retained messages into its session's queue.
     Enqueue { connection: ConnectionId, token: u32 },
+    /// A connection whose leases wait for the older messages of its session.
+    CountOlder(ConnectionId),
 }
 
 /// A command of a leader whose outcome it needs.
@@ -56,6 +58,8 @@ pub(crate) enum LeaderRequest {
     Will(ClientEpoch),
     /// Messages of shared subscriptions go to other members.
     Redistribution { term: u64 },
+    /// The shard takes space back, or else gets new limits.
+    Space { is_order: bool },
 }
 
 impl ReplyTo {

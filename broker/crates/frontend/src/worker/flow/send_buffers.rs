@@ -2,13 +2,18 @@
 //!
 //! Asking about every socket would cost too much. So a worker asks after about every 128 KiB that it writes, about the socket at hand,
 //! and then follows that socket until its buffer is small again. The more a socket is sent, the sooner it is found.
+//!
+//! That is too late when a fleet returns to its queues: the first write to each socket is a *burst*, of which the kernel keeps a copy.
+//! So these sockets are limited before it, and the messages wait in the outputs, which share them.
 
 use std::collections::BTreeMap;
 
 use mqtt_runtime::memory::MemoryUse;
 
 use crate::connection::ConnectionKey;
-use crate::limits::{HELD_BYTES_MIN, HELD_MEMORY_PERCENT, SEND_BUFFERS_PER_TICK_MAX, UNSENT_BYTES_MAX};
+use crate::limits::{
+    BURST_BYTES, BURSTS_UNLIMITED_MAX, HELD_BYTES_MIN, HELD_MEMORY_PERCENT, SEND_BUFFERS_PER_TICK_MAX, UNSENT_BYTES_MAX,
+};
 use crate::worker::Connections;
 
 /// After a large write, the following flushes make up for the samples of so many bytes at most.
@@ -27,8 +32,8 @@ pub(crate) struct SendBuffers {
 #[derive(Clone, Copy, Debug, Default)]
 struct LargeBuffer {
     bytes: usize,
-    /// [`UNSENT_BYTES_MAX`] is set on the socket.
-    is_limited: bool,
+    /// The limit that is set on the socket; 0 for none.
+    unsent_bytes_max: u32,
 }
 
 impl SendBuffers {
@@ -44,6 +49,18 @@ impl SendBuffers {
 }
 
 impl Connections {
+    /// A connection is about to be sent much of its persistent queue.
+    pub(crate) fn begin_burst(&mut self, key: ConnectionKey) {
+        let is_crowded = self.send_buffers.large.len() > BURSTS_UNLIMITED_MAX;
+        let (buffer, limit) = (self.send_buffers.large.entry(key).or_default(), BURST_BYTES as u32);
+        if is_crowded
+            && std::mem::replace(&mut buffer.unsent_bytes_max, limit) != limit
+            && let Some(connection) = self.get(key)
+        {
+            connection.stream.limit_unsent(limit);
+        }
+    }
+
     /// Measures the buffer of the connection at `slot`, which was just written to.
     #[cold]
     pub(crate) fn sample_send_buffer(&mut self, slot: u32, memory: &MemoryUse) {
@@ -68,15 +85,22 @@ impl Connections {
 
     fn measure_send_buffer(&mut self, key: ConnectionKey, memory: &MemoryUse) {
         let before = self.send_buffers.large.remove(&key).unwrap_or_default();
-        let mut bytes = 0;
-        if let Some(buffer) = self.get(key).and_then(|connection| connection.stream.send_buffer()) {
+        let (mut bytes, is_crowded) = (0, self.send_buffers.large.len() >= BURSTS_UNLIMITED_MAX);
+        if let Some(connection) = self.get(key)
+            && let Some(buffer) = connection.stream.send_buffer()
+        {
             bytes = Some(buffer.bytes()).filter(|bytes| *bytes >= HELD_BYTES_MIN).unwrap_or(0);
-            // While there is memory for it, a large buffer lets a client pause without losing messages of QoS 0.
-            let is_limited = bytes > 0 && memory.send_buffers_exceed(HELD_MEMORY_PERCENT);
-            if is_limited != before.is_limited {
-                buffer.limit_unsent(if is_limited { UNSENT_BYTES_MAX } else { 0 });
+            let is_large = bytes > 0 || connection.output.len() > BURST_BYTES;
+            let unsent_bytes_max = match before.unsent_bytes_max {
+                limit if limit == BURST_BYTES as u32 && is_large && is_crowded => limit,
+                // While there is memory for it, a large buffer lets a client pause without losing messages of QoS 0.
+                _ if bytes > 0 && memory.send_buffers_exceed(HELD_MEMORY_PERCENT) => UNSENT_BYTES_MAX,
+                _ => 0,
+            };
+            if unsent_bytes_max != before.unsent_bytes_max {
+                connection.stream.limit_unsent(unsent_bytes_max);
             }
-            self.send_buffers.large.extend((bytes > 0).then_some((key, LargeBuffer { bytes, is_limited })));
+            self.send_buffers.large.extend(is_large.then_some((key, LargeBuffer { bytes, unsent_bytes_max })));
         }
         memory.count_send_buffer(before.bytes, bytes);
     }

@@ -3,11 +3,11 @@
 use mqtt_model::message::{Message, QoS};
 use mqtt_model::protocol::{ReasonCode, ReasonString};
 use mqtt_model::shared_subscription::MessageLease;
-use mqtt_shard::message_queue::{LeaseAddress, Verdict};
+use mqtt_shard::message_queue::{LeaseAddress, LeaseKind, Verdict};
 
 use crate::connection::{Connection, ConnectionKey, Form, Pause, State, packet_bytes};
 use crate::limits::UNSENDABLE_LEASE_MS;
-use crate::session::{GroupLease, Session, WaitingLease};
+use crate::session::{GroupLease, LeaseCheck, Session, WaitingLease};
 use crate::worker::publish::delivery::{content_of, name_topic};
 use crate::worker::{Connections, Core, ticks};
 
@@ -15,21 +15,35 @@ impl Core {
     /// Takes a lease, which the flush sends. One for a member that has gone or is closing returns with its Leave.
     pub(crate) fn take_lease(&mut self, address: LeaseAddress, lease: MessageLease, message: Message) {
         let LeaseAddress { membership, ack_timeout_seconds } = address;
-        let lease =
-            GroupLease { member: membership.number, shard: lease.shard, number: lease.number, ack_timeout_seconds };
+        let kind = message.recipient.as_deref().map(LeaseKind::parse).unwrap_or_default();
+        let lease = GroupLease {
+            member: membership.number,
+            shard: lease.shard,
+            number: lease.number,
+            ack_timeout_seconds,
+            kind,
+        };
         self.connections.work += 1;
         let member = self.connections.members.subscription(lease.member).filter(|_| membership.worker == self.index);
         let Some((slot, subscription)) = member else { return };
         let session = self.connections.session_at(slot);
         let Some(&options) = session.and_then(|session| session.subscriptions.get(subscription)) else { return };
+        self.connections.members.take(lease);
         let Some(message) = self.sendable(message) else {
             self.connections.members.settle(lease, Verdict::Done);
             return self.connections.turn.ask();
         };
+        let has_keep_alive = self.connections.at(slot).is_some_and(|connection| connection.silence_ticks_max > 0);
         if let Some(session) = self.connections.at_mut(slot).and_then(Connection::session_mut) {
+            // Paho's network loop handles a second message before it writes the first PUBACK. A Keep Alive is the only sign of such a
+            // loop; other clients are spared the wait.
+            if has_keep_alive {
+                session.begin_with_one_lease();
+            }
             session.add_lease(WaitingLease { lease, message, options });
             self.connections.members.holders.insert(slot);
             self.connections.mark_dirty(slot);
+            self.continue_handover(slot);
         }
     }
 
@@ -49,7 +63,8 @@ impl Core {
     }
 
     fn send_leases(&mut self, slot: u32, now_ms: u64) {
-        let later = self.now() + ticks(UNSENDABLE_LEASE_MS);
+        let now = self.now();
+        let later = now + ticks(UNSENDABLE_LEASE_MS);
         let Connections { slab, members, counters, meter, layouts, buffer_pool, limits, .. } = &mut self.connections;
         let Some(connection) = slab.get_mut(slot as usize) else { return };
         while connection.output.len() < limits.output_bytes_max
@@ -84,7 +99,7 @@ impl Core {
                 members.settle_at(later, lease, Verdict::Failed);
                 continue;
             }
-            match session.send_lease(lease, form.qos) {
+            match session.send_lease(lease, form.qos, now) {
                 Some(packet_id) => {
                     form.packet_id = packet_id;
                     members.sent(lease);
@@ -105,6 +120,10 @@ impl Core {
         // [MQTT-4.8.2-6]
         let verdict = if reason.is_error() { Verdict::Rejected } else { Verdict::Done };
         self.connections.members.settle_sent(lease, verdict);
+        match self.connections.at_mut(slot).and_then(Connection::session_mut).is_some_and(Session::take_suspension) {
+            true => self.follow_window(slot, self.connections.members.at(slot)),
+            false => self.follow_window(slot, [lease.member]),
+        }
         self.connections.turn.ask();
         self.acknowledged(slot);
     }
@@ -125,21 +144,39 @@ impl Core {
     /// Called at every tick: reports the delayed verdicts, and disconnects the clients whose oldest lease is overdue.
     pub(crate) fn check_leases(&mut self) {
         let now = self.now();
-        let Connections { slab, members, .. } = &mut self.connections;
-        members.settle_due(now);
-        let mut overdue = Vec::new();
-        members.holders.retain(|slot| {
-            let session = slab.get_mut(*slot as usize).and_then(|connection| connection.session_mut());
-            let Some((lease, since)) = session.and_then(|session| session.oldest_lease(now)) else { return false };
-            if now - since >= ticks(u64::from(lease.ack_timeout_seconds) * 1000) {
-                overdue.push((*slot, lease.ack_timeout_seconds));
+        self.connections.members.settle_due(now);
+        for slot in Vec::from_iter(self.connections.members.holders.iter().copied()) {
+            let session = self.connections.at_mut(slot).and_then(Connection::session_mut);
+            match session.and_then(|session| session.check_oldest_lease(now)) {
+                None => _ = self.connections.members.holders.remove(&slot),
+                Some(LeaseCheck::InTime) => self.continue_handover(slot),
+                Some(LeaseCheck::Stalled(member)) => self.suspend_member(slot, member),
+                Some(LeaseCheck::Widened) => {
+                    self.follow_window(slot, self.connections.members.at(slot));
+                    self.connections.mark_dirty(slot);
+                }
+                Some(LeaseCheck::Overdue(seconds)) => self.disconnect_overdue(slot, seconds),
             }
-            true
-        });
-        for (slot, seconds) in overdue {
-            self.disconnect_overdue(slot, seconds);
         }
         self.report_members();
+    }
+
+    /// Has the credit of members follow the window of their client.
+    fn follow_window(&mut self, slot: u32, members: impl IntoIterator<Item = u64>) {
+        if let Some(window) = self.connections.session_at(slot).map(Session::lease_window) {
+            members.into_iter().for_each(|member| self.connections.members.set_window(member, window));
+        }
+    }
+
+    /// Lets other members have the messages that wait for a stalled one.
+    fn suspend_member(&mut self, slot: u32, member: u64) {
+        self.report_members();
+        let Connections { slab, members, .. } = &mut self.connections;
+        if let Some(session) = slab.get_mut(slot as usize).and_then(|connection| connection.session_mut()) {
+            members.suspend(member, session);
+        }
+        // Other messages may have waited behind those.
+        self.connections.mark_dirty(slot);
     }
 
     /// Only a new connection can be sent the message again ([MQTT-4.4.0-1]).

@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use mqtt_model::identity::ShardId;
 use mqtt_shard::bus::ToCluster;
-use mqtt_shard::message_queue::{MemberCommand, Membership, Verdict};
+use mqtt_shard::message_queue::{LeaseKind, MemberCommand, Membership, Verdict};
 
-use crate::session::GroupLease;
+use super::credit::Credit;
+use crate::session::{GroupLease, Session};
 
 /// The memberships of a worker, by their numbers.
 #[derive(Default)]
@@ -17,9 +18,9 @@ pub(crate) struct Members {
     all: BTreeMap<u64, Member>,
     /// Those whose subscription exists, by the slot of their connection.
     subscribed: BTreeMap<u32, BTreeMap<Arc<str>, u64>>,
-    /// The Joins of this turn.
+    /// The Joins and Suspends of this turn.
     joins: Vec<(u64, ShardId, MemberCommand)>,
-    /// Those that have verdicts to report, or may have to leave.
+    /// Those that have verdicts to report, or may need another credit or have to leave.
     changed: BTreeSet<u64>,
     /// Verdicts that are reported at a later tick, in the order of these.
     delayed: VecDeque<(u32, GroupLease, Verdict)>,
@@ -38,6 +39,7 @@ struct Member {
     in_flight: usize,
     /// The verdicts of this turn.
     verdicts: BTreeMap<ShardId, Vec<(u64, Verdict)>>,
+    credit: Credit,
 }
 
 impl Members {
@@ -60,6 +62,7 @@ impl Members {
             is_closing: false,
             in_flight: 0,
             verdicts: BTreeMap::new(),
+            credit: Credit::new(receive_maximum),
         });
         let before = self.joins.len();
         let join = MemberCommand::Join { subscription: subscription.clone(), receive_maximum };
@@ -86,6 +89,21 @@ impl Members {
         Some(number)
     }
 
+    /// Returns the unsent leases of a member whose verdicts are all reported. It gets no more until its window is set.
+    pub(super) fn suspend(&mut self, number: u64, session: &mut Session) {
+        let Some(mut member) = self.all.remove(&number) else { return };
+        self.last += 1;
+        let (successor, kept) = (self.last, session.suspend_member(number, self.last));
+        for &shard in &member.shards {
+            let sent = BTreeSet::from_iter(kept.iter().filter(|lease| lease.shard == shard).map(|lease| lease.number));
+            self.joins.push((number, shard, MemberCommand::Suspend { successor, sent: Vec::from_iter(sent) }));
+        }
+        member.credit.suspend(member.shards.iter().copied());
+        self.subscribed.entry(member.slot).or_default().insert(member.subscription.clone(), successor);
+        self.all.insert(successor, member);
+        kept.into_iter().for_each(|lease| self.take(lease));
+    }
+
     /// A connection has ended with these leases in flight.
     pub(super) fn disconnect(&mut self, slot: u32, in_flight: impl Iterator<Item = GroupLease>) {
         let subscribed = self.subscribed.remove(&slot).unwrap_or_default();
@@ -94,6 +112,29 @@ impl Members {
                 (member.is_closing, member.in_flight) = (true, 0);
                 self.changed.insert(number);
             }
+        }
+    }
+
+    /// A lease has come from its shard.
+    pub(super) fn take(&mut self, lease: GroupLease) {
+        if lease.kind != LeaseKind::Fixed
+            && let Some(member) = self.all.get_mut(&lease.member)
+            && member.credit.take(lease.shard)
+        {
+            self.changed.insert(lease.member);
+        }
+    }
+
+    /// The numbers of the members at `slot` that take leases.
+    pub(super) fn at(&self, slot: u32) -> Vec<u64> {
+        self.subscribed.get(&slot).into_iter().flat_map(BTreeMap::values).copied().collect()
+    }
+
+    /// The client of a member may have so many leases in flight.
+    pub(super) fn set_window(&mut self, number: u64, window: u32) {
+        if let Some(member) = self.all.get_mut(&number) {
+            member.credit.window = window;
+            self.changed.insert(number);
         }
     }
 
@@ -115,6 +156,9 @@ impl Members {
     /// The result of a lease that waits for no PUBACK.
     pub(super) fn settle(&mut self, lease: GroupLease, verdict: Verdict) {
         if let Some(member) = self.all.get_mut(&lease.member) {
+            if lease.kind != LeaseKind::Fixed {
+                member.credit.settle(lease.shard);
+            }
             member.verdicts.entry(lease.shard).or_default().push((lease.number, verdict));
             self.changed.insert(lease.member);
         }
@@ -122,6 +166,10 @@ impl Members {
 
     /// The same from `tick` on, which is no earlier than that of the last call. If the member leaves before, the lease just returns.
     pub(super) fn settle_at(&mut self, tick: u32, lease: GroupLease, verdict: Verdict) {
+        if let Some(member) = self.all.get_mut(&lease.member) {
+            member.credit.has_unsendable = true;
+            self.changed.insert(lease.member);
+        }
         self.delayed.push_back((tick, lease, verdict));
     }
 
@@ -138,11 +186,15 @@ impl Members {
         !(self.joins.is_empty() && self.changed.is_empty())
     }
 
-    /// The reports since the last call. For each member they are in the order Join, Settle, Leave.
-    pub(super) fn take_reports(&mut self, worker: u16) -> impl Iterator<Item = ToCluster> + use<> {
+    /// The reports since the last call. For each member they are in the order Join, Credit, Settle, Leave.
+    pub(super) fn take_reports(&mut self, worker: u16, now: u32) -> impl Iterator<Item = ToCluster> + use<> {
         let mut reports = std::mem::take(&mut self.joins);
         for number in std::mem::take(&mut self.changed) {
             let Some(member) = self.all.get_mut(&number) else { continue };
+            if !member.is_closing {
+                let credits = member.credit.update(now).into_iter();
+                reports.extend(credits.map(|(shard, credit)| (number, shard, MemberCommand::Credit(credit))));
+            }
             let verdicts = std::mem::take(&mut member.verdicts).into_iter();
             reports.extend(verdicts.map(|(shard, verdicts)| (number, shard, MemberCommand::Settle(verdicts))));
             if member.is_closing && member.in_flight == 0 {

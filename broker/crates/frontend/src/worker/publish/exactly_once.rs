@@ -109,8 +109,9 @@ impl Core {
 impl Core {
     /// PUBACK: the delivery is complete.
     pub(crate) fn puback(&mut self, key: ConnectionKey, acknowledgement: Acknowledgement<'_>) {
+        let now = self.now();
         let Some(session) = self.connections.session(key) else { return };
-        if let Some(lease) = session.acknowledge_lease(acknowledgement.packet_id) {
+        if let Some(lease) = session.acknowledge_lease(acknowledgement.packet_id, now) {
             return self.lease_acknowledged(key.slot, lease, acknowledgement.reason);
         }
         // [MQTT-4.3.3-3]: a message of QoS 2 is answered by PUBREC.

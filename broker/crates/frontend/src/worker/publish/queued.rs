@@ -11,6 +11,7 @@ use mqtt_shard::bus::ToCluster;
 use super::delivery::{name_topic, seconds_left};
 use super::receipts::acknowledgement;
 use crate::connection::{Connection, ConnectionKey, Content, Form, Piece, State, packet_bytes};
+use crate::limits::{BURST_BYTES, BURST_SHARED_BYTES_MIN};
 use crate::session::{Session, Source};
 use crate::worker::control_characters::Sendable;
 use crate::worker::flow::congestion::backlog_bounds;
@@ -71,12 +72,15 @@ impl Core {
                 }
                 continue;
             }
-            let mut handles = (None, None);
-            let Some(content) = content_of_queued(delivery, &message, now_ms, &self.policy, counters, &mut handles)
+            let (mut handles, mut payload) = ((None, None), None);
+            let Some(mut content) = content_of_queued(delivery, &message, now_ms, &self.policy, counters, &mut handles)
             else {
                 session.give_up(packet_id);
                 continue;
             };
+            if message.payload.len() >= BURST_SHARED_BYTES_MIN && output.copied_len() >= BURST_BYTES {
+                content.payload = Piece::Shared(payload.insert(delivery.message.bytes().slice_ref(message.payload)));
+            }
             let mut form =
                 Form { version, qos, packet_id, retain, dup, identifiers: &delivery.identifiers, alias: None };
             if packet_bytes(&content, &form) > session.params.packet_bytes_max as usize {
@@ -92,6 +96,9 @@ impl Core {
             if !dup {
                 self.observers.delivered(message.properties, message.topic, message.serial, || 1);
             }
+        }
+        if output.len() > 2 * BURST_BYTES {
+            self.connections.begin_burst(key);
         }
         self.connections.mark_dirty(key.slot);
         for message in for_other_members {

@@ -81,6 +81,8 @@ pub(super) struct Cluster {
     pub holds_settlements: bool,
     /// Do not report that publishes have arrived.
     pub holds_arrivals: bool,
+    /// The answer to [`ToCluster::CountOlder`].
+    pub older: u32,
     holders: BTreeMap<Arc<str>, (ConnectionId, u64)>,
     epoch: u64,
     routes: u64,
@@ -303,6 +305,9 @@ impl Cluster {
                 let outcome = Outcome::Codes(vec![0; filters.len()]);
                 let (connection, token) = (*connection, *token);
                 tell(connection.worker, ToWorker::Subscribed { connection, token, outcome });
+            }
+            ToCluster::CountOlder { connection, .. } => {
+                tell(connection.worker, ToWorker::CountedOlder { connection: *connection, count: Some(self.older) });
             }
             ToCluster::AwaitArrivals { connection, token } if !self.holds_arrivals => {
                 let (connection, token) = (*connection, *token);

@@ -1,6 +1,7 @@
 //! The members of the groups of message queues, and what their shards are told.
 
 mod joining;
+mod pace;
 mod verdicts;
 mod window;
 

@@ -58,6 +58,13 @@ const HOLDER: &str = "
         ON application_name = 'mqtt-broker ' || lpad(to_hex(process), 16, '0') OR process % 2 = 0 AND pid = read
     WHERE name = $1 AND id = coalesce($2, id) LIMIT 1";
 
+/// The bytes of dead rows in the table of pieces and in its TOAST table, each taken for a row of average size. No row is larger than a
+/// quarter of a page, however much free space the table has.
+const DEAD_BYTES: &str = "
+    SELECT coalesce(sum(dead * least(pg_relation_size(part) / greatest(dead + pg_stat_get_live_tuples(part), 1), 2048)), 0)::bigint
+    FROM pg_class, unnest(ARRAY[oid, reltoastrelid]) AS part, pg_stat_get_dead_tuples(part) AS dead
+    WHERE oid = 'pieces'::regclass";
+
 /// A schema in a PostgreSQL database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PostgresPlace {
@@ -144,6 +151,8 @@ impl Server for Postgres {
     type Session = PostgresSession;
     type Process = i64;
 
+    const NEEDS_VACUUM: bool = true;
+
     fn node(&self) -> &str {
         &self.node
     }
@@ -202,5 +211,13 @@ impl Server for Postgres {
     async fn session(&self, connection: Connection, purpose: Purpose) -> Result<PostgresSession, Failure> {
         let session = PostgresSession::begin(connection, self.number, self.process, purpose).await?;
         session.ok_or_else(|| Failure::fenced(&self.node))
+    }
+
+    async fn vacuum(&self) -> Result<u64, Failure> {
+        let connection = self.connect().await?;
+        // To shorten the table's files would lock out the writers, which need that space again anyway.
+        connection.maintain(&format!("VACUUM (TRUNCATE false, INDEX_CLEANUP true) \"{}\".pieces", self.schema)).await?;
+        let found = connection.query(DEAD_BYTES, &[]).await?;
+        Ok(found.first().map(|row| row.try_get::<_, i64>(0)).transpose()?.unwrap_or(0) as u64)
     }
 }

@@ -21,6 +21,8 @@ pub(super) trait Server: Send + 'static {
 
     /// Whether the database may have a limit that [`Request::Measure`] finds.
     const IS_MEASURABLE: bool = false;
+    /// Whether deleted data takes space until [`Server::vacuum`].
+    const NEEDS_VACUUM: bool = false;
 
     /// The name of the node.
     fn node(&self) -> &str;
@@ -48,6 +50,11 @@ pub(super) trait Server: Send + 'static {
 
     /// From now on, this is the only connection for its purpose that may change something.
     async fn session(&self, connection: Self::Connection, purpose: Purpose) -> Result<Self::Session, Failure>;
+
+    /// Makes the space of deleted data reusable, on a connection of its own. Returns about how many bytes it had to keep.
+    async fn vacuum(&self) -> Result<u64, Failure> {
+        Ok(0)
+    }
 }
 
 /// A connection to a database.

@@ -182,3 +182,23 @@ fn leases_wait_for_a_full_socket_and_none_is_dropped() {
         assert_eq!((counters.dropped_slow_client, counters.disconnected_slow_client), (0, 0));
     });
 }
+
+#[test]
+fn k5_leases_wait_for_the_older_messages_of_the_session_even_if_those_are_slow_or_dropped() {
+    run_test(async {
+        let node = node_with_queue().await;
+        let (mut client, membership) = persistent_member(&node, 9).await;
+        Queue { id: 2, partitions: 1, ..QUEUE }.announce(&node, true).await;
+        node.cluster.borrow_mut().older = 4;
+        node.command(0, lease(membership, 1));
+        for number in 1..=3 {
+            tokio::time::sleep(Duration::from_secs(3)).await;
+            deliver(&node, [number]);
+            expect_own(&mut client, number).await;
+            client.send(puback(Delivery::packet_id(number))).await;
+        }
+        assert!(client.is_silent().await);
+        node.cluster.borrow_mut().older = 0;
+        expect_lease(&mut client, 1).await;
+    });
+}

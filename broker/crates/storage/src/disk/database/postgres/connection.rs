@@ -78,6 +78,14 @@ impl Connection {
         self.transaction(&[statement], values).await
     }
 
+    /// Runs a long statement that cannot be part of a transaction, and so must name its schema.
+    pub(super) async fn maintain(&self, statement: &str) -> Result<(), Failure> {
+        if self.prepared.is_some() {
+            self.client.batch_execute("SET statement_timeout TO 0").await?;
+        }
+        Ok(self.client.batch_execute(statement).await?)
+    }
+
     async fn run_prepared(
         &self,
         prepared: &RefCell<BTreeMap<String, Statement>>,

@@ -1,0 +1,236 @@
+//! What this node knows of the stores of the cluster, and the plan for each. `docs/internals/space.md` has the design; `rule` makes a
+//! plan, and the leaders carry it out.
+
+mod rule;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mqtt_model::faults::{self, Bug};
+use mqtt_model::identity::{NodeId, ShardId};
+use mqtt_shard::Command;
+use mqtt_shard::space::{Limits, Outlook, SessionSizes, Usage};
+use serde::{Deserialize, Serialize};
+
+use self::rule::Plan;
+use crate::host::budget::{SLACK_PARTS, usable};
+use crate::host::frames::ShardFrame;
+use crate::host::io::Io;
+use crate::host::replicas::Replicas;
+
+/// A capacity is announced when it has changed by one part in so many.
+const CHANGE_PARTS: u64 = 128;
+/// One part in so many of the limit stays as headroom when anything but growth has used that up.
+const KEPT_HEADROOM_PARTS: u64 = 64;
+/// The messages in flight from a node, and those that no report has yet, each take at most one part in so many of a limit.
+const UNREPORTED_PARTS: u64 = 64;
+/// Publishers wait for space to be taken back for so many ticks at most.
+const PAUSE_TICKS_MAX: u32 = 3;
+
+/// The live bytes that a store can take.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Capacity {
+    /// Beside the foreign files that are there.
+    now_bytes: u64,
+    /// Without them.
+    alone_bytes: u64,
+}
+
+/// A leader's report on its shard.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Report {
+    pub voters: BTreeSet<NodeId>,
+    pub usage: Usage,
+    /// Measured only while a store is filling.
+    pub sessions: Option<SessionSizes>,
+}
+
+/// The stores of the nodes that are linked, including this one.
+#[derive(Default)]
+pub(super) struct Stores {
+    stores: BTreeMap<NodeId, Store>,
+    /// The last report on each shard, and its sender.
+    reports: BTreeMap<ShardId, (NodeId, Report)>,
+    /// The plans are older than a capacity or a report.
+    has_news: bool,
+    /// Ticks for which publishers have outrun the plans.
+    outrun_ticks: u32,
+}
+
+struct Store {
+    capacity: Capacity,
+    /// The live bytes of each shard in the last plan, unless it was being restored.
+    live_bytes: BTreeMap<ShardId, u64>,
+    plan: Option<Plan>,
+}
+
+impl Stores {
+    /// Called at intervals, and when a setting changes: announces this node's capacity if it has changed.
+    pub(super) fn measure(&mut self, io: &Io, replicas: &Replicas) {
+        let room = io.deps.log.queue_room().filter(|_| io.deps.directory.cluster_version().has_space_rule());
+        let Some(room) = room else { return };
+        let room = if faults::has(Bug::DropForForeignFiles) { room } else { usable(room) };
+        let overheads = replicas.groups().into_iter().map(|group| {
+            let counted = group.with(|shard| shard.live_bytes().saturating_sub(shard.sealed_live_bytes()));
+            group.state_size().live_bytes.saturating_sub(counted)
+        });
+        let overhead = overheads.sum();
+        let limit = |bytes: u64| (bytes - bytes / SLACK_PARTS).saturating_sub(overhead);
+        let new = Capacity { now_bytes: limit(room.now_bytes), alone_bytes: limit(room.alone_bytes) };
+        let is_news = |old: u64, new: u64| old.abs_diff(new) > old / CHANGE_PARTS;
+        let old = self.stores.get(&io.me().node).map(|store| store.capacity);
+        if old.is_none_or(|old| is_news(old.now_bytes, new.now_bytes) || is_news(old.alone_bytes, new.alone_bytes)) {
+            io.broadcast(&ShardFrame::Capacity(new));
+        }
+    }
+
+    pub(super) fn tick(&mut self, io: &Io) {
+        self.outrun_ticks = if self.is_outrun(io) { self.outrun_ticks.saturating_add(1) } else { 0 };
+    }
+
+    pub(super) fn announced(&mut self, node: NodeId, capacity: Capacity) {
+        self.stores.entry(node).or_insert(Store { capacity, live_bytes: BTreeMap::new(), plan: None }).capacity =
+            capacity;
+        self.has_news = true;
+    }
+
+    pub(super) fn reported(&mut self, leader: NodeId, shard: ShardId, report: Report) {
+        self.reports.insert(shard, (leader, report));
+        self.has_news = true;
+    }
+
+    /// Tells a node that is linked anew this node's capacity. The leaders repeat their reports.
+    pub(super) fn link_up(&self, io: &Io, node: NodeId) {
+        if let Some(store) = self.stores.get(&io.me().node) {
+            io.send(node, ShardFrame::Capacity(store.capacity));
+        }
+    }
+
+    /// Nothing is dropped for a store that is away. The reports of its node hold until the next leaders have sent theirs.
+    pub(super) fn link_down(&mut self, node: NodeId) {
+        self.stores.remove(&node);
+        self.has_news = true;
+    }
+
+    /// Makes new plans if there is news, and says whether it has.
+    pub(super) fn plan(&mut self) -> bool {
+        if !std::mem::take(&mut self.has_news) {
+            return false;
+        }
+        let mut capacities: Vec<_> = self.stores.values().map(|store| store.capacity.now_bytes).collect();
+        capacities.sort_unstable();
+        for (node, store) in &mut self.stores {
+            let reports = self.reports.iter().map(|(shard, (_, report))| (*shard, report));
+            let reports: Vec<_> = reports.filter(|(_, report)| report.voters.contains(node)).collect();
+            store.plan(capacities[capacities.len() / 2], &reports);
+        }
+        true
+    }
+
+    /// Whether new plans are due at the end of the turn.
+    pub(super) fn has_news(&self) -> bool {
+        self.has_news
+    }
+
+    /// Whether all of so many shards have been reported. Until then, the limits of the plans are too high.
+    pub(super) fn knows_all(&self, shards: u16) -> bool {
+        self.reports.len() >= shards.into()
+    }
+
+    /// The last report on a shard, if this node has sent it.
+    pub(super) fn report_by(&self, node: NodeId, shard: ShardId) -> Option<&Report> {
+        self.reports.get(&shard).filter(|(leader, _)| *leader == node).map(|(_, report)| report)
+    }
+
+    /// Whether the reports on a shard need the sizes of its sessions.
+    pub(super) fn needs_sessions(&self, shard: ShardId) -> bool {
+        self.plans_for(shard).any(|plan| plan.is_filling)
+    }
+
+    /// By how much a shard may change before it needs a report.
+    pub(super) fn unreported_bytes_max(&self, shard: ShardId) -> u64 {
+        let of_store = |plan: &Plan| {
+            (plan.outlook.left_bytes.min(plan.headroom.max(0) as u64) / 8)
+                .max(plan.outlook.limit_bytes / UNREPORTED_PARTS)
+        };
+        self.plans_for(shard).map(of_store).min().unwrap_or(u64::MAX) / self.reports.len().max(1) as u64
+    }
+
+    /// The strictest limits among the stores of a shard; `None` while the sizes of some sessions are missing.
+    pub(super) fn limits(&self, shard: ShardId) -> Option<Limits> {
+        self.plans_for(shard).map(|plan| plan.limits.clone()).reduce(|one, other| Some(strictest(one?, other?)))?
+    }
+
+    /// What a shard has to do for its stores.
+    pub(super) fn orders(&self, shard: ShardId) -> &[Command] {
+        let ordering = self.plans_for(shard).filter_map(|plan| Some((plan.headroom, plan.orders.get(&shard)?)));
+        ordering.min_by_key(|(headroom, _)| *headroom).map_or(&[], |(_, orders)| orders)
+    }
+
+    pub(super) fn outlook(&self, node: NodeId) -> Option<Outlook> {
+        Some(self.stores.get(&node)?.plan.as_ref()?.outlook.clone())
+    }
+
+    /// Whether the publishers of this node have to wait, with so many bytes in flight.
+    pub(super) fn pauses_publishers(&mut self, io: &Io, bytes_in_flight: usize) -> bool {
+        let is_outrun = self.is_outrun(io);
+        self.outrun_ticks *= u32::from(is_outrun);
+        let is_too_much = |plan: &Plan| {
+            bytes_in_flight as u64 > (plan.headroom.max(0) as u64 / 8).max(plan.outlook.limit_bytes / UNREPORTED_PARTS)
+        };
+        (is_outrun && self.outrun_ticks < PAUSE_TICKS_MAX) || self.plans().any(is_too_much)
+    }
+
+    /// Whether a store fills faster than orders take space back, or than this node deletes the files.
+    fn is_outrun(&self, io: &Io) -> bool {
+        let here = io.deps.log.fill().zip(io.deps.log.queue_room()).filter(|_| !self.stores.is_empty());
+        self.plans().any(|plan| plan.is_outrun)
+            || here.is_some_and(|(fill, room)| fill.live_bytes > room.now_bytes - room.now_bytes / SLACK_PARTS / 2)
+    }
+
+    fn plans(&self) -> impl Iterator<Item = &Plan> {
+        self.stores.values().filter_map(|store| store.plan.as_ref())
+    }
+
+    fn plans_for(&self, shard: ShardId) -> impl Iterator<Item = &Plan> {
+        let voters = self.reports.get(&shard).into_iter().flat_map(|(_, report)| &report.voters);
+        voters.filter_map(|node| self.stores.get(node)?.plan.as_ref())
+    }
+}
+
+impl Store {
+    /// Plans for the shards in this store. Foreign files leave a majority of the stores no more than `majority_bytes`.
+    fn plan(&mut self, majority_bytes: u64, reports: &[(ShardId, &Report)]) {
+        let Capacity { now_bytes, alone_bytes } = self.capacity;
+        let limit = alone_bytes.min(now_bytes.max(majority_bytes));
+        let live: u64 = reports.iter().map(|(_, report)| report.usage.live_bytes).sum();
+        let serving = reports.iter().filter(|(_, report)| !report.usage.is_restoring);
+        let before = std::mem::replace(
+            &mut self.live_bytes,
+            serving.map(|(shard, report)| (*shard, report.usage.live_bytes)).collect(),
+        );
+        let growth: i64 =
+            self.live_bytes.iter().filter_map(|(shard, bytes)| Some(*bytes as i64 - *before.get(shard)? as i64)).sum();
+        let kept_max = (limit / KEPT_HEADROOM_PARTS) as i64;
+        let kept = self.plan.as_ref().map_or(kept_max, |plan| kept_max.min(plan.headroom - growth));
+        self.plan = Some(match faults::has(Bug::DropForForeignFiles) {
+            true => Plan::of(now_bytes, now_bytes as i64 - live as i64, reports),
+            false => Plan::of(limit, kept.max(limit as i64 - live as i64), reports),
+        });
+    }
+}
+
+fn strictest(mut one: Limits, other: Limits) -> Limits {
+    let lower = |one: Option<u64>, other| one.into_iter().chain(other).min();
+    one.full_queues.extend(other.full_queues);
+    Limits {
+        store_bytes: one.store_bytes.min(other.store_bytes),
+        is_filling: one.is_filling || other.is_filling,
+        share_bytes: lower(one.share_bytes, other.share_bytes),
+        protected_bytes_max: one.protected_bytes_max.min(other.protected_bytes_max),
+        droppable_bytes_max: lower(one.droppable_bytes_max, other.droppable_bytes_max),
+        full_queues: one.full_queues,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,163 @@
+use mqtt_shard::Overflow;
+use mqtt_shard::message_queue::{PartitionId, QueueId};
+use mqtt_shard::space::{PartitionUsage, SpaceCommand};
+
+use super::*;
+
+const MIB: u64 = 1 << 20;
+const LIMIT: u64 = 640;
+const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
+const PARTITION: PartitionId = PartitionId { queue: QueueId(1), index: 0 };
+
+/// Three stores with the same three empty shards. All sizes are in MiB.
+fn stores() -> Stores {
+    let mut stores = Stores::default();
+    NODES.into_iter().for_each(|node| stores.leave(node, LIMIT));
+    (0..3).for_each(|shard| stores.has(shard, sessions(&[])));
+    stores
+}
+
+impl Stores {
+    fn leave(&mut self, node: NodeId, now: u64) {
+        self.announced(node, Capacity { now_bytes: now * MIB, alone_bytes: LIMIT * MIB });
+        self.plan();
+    }
+
+    fn has(&mut self, shard: u16, report: Report) {
+        self.reported(NODES[0], ShardId(shard), report);
+        self.plan();
+    }
+
+    fn all_orders(&self) -> Vec<(u16, Command)> {
+        (0..4).flat_map(|shard| self.orders(ShardId(shard)).iter().map(move |order| (shard, order.clone()))).collect()
+    }
+
+    fn is_queue_full(&self) -> bool {
+        self.limits(ShardId(0)).unwrap().full_queues.contains_key(&PARTITION.queue)
+    }
+}
+
+fn sessions(sizes: &[u64]) -> Report {
+    let (mut sessions, bytes) = (SessionSizes::default(), sizes.iter().sum::<u64>() * MIB);
+    sizes.iter().for_each(|size| sessions.droppable.add(size * MIB));
+    let usage = Usage { live_bytes: bytes, session_live_bytes: bytes, session_bytes: bytes, ..Usage::default() };
+    Report { voters: NODES.into(), usage, sessions: Some(sessions) }
+}
+
+fn refusing_queue(unread: u64, history: u64) -> Report {
+    let [unread_bytes, history_bytes, live_bytes] = [unread, history, unread + history].map(|size| size * MIB);
+    let partition = PartitionUsage {
+        id: PARTITION,
+        name: "q".into(),
+        overflow: Overflow::Refuse,
+        unread_bytes,
+        history_bytes,
+        live_bytes,
+    };
+    Report { usage: Usage { live_bytes, partitions: vec![partition], ..Usage::default() }, ..sessions(&[]) }
+}
+
+fn shrink(level: u64, live: u64) -> Command {
+    Command::Space(SpaceCommand::ShrinkSessions { level_bytes: level * MIB, live_bytes: live * MIB })
+}
+
+#[test]
+fn k14_the_largest_queue_of_the_store_pays_for_growth_in_another_shard() {
+    let mut stores = stores();
+    stores.has(0, sessions(&[200, 1]));
+    stores.has(1, sessions(&[1; 439]));
+    assert_eq!(stores.all_orders(), []);
+    stores.has(1, sessions(&[1; 440]));
+    assert_eq!(stores.all_orders(), [(0, shrink(179, 180))]);
+}
+
+#[test]
+fn k14_expired_messages_go_first_and_then_history() {
+    let mut stores = stores();
+    let mut expiring = sessions(&[1]);
+    expiring.usage.has_expired = true;
+    stores.has(0, sessions(&[600]));
+    stores.has(1, refusing_queue(0, 40));
+    stores.has(2, expiring);
+    assert_eq!(stores.all_orders(), [(2, Command::Tick)]);
+    stores.has(2, sessions(&[1]));
+    assert_eq!(
+        stores.all_orders(),
+        [(1, Command::Space(SpaceCommand::DropHistory { partition: PARTITION, bytes: 19 * MIB }))]
+    );
+}
+
+#[test]
+fn k14_garbage_is_compacted_and_drops_nothing() {
+    for (live, garbage, compacts) in [(100, 100, false), (100, 102, true), (630, 19, false), (630, 100, true)] {
+        let (mut stores, mut report) = (stores(), sessions(&[live]));
+        report.usage.garbage_bytes = garbage * MIB;
+        stores.has(0, report);
+        assert_eq!(stores.all_orders(), Vec::from_iter(compacts.then_some((0, Command::Space(SpaceCommand::Compact)))));
+    }
+}
+
+#[test]
+fn k14_a_foreign_file_on_one_node_drops_nothing_however_the_queues_grow() {
+    let mut stores = stores();
+    stores.leave(NODES[2], 200);
+    stores.has(0, sessions(&[600]));
+    assert_eq!(stores.all_orders(), []);
+    stores.link_down(NODES[1]);
+    stores.has(0, sessions(&[630]));
+    assert_eq!(stores.all_orders(), []);
+}
+
+#[test]
+fn k14_beyond_a_lowered_limit_only_growth_drops_messages() {
+    let mut stores = stores();
+    stores.has(0, sessions(&[600]));
+    NODES.into_iter().for_each(|node| stores.leave(node, 320));
+    for in_flight in [4, 0].repeat(10) {
+        stores.has(1, sessions(&[in_flight]));
+        assert_eq!(stores.all_orders(), []);
+    }
+    stores.has(0, sessions(&[606]));
+    assert_eq!(stores.all_orders(), [(0, shrink(595, 595))]);
+}
+
+#[test]
+fn k14_a_moved_or_restored_shard_drops_nothing() {
+    let mut stores = stores();
+    stores.has(0, sessions(&[600]));
+    stores.has(3, sessions(&[100]));
+    assert_eq!(stores.all_orders(), []);
+    let mut restoring = sessions(&[50]);
+    restoring.usage.is_restoring = true;
+    stores.has(1, restoring);
+    stores.has(1, sessions(&[100]));
+    assert_eq!(stores.all_orders(), []);
+}
+
+#[test]
+fn k14_a_queue_that_refuses_leaves_a_quarter_and_warns_first() {
+    let mut stores = stores();
+    for (size, percent, is_full) in [(365, 80, false), (479, 100, false), (481, 100, true)] {
+        stores.has(0, refusing_queue(size, 0));
+        assert_eq!((stores.outlook(NODES[0]).unwrap().percent, stores.is_queue_full()), (percent, is_full));
+    }
+}
+
+#[test]
+fn k14_a_forgotten_session_gives_way_to_a_smaller_queue_that_refuses() {
+    let mut stores = stores();
+    stores.has(1, sessions(&[541]));
+    stores.has(0, refusing_queue(100, 0));
+    assert_eq!((stores.all_orders(), stores.is_queue_full()), (vec![(1, shrink(520, 520))], false));
+}
+
+#[test]
+fn k14_a_queue_below_the_equal_share_refuses_rather_than_drops() {
+    let mut stores = stores();
+    stores.has(0, refusing_queue(480, 0));
+    stores.has(1, sessions(&[160, 1]));
+    assert_eq!(stores.all_orders(), []);
+    assert_eq!(stores.limits(ShardId(1)).unwrap().droppable_bytes_max, Some(139 * MIB * 19 / 20));
+    stores.has(1, sessions(&[160, 20]));
+    assert_eq!(stores.limits(ShardId(1)).unwrap().droppable_bytes_max, Some(20 * MIB / 3));
+}

@@ -1,0 +1,63 @@
+//! The identity of a message, which stays when it moves, and the user properties in which members get it.
+
+use std::sync::Arc;
+
+use mqtt_model::message::MessageFields;
+use mqtt_model::protocol::{Properties, PropertiesBuilder, PropertyValue};
+
+use super::address::MessageId;
+
+/// The names of id, time, publisher and attempt.
+const NAMES: [&str; 4] = ["queue-message-id", "queue-stored-at-ms", "queue-publisher", "queue-attempt"];
+
+/// Separates the address of a partition from an origin. No name of a queue or group has a null character.
+const SEPARATOR: &str = "\0o";
+
+/// The id and the time that a message got in its first queue. From cluster version 5 on, one that has moved has them at the end of its
+/// recipient, which no client can set.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Origin {
+    pub id: MessageId,
+    pub stored_at_ms: u64,
+}
+
+impl Origin {
+    /// The origin in a recipient, if it has one.
+    pub fn parse(recipient: &str) -> Option<Origin> {
+        let (id, stored_at_ms) = recipient.split_once(SEPARATOR)?.1.split_once('/')?;
+        Some(Origin { id: MessageId::parse(id)?, stored_at_ms: stored_at_ms.parse().ok()? })
+    }
+
+    /// An address, followed by the origin if there is one.
+    pub(super) fn append(origin: Option<Origin>, address: Arc<str>) -> Arc<str> {
+        match origin {
+            Some(Origin { id, stored_at_ms }) => format!("{address}{SEPARATOR}{id}/{stored_at_ms}").into(),
+            None => address,
+        }
+    }
+
+    /// The origin of a message that is stored with this id and time.
+    pub(super) fn of(message: &MessageFields, id: MessageId, stored_at_ms: u64) -> Origin {
+        message.recipient.as_deref().and_then(Origin::parse).unwrap_or(Origin { id, stored_at_ms })
+    }
+}
+
+/// Adds the user properties to a message, and removes those of the same names that its publisher has sent.
+pub(super) fn add_metadata(message: &mut MessageFields, origin: Origin, attempt: u16) {
+    let mut properties = PropertiesBuilder::new();
+    for (id, value) in Properties::built(&message.properties).iter() {
+        properties = match value {
+            PropertyValue::Pair(name, _) if NAMES.contains(&name) => properties,
+            PropertyValue::Pair(name, value) => properties.user(name, value),
+            PropertyValue::Int(value) => properties.int(id, value),
+            PropertyValue::Text(value) => properties.text(id, value),
+            PropertyValue::Binary(value) => properties.binary(id, value),
+        };
+    }
+    let values: [&str; 4] =
+        [&origin.id.to_string(), &origin.stored_at_ms.to_string(), &message.publisher, &attempt.to_string()];
+    let properties =
+        NAMES.into_iter().zip(values).fold(properties, |properties, (name, value)| properties.user(name, value));
+    message.properties = properties.into_raw().into();
+}

@@ -1,0 +1,131 @@
+//! The way of messages from a partition into the window of a group.
+
+use std::sync::Arc;
+
+use mqtt_model::spill_buffer::SpillBuffer;
+
+use super::MessageQueues;
+use super::address::{PartitionAddress, PartitionId};
+use super::command::Start;
+use super::dispatch::delivered_topic;
+use super::group::{Group, Job};
+use super::parked::Deliveries;
+use crate::backlog::run::Item;
+use crate::limits;
+use crate::queue::QueueTotals;
+use crate::state_machine::Shard;
+
+/// Runs that a group reads in one entry while it parks or passes over messages. A `Tick` has it go on.
+const PASSED_RUNS_MAX: usize = 4;
+
+impl Shard {
+    /// Reads the next messages into the window of a group, if it has room. `None` if the replica has to supply them first.
+    pub(super) fn read_window(&mut self, id: PartitionId, name: &str) -> Option<()> {
+        let plenty_bytes = self.heads_bytes_plenty();
+        let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
+        let partition = partitions.get_mut(&id)?;
+        let (group, is_dead_letter) = (partition.groups.get_mut(name)?, partition.queue.declaration.dead_letters);
+        let may_read = group.hot_topics.is_some() || group.may_read(totals, plenty_bytes);
+        let Some(from) = group.next_read(partition.log.end()).filter(|_| may_read) else { return Some(()) };
+        let items = self.segment_io.read(partition.log.part_from(Start::Offset(from)), totals.segments())?;
+        let end = items.last().map_or(partition.log.end(), |last| last.offset + 1);
+        let (hot_topics, enough) =
+            (group.hot_topics.take().unwrap_or_default(), group.window().len() + items.len() / 2);
+        self.work += items.len();
+        let (mut expired, removed) = (Vec::new(), &partition.sweep.removed);
+        if from < group.state.next {
+            group.read_parked(items, is_dead_letter, &self.spill_buffer, totals);
+        } else {
+            group.state.next = end;
+            for item in items.into_iter().filter(|item| item.offset >= from && !removed.contains(item.offset)) {
+                let message = item.message.view();
+                let failed_in = message.recipient.and_then(PartitionAddress::parse).and_then(|address| address.group);
+                let is_for_another = !is_dead_letter && failed_in.is_some_and(|(_, only)| only != name);
+                let has_expired = message.expires_at_ms.is_some_and(|at_ms| at_ms <= self.now_ms);
+                if is_for_another || has_expired {
+                    expired.extend((!is_for_another && self.version.has_space_rule()).then_some(item));
+                    continue;
+                }
+                let topic = delivered_topic(&message, is_dead_letter);
+                let last_read = hot_topics.get(&topic);
+                if last_read.is_some() || group.parked.has_topic(&topic) {
+                    group.parked.add(
+                        &topic,
+                        item.offset,
+                        message.size() + limits::QUEUE_ENTRY_BYTES,
+                        Deliveries::default(),
+                    );
+                    last_read.inspect(|offset| group.parked.set_last_read(&topic, **offset));
+                } else {
+                    group.add(item.offset, Job::of(item, topic, Deliveries::default(), &self.spill_buffer), totals);
+                }
+            }
+        }
+        group.passed_runs += usize::from(group.window().len() <= enough || !group.parked.offsets().is_empty());
+        // This group has lost each of them, whether or not another has.
+        let counted = partition.sweep.expired + expired.len() as u64;
+        expired.iter().for_each(|item| partition.check_expiry(item, self.now_ms, totals));
+        partition.sweep.expired = counted;
+        self.dropped_queue_expired += expired.len() as u64;
+        Some(())
+    }
+
+    /// Has a group read again in this entry if it should. `has_leased_all`: its members have all that they can get of its window.
+    pub(super) fn plan_read(&mut self, id: PartitionId, name: &str, has_leased_all: bool) -> Option<()> {
+        let (plenty_bytes, parks) = (self.heads_bytes_plenty(), self.version.has_space_rule());
+        let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
+        let partition = partitions.get_mut(&id)?;
+        let group = partition.groups.get_mut(name)?;
+        let passed_runs = std::mem::take(&mut group.passed_runs);
+        group.hot_topics = None;
+        group.next_read(partition.log.end()).filter(|_| has_leased_all)?;
+        let hot_topics = match group.may_read(totals, plenty_bytes) {
+            true => None,
+            false if parks => Some(group.look_ahead(totals, plenty_bytes, &mut self.work)?),
+            false => return None,
+        };
+        if parks && passed_runs >= PASSED_RUNS_MAX {
+            partition.sweep.has_paused_group = true;
+        } else {
+            (group.hot_topics, group.passed_runs) = (hot_topics, passed_runs);
+            group.wake();
+        }
+        Some(())
+    }
+}
+
+impl Group {
+    /// Moves the parked messages of a run to the window, as far as their topics are wanted.
+    fn read_parked(
+        &mut self,
+        items: Vec<Item>,
+        is_dead_letter: bool,
+        spill_buffer: &SpillBuffer,
+        totals: &mut QueueTotals,
+    ) {
+        let wanted = self.wanted_topics(items.last().map_or(0, |last| last.offset + 1));
+        for item in items {
+            let topic = self
+                .parked
+                .offsets()
+                .contains(item.offset)
+                .then(|| delivered_topic(&item.message.view(), is_dead_letter));
+            if let Some(topic) = topic.filter(|topic| wanted.contains(topic)) {
+                let deliveries = self.parked.remove(&topic, item.offset);
+                self.parked.set_last_read(&topic, item.offset);
+                self.add(item.offset, Job::of(item, topic, deliveries, spill_buffer), totals);
+            }
+        }
+    }
+}
+
+impl Job {
+    fn of(
+        item: Item,
+        topic: Arc<str>,
+        Deliveries { failures, attempts }: Deliveries,
+        spill_buffer: &SpillBuffer,
+    ) -> Job {
+        Job { stored_at_ms: item.at_ms, queued: item.into_queued(spill_buffer), topic, failures, attempts, lease: None }
+    }
+}

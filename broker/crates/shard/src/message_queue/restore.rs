@@ -1,0 +1,124 @@
+//! The records of a backup become partitions again. Messages keep their offsets, and so their ids.
+
+use mqtt_model::message::{Message, QoS};
+
+use super::MessageQueues;
+use super::address::{PartitionAddress, PartitionId};
+use super::dispatch::delivered_topic;
+use super::group::Job;
+use super::metadata::Origin;
+use super::parked::Deliveries;
+use crate::backlog::sealing::Sealing;
+use crate::backup::{PartitionRecord, StoredRecord};
+use crate::limits;
+use crate::queue::Queued;
+use crate::queue::stored::Stored;
+use crate::state_machine::Shard;
+
+/// A gap of up to so many offsets is filled with removed messages, which cost less than a new run.
+const FILLED_GAP_MAX: u64 = 16;
+
+impl MessageQueues {
+    fn id_of(&self, queue: &str, index: u16) -> Option<PartitionId> {
+        Some(PartitionId { queue: self.catalog.queues.get(queue)?.id, index })
+    }
+
+    pub(crate) fn restore_partition(
+        &mut self,
+        PartitionRecord { queue, index, first, filters, histories }: PartitionRecord,
+    ) {
+        let partition = self.id_of(&queue, index).and_then(|id| self.partitions.get_mut(&id));
+        if let Some(partition) = partition.filter(|partition| partition.log.is_empty()) {
+            partition.begin_at(first, filters, histories, &mut self.totals);
+        }
+    }
+}
+
+impl Shard {
+    pub(crate) fn restore_stored(&mut self, record: StoredRecord) {
+        let restoring = &mut self.message_queues.restoring;
+        match self.version.has_space_rule() && (record.offset().is_some() || !restoring.is_empty()) {
+            true => restoring.push(record),
+            false => _ = self.append_restored(record),
+        }
+    }
+
+    /// Only runs can have gaps between them. Those of one entry share a segment.
+    pub(super) fn restore_with_gaps(&mut self) {
+        let mut sealing = Sealing::begin(&self.segment_io, self.version);
+        for record in std::mem::take(&mut self.message_queues.restoring) {
+            while self.leave_gap_before(&record, &mut sealing) == Some(false) {
+                self.work += sealing.finish(&mut self.segment_io, &mut self.message_queues.totals);
+                sealing = Sealing::begin(&self.segment_io, self.version);
+            }
+            self.append_restored(record);
+        }
+        self.work += sealing.finish(&mut self.segment_io, &mut self.message_queues.totals);
+    }
+
+    /// `None` if there is no gap, and false if the segment is full.
+    fn leave_gap_before(&mut self, record: &StoredRecord, sealing: &mut Sealing) -> Option<bool> {
+        let id = self.message_queues.id_of(&record.queue, record.index)?;
+        let MessageQueues { partitions, totals, candidates, .. } = &mut self.message_queues;
+        let partition = partitions.get_mut(&id)?;
+        let gap = Some(partition.log.end()..record.offset()?).filter(|gap| !gap.is_empty())?;
+        if gap.end - gap.start <= FILLED_GAP_MAX {
+            let at_ms = partition.log.next_time(record.stored_at_ms, self.now_ms);
+            let filler = queued(Stored::new(&self.spill_buffer, &Message::default(), at_ms));
+            for offset in gap.clone() {
+                partition.push(filler.clone(), at_ms, 0, totals);
+                partition.sweep.removed.insert(offset, filler.size());
+                candidates.grown(&id, &partition.log, filler.size());
+            }
+        } else if !sealing.leave_gap(&mut partition.log, gap.end, totals) {
+            return Some(false);
+        }
+        partition
+            .groups
+            .values_mut()
+            .filter(|group| group.state.next == gap.start)
+            .for_each(|group| group.state.next = gap.end);
+        Some(true)
+    }
+
+    /// Appends a message, and moves on the groups that have read it.
+    fn append_restored(&mut self, record: StoredRecord) -> Option<()> {
+        let (origin, has_space_rule) = (record.origin(), self.version.has_space_rule());
+        let StoredRecord { queue, index, message, stored_at_ms, failed_in, finished_by, begun_by } = record;
+        let id = self.message_queues.id_of(&queue, index)?;
+        let MessageQueues { partitions, totals, candidates, .. } = &mut self.message_queues;
+        let partition = partitions.get_mut(&id)?;
+        let (offset, at_ms) = (partition.log.end(), partition.log.next_time(stored_at_ms, self.now_ms));
+        // The clock of this cluster may be behind.
+        let origin = origin
+            .or_else(|| (at_ms != stored_at_ms).then(|| Origin { id: partition.message_id(offset), stored_at_ms }));
+        let address =
+            PartitionAddress { partition: id, group: failed_in.as_ref().map(|(queue, group)| (&**queue, &**group)) };
+        let message = message.with_recipient(Origin::append(origin.filter(|_| has_space_rule), address.text()));
+        let queued = queued(Stored::new(&self.spill_buffer, &message, at_ms));
+        let (bytes, readers) = (queued.size(), finished_by.into_iter().map(|name| (name, None)));
+        for (name, failures) in readers.chain(begun_by.into_iter().map(|(name, failures)| (name, Some(failures)))) {
+            let Some(group) = partition.groups.get_mut(&name).filter(|group| group.state.next == offset) else {
+                continue;
+            };
+            group.state.next += 1;
+            let Some(failures) = failures else { continue };
+            let topic = delivered_topic(&queued.message.encoded().view(), partition.queue.declaration.dead_letters);
+            // A backup does not tell parked messages from those in a window.
+            if has_space_rule && (group.begun().bytes >= limits::RUN_BYTES_MAX || group.parked.has_topic(&topic)) {
+                group.parked.add(&topic, offset, bytes, Deliveries { failures, attempts: 0 });
+            } else {
+                let job =
+                    Job { queued: queued.clone(), topic, stored_at_ms: at_ms, failures, attempts: 0, lease: None };
+                group.add(offset, job, totals);
+            }
+        }
+        partition.push(queued, at_ms, 0, totals);
+        candidates.grown(&id, &partition.log, bytes);
+        Some(())
+    }
+}
+
+fn queued(message: Stored) -> Queued {
+    Queued { message, qos: QoS::AtLeastOnce, retain: false, received: false, identifiers: Default::default() }
+}

@@ -1,0 +1,70 @@
+//! Decides whether a session gets a page of retained messages now, or asks again later.
+//!
+//! Under the space rule, subscribing must not use up headroom. So pages go to the heads of queues, which share one copy that does not
+//! count. A session that could wait for ever gets a ration.
+
+use super::recent_pages::{PAGE_BYTES_MIN, StoredPage};
+use crate::limits;
+use crate::session::Session;
+use crate::state_machine::Shard;
+
+/// A page of more is one large message.
+const LARGE_PAGE_BYTES: usize = 2 * limits::RETAINED_PAGE_BYTES_MAX;
+/// The rations of all sessions of a shard.
+const RATIONED_BYTES_PER_MS: usize = 64;
+/// A backlog that has got a message within this time may never end.
+const GROWING_MS: u64 = 10_000;
+
+/// Where the messages of a page go.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Placement {
+    /// To the head, together with the tail before them.
+    Head,
+    /// Where a published message would.
+    End,
+}
+
+impl Shard {
+    /// `None` if the session has to wait.
+    pub(super) fn admit_page(&mut self, client_id: &str, page: &StoredPage) -> Option<Placement> {
+        let (session, bytes) = (self.sessions.get(client_id)?, page.outline.bytes);
+        if bytes > 0 && self.is_near_limits(session, bytes) {
+            return None;
+        }
+        if self.space.limits().is_none() || bytes < PAGE_BYTES_MIN {
+            return Some(Placement::End);
+        }
+        let is_plenty = self.queued.interned().bytes() < self.heads_bytes_plenty() / 4;
+        let head_bytes_max = self.head_bytes_max().min(if is_plenty { usize::MAX } else { limits::RUN_BYTES_MAX });
+        let queue = &session.durable.queue;
+        let has_room = queue.head().bytes < head_bytes_max && queue.backlog.oldest_run().is_none();
+        if has_room && (is_plenty || page.was_queued || bytes <= LARGE_PAGE_BYTES) {
+            return Some(Placement::Head);
+        }
+        let is_growing = !queue.backlog.is_empty() && self.now_ms < queue.backlog.next_time(0, 0) + GROWING_MS;
+        if !(has_room || is_growing) || self.now_ms < self.next_rationed_page_ms {
+            return None;
+        }
+        self.next_rationed_page_ms = self.now_ms + (bytes / RATIONED_BYTES_PER_MS) as u64;
+        Some(if has_room { Placement::Head } else { Placement::End })
+    }
+
+    /// Half of the queue, and of the shard, stays free for new messages. Others may keep the shard fuller for ever, so an empty queue
+    /// still gets a page, and a large one while that makes no queue lose messages soon.
+    fn is_near_limits(&self, session: &Session, bytes: usize) -> bool {
+        let (stored_bytes, shard_room, policy) =
+            (self.stored_bytes(), self.room(), self.queue_policy.limits(session.class));
+        let (queue, shard_max) = (&session.durable.queue, shard_room.bytes_max);
+        // Under the space rule, only what is outside of segments has a limit.
+        let sealed = if self.space.limits().is_some() { self.sealed_bytes() } else { 0 };
+        let is_crowded = stored_bytes - sealed > (shard_max - sealed) / 2;
+        let room = if bytes > LARGE_PAGE_BYTES { sealed + (shard_max - sealed) / 8 * 7 } else { shard_max };
+        let is_too_much = || {
+            stored_bytes + bytes + limits::QUEUE_SHARE_BYTES_MIN > room
+                || !policy.is_within_share(session, bytes, &self.queued, shard_room)
+        };
+        queue.len() as u64 > policy.messages_max / 2
+            || queue.bytes() as u64 > policy.bytes_max / 2
+            || (is_crowded && (queue.len() > 0 || is_too_much()))
+    }
+}

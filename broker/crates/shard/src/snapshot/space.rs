@@ -1,0 +1,63 @@
+//! The part of a snapshot that follows the backlogs from cluster version 5 on.
+
+use serde::{Deserialize, Serialize};
+
+use super::Messages;
+use crate::backlog::segments::Moves;
+use crate::message_queue::SweepRecord;
+use crate::queue::stored::Stored;
+use crate::retained::recent_pages::{RecentPages, StoredPage};
+use crate::space::{Limits, Space};
+use crate::state_machine::Shard;
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct SpaceRecord {
+    limits: Option<Limits>,
+    session_moves: Moves,
+    partition_moves: Moves,
+    sweeps: Vec<SweepRecord>,
+    credits: Vec<Option<u16>>,
+    /// Indexes into the snapshot's messages.
+    interned: Vec<usize>,
+    recent_pages: Vec<StoredPage<usize>>,
+    next_rationed_page_ms: u64,
+    absences_from_ms: u64,
+    /// When the clients have left that are away from sessions without an expiry, in the order of those sessions.
+    pub departures_ms: Vec<u64>,
+}
+
+impl Shard {
+    /// All queues must have been written.
+    pub(super) fn space_record(&self, messages: &mut Messages, departures_ms: Vec<u64>) -> SpaceRecord {
+        let mut interned: Vec<_> = self.queued.interned().all().map(|message| messages.place(message)).collect();
+        interned.sort_unstable();
+        SpaceRecord {
+            limits: self.space_limits().cloned(),
+            session_moves: self.queued.segments().moves().clone(),
+            partition_moves: self.message_queues.totals.segments().moves().clone(),
+            sweeps: self.message_queues.sweep_records(),
+            credits: self.message_queues.credits(),
+            interned,
+            recent_pages: self.recent_pages.records(|message| messages.place(message)),
+            next_rationed_page_ms: self.next_rationed_page_ms,
+            absences_from_ms: self.absences_from_ms,
+            departures_ms,
+        }
+    }
+
+    /// Completes a shard that has its backlogs again; `None` if the record refers to something that is missing.
+    pub(super) fn restore_space(&mut self, record: SpaceRecord, messages: &[Stored]) -> Option<()> {
+        self.space = Space::restored(record.limits);
+        self.queued.add_moves(record.session_moves);
+        self.message_queues.totals.add_moves(record.partition_moves);
+        self.message_queues.restore_sweeps(record.sweeps);
+        self.message_queues.restore_credits(record.credits);
+        self.recent_pages = RecentPages::restored(record.recent_pages, messages)?;
+        self.next_rationed_page_ms = record.next_rationed_page_ms;
+        self.absences_from_ms = record.absences_from_ms;
+        for index in record.interned {
+            self.queued.intern(messages.get(index)?.clone());
+        }
+        Some(())
+    }
+}

@@ -1,0 +1,131 @@
+//! The orders with which a leader takes space back. Each names the size that is to be left, so one that comes late or twice takes no more.
+
+use std::collections::BinaryHeap;
+
+use mqtt_model::identity::ClientId;
+use serde::{Deserialize, Serialize};
+
+use super::Limits;
+use crate::backlog::compaction::Compaction;
+use crate::limits;
+use crate::message_queue::PartitionId;
+use crate::queue::relief::{Goal, Shrink};
+use crate::session::SessionPlace;
+use crate::state_machine::Shard;
+use crate::steps::Rest;
+
+/// A command of the space rule.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SpaceCommand {
+    /// Sets the limits for new messages. Stored ones stay.
+    SetLimits(Box<Limits>),
+    /// Replaces the sparsest segments by one new one.
+    Compact,
+    /// A partition drops its oldest history.
+    DropHistory {
+        /// The partition.
+        partition: PartitionId,
+        /// The size of the history that it keeps.
+        bytes: u64,
+    },
+    /// A partition that may drop loses its oldest messages.
+    ShrinkPartition {
+        /// The partition.
+        partition: PartitionId,
+        /// The size that it keeps.
+        bytes: u64,
+    },
+    /// Sessions that may drop lose their oldest messages, the largest first.
+    ShrinkSessions {
+        /// A queue of this size loses no more.
+        level_bytes: u64,
+        /// Nor does any, once all have so many live bytes together.
+        live_bytes: u64,
+    },
+}
+
+/// The remaining work of an order.
+pub(crate) enum Reclaim {
+    CompactSessions(Compaction),
+    CompactPartitions(Compaction),
+    ShrinkSessions(Levelling),
+}
+
+/// The queues above a level.
+pub(crate) struct Levelling {
+    level_bytes: usize,
+    goal: Goal,
+    /// Where the search for them resumes.
+    place: Option<SessionPlace>,
+    largest_first: BinaryHeap<(usize, ClientId)>,
+}
+
+impl Shard {
+    pub(crate) fn space_command(&mut self, command: SpaceCommand) {
+        match command {
+            _ if !self.version.has_space_rule() => {}
+            SpaceCommand::SetLimits(of_store) => {
+                self.budget_bytes = Some(of_store.store_bytes);
+                self.space.limits = Some(*of_store);
+            }
+            SpaceCommand::Compact => {
+                let (sessions, partitions) = (self.queued.segments(), self.message_queues.totals.segments());
+                let reclaim = match sessions.garbage_bytes() > partitions.garbage_bytes() {
+                    true => Compaction::begin(sessions, &self.segment_io).map(Reclaim::CompactSessions),
+                    false => Compaction::begin(partitions, &self.segment_io).map(Reclaim::CompactPartitions),
+                };
+                self.rest.extend(reclaim.map(Rest::Reclaim));
+            }
+            _ if self.restore.is_open => {}
+            SpaceCommand::DropHistory { partition, bytes } => {
+                self.message_queues.shorten_history(partition, bytes as usize)
+            }
+            SpaceCommand::ShrinkPartition { partition, bytes } => self.message_queues.shrink(partition, bytes as usize),
+            SpaceCommand::ShrinkSessions { level_bytes, live_bytes } => {
+                self.defer(Rest::Reclaim(Reclaim::ShrinkSessions(Levelling {
+                    level_bytes: level_bytes as usize,
+                    goal: Goal::LiveBytes(live_bytes),
+                    place: Some(SessionPlace::default()),
+                    largest_first: BinaryHeap::new(),
+                })));
+            }
+        }
+    }
+
+    pub(crate) fn reclaim(&mut self, reclaim: Reclaim) {
+        let rest = match reclaim {
+            Reclaim::CompactSessions(compaction) => {
+                compaction.resume(&mut self.segment_io, &mut self.queued).map(Reclaim::CompactSessions)
+            }
+            Reclaim::CompactPartitions(compaction) => {
+                compaction.resume(&mut self.segment_io, &mut self.message_queues.totals).map(Reclaim::CompactPartitions)
+            }
+            Reclaim::ShrinkSessions(levelling) => return self.level(levelling),
+        };
+        self.work += limits::APPLY_WORK_MAX / 2;
+        self.rest.extend(rest.map(Rest::Reclaim));
+    }
+
+    /// Searches some sessions, or shrinks the next. The order of the search differs between replicas; the ranking does not.
+    fn level(&mut self, mut levelling: Levelling) {
+        let Levelling { level_bytes, goal, place, .. } = levelling;
+        let mut shrink = None;
+        if let Some(place) = place {
+            let (protected, (some, next)) = (self.queue_policy.protected(), self.sessions.some(place));
+            let large = some
+                .filter(|session| session.durable.queue.bytes() > level_bytes && !protected.contains(session.class));
+            levelling
+                .largest_first
+                .extend(large.map(|session| (session.durable.queue.bytes(), session.client_id.clone())));
+            levelling.place = next;
+            self.work += SessionPlace::WORK;
+        } else {
+            let Some((_, client_id)) = levelling.largest_first.pop().filter(|_| !self.has_reached(goal)) else {
+                return;
+            };
+            shrink = Some(Rest::Shrink(Shrink::new(client_id, level_bytes, goal)));
+        }
+        self.defer(Rest::Reclaim(Reclaim::ShrinkSessions(levelling)));
+        self.rest.extend(shrink);
+    }
+}

@@ -1,0 +1,202 @@
+//! How much of a store a shard takes, and for whom. These are read-only queries of its leader.
+//!
+//! The *size* of a queue is what its limits and its administrators see: all its messages, whoever else has them. *Live bytes* are what
+//! the store needs, with each message once.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use mqtt_model::faults::{self, Bug};
+use mqtt_model::identity::ClientId;
+use serde::{Deserialize, Serialize};
+
+use crate::message_queue::PartitionId;
+use crate::queue_policy::Overflow;
+use crate::session::SessionPlace;
+use crate::state_machine::Shard;
+
+/// Sessions and their filters take about one part in so many of their memory in a snapshot.
+const SESSION_MEMORY_PARTS: usize = 32;
+
+/// The sizes in a bucket of a histogram differ by less than one part in two to this power.
+const BUCKET_BITS: u32 = 4;
+
+/// The usage of a shard.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Usage {
+    /// Of its queues, sessions and retained messages.
+    pub live_bytes: u64,
+    /// The part of them in the queues of sessions.
+    pub session_live_bytes: u64,
+    /// The sum of the sizes of those queues.
+    pub session_bytes: u64,
+    /// Bytes of segments that no queue needs.
+    pub garbage_bytes: u64,
+    /// The partitions that have messages.
+    pub partitions: Vec<PartitionUsage>,
+    /// A [`Command::Tick`](crate::Command::Tick) may remove expired or finished messages.
+    pub has_expired: bool,
+    /// It grows by the records of a backup.
+    pub is_restoring: bool,
+    /// Its queues have a limit of their own, and do not follow the rule.
+    pub is_exempt: bool,
+}
+
+/// The usage of a partition.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionUsage {
+    /// The partition.
+    pub id: PartitionId,
+    /// The name of its queue.
+    pub name: Arc<str>,
+    /// The policy of its queue.
+    pub overflow: Overflow,
+    /// The size of the messages that a group has yet to finish.
+    pub unread_bytes: u64,
+    /// The size of the others.
+    pub history_bytes: u64,
+    /// The live bytes of both.
+    pub live_bytes: u64,
+}
+
+/// The sizes of the session queues of a shard that have messages.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SessionSizes {
+    /// Those that may drop their oldest messages.
+    pub droppable: Histogram,
+    /// The others.
+    pub protected: Histogram,
+    /// The largest of all, in order.
+    pub largest: Vec<LargeQueue>,
+}
+
+/// Sizes of any number of queues: for each bucket, their number and their sum.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Histogram(BTreeMap<u64, (u64, u64)>);
+
+/// How far a store is from dropping or refusing messages.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Outlook {
+    /// At 100, messages are dropped or refused.
+    pub percent: u64,
+    /// The live bytes without history, which gives way.
+    pub used_bytes: u64,
+    /// The limit of the live bytes.
+    pub limit_bytes: u64,
+    /// The bytes of new messages that fit before the first is dropped or refused.
+    pub left_bytes: u64,
+    /// The largest queues, in order. Sessions are among them once the store is a quarter full.
+    pub largest: Vec<LargeQueue>,
+}
+
+/// One of the largest queues.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LargeQueue {
+    /// Its name.
+    pub name: QueueName,
+    /// Its size.
+    pub bytes: u64,
+    /// Its policy.
+    pub overflow: Overflow,
+}
+
+/// The name of a queue of either kind.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum QueueName {
+    /// The queue of a persistent session.
+    Session(ClientId),
+    /// A declared queue.
+    MessageQueue(Arc<str>),
+}
+
+impl Histogram {
+    /// Counts a queue, unless it is empty.
+    pub fn add(&mut self, bytes: u64) {
+        let Some(shift) = bytes.checked_ilog2().map(|bits| bits.saturating_sub(BUCKET_BITS)) else { return };
+        let (count, sum) = self.0.entry(bytes >> shift << shift).or_default();
+        (*count, *sum) = (*count + 1, *sum + bytes);
+    }
+
+    /// The sum of a function of the sizes. Each size counts as the mean of its bucket.
+    pub fn sum(&self, of: impl Fn(u64) -> u64) -> u64 {
+        self.0.values().map(|(count, sum)| count * of(sum / count.max(&1))).sum()
+    }
+
+    /// About the largest size.
+    pub fn largest(&self) -> u64 {
+        self.0.last_key_value().map_or(0, |(_, (count, sum))| sum / count.max(&1))
+    }
+}
+
+impl LargeQueue {
+    /// Queues in a list of the largest.
+    const LISTED: usize = 3;
+
+    /// Adds it to a list of the largest queues, if it is one of them.
+    pub fn rank_among(self, largest: &mut Vec<LargeQueue>) {
+        let rank =
+            largest.partition_point(|other| (Reverse(other.bytes), &other.name) < (Reverse(self.bytes), &self.name));
+        largest.insert(rank, self);
+        largest.truncate(Self::LISTED);
+    }
+}
+
+#[doc(hidden)]
+impl Shard {
+    /// The usage at a time of the cluster's clock.
+    pub fn usage(&self, now_ms: u64) -> Usage {
+        Usage {
+            live_bytes: self.live_bytes(),
+            session_live_bytes: self.session_live_bytes(),
+            session_bytes: self.queued.bytes as u64,
+            garbage_bytes: self.garbage_bytes(),
+            partitions: self.message_queues.usage(),
+            has_expired: self.next_sweep_ms.is_some_and(|at_ms| at_ms <= now_ms)
+                || self.message_queues.has_garbage(now_ms),
+            is_restoring: self.restore.is_open,
+            is_exempt: !self.space.applies,
+        }
+    }
+
+    /// See [`Usage::live_bytes`].
+    pub fn live_bytes(&self) -> u64 {
+        let messages =
+            self.message_queues.live_bytes() + self.unassigned.bytes() + self.leases.bytes() + self.retained.bytes();
+        self.session_live_bytes() + (messages + self.session_shares.bytes() / SESSION_MEMORY_PARTS) as u64
+    }
+
+    /// See [`Usage::garbage_bytes`].
+    pub fn garbage_bytes(&self) -> u64 {
+        (self.queued.segments().garbage_bytes() + self.message_queues.totals.segments().garbage_bytes()) as u64
+    }
+
+    /// The live bytes that are in segments. The others are in snapshots.
+    pub fn sealed_live_bytes(&self) -> u64 {
+        self.sealed_bytes() as u64 - self.garbage_bytes()
+    }
+
+    /// Adds some sessions from a place on to `sizes`; returns the next place, if there is one.
+    pub fn measure_sessions(&self, place: SessionPlace, sizes: &mut SessionSizes) -> Option<SessionPlace> {
+        self.sessions.visit_some(place, |session| {
+            let bytes = session.durable.queue.bytes() as u64;
+            if bytes > 0 {
+                let overflow = self.queue_policy.limits(session.class).overflow;
+                if overflow == Overflow::DropOldest {
+                    sizes.droppable.add(bytes)
+                } else {
+                    sizes.protected.add(bytes)
+                }
+                LargeQueue { name: QueueName::Session(session.client_id.clone()), bytes, overflow }
+                    .rank_among(&mut sizes.largest);
+            }
+        })
+    }
+
+    pub(crate) fn session_live_bytes(&self) -> u64 {
+        if faults::has(Bug::CountEveryCopy) {
+            return self.queued.bytes as u64;
+        }
+        (self.queued.segments().live_bytes() + self.queued.unsealed_bytes()) as u64
+    }
+}

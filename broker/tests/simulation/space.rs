@@ -1,0 +1,165 @@
+//! K14: whoever fills a store pays for it, and nobody else.
+//!
+//! A run is a list of [`Step`]s on three nodes with small stores. The `driver` takes them with the `clients` of the `queues`, and shows
+//! the `judge` what every queue has after each burst of messages. In the end all queues are read.
+
+mod clients;
+mod driver;
+mod judge;
+mod nodes;
+mod queues;
+
+use rand::rngs::StdRng;
+use rand::{Rng as _, SeedableRng as _};
+
+use self::driver::Driver;
+use self::judge::Judge;
+use self::nodes::Nodes;
+use self::queues::{ARCHIVE, BACK_END, JOBS, LASTING, ORDERS, PERISHABLE, Queue};
+use crate::seeds::try_all;
+use crate::world::simulate;
+
+/// Steps of a random run.
+const STEPS: usize = 12;
+
+/// The sizes of a run.
+#[derive(Clone, Copy, Debug)]
+struct Shape {
+    store_bytes: usize,
+    shards: u16,
+    partitions: u16,
+    devices: usize,
+    /// All messages are of one size, so the judge needs only their number.
+    payload_bytes: usize,
+}
+
+/// Amounts are in percent of a store.
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    /// Messages for a queue whose reader is away.
+    Fill(Queue, usize),
+    /// The same for two queues in turn, so that they share segments.
+    FillBoth([Queue; 2], usize),
+    /// Messages of which most expire, and the time for that.
+    Expire(Queue, usize),
+    /// The same messages for all devices.
+    Broadcast(usize),
+    /// One message for each device.
+    Commands,
+    /// A reader returns and takes everything.
+    Read(Queue),
+    /// All devices but a few forgotten ones return together, and are slow.
+    FleetReturns,
+    /// All sessions connect, and leave without acknowledging anything.
+    Reconnect,
+    /// Another program takes so many percent of the free space of one node, until the next step that concerns nodes.
+    ForeignFile(u64),
+    /// The same on all nodes, for a while in which nothing is published.
+    ForeignFiles(u64),
+    /// The power of a node fails.
+    Restart,
+    /// A node gets an empty volume, to which all shards are copied.
+    ReplaceVolume,
+    /// The run goes on in a new cluster of the same size, from a backup.
+    Restore,
+}
+
+impl Shape {
+    fn draw(rng: &mut StdRng) -> Shape {
+        Shape {
+            store_bytes: rng.random_range(32..=48) << 20,
+            shards: rng.random_range(1..=4),
+            partitions: rng.random_range(1..=3),
+            devices: rng.random_range(12..=20),
+            payload_bytes: rng.random_range(8_000..24_000),
+        }
+    }
+
+    /// So many percent of a store, in messages.
+    fn messages(&self, percent: usize) -> usize {
+        self.store_bytes / 100 * percent / self.payload_bytes
+    }
+}
+
+fn draw_steps(rng: &mut StdRng) -> Vec<Step> {
+    let mut steps = Vec::new();
+    while steps.len() < STEPS {
+        let [one, other] = [(); 2].map(|()| LASTING[rng.random_range(0..LASTING.len())]);
+        let percent = rng.random_range(10..50);
+        match rng.random_range(0..20) {
+            0..4 => steps.push(Step::Fill(one, percent + 15)),
+            4 => steps.push(Step::FillBoth([one, other], percent)),
+            5 => steps.extend([Step::FillBoth([one, other], percent), Step::Read(one)]),
+            6 => steps.extend([Step::Fill(ARCHIVE, percent), Step::Read(ARCHIVE)]),
+            7 => steps.extend([Step::Fill(ORDERS, percent), Step::Read(ORDERS)]),
+            8 => steps.push(Step::Expire(PERISHABLE[rng.random_range(0..PERISHABLE.len())], percent)),
+            9 | 10 => steps.push(Step::Broadcast(rng.random_range(1..5))),
+            11 => steps.push(Step::Commands),
+            12 => steps.push(Step::Read(one)),
+            13 => steps.push(Step::FleetReturns),
+            14 => steps.push(Step::Reconnect),
+            15 => steps.push(Step::ForeignFile(rng.random_range(50..=100))),
+            16 => steps.push(Step::ForeignFiles(rng.random_range(50..90))),
+            17 => steps.push(Step::Restart),
+            18 => steps.push(Step::ReplaceVolume),
+            _ => steps.push(Step::Restore),
+        }
+    }
+    // Whatever has been counted wrongly shows once the store is full.
+    steps.extend([Step::Fill(BACK_END, 65), Step::Commands]);
+    steps
+}
+
+/// Panics if the rule is broken, or if the store never became short.
+fn run(seed: u64, steps: &[Step]) {
+    let shape = Shape::draw(&mut StdRng::seed_from_u64(seed));
+    println!("seed {seed}: {shape:?} {steps:?}");
+    let (mut judge, mut backup) = (Judge::new(shape), None);
+    for (restores, steps) in (0..).zip(steps.split_inclusive(|step| matches!(step, Step::Restore))) {
+        let (judge, restored) = (&mut judge, backup.take());
+        (backup, _) = simulate(seed.wrapping_add(restores << 32), async move |world| {
+            let nodes = Nodes::boot(&world, shape, restores);
+            let mut driver = Driver::start(&world, nodes, judge, restored).await;
+            for step in steps {
+                driver.take(*step).await;
+            }
+            driver.finish().await
+        });
+    }
+    println!("seed {seed}: {} drops and {} refusals were judged", judge.drops, judge.refusals);
+    assert!(judge.losses() > 0, "the store never became short");
+}
+
+#[test]
+#[ignore = "e2e/test simulation"]
+fn every_drop_and_refusal_follows_the_rule() {
+    try_all("space::every_drop_and_refusal_follows_the_rule", 3, |seed| {
+        run(seed, &draw_steps(&mut StdRng::seed_from_u64(!seed)));
+    });
+}
+
+/// Each part of the rule matters in this run, whatever the seed.
+pub(crate) fn everything_in_one_store(seed: u64) {
+    let steps = [
+        Step::Broadcast(3),
+        Step::Fill(ARCHIVE, 25),
+        Step::Read(ARCHIVE),
+        Step::Fill(BACK_END, 15),
+        Step::ForeignFile(90),
+        Step::Fill(BACK_END, 10),
+        Step::Restart,
+        Step::Fill(BACK_END, 40),
+        Step::Restore,
+        Step::FleetReturns,
+        Step::Fill(JOBS, 35),
+        Step::Commands,
+    ];
+    run(seed, &steps);
+}
+
+#[test]
+#[ignore = "e2e/test simulation"]
+fn a_broadcast_history_a_foreign_file_and_a_restore_cost_nobody_a_message() {
+    let test = "space::a_broadcast_history_a_foreign_file_and_a_restore_cost_nobody_a_message";
+    try_all(test, 1, everything_in_one_store);
+}

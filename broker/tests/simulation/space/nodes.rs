@@ -1,0 +1,187 @@
+//! Three nodes with small stores: what happens to them, and what an administrator asks of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::time::Duration;
+
+use mqtt_backup::{Limits, Summary};
+use mqtt_broker::cluster::node::api::{ClusterRequest, QueueRequest, SessionRequest};
+use mqtt_broker::storage::{Crash, Disk as _};
+use mqtt_shard::SessionsWanted;
+use mqtt_shard::backup::Failure;
+use mqtt_shard::message_queue::{Query, QueryAnswer};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::Shape;
+use super::judge::Report;
+use super::queues::{self, ARCHIVE, Queue};
+use crate::brokers::{Brokers, HOSTS};
+use crate::client::Dial;
+use crate::k10::until;
+use crate::world::World;
+use crate::{SETTLE_TIMEOUT, spoilt};
+
+/// Every world begins at the same time. The clocks of a restored cluster are so much later than those of its source.
+const RESTORE_AFTER_MS: u64 = 60 * 60 * 1000;
+/// A foreign file grows in so many portions, a second apart.
+const PORTIONS: u64 = 3;
+
+pub(super) struct Backup {
+    file: Vec<u8>,
+    summary: Summary,
+}
+
+pub(super) struct Nodes {
+    pub brokers: Rc<Brokers>,
+    world: Rc<World>,
+    shape: Shape,
+    /// The hosts without a foreign file. The others may refuse their clients.
+    roomy: Vec<&'static str>,
+}
+
+impl Nodes {
+    /// Starts a new cluster, which awaits a backup unless `restores` is 0.
+    pub(super) fn boot(world: &Rc<World>, shape: Shape, restores: u64) -> Nodes {
+        let brokers = Brokers::prepare(world, spoilt::honest, false);
+        brokers.shards.set(shape.shards);
+        brokers.store_bytes.set(Some(shape.store_bytes as u64));
+        brokers.queues.replace(queues::policy());
+        brokers.awaits_restore.set(restores > 0);
+        for host in HOSTS {
+            brokers.boot(host);
+            world.set_clocks(host, 0, (restores * RESTORE_AFTER_MS) as i64);
+        }
+        Nodes { brokers, world: world.clone(), shape, roomy: HOSTS.to_vec() }
+    }
+
+    pub(super) fn any_host(&self) -> &'static str {
+        self.roomy[self.world.draw(0..self.roomy.len() as u64) as usize]
+    }
+
+    pub(super) fn dial(&self) -> Dial {
+        self.brokers.dial(self.any_host())
+    }
+
+    /// Lets a file grow to so many percent of the free space of each host.
+    pub(super) async fn grow_foreign_files(&mut self, hosts: &[&str], percent: u64) {
+        self.roomy.retain(|host| !hosts.contains(host));
+        for portion in 1..=PORTIONS {
+            for host in hosts {
+                let disk = self.world.disk(host).expect("a host of the world");
+                let space = disk.space().await.expect("a disk that works");
+                let bytes = (space.size_bytes - space.own_bytes) * percent / 100 * portion / PORTIONS;
+                disk.set_foreign_bytes(bytes);
+                self.world.note(format_args!("{host} has a foreign file of {bytes} bytes"));
+            }
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+
+    pub(super) async fn remove_foreign_files(&mut self) {
+        if self.roomy != HOSTS {
+            HOSTS.iter().filter_map(|host| self.world.disk(host)).for_each(|disk| disk.set_foreign_bytes(0));
+            self.roomy = HOSTS.to_vec();
+            self.until_well().await;
+        }
+    }
+
+    pub(super) async fn restart(&mut self, keeps_volume: bool) {
+        self.remove_foreign_files().await;
+        let host = self.any_host();
+        self.brokers.kill(host, Crash::PowerCut);
+        if !keeps_volume {
+            self.world.replace_volume(host, None);
+        }
+        self.world.wait_ms(0..2_000).await;
+        self.brokers.boot(host);
+        self.brokers.until_serving(host).await;
+        self.until_well().await;
+    }
+
+    async fn until_well(&self) {
+        self.brokers.until_whole().await;
+        let has_room = |host: &&str| self.brokers.status(host).is_some_and(|status| !status.fill.is_full);
+        until(SETTLE_TIMEOUT, "no store is full", || HOSTS.iter().all(has_room)).await;
+    }
+
+    pub(super) async fn back_up(&mut self) -> Backup {
+        self.remove_foreign_files().await;
+        let ask = async |request| {
+            let answer = self.brokers.ask_host(HOSTS[0], |answer| ClusterRequest::Backup(request, answer)).await;
+            answer.unwrap_or_else(|| Err(Failure::Temporary("no answer".to_owned())))
+        };
+        let (mut file, number) = (Vec::new(), self.world.draw(0..u64::MAX));
+        let summary = mqtt_backup::take(&ask, number, &std::env::temp_dir(), &mut file, |_, _| {}).await;
+        assert!(file.len() < self.shape.store_bytes, "a backup of {} bytes is larger than its store", file.len());
+        Backup { file, summary: summary.expect("a backup") }
+    }
+
+    pub(super) async fn restore(&self, backup: &Backup) {
+        let awaits = || self.brokers.status(HOSTS[0]).is_some_and(|status| status.must_restore);
+        until(SETTLE_TIMEOUT, "a cluster that awaits a backup", awaits).await;
+        let ask = async |request| {
+            let answer = self.brokers.ask_host(HOSTS[0], |answer| ClusterRequest::Restore(request, answer)).await;
+            answer.unwrap_or_else(|| Err(Failure::Temporary("no answer".to_owned())))
+        };
+        let restore = mqtt_backup::restore(&ask, &backup.file[..], &backup.summary, Limits::OfBackup, drop);
+        timeout(SETTLE_TIMEOUT, restore).await.expect("a backup fits the store that it came from").expect("a restore");
+        self.until_well().await;
+    }
+
+    /// How close each node says that its store is to the first drop or refusal.
+    pub(super) fn fill_percents(&self) -> [u64; 3] {
+        HOSTS.map(|host| {
+            self.brokers.status(host).and_then(|status| status.outlook).map_or(0, |outlook| outlook.percent)
+        })
+    }
+
+    /// What the leaders say of each queue, in the order of [`Queue::all`].
+    pub(super) async fn reports(&self) -> Vec<Report> {
+        let deadline = Instant::now() + SETTLE_TIMEOUT;
+        loop {
+            if let (Some(mut reports), Some(more)) = tokio::join!(self.sessions(), self.message_queues()) {
+                reports.extend(more);
+                return Queue::all(self.shape).map(|queue| reports[&queue.name()]).collect();
+            }
+            assert!(Instant::now() < deadline, "a shard has no leader");
+            sleep(Duration::from_millis(100)).await;
+        }
+    }
+
+    async fn sessions(&self) -> Option<BTreeMap<String, Report>> {
+        let (mut reports, mut shards) = (BTreeMap::new(), BTreeSet::new());
+        for host in HOSTS {
+            let (order, search, after) = Default::default();
+            let wanted = SessionsWanted { order, search, after, count: 2 * Queue::all(self.shape).count() };
+            let list = |answer| ClusterRequest::SessionQueues(SessionRequest::List(wanted, answer));
+            let led = self.brokers.ask_host(host, list).await?;
+            shards.extend(led.shards);
+            for session in led.sessions.into_iter().map(|(_, listed)| listed.stored) {
+                let report = Report { unread: session.queued_messages, history: 0, dropped: session.dropped_messages };
+                reports.insert(session.client_id.to_string(), report);
+            }
+        }
+        (shards.len() == usize::from(self.shape.shards)).then_some(reports)
+    }
+
+    async fn message_queues(&self) -> Option<BTreeMap<String, Report>> {
+        let (host, mut reports) = (self.any_host(), BTreeMap::<String, Report>::new());
+        let catalog =
+            self.brokers.ask_host(host, |answer| ClusterRequest::MessageQueues(QueueRequest::Catalog(answer)));
+        for (name, queue) in catalog.await?.ok()?.queues {
+            let report = reports.entry(name.to_string()).or_default();
+            for (partition, _) in queue.partitions(self.shape.shards) {
+                let query =
+                    |answer| ClusterRequest::MessageQueues(QueueRequest::Query(partition, Query::Status, answer));
+                let QueryAnswer::Status(status) = self.brokers.ask_host(host, query).await? else { return None };
+                report.unread += status.backlog as usize;
+                report.dropped += status.dropped;
+                if *name == *ARCHIVE.name() {
+                    let kept = status.bytes as usize / self.shape.payload_bytes;
+                    report.history += kept.saturating_sub(status.backlog as usize);
+                }
+            }
+        }
+        Some(reports)
+    }
+}

@@ -1,0 +1,167 @@
+//! A cluster whose stores are full keeps every message through its upgrade, and then follows the rule for space (K14).
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use mqtt_test_support::broker::{Broker, program};
+use mqtt_test_support::numbered::{Numbered, connected};
+use mqtt_test_support::releases::{CLUSTER_VERSION, Release};
+use mqtt_test_support::wire::{Connect, PUBACK, V5, answer};
+use serde_json::Value;
+use tempfile::{TempDir, tempdir};
+
+use crate::upgrades::nodes::{Nodes, json};
+use crate::upgrades::releases;
+
+const NODES: usize = 3;
+const STORE_BYTES: usize = 48 << 20;
+const PAYLOAD_BYTES: usize = 32 << 10;
+/// More than any queue can hold.
+const STORE_MESSAGES: usize = STORE_BYTES / PAYLOAD_BYTES;
+const DEVICES: usize = 12;
+/// What each device is sent before the upgrade, and again after it.
+const COMMANDS: usize = 4;
+const FORGOTTEN: &str = "forgotten";
+const QUEUE: &str = "/api/v1/message-queues/jobs";
+/// Queues that have not changed for so long have felt all that was published.
+const CALM: Duration = Duration::from_secs(3);
+
+#[test]
+#[ignore = "e2e/test upgrade"]
+fn a_full_cluster_is_upgraded_without_a_loss_and_then_spares_small_queues() {
+    if let Some(previous) = releases::broker(Release::last().name) {
+        is_upgraded(&previous);
+    }
+}
+
+/// This build has filled the stores, by the rules of the release.
+#[test]
+#[ignore = "e2e/soak upgrades"]
+fn a_cluster_that_fills_before_it_is_finalized_loses_nothing_by_that() {
+    is_upgraded(&program());
+}
+
+fn is_upgraded(previous: &Path) {
+    let mut cluster = Cluster { nodes: Nodes::new(NODES), brokers: Vec::new() };
+    cluster.brokers = (0..NODES).map(|number| cluster.spawn(number, previous, tempdir().unwrap())).collect();
+    cluster.until_whole();
+    let address = cluster.nodes.clients[0];
+    let declaration = r#"{"filters": ["jobs/#"], "groups": [{"name": "workers"}]}"#;
+    assert_eq!(cluster.brokers[0].call(&format!("PUT {QUEUE}"), declaration).1["ready"], true);
+    let mut forgotten = Numbered::subscribe(address, FORGOTTEN, PAYLOAD_BYTES);
+    let mut devices: Vec<_> = (0..DEVICES).map(|n| Numbered::subscribe(address, &format!("device-{n}"), 64)).collect();
+    let sent = STORE_MESSAGES / 4;
+    forgotten.publish(address, 0..sent);
+    let jobs = cluster.publish_jobs(0..STORE_MESSAGES * 3 / 4);
+    cluster.calm_lengths();
+    devices.iter_mut().for_each(|device| device.publish(address, 0..COMMANDS));
+    let before = cluster.calm_lengths();
+    println!("{} jobs, and sessions with {before:?} messages", jobs.len());
+    assert!(cluster.queue()["refused"].as_u64() > Some(0) && before[DEVICES] < sent, "the stores are not full");
+    assert_eq!(before[..DEVICES], [COMMANDS; DEVICES]);
+
+    (0..NODES).for_each(|number| cluster.restart(number));
+    assert_eq!(cluster.calm_lengths(), before, "after the roll");
+    cluster.finalize();
+    assert_eq!(cluster.calm_lengths(), before, "after finalizing");
+    assert_eq!(cluster.queue()["backlog"], jobs.len());
+
+    let more = STORE_MESSAGES..STORE_MESSAGES + 16;
+    assert_eq!(cluster.publish_jobs(more), BTreeSet::new(), "the largest queue meets its policy");
+    devices.iter_mut().for_each(|device| device.publish(address, COMMANDS..2 * COMMANDS));
+    forgotten.receive(address, sent - before[DEVICES]..sent);
+    cluster.finish_jobs(jobs);
+
+    // The space of the jobs is free again, and only the session that outgrows it loses messages.
+    let end = sent + STORE_MESSAGES * 3 / 4;
+    forgotten.publish(address, sent..end);
+    let kept = cluster.calm_lengths()[DEVICES];
+    assert!((STORE_MESSAGES * 45 / 100..end - sent).contains(&kept), "{kept} messages in a store of {STORE_MESSAGES}");
+    forgotten.receive(address, end - kept..end);
+    devices.iter().for_each(|device| device.receive(address, 0..2 * COMMANDS));
+}
+
+struct Cluster {
+    nodes: Nodes,
+    brokers: Vec<Broker>,
+}
+
+impl Cluster {
+    fn spawn(&self, number: usize, program: &Path, folder: TempDir) -> Broker {
+        let version = Release::last().cluster_version;
+        let settings = format!(
+            "  initial_version: {version}\nreplication: {{ shards: 4 }}\nstorage: {{ size_bytes: {STORE_BYTES} }}"
+        );
+        self.nodes.spawn(number, program, folder, NODES, &settings)
+    }
+
+    fn restart(&mut self, number: usize) {
+        let (_, folder) = self.brokers.remove(number).terminate();
+        self.brokers.insert(number, self.spawn(number, &program(), folder));
+        self.until_whole();
+    }
+
+    fn until_whole(&self) {
+        self.brokers.iter().for_each(Broker::until_ready);
+        for broker in &self.brokers {
+            broker.until("any node may fail", || json(broker, "GET /api/v1/cluster")["failover_ready"] == true);
+        }
+    }
+
+    fn finalize(&self) {
+        for broker in &self.brokers {
+            broker.until("it is finalized", || {
+                json(broker, "POST /api/v1/cluster/finalize")["cluster_version"] == CLUSTER_VERSION
+            });
+        }
+    }
+
+    fn queue(&self) -> Value {
+        json(&self.brokers[0], &format!("GET {QUEUE}"))
+    }
+
+    /// The queued messages of the devices and then of the forgotten session, once they stay as they are.
+    fn calm_lengths(&self) -> Vec<usize> {
+        let (broker, mut lengths, mut changed) = (&self.brokers[0], Vec::new(), Instant::now());
+        broker.until("the queues are calm", || {
+            let list = json(broker, "GET /api/v1/sessions");
+            let sessions = list["sessions"].as_array().into_iter().flatten();
+            let now: Vec<_> = sessions.map(|session| session["queued_messages"].as_u64().unwrap() as usize).collect();
+            if now != lengths {
+                (lengths, changed) = (now, Instant::now());
+            }
+            lengths.len() == DEVICES + 1 && changed.elapsed() > CALM
+        });
+        lengths
+    }
+
+    /// Returns the jobs that were accepted.
+    fn publish_jobs(&self, numbers: Range<usize>) -> BTreeSet<usize> {
+        let (mut client, _) = connected(self.nodes.clients[1], &Connect::clean(V5, "shop"));
+        let is_accepted = |number: &usize| {
+            let id = client.publish(1, &format!("jobs/{number}"), &job(*number));
+            client.answered(PUBACK, id) == 0
+        };
+        numbers.filter(is_accepted).collect()
+    }
+
+    /// A member must get exactly these jobs.
+    fn finish_jobs(&self, mut jobs: BTreeSet<usize>) {
+        let (mut member, _) = connected(self.nodes.clients[2], &Connect::clean(V5, "worker"));
+        assert_eq!(member.subscribe("$share/workers/jobs/#", 1), 1);
+        while !jobs.is_empty() {
+            let message = member.message();
+            let number = String::from_utf8_lossy(&message.payload[..8]).parse().unwrap();
+            assert!(jobs.remove(&number) && message.payload == job(number).as_bytes(), "job {number}");
+            member.send(&answer(PUBACK, message.id));
+        }
+        self.brokers[0].until("all jobs are finished", || self.queue()["backlog"] == 0);
+        member.disconnect();
+    }
+}
+
+fn job(number: usize) -> String {
+    format!("{number:08}").repeat(PAYLOAD_BYTES / 8)
+}
