@@ -511,6 +511,10 @@ impl Shards for ShardHost {
         origin.is_behind() || self.leaders.shared().stores.pauses_publishers(&self.io, origin.message_bytes())
     }
 
+    fn is_store_full(&self, node: NodeId) -> bool {
+        self.leaders.shared().stores.is_full(node)
+    }
+
     fn outlook(&self) -> Option<Outlook> {
         self.leaders.shared().stores.outlook(self.io.me().node)
     }

@@ -75,6 +75,7 @@ impl Shard {
     /// Queues a message for every session that matches it. The outcome is certain once one queue has it. If there are very many
     /// sessions, most get it in the next steps, before the next command; the entry is committed, so no failure can prevent that.
     pub(crate) fn publish(&mut self, encoded: EncodedMessage, publisher: Publisher, effects: &mut Vec<Effect>) {
+        self.space.publishes += 1;
         let message = encoded.view();
         if let Some(address) = message.recipient.and_then(PartitionAddress::parse) {
             let (partition, is_moved) = (address.partition, address.group.is_some());

@@ -146,6 +146,7 @@ impl Retained {
 impl Shard {
     /// Retains a message that was published with RETAIN ([MQTT-3.3.1-5]) on a connection of this epoch; 0 if unknown.
     pub(crate) fn retain(&mut self, message: Message, epoch: u64) -> Outcome {
+        self.space.publishes += 1;
         match self.retained.put(message, epoch, self.queue_policy.per_shard.retained()) {
             Ok(()) => Outcome::Stored(0),
             Err(why) => {

@@ -41,6 +41,8 @@ pub(crate) struct Space {
     limits: Option<Limits>,
     /// `queues.per_shard.queue_bytes_max` is not set.
     applies: bool,
+    /// See [`Usage::publishes`]. It is in no snapshot.
+    pub publishes: u64,
 }
 
 /// Why a session does not get a message.
@@ -70,7 +72,7 @@ impl Limits {
 
 impl Space {
     pub(crate) fn restored(limits: Option<Limits>) -> Space {
-        Space { limits, applies: false }
+        Space { limits, ..Space::default() }
     }
 
     pub(crate) fn follow(&mut self, policy: &QueuePolicy) {

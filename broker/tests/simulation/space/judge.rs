@@ -10,7 +10,11 @@ use mqtt_shard::Overflow;
 use super::Shape;
 use super::queues::Queue;
 
-/// The manual gives queues about 60 % of a store. Nothing is dropped while unread payloads take less than this.
+/// The part of a store that the manual gives to queues.
+const ROOM_PERCENT: usize = 60;
+/// Small queues always have this much together.
+const SMALL_PERCENT: usize = 1;
+/// Nothing is dropped while unread payloads take less than this.
 const SHORT_PERCENT: usize = 45;
 /// A queue that cannot shrink stops early, but not while all queues together take less than this.
 const EARLY_PERCENT: usize = 33;
@@ -171,13 +175,20 @@ impl Judge {
     fn against_refusal(&self, account: &Account, reports: &[Report]) -> Option<&'static str> {
         let (size, tolerance) = (account.owed.len() + account.refused, self.shape.messages(TOLERANCE_PERCENT));
         let short = self.shape.messages(if account.can_shrink() { SHORT_PERCENT } else { EARLY_PERCENT });
-        // What larger queues cannot give back is not there to be shared.
-        let fixed = self.accounts.iter().filter(|other| !other.can_shrink()).map(|other| other.owed.len());
-        let left = self.shape.messages(PROTECTED_PERCENT_MAX).saturating_sub(fixed.filter(|other| *other > size).sum());
+        // What larger queues cannot give back is not there to be shared. That includes their own equal share.
+        let sharing = self.accounts.iter().filter(|other| other.reported.unread > 0).count().max(1);
+        let share = self.shape.messages(ROOM_PERCENT) / sharing;
+        let fixed = |other: &Account| if other.can_shrink() { other.owed.len().min(share) } else { other.owed.len() };
+        let fixed = self.accounts.iter().map(fixed).filter(|other| *other > size).sum();
+        let left = self.shape.messages(PROTECTED_PERCENT_MAX).saturating_sub(fixed);
+        let far_larger = share.max(2 * size + tolerance);
         first_of([
             (self.live() + account.refused < short, "the store has room"),
-            (size < left.min(short) / self.queues(), "it is below an equal share"),
-            (self.largest_that_can_shrink(reports) > 2 * size + tolerance, "a far larger queue has kept its messages"),
+            (
+                size < left.clamp(self.shape.messages(SMALL_PERCENT), short) / self.queues(),
+                "it is below an equal share",
+            ),
+            (self.largest_that_can_shrink(reports) > far_larger, "a far larger queue has kept its messages"),
         ])
     }
 

@@ -145,6 +145,10 @@
   accepts: { spec: { replicas: 3, storage: { redis: { urlSecret: { name: a } } } } }
   rejects: { spec: { replicas: 3, storage: { redis: { urlSecret: { name: a } }, postgres: { urlSecret: { name: a } } } } }
   says: storage needs one database
+- rule: the size of a database is a quantity
+  accepts: { spec: { replicas: 3, storage: { size: 20Gi, postgres: { urlSecret: { name: a } } } } }
+  rejects: { spec: { replicas: 3, storage: { size: 20 GB, postgres: { urlSecret: { name: a } } } } }
+  says: storage.size must be a positive quantity
 - rule: a database replaces volumes
   accepts: { spec: { replicas: 3, storage: { postgres: { urlSecret: { name: a } } } } }
   rejects: { spec: { replicas: 3, persistence: { size: 2Gi }, storage: { postgres: { urlSecret: { name: a } } } } }

@@ -76,7 +76,10 @@ impl Captures {
             return Err(Failure::Final(format!("{BACKUPS_MAX} backups are being taken; wait until one has ended")));
         }
         let group = replicas.group(shard).filter(|group| {
-            !group.has_failed() && group.next_to_apply().saturating_add(CAPTURE_LAG_ENTRIES_MAX) >= next_index
+            // A snapshot from the leader would replace the captured log.
+            !group.has_failed()
+                && group.arriving().total == 0
+                && group.next_to_apply().saturating_add(CAPTURE_LAG_ENTRIES_MAX) >= next_index
         });
         let missing = || Failure::Temporary(format!("the node has no replica of shard {} that is in sync", shard.0));
         let capture = group.ok_or_else(missing)?.capture();

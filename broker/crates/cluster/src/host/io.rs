@@ -20,6 +20,8 @@ pub(super) struct Io {
     pub deps: ShardHostDeps,
     pub keys: Keys,
     pub end_of_turn: EndOfTurn,
+    /// A message has found this node's store full since that was last measured.
+    pub has_refused: Cell<bool>,
     inbox: RefCell<VecDeque<Mail>>,
     /// The incarnations of other nodes that are linked, or were last.
     peers: RefCell<BTreeMap<NodeId, Incarnation>>,
@@ -45,8 +47,15 @@ impl Keys {
 
 impl Io {
     pub(super) fn new(deps: ShardHostDeps) -> Io {
-        let (keys, end_of_turn, inbox, peers) = Default::default();
-        Io { deps, keys, end_of_turn, inbox, peers }
+        let (keys, end_of_turn, has_refused, inbox, peers) = Default::default();
+        Io { deps, keys, end_of_turn, has_refused, inbox, peers }
+    }
+
+    /// Whether a new message has to be refused because this node's store is full.
+    pub(super) fn refuses_message(&self) -> bool {
+        let is_full = self.deps.log.is_full();
+        self.has_refused.update(|has_refused| has_refused || is_full);
+        is_full
     }
 
     pub(super) fn me(&self) -> NodeIncarnation {

@@ -192,6 +192,9 @@ impl Leaders {
 
     pub(super) fn tick(&self) {
         self.shared().stores.tick(&self.io);
+        if self.shared().stores.has_news() {
+            self.io.end_of_turn.ask();
+        }
         let overdue = self.shared().large_answers.tick();
         overdue.into_iter().for_each(|to| self.send_large_answers(to));
         for (shard, leader) in self.led.borrow().iter() {

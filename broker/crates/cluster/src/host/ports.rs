@@ -221,6 +221,8 @@ pub(crate) trait Shards {
 
     /// How far this node's store is from dropping or refusing messages; `None` without the space rule.
     fn outlook(&self) -> Option<mqtt_shard::space::Outlook>;
+    /// Whether a node has announced that its store is full. None does before cluster version 5.
+    fn is_store_full(&self, node: NodeId) -> bool;
 
     /// Figures of the shards that this node leads.
     fn totals(&self) -> Totals;

@@ -9,6 +9,7 @@ use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{NodeId, ShardId};
 use mqtt_shard::Command;
 use mqtt_shard::space::{Limits, Outlook, SessionSizes, Usage};
+use mqtt_storage::{Fill, QueueRoom};
 use serde::{Deserialize, Serialize};
 
 use self::rule::Plan;
@@ -23,6 +24,10 @@ const CHANGE_PARTS: u64 = 128;
 const KEPT_HEADROOM_PARTS: u64 = 64;
 /// The messages in flight from a node, and those that no report has yet, each take at most one part in so many of a limit.
 const UNREPORTED_PARTS: u64 = 64;
+/// The size that a snapshot reaches with the unsealed messages of sessions and of message queues.
+const USUAL_SNAPSHOT_BYTES: u64 = 2 * mqtt_shard::limits::SEGMENT_BYTES as u64;
+/// After so many ticks without the report of a publish, no space is taken back.
+const IDLE_TICKS: u32 = 2;
 /// Publishers wait for space to be taken back for so many ticks at most.
 const PAUSE_TICKS_MAX: u32 = 3;
 
@@ -33,6 +38,16 @@ pub(super) struct Capacity {
     now_bytes: u64,
     /// Without them.
     alone_bytes: u64,
+    state: StoreState,
+}
+
+/// Whether a store takes new messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum StoreState {
+    Open,
+    Full,
+    /// It is full of its own data, and has just refused a message.
+    Refusing,
 }
 
 /// A leader's report on its shard.
@@ -54,6 +69,7 @@ pub(super) struct Stores {
     has_news: bool,
     /// Ticks for which publishers have outrun the plans.
     outrun_ticks: u32,
+    ticks_until_idle: u32,
 }
 
 struct Store {
@@ -63,21 +79,42 @@ struct Store {
     plan: Option<Plan>,
 }
 
+/// What publishers have lately asked of the stores.
+#[derive(Clone, Copy, PartialEq)]
+enum Traffic {
+    /// Nothing is published, so nothing is dropped, even without headroom.
+    Idle,
+    Stored,
+    /// Most stores are full. They cannot grow, so a refused message has to count as new data.
+    Refused,
+}
+
 impl Stores {
     /// Called at intervals, and when a setting changes: announces this node's capacity if it has changed.
     pub(super) fn measure(&mut self, io: &Io, replicas: &Replicas) {
         let room = io.deps.log.queue_room().filter(|_| io.deps.directory.cluster_version().has_space_rule());
         let Some(room) = room else { return };
         let room = if faults::has(Bug::DropForForeignFiles) { room } else { usable(room) };
-        let overheads = replicas.groups().into_iter().map(|group| {
+        let (mut overhead, mut largest) = (0, 0);
+        for group in replicas.groups() {
             let counted = group.with(|shard| shard.live_bytes().saturating_sub(shard.sealed_live_bytes()));
-            group.state_size().live_bytes.saturating_sub(counted)
-        });
-        let overhead = overheads.sum();
-        let limit = |bytes: u64| (bytes - bytes / SLACK_PARTS).saturating_sub(overhead);
-        let new = Capacity { now_bytes: limit(room.now_bytes), alone_bytes: limit(room.alone_bytes) };
+            let snapshot_bytes = group.state_size().live_bytes;
+            (overhead, largest) = (overhead + snapshot_bytes.saturating_sub(counted), largest.max(snapshot_bytes));
+        }
+        let limit = |room: u64| {
+            // The room excludes a second copy of the largest snapshot. In a small store, its growth alone would take all slack.
+            let room = room - USUAL_SNAPSHOT_BYTES.saturating_sub(largest).min(room / SLACK_PARTS);
+            (room - room / SLACK_PARTS).saturating_sub(overhead)
+        };
+        let own_bytes = io.deps.log.fill().map_or(0, |fill| fill.live_bytes);
+        let state = match (io.deps.log.is_full(), io.has_refused.take()) {
+            (false, _) => StoreState::Open,
+            (true, true) if own_bytes > room.alone_bytes - room.alone_bytes / SLACK_PARTS => StoreState::Refusing,
+            (true, _) => StoreState::Full,
+        };
+        let new = Capacity { now_bytes: limit(room.now_bytes), alone_bytes: limit(room.alone_bytes), state };
         let is_news = |old: u64, new: u64| old.abs_diff(new) > old / CHANGE_PARTS;
-        let old = self.stores.get(&io.me().node).map(|store| store.capacity);
+        let old = self.stores.get(&io.me().node).map(|store| store.capacity).filter(|old| old.state == state);
         if old.is_none_or(|old| is_news(old.now_bytes, new.now_bytes) || is_news(old.alone_bytes, new.alone_bytes)) {
             io.broadcast(&ShardFrame::Capacity(new));
         }
@@ -85,6 +122,8 @@ impl Stores {
 
     pub(super) fn tick(&mut self, io: &Io) {
         self.outrun_ticks = if self.is_outrun(io) { self.outrun_ticks.saturating_add(1) } else { 0 };
+        self.has_news |= self.ticks_until_idle == 1;
+        self.ticks_until_idle = self.ticks_until_idle.saturating_sub(1);
     }
 
     pub(super) fn announced(&mut self, node: NodeId, capacity: Capacity) {
@@ -94,6 +133,9 @@ impl Stores {
     }
 
     pub(super) fn reported(&mut self, leader: NodeId, shard: ShardId, report: Report) {
+        if self.report_by(leader, shard).is_some_and(|last| last.usage.publishes != report.usage.publishes) {
+            self.ticks_until_idle = IDLE_TICKS;
+        }
         self.reports.insert(shard, (leader, report));
         self.has_news = true;
     }
@@ -118,12 +160,21 @@ impl Stores {
         }
         let mut capacities: Vec<_> = self.stores.values().map(|store| store.capacity.now_bytes).collect();
         capacities.sort_unstable();
+        let traffic = self.traffic();
         for (node, store) in &mut self.stores {
             let reports = self.reports.iter().map(|(shard, (_, report))| (*shard, report));
             let reports: Vec<_> = reports.filter(|(_, report)| report.voters.contains(node)).collect();
-            store.plan(capacities[capacities.len() / 2], &reports);
+            store.plan(capacities[capacities.len() / 2], traffic, &reports);
         }
         true
+    }
+
+    fn traffic(&self) -> Traffic {
+        let count = |state| self.stores.values().filter(|store| store.capacity.state == state).count();
+        if count(StoreState::Refusing) > 0 && 2 * count(StoreState::Open) < self.stores.len() {
+            return Traffic::Refused;
+        }
+        if self.ticks_until_idle > 0 { Traffic::Stored } else { Traffic::Idle }
     }
 
     /// Whether new plans are due at the end of the turn.
@@ -166,6 +217,10 @@ impl Stores {
         ordering.min_by_key(|(headroom, _)| *headroom).map_or(&[], |(_, orders)| orders)
     }
 
+    pub(super) fn is_full(&self, node: NodeId) -> bool {
+        self.stores.get(&node).is_some_and(|store| store.capacity.state != StoreState::Open)
+    }
+
     pub(super) fn outlook(&self, node: NodeId) -> Option<Outlook> {
         Some(self.stores.get(&node)?.plan.as_ref()?.outlook.clone())
     }
@@ -183,8 +238,11 @@ impl Stores {
     /// Whether a store fills faster than orders take space back, or than this node deletes the files.
     fn is_outrun(&self, io: &Io) -> bool {
         let here = io.deps.log.fill().zip(io.deps.log.queue_room()).filter(|_| !self.stores.is_empty());
-        self.plans().any(|plan| plan.is_outrun)
-            || here.is_some_and(|(fill, room)| fill.live_bytes > room.now_bytes - room.now_bytes / SLACK_PARTS / 2)
+        let is_nearly_full = |(fill, room): (Fill, QueueRoom)| {
+            let slack = room.now_bytes / SLACK_PARTS;
+            fill.live_bytes > room.now_bytes - slack / 2 || (fill.size_bytes > 0 && fill.free_bytes < slack)
+        };
+        self.plans().any(|plan| plan.is_outrun) || here.is_some_and(is_nearly_full)
     }
 
     fn plans(&self) -> impl Iterator<Item = &Plan> {
@@ -199,22 +257,21 @@ impl Stores {
 
 impl Store {
     /// Plans for the shards in this store. Foreign files leave a majority of the stores no more than `majority_bytes`.
-    fn plan(&mut self, majority_bytes: u64, reports: &[(ShardId, &Report)]) {
-        let Capacity { now_bytes, alone_bytes } = self.capacity;
+    fn plan(&mut self, majority_bytes: u64, traffic: Traffic, reports: &[(ShardId, &Report)]) {
+        let Capacity { now_bytes, alone_bytes, .. } = self.capacity;
         let limit = alone_bytes.min(now_bytes.max(majority_bytes));
         let live: u64 = reports.iter().map(|(_, report)| report.usage.live_bytes).sum();
         let serving = reports.iter().filter(|(_, report)| !report.usage.is_restoring);
-        let before = std::mem::replace(
-            &mut self.live_bytes,
-            serving.map(|(shard, report)| (*shard, report.usage.live_bytes)).collect(),
-        );
+        let serving = serving.map(|(shard, report)| (*shard, report.usage.live_bytes)).collect();
+        let before = std::mem::replace(&mut self.live_bytes, serving);
         let growth: i64 =
             self.live_bytes.iter().filter_map(|(shard, bytes)| Some(*bytes as i64 - *before.get(shard)? as i64)).sum();
         let kept_max = (limit / KEPT_HEADROOM_PARTS) as i64;
         let kept = self.plan.as_ref().map_or(kept_max, |plan| kept_max.min(plan.headroom - growth));
+        let kept = if traffic == Traffic::Refused { kept.min(alone_bytes as i64 - live as i64) } else { kept };
         self.plan = Some(match faults::has(Bug::DropForForeignFiles) {
-            true => Plan::of(now_bytes, now_bytes as i64 - live as i64, reports),
-            false => Plan::of(limit, kept.max(limit as i64 - live as i64), reports),
+            true => Plan::of(now_bytes, now_bytes as i64 - live as i64, true, reports),
+            false => Plan::of(limit, kept.max(limit as i64 - live as i64), traffic != Traffic::Idle, reports),
         });
     }
 }

@@ -275,10 +275,12 @@ impl ClusterNode {
     fn converge(&self, group: GroupId, replica: Rc<dyn Replica>) {
         let (me, status) = (self.myself().node, replica.replication_status());
         let usable = |node| self.reaches(node);
+        let is_full = |node| self.host().is_store_full(node);
         // An earlier placement of a shard may have a single replica.
         let control = if group.shard().is_some() { self.current_control() } else { self.control() };
         let target = control.map(|control| {
-            target(&control, group, &status.voters).without(&self.rebuilds.borrow_mut().excluded_from(group), &status)
+            target(&control, group, &status.voters, is_full)
+                .without(&self.rebuilds.borrow_mut().excluded_from(group), &status)
         });
         let step = match target {
             // A draining node transfers what it leads, and takes no new leadership.
@@ -303,11 +305,17 @@ impl ClusterNode {
 }
 
 /// The members that a group should have.
-fn target(control: &Control, group: GroupId, now: &BTreeSet<NodeId>) -> TargetMembership {
+fn target(
+    control: &Control,
+    group: GroupId,
+    now: &BTreeSet<NodeId>,
+    is_full: impl Fn(NodeId) -> bool,
+) -> TargetMembership {
     match group.shard() {
         Some(shard) => {
             let voters = control.voters(shard);
-            let leader = voters.first().copied().filter(|leader| {
+            // A leader that cannot write would hold up the majority.
+            let leader = voters.iter().copied().find(|voter| !is_full(*voter)).filter(|leader| {
                 control.members.get(leader).is_some_and(|member| !member.unreachable && !member.leaving)
             });
             TargetMembership { voters: voters.iter().copied().collect(), learners: BTreeSet::new(), leader }

@@ -13,10 +13,10 @@ use tokio::sync::Notify;
 use super::QueueSegments;
 use crate::limits::UNWRITTEN_SEGMENT_BYTES_MAX;
 
-/// The pause before a failed write is tried again.
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// The pause before a failed write is tried again, times the failures in a row. No snapshot frees space meanwhile.
+const RETRY_PAUSE: Duration = Duration::from_millis(25);
 /// After so many failures in a row, whatever waits for the writer fails and stops the replica, so that another one leads.
-const FAILURES_MAX: u32 = 10;
+const FAILURES_MAX: u32 = 20;
 
 /// The segments that are only in memory. A task writes them as long as there are any.
 #[derive(Default)]
@@ -109,7 +109,7 @@ impl QueueSegments {
             }
             self.unwritten.failure.replace(Some((failures.saturating_add(1), error)));
             self.unwritten.progress.notify_waiters();
-            tokio::time::sleep(RETRY_PAUSE).await;
+            tokio::time::sleep(RETRY_PAUSE * (failures.min(FAILURES_MAX) + 1)).await;
         }
         Ok(())
     }

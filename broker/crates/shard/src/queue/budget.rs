@@ -11,6 +11,8 @@ const PROTECTED_TO_FREE: usize = 7;
 
 /// Heads and windows may take one part in so many of the disk budget.
 const HEADS_PARTS: u64 = 32;
+/// The same in a store that is filling, under the space rule. All shards share that budget.
+const FILLING_HEADS_PARTS: u64 = 256;
 
 /// The room of a shard at one moment.
 #[derive(Clone, Copy)]
@@ -77,7 +79,9 @@ impl Shard {
     /// [`limits::HEADS_BYTES_PLENTY`], or less on a small disk, whichever limit holds: a message that is read from a segment enters the
     /// next snapshot, while the last one keeps the segment. The tails may always have the size of a segment.
     pub(crate) fn heads_bytes_plenty(&self) -> usize {
-        let of_budget = self.budget_bytes.map_or(u64::MAX, |bytes| bytes / HEADS_PARTS + limits::SEGMENT_BYTES as u64);
+        let is_filling = self.space.limits().is_some_and(|of_store| of_store.is_filling);
+        let parts = if is_filling { FILLING_HEADS_PARTS } else { HEADS_PARTS };
+        let of_budget = self.budget_bytes.map_or(u64::MAX, |bytes| bytes / parts + limits::SEGMENT_BYTES as u64);
         of_budget.min(limits::HEADS_BYTES_PLENTY as u64) as usize
     }
 

@@ -24,6 +24,8 @@ pub(crate) struct SessionBacklogs {
     pub candidates: Candidates<ClientId>,
     /// Sessions whose heads may have room. Empty between two entries.
     refills: BTreeSet<ClientId>,
+    /// A tail has got a message. False between two entries.
+    has_grown: bool,
     /// Backlogs of deleted sessions with messages of shared subscriptions, which other members are still to get.
     pub orphans: VecDeque<Backlog>,
 }
@@ -46,6 +48,7 @@ impl SessionBacklogs {
         }
         let (bytes, backlog) = (queued.size(), &mut *session.durable.queue.backlog);
         backlog.push(queued, now_ms);
+        self.has_grown = true;
         self.candidates.grown(&session.client_id, backlog, bytes);
         if session.wants_refill(head_bytes_max) {
             self.check(session);
@@ -79,7 +82,10 @@ impl Session {
 impl Shard {
     /// The size up to which the head of a connected client's queue is filled.
     pub(crate) fn head_bytes_max(&self) -> usize {
-        match self.queued.resident_bytes() / self.heads_bytes_plenty() {
+        let plenty_bytes = self.heads_bytes_plenty();
+        match self.queued.resident_bytes() / plenty_bytes {
+            // The copies that readers share take disk beside their segments, and get none of the room for tails.
+            _ if self.queued.interned().bytes() > plenty_bytes - limits::SEGMENT_BYTES => limits::RUN_BYTES_MIN,
             0 => limits::HEAD_BYTES_MAX,
             2.. if self.version.has_space_rule() => limits::RUN_BYTES_MIN,
             _ => limits::RUN_BYTES_MAX,
@@ -95,6 +101,7 @@ impl Shard {
         } else if self.backlogs.candidates.are_due() && self.is_worth_sealing() {
             self.seal_sessions();
         } else {
+            self.backlogs.has_grown = false;
             return false;
         }
         true
@@ -178,9 +185,11 @@ impl Shard {
         }
     }
 
-    /// The tails count a broadcast for each session, and would be sealed after every other message.
+    /// The tails count a broadcast for each session, and would be sealed after every other message. Reading seals none, since
+    /// that would copy what the readers have in memory.
     fn is_worth_sealing(&self) -> bool {
-        !self.version.has_space_rule() || self.queued.resident_bytes() >= limits::SEGMENT_BYTES / 2
+        let bytes = self.queued.resident_bytes().saturating_sub(self.queued.interned().bytes());
+        !self.version.has_space_rule() || (self.backlogs.has_grown && bytes >= limits::SEGMENT_BYTES / 2)
     }
 
     /// The sessions for the next segment. It is freed only with its last run, so they should lose their messages at the same time.

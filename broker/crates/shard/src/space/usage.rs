@@ -33,6 +33,8 @@ pub struct Usage {
     pub session_bytes: u64,
     /// Bytes of segments that no queue needs.
     pub garbage_bytes: u64,
+    /// A counter of the messages that the leader's replica has applied. While it stands still, the shard has no new data.
+    pub publishes: u64,
     /// The partitions that have messages.
     pub partitions: Vec<PartitionUsage>,
     /// A [`Command::Tick`](crate::Command::Tick) may remove expired or finished messages.
@@ -151,6 +153,7 @@ impl Shard {
             session_live_bytes: self.session_live_bytes(),
             session_bytes: self.queued.bytes as u64,
             garbage_bytes: self.garbage_bytes(),
+            publishes: self.space.publishes,
             partitions: self.message_queues.usage(),
             has_expired: self.next_sweep_ms.is_some_and(|at_ms| at_ms <= now_ms)
                 || self.message_queues.has_garbage(now_ms),

@@ -46,8 +46,9 @@ fn k14_readers_of_a_broadcast_share_one_copy_and_add_no_live_bytes() {
     let live_bytes = replicas.leader.live_bytes();
     assert!((2_000_000..2_200_000).contains(&live_bytes) && replicas.leader.segment_bytes() > MIB, "{live_bytes}");
     for client in &clients {
-        replicas.connect(client);
+        let epoch = replicas.connect(client);
         assert!(replicas.leader.live_bytes() <= live_bytes);
+        replicas.say(NODE_A, close(client, epoch, CloseCause::Normal));
     }
     assert!(replicas.restart() < 2_200_000);
     clients.iter().for_each(|client| assert_eq!(replicas.drain(client), Vec::from_iter(0..500)));

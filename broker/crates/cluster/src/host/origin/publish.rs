@@ -135,7 +135,7 @@ impl Origin {
     fn store(&mut self, key: Option<u64>, shard: ShardId, command: Command) {
         match key {
             Some(key) if self.is_unserved(shard) => self.end_part(key, Err(Refusal::Unavailable)),
-            Some(key) if self.is_full(shard) || self.io.deps.log.is_full() || self.cannot_write(shard) => {
+            Some(key) if self.is_full(shard) || self.io.refuses_message() || self.cannot_write(shard) => {
                 self.end_part(key, Err(Refusal::Shortage));
             }
             Some(key) => {
@@ -145,7 +145,7 @@ impl Origin {
                 }
             }
             // A message queue stores QoS 0 only while that is possible at once.
-            None if self.is_unserved(shard) || self.is_full(shard) || self.io.deps.log.is_full() => {
+            None if self.is_unserved(shard) || self.is_full(shard) || self.io.refuses_message() => {
                 tracing::debug!(shard = shard.0, "a message of QoS 0 for a message queue was dropped");
             }
             None => self.push(shard, command, ReplyTo::Nobody),

@@ -39,7 +39,7 @@ impl Origin {
 
     /// Whether the stream and this node's store take a message. One that removes a retained message frees more than it takes.
     pub(super) fn has_room_for(&self, shard: ShardId, message: &Message) -> bool {
-        !self.is_full(shard) && (!self.io.deps.log.is_full() || (message.retain && message.payload.is_empty()))
+        !self.is_full(shard) && ((message.retain && message.payload.is_empty()) || !self.io.refuses_message())
     }
 
     pub(super) fn is_full(&self, shard: ShardId) -> bool {

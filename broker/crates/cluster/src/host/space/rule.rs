@@ -50,13 +50,15 @@ struct Rule<'r> {
 type Orders = Vec<(ShardId, Command)>;
 
 impl Plan {
-    pub(super) fn of(limit: u64, headroom: i64, reports: &[(ShardId, &Report)]) -> Plan {
+    pub(super) fn of(limit: u64, headroom: i64, has_new_data: bool, reports: &[(ShardId, &Report)]) -> Plan {
         let live: u64 = reports.iter().map(|(_, report)| report.usage.live_bytes).sum();
         let garbage: u64 = reports.iter().map(|(_, report)| report.usage.garbage_bytes).sum();
         let queues = Queues::of(reports);
-        // Sessions and retained messages lower the shares, but by no more than half.
-        let others = live.saturating_sub(queues.live_bytes() + queues.history_live_bytes()).min(limit / 2);
-        let share = (limit - others - 2 * (limit / STEP_PARTS)) / queues.count().max(1);
+        // A store may stay beyond its limit, and a lower limit must not lower the shares.
+        let room = live.saturating_add_signed(headroom);
+        // Sessions and retained messages lower them, but by no more than half.
+        let others = live.saturating_sub(queues.live_bytes() + queues.history_live_bytes()).min(room / 2);
+        let share = (room - others - 2 * (room / STEP_PARTS)) / queues.count().max(1);
         let rule = Rule { limit, headroom, reports, queues, share };
 
         let is_filling = live > limit / FILLING_PARTS || headroom < 0;
@@ -64,7 +66,7 @@ impl Plan {
         let reclaiming = if headroom < 0 && is_measured { rule.reclaim() } else { Orders::new() };
         let is_exhausted = headroom < 0 && reclaiming.is_empty();
         let mut orders = BTreeMap::<_, Vec<_>>::new();
-        for (shard, order) in reclaiming.into_iter().chain(rule.compactions(garbage)) {
+        for (shard, order) in reclaiming.into_iter().filter(|_| has_new_data).chain(rule.compactions(garbage)) {
             orders.entry(shard).or_default().push(order);
         }
         let outlook = rule.outlook(live);

@@ -19,11 +19,13 @@ fn stores() -> Stores {
 
 impl Stores {
     fn leave(&mut self, node: NodeId, now: u64) {
-        self.announced(node, Capacity { now_bytes: now * MIB, alone_bytes: LIMIT * MIB });
+        self.announced(node, Capacity { now_bytes: now * MIB, alone_bytes: LIMIT * MIB, state: StoreState::Open });
         self.plan();
     }
 
-    fn has(&mut self, shard: u16, report: Report) {
+    /// The shard has this report after a publish.
+    fn has(&mut self, shard: u16, mut report: Report) {
+        report.usage.publishes = self.reports.get(&ShardId(shard)).map_or(0, |(_, last)| last.usage.publishes + 1);
         self.reported(NODES[0], ShardId(shard), report);
         self.plan();
     }
@@ -122,6 +124,33 @@ fn k14_beyond_a_lowered_limit_only_growth_drops_messages() {
 }
 
 #[test]
+fn k14_stores_that_readers_have_filled_make_room_once_a_message_is_refused() {
+    use StoreState::{Full, Open, Refusing};
+    for (states, makes_room) in [([Full; 3], false), ([Refusing, Open, Open], false), ([Refusing, Full, Full], true)] {
+        let mut stores = stores();
+        stores.has(0, sessions(&[630]));
+        for (node, state) in NODES.into_iter().zip(states) {
+            stores.announced(node, Capacity { now_bytes: 512 * MIB, alone_bytes: 512 * MIB, state });
+        }
+        stores.plan();
+        assert_eq!(stores.all_orders(), Vec::from_iter(makes_room.then(|| (0, shrink(496, 496)))));
+    }
+}
+
+#[test]
+fn k14_neither_growth_nor_a_new_leader_drops_anything_before_the_next_publish() {
+    let mut stores = stores();
+    stores.has(0, sessions(&[640]));
+    stores.ticks_until_idle = 0;
+    stores.reported(NODES[0], ShardId(1), sessions(&[1]));
+    stores.reported(NODES[1], ShardId(0), sessions(&[640]));
+    stores.plan();
+    assert_eq!(stores.all_orders(), []);
+    stores.has(1, sessions(&[1]));
+    assert_eq!(stores.all_orders(), [(0, shrink(619, 619))]);
+}
+
+#[test]
 fn k14_a_moved_or_restored_shard_drops_nothing() {
     let mut stores = stores();
     stores.has(0, sessions(&[600]));
@@ -158,6 +187,10 @@ fn k14_a_queue_below_the_equal_share_refuses_rather_than_drops() {
     stores.has(1, sessions(&[160, 1]));
     assert_eq!(stores.all_orders(), []);
     assert_eq!(stores.limits(ShardId(1)).unwrap().droppable_bytes_max, Some(139 * MIB * 19 / 20));
+    for now in [LIMIT / 2, LIMIT] {
+        NODES.into_iter().for_each(|node| stores.leave(node, now));
+        assert_eq!(stores.all_orders(), []);
+    }
     stores.has(1, sessions(&[160, 20]));
     assert_eq!(stores.limits(ShardId(1)).unwrap().droppable_bytes_max, Some(20 * MIB / 3));
 }
