@@ -3,6 +3,10 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use rand::SeedableRng as _;
+use rand::distr::{Alphanumeric, SampleString as _};
+use rand::rngs::StdRng;
+
 use crate::hostile::client::Client;
 use crate::hostile::scene::*;
 use crate::hostile::wire::*;
@@ -171,7 +175,8 @@ fn scarce_memory_refuses_what_would_be_stored_and_comes_back() {
     }
     let mut other = connected(address, &Connect::clean(V5, "other"));
     assert_eq!(other.subscribe("live", 1), 1);
-    let large = "x".repeat(500_000);
+    // Segments would compress a regular payload, and the next snapshot would end the shortage.
+    let large = Alphanumeric.sample_string(&mut StdRng::seed_from_u64(1), 500_000);
     let begun = Instant::now();
     let refused = (0..)
         .find(|number| {

@@ -1,10 +1,11 @@
-//! Publishers and readers. No fault is inflicted while one is connected, so none expects to be disconnected.
+//! Publishers and readers. No fault is inflicted while one is connected.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 use std::time::Duration;
 
 use mqtt_broker::message::QoS;
+use mqtt_broker::protocol::ReasonCode;
 use rand::rngs::StdRng;
 use rand::{RngCore as _, SeedableRng as _};
 use tokio::time::{Instant, sleep, timeout};
@@ -34,7 +35,7 @@ impl Publisher {
         Publisher(sender, receiver)
     }
 
-    /// Sends all at once, and tells of each whether it was accepted.
+    /// Sends all at once, and tells of each whether it was accepted. The list ends where the node says that its store is full.
     pub(super) async fn publish(&mut self, messages: &[Message], payload_bytes: usize) -> Vec<bool> {
         for (packet_id, message) in (1..).zip(messages) {
             let topic = message.to.map_or(FLEET.to_owned(), |queue| queue.topic(message.number));
@@ -45,23 +46,27 @@ impl Publisher {
                     false => self.0.publish(QoS::AtLeastOnce, false, packet_id, &topic, &payload).await,
                 }
             };
-            timeout(SETTLE_TIMEOUT, send).await.expect("the broker reads").expect("published");
+            if timeout(SETTLE_TIMEOUT, send).await.expect("the broker reads").is_err() {
+                break;
+            }
         }
         let mut accepted = Vec::new();
         for packet_id in (1..).take(messages.len()) {
-            accepted.push(self.is_accepted(packet_id).await);
+            let Some(is_accepted) = self.is_accepted(packet_id).await else { break };
+            accepted.push(is_accepted);
         }
         accepted
     }
 
     pub(super) async fn publish_stray_order(&mut self) {
         self.0.publish(QoS::AtLeastOnce, false, 1, STRAY_ORDER, b"stray").await.expect("published");
-        assert!(self.is_accepted(1).await);
+        assert_eq!(self.is_accepted(1).await, Some(true));
     }
 
-    async fn is_accepted(&mut self, expected: u16) -> bool {
+    async fn is_accepted(&mut self, expected: u16) -> Option<bool> {
         match timeout(SETTLE_TIMEOUT, self.1.next()).await {
-            Ok(Ok(Event::PubAck { packet_id, reason })) if packet_id == expected => !reason.is_error(),
+            Ok(Ok(Event::PubAck { packet_id, reason })) if packet_id == expected => Some(!reason.is_error()),
+            Ok(Ok(Event::Disconnect { reason })) if reason == ReasonCode::SERVER_BUSY => None,
             other => panic!("instead of PUBACK {expected}: {other:?}"),
         }
     }

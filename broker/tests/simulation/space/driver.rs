@@ -108,8 +108,13 @@ impl<'d> Driver<'d> {
         let losses_before = self.judge.losses();
         let mut publisher = Publisher::connect(&self.nodes.dial()).await;
         for burst in messages.chunks(shape.messages(BURST_PERCENT)) {
-            for (message, is_accepted) in burst.iter().zip(publisher.publish(burst, shape.payload_bytes).await) {
-                self.judge.published(*message, is_accepted);
+            let accepted = publisher.publish(burst, shape.payload_bytes).await;
+            for (index, message) in burst.iter().enumerate() {
+                self.judge.published(*message, accepted.get(index).copied());
+            }
+            if accepted.len() < burst.len() {
+                self.nodes.until_snapshots_are_released().await;
+                publisher = Publisher::connect(&self.nodes.dial()).await;
             }
             self.judge.check(&self.nodes.reports().await, true);
         }
@@ -129,6 +134,7 @@ impl<'d> Driver<'d> {
         sleep(REST).await;
         let reports = self.nodes.reports().await;
         self.judge.check(&reports, has_new_data);
+        self.judge.settle_shares();
         self.world.note(self.judge.describe(&reports));
     }
 }

@@ -46,6 +46,8 @@ pub(super) struct Judge {
     pub shape: Shape,
     accounts: Vec<Account>,
     messages: u64,
+    /// The queues that had messages before this step. New ones lower the shares only after a moment.
+    sharing: usize,
     pub drops: usize,
     pub refusals: usize,
 }
@@ -67,7 +69,14 @@ impl Judge {
             let (owed, sent, refused, reported) = Default::default();
             Account { queue, owed, sent, refused, reported }
         };
-        Judge { shape, accounts: Queue::all(shape).map(account).collect(), messages: 0, drops: 0, refusals: 0 }
+        Judge {
+            shape,
+            accounts: Queue::all(shape).map(account).collect(),
+            messages: 0,
+            sharing: 1,
+            drops: 0,
+            refusals: 0,
+        }
     }
 
     pub(super) fn new_message(&mut self, to: Option<Queue>, expires: bool) -> Message {
@@ -75,13 +84,15 @@ impl Judge {
         Message { number: self.messages, to, expires }
     }
 
-    pub(super) fn published(&mut self, message: Message, is_accepted: bool) {
+    /// `None`: the publisher got no answer.
+    pub(super) fn published(&mut self, message: Message, is_accepted: Option<bool>) {
         let is_for = |queue| message.to.map_or(matches!(queue, Queue::Device(_)), |to| to == queue);
         for account in self.accounts.iter_mut().filter(|account| is_for(account.queue)) {
             account.sent.insert(message.number);
             match is_accepted {
-                true => account.owed.push_back(message),
-                false => account.refused += 1,
+                Some(true) => account.owed.push_back(message),
+                Some(false) => account.refused += 1,
+                None => {}
             }
         }
     }
@@ -125,6 +136,11 @@ impl Judge {
             self.drops += dropped;
             self.refusals += std::mem::take(&mut account.refused);
         }
+    }
+
+    /// A step has had all its effects.
+    pub(super) fn settle_shares(&mut self) {
+        self.sharing = self.queues().max(1);
     }
 
     pub(super) fn losses(&self) -> usize {
@@ -176,8 +192,7 @@ impl Judge {
         let (size, tolerance) = (account.owed.len() + account.refused, self.shape.messages(TOLERANCE_PERCENT));
         let short = self.shape.messages(if account.can_shrink() { SHORT_PERCENT } else { EARLY_PERCENT });
         // What larger queues cannot give back is not there to be shared. That includes their own equal share.
-        let sharing = self.accounts.iter().filter(|other| other.reported.unread > 0).count().max(1);
-        let share = self.shape.messages(ROOM_PERCENT) / sharing;
+        let share = self.shape.messages(ROOM_PERCENT) / self.sharing;
         let fixed = |other: &Account| if other.can_shrink() { other.owed.len().min(share) } else { other.owed.len() };
         let fixed = self.accounts.iter().map(fixed).filter(|other| *other > size).sum();
         let left = self.shape.messages(PROTECTED_PERCENT_MAX).saturating_sub(fixed);

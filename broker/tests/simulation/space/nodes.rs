@@ -25,6 +25,8 @@ use crate::{SETTLE_TIMEOUT, spoilt};
 const RESTORE_AFTER_MS: u64 = 60 * 60 * 1000;
 /// A foreign file grows in so many portions, a second apart.
 const PORTIONS: u64 = 3;
+/// Within this time, the offer of a snapshot to a full node has failed.
+const OFFER_TIME: Duration = Duration::from_secs(3);
 
 pub(super) struct Backup {
     file: Vec<u8>,
@@ -98,6 +100,14 @@ impl Nodes {
         self.until_well().await;
     }
 
+    /// A leader keeps the segments of a snapshot that it offers to a full node. Only that may fill another store, and only briefly.
+    pub(super) async fn until_snapshots_are_released(&self) {
+        assert!(self.roomy != HOSTS, "a store is full, and no node has a foreign file");
+        let has_room = |host: &&str| self.brokers.status(host).is_some_and(|status| !status.fill.is_full);
+        sleep(OFFER_TIME).await;
+        assert!(self.roomy.iter().all(has_room), "a foreign file keeps the store of another node full");
+    }
+
     async fn until_well(&self) {
         self.brokers.until_whole().await;
         let has_room = |host: &&str| self.brokers.status(host).is_some_and(|status| !status.fill.is_full);
@@ -128,11 +138,10 @@ impl Nodes {
         self.until_well().await;
     }
 
-    /// How close each node says that its store is to the first drop or refusal.
-    pub(super) fn fill_percents(&self) -> [u64; 3] {
-        HOSTS.map(|host| {
-            self.brokers.status(host).and_then(|status| status.outlook).map_or(0, |outlook| outlook.percent)
-        })
+    /// How close the nodes say that their stores are to the first drop or refusal. One with a foreign file may lack shards.
+    pub(super) fn fill_percents(&self) -> Vec<u64> {
+        let outlooks = self.roomy.iter().map(|host| self.brokers.status(host).and_then(|status| status.outlook));
+        outlooks.map(|outlook| outlook.map_or(0, |outlook| outlook.percent)).collect()
     }
 
     /// What the leaders say of each queue, in the order of [`Queue::all`].
