@@ -6,7 +6,7 @@
 //! [`plot`] and [`bars`] show the results. [`scale`] shows how a cluster grows, and [`failover`] how soon it gets over the loss of a node.
 //! [`backlog`] lets a queue grow on disk and drains it; [`backup`] backs up a full cluster under load, and restores it.
 //! [`broadcast`] measures the memory and the disk space that absent devices take.
-//! [`fleet`] measures many devices that each send little, and compares builds.
+//! [`fleet`] measures many devices that each send little, and compares builds; [`storm`] lets a whole fleet connect at once.
 //! [`instructions`] counts what a message costs, for CI. [`wire`] has its own encoder: a load generator must cost less than the
 //! broker, and must not share its bugs. This project's broker runs with its default settings, except for a single
 //! worker on its single core.
@@ -35,5 +35,8 @@ pub mod running;
 pub mod scale;
 pub mod scenario;
 pub mod side_by_side;
+#[doc(hidden)]
+pub mod storm;
+mod tls;
 pub mod trie;
 pub mod wire;

@@ -16,7 +16,7 @@ use mqtt_bench::scale::Growth;
 use mqtt_bench::scenario::{self, Kind, Scenario};
 use mqtt_bench::side_by_side::{self, LOAD_CORE, Plan};
 use mqtt_bench::{
-    backlog, backup, bars, broadcast, failover, fleet, floor, instructions, load, plot, running, scale, trie,
+    backlog, backup, bars, broadcast, failover, fleet, floor, instructions, load, plot, running, scale, storm, trie,
 };
 
 /// The allocator of the broker, since the trie is measured in this process.
@@ -36,6 +36,11 @@ enum What {
     Run(Run),
     /// Measure many devices that each send little, with several builds and other brokers in turn
     Fleet(fleet::Options),
+    /// Measure a whole fleet that connects at once, and faults after it is in
+    Storm(storm::Options),
+    /// Run a load process of `storm`
+    #[command(hide = true)]
+    StormLoad(storm::Share),
     /// Download and build the brokers that Debian does not have, into the user's cache
     Peers {
         /// Build only these
@@ -284,6 +289,8 @@ fn main() -> Result<()> {
     match Arguments::parse().command {
         What::Run(asked) => run(asked),
         What::Fleet(asked) => fleet::run(&our_broker(asked.broker.clone())?, &asked),
+        What::Storm(asked) => storm::run(&our_broker(asked.broker.clone())?, &asked),
+        What::StormLoad(share) => storm::serve(share),
         What::Peers { which } => peers::build(&which),
         What::Load { address, scenario, seconds } => {
             let [Scenario { kind: Kind::Closed(load), .. }] =

@@ -3,7 +3,7 @@
 use std::fs;
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -49,12 +49,12 @@ impl Running {
         folder: TempDir,
     ) -> Result<Running> {
         let mut running = Running { commands: Vec::new(), processes: Vec::new(), nodes, folder };
-        for mut command in commands {
+        for (number, mut command) in commands.into_iter().enumerate() {
             let process = command
                 .current_dir(running.folder.path())
                 .stdin(Stdio::null())
                 .stdout(Stdio::null())
-                .stderr(fs::File::options().create(true).append(true).open(running.folder.path().join("stderr"))?)
+                .stderr(fs::File::options().create(true).append(true).open(running.log_file(number))?)
                 .spawn()
                 .with_context(|| format!("starting {name}"))?;
             running.processes.push(process);
@@ -145,29 +145,31 @@ impl Running {
         self.folder.path()
     }
 
-    /// What all nodes have logged so far.
-    pub(crate) fn log(&self) -> String {
-        fs::read_to_string(self.folder.path().join("stderr")).unwrap_or_default()
+    /// The log of each process.
+    pub(crate) fn log_files(&self) -> impl Iterator<Item = PathBuf> {
+        (0..self.processes.len()).map(|number| self.log_file(number))
     }
 
-    /// The last line of its log.
+    fn log_file(&self, number: usize) -> PathBuf {
+        self.folder.path().join(format!("stderr-{number}"))
+    }
+
+    /// What all nodes have logged so far, one after the other.
+    pub(crate) fn log(&self) -> String {
+        self.log_files().filter_map(|file| fs::read_to_string(file).ok()).collect()
+    }
+
+    /// The last line that any node has logged.
     pub(crate) fn last_words(&self) -> String {
-        self.log().lines().last().unwrap_or("it said nothing").to_owned()
+        let newest = self.log_files().max_by_key(|file| file.metadata().and_then(|metadata| metadata.modified()).ok());
+        let log = newest.and_then(|file| fs::read_to_string(file).ok()).unwrap_or_default();
+        log.lines().last().unwrap_or("it said nothing").to_owned()
     }
 
     /// CPU time of all its threads so far, from `/proc/PID/task/*/schedstat` (nanoseconds on a core). A thread that
     /// ends is no longer counted, so this may decrease.
     pub fn cpu_time(&self) -> Result<Duration> {
-        let mut total_ns = 0;
-        for process in &self.processes {
-            for task in fs::read_dir(format!("/proc/{}/task", process.id()))? {
-                // The thread may have ended since the directory was read.
-                if let Ok(text) = fs::read_to_string(task?.path().join("schedstat")) {
-                    total_ns += text.split(' ').next().unwrap_or("0").trim().parse::<u64>()?;
-                }
-            }
-        }
-        Ok(Duration::from_nanos(total_ns))
+        self.process_ids().map(cpu_time_of).sum()
     }
 
     /// Its anonymous memory in bytes.
@@ -189,6 +191,18 @@ impl Drop for Running {
             }
         }
     }
+}
+
+/// [`Running::cpu_time`] of any one process.
+pub(crate) fn cpu_time_of(process: u32) -> Result<Duration> {
+    let mut total_ns = 0;
+    for task in fs::read_dir(format!("/proc/{process}/task"))? {
+        // The thread may have ended since the directory was read.
+        if let Ok(text) = fs::read_to_string(task?.path().join("schedstat")) {
+            total_ns += text.split(' ').next().unwrap_or("0").trim().parse::<u64>()?;
+        }
+    }
+    Ok(Duration::from_nanos(total_ns))
 }
 
 /// The anonymous memory of this process in bytes.

@@ -3,6 +3,8 @@
 
 /// DISCONNECT.
 pub const DISCONNECT: [u8; 2] = [0xe0, 0];
+/// PINGREQ.
+pub(crate) const PINGREQ: [u8; 2] = [0xc0, 0];
 
 /// The flag of a PUBLISH that is to be retained, in its first byte.
 pub const RETAIN: u8 = 1;
@@ -30,6 +32,22 @@ pub fn connect(client_id: &str, persistent: bool) -> Vec<u8> {
 pub fn login(client_id: &str, user: &str, password: &str) -> Vec<u8> {
     let mut body = vec![0, 4, b'M', b'Q', b'T', b'T', 4, 0b1100_0000, 0, 0];
     for text in [client_id, user, password] {
+        string(&mut body, text);
+    }
+    packet(0x10, &body)
+}
+
+/// CONNECT to a persistent session, with topic and payload of a retained QoS 1 will. With a password, the client id is the user name.
+pub(crate) fn connect_with_will(
+    client_id: &str,
+    keep_alive_seconds: u16,
+    will: (&str, &str),
+    password: Option<&str>,
+) -> Vec<u8> {
+    let credentials = if password.is_some() { 0b1100_0000 } else { 0 };
+    let mut body = vec![0, 4, b'M', b'Q', b'T', b'T', 4, credentials | 0b0010_1100];
+    body.extend_from_slice(&keep_alive_seconds.to_be_bytes());
+    for text in [client_id, will.0, will.1].into_iter().chain(password.map(|_| client_id)).chain(password) {
         string(&mut body, text);
     }
     packet(0x10, &body)

@@ -79,11 +79,11 @@ impl Watch {
     }
 
     pub(super) fn until_ready(&mut self) -> Result<()> {
-        let (nodes, log) = (self.nodes(), self.cluster.folder().join("stderr"));
+        let (nodes, logs) = (self.nodes(), self.cluster.log_files().collect::<Vec<_>>());
         self.until(|| {
             let is_ready = nodes.iter().all(|node| cluster::wait_until_ready(*node, Duration::ZERO).is_ok());
             Ok((!is_ready).then(|| {
-                let log = std::fs::read_to_string(&log).unwrap_or_default();
+                let log: String = logs.iter().filter_map(|file| std::fs::read_to_string(file).ok()).collect();
                 log.lines().rfind(|line| line.contains("restor")).unwrap_or("not ready").to_owned()
             }))
         })

@@ -3,21 +3,17 @@
 use std::fs;
 use std::num::NonZeroU32;
 use std::path::Path;
-use std::sync::Arc;
 
 use anyhow::Result;
 use aws_lc_rs::pbkdf2;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
-use tokio_rustls::client::TlsStream;
-use tokio_rustls::rustls::client::Resumption;
-use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
+
+use crate::tls::{self, Connector};
 
 /// The certificate, its key, and the passwords in Mosquitto's format.
-pub(super) const FILES: [&str; 3] = ["server.crt", "server.key", "passwords"];
-const HOST: &str = "localhost";
+pub(super) const FILES: [&str; 3] = [tls::CERTIFICATE_FILE, tls::KEY_FILE, PASSWORD_FILE];
+const PASSWORD_FILE: &str = "passwords";
 /// Of PBKDF2, as in `mosquitto_passwd`.
 const ITERATIONS: NonZeroU32 = NonZeroU32::MIN.saturating_add(100);
 
@@ -27,27 +23,17 @@ pub(super) struct Access {
     /// The devices share so many users.
     pub(super) users: u32,
     secret: u64,
-    connector: TlsConnector,
+    pub(super) connector: Connector,
 }
 
 impl Access {
     /// Writes [`FILES`] into `folder`.
     pub(super) fn create(folder: &Path, users: u32) -> Result<Access> {
-        let certified = rcgen::generate_simple_self_signed([HOST.to_owned()])?;
-        let mut roots = RootCertStore::empty();
-        roots.add(certified.cert.der().clone())?;
-        let mut config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
-            .with_safe_default_protocol_versions()?
-            .with_root_certificates(roots)
-            .with_no_client_auth();
-        config.resumption = Resumption::disabled();
-        let access = Access { users, secret: rand::random(), connector: Arc::new(config).into() };
-        let passwords = (0..users).map(|number| access.password_line(number)).collect();
-        for (file, text) in
-            FILES.into_iter().zip([certified.cert.pem(), certified.signing_key.serialize_pem(), passwords])
-        {
-            fs::write(folder.join(file), text)?;
-        }
+        tls::create_certificate(folder)?;
+        let connector = Connector::trusting(&folder.join(tls::CERTIFICATE_FILE))?;
+        let access = Access { users, secret: rand::random(), connector };
+        let passwords: String = (0..users).map(|number| access.password_line(number)).collect();
+        fs::write(folder.join(PASSWORD_FILE), passwords)?;
         Ok(access)
     }
 
@@ -55,10 +41,6 @@ impl Access {
     pub(super) fn credentials(&self, device: u32) -> (String, String) {
         let user = device % self.users;
         (format!("user-{user}"), format!("p{:x}-{user}", self.secret))
-    }
-
-    pub(super) async fn handshake(&self, stream: TcpStream) -> Result<TlsStream<TcpStream>> {
-        Ok(self.connector.connect(HOST.try_into()?, stream).await?)
     }
 
     fn password_line(&self, device: u32) -> String {

@@ -103,7 +103,9 @@ impl Contender {
             (Rival::Mosquitto, Scenario::Hop) => "has one node",
             (Rival::Mosquitto, _) => return Broker::Mosquitto.missing(),
             (_, Scenario::FanInShared | Scenario::SuiteFanIn) => "has no shared subscriptions",
-            (Rival::Rabbitmq, Scenario::Retained) => "keeps a retained message only on the node that got it",
+            (Rival::Rabbitmq, Scenario::Retained | Scenario::SparseWildcards) => {
+                "keeps a retained message only on the node that got it"
+            }
             (Rival::Rabbitmq, _) if !Peer::RabbitmqConda.is_built() => "not built: mqtt-bench peers rabbitmq-4.2",
             (Rival::Nats | Rival::NatsSync, _) if !Peer::Nats.is_built() => "not built: mqtt-bench peers nats",
             _ => return None,

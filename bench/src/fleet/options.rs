@@ -60,6 +60,9 @@ pub struct Options {
     /// Devices of `storm`
     #[arg(long, value_parser = value_parser!(u32).range(1..=60_000), default_value_t = 5000)]
     pub(super) storm_devices: u32,
+    /// Retained topics of `sparse-wildcards`
+    #[arg(long, value_parser = value_parser!(u32).range(1..=10_000_000), default_value_t = 100_000)]
+    pub(super) retained_topics: u32,
     /// Connections a second in `suite-connections`; the suite has 100, which takes 100 seconds
     #[arg(long, value_parser = value_parser!(u32).range(1..), default_value_t = 1000)]
     pub(super) connect_rate: u32,

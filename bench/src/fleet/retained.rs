@@ -1,4 +1,4 @@
-//! A client subscribes to many exact topics that have retained values, as a home automation server does at its start.
+//! Reads of retained values: by many exact topics, as a home automation server does at its start, and by wildcards that match few.
 
 use std::collections::HashSet;
 use std::io::{Read as _, Write as _};
@@ -9,6 +9,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::contender::Cluster;
 use super::cost::Reading;
+use super::options::Options;
 use super::sample::{Column, Sample};
 use crate::client::{self, Client};
 use crate::publisher::Publisher;
@@ -16,6 +17,10 @@ use crate::wire;
 
 /// Clients that subscribe one after the other, each at the next node and to topics of its own; the median counts.
 const CLIENTS: usize = 3;
+/// Clients that each have one wildcard filter.
+pub(super) const SPARSE_CLIENTS: u32 = 60;
+/// Retained topics of each device that no such filter matches.
+const ATTRIBUTES: u32 = 5;
 /// Values that are published together.
 const BATCH: usize = 100;
 /// The return code of a refused subscription.
@@ -53,6 +58,33 @@ pub(super) fn measure(cluster: &Cluster, topics: u32, record: &mut dyn FnMut(Sam
         record(Sample::median(&samples.iter().collect::<Vec<_>>()).context("no client")?);
     }
     Ok(())
+}
+
+/// Measures filters whose wildcard spans all devices, and whose last level only one device has.
+pub(super) fn measure_sparse(cluster: &Cluster, options: &Options) -> Result<Sample> {
+    let (nodes, count) = (&cluster.running.nodes, options.retained_topics);
+    let others: Vec<_> =
+        (0..count).map(|number| format!("dev/{}/a{}", number / ATTRIBUTES, number % ATTRIBUTES)).collect();
+    let step = count / ATTRIBUTES / SPARSE_CLIENTS;
+    let wanted: Vec<_> = (0..SPARSE_CLIENTS).map(|number| format!("dev/{}/only{number}", number * step)).collect();
+    store(nodes[0], &others).and_then(|()| store(nodes[0], &wanted)).context("storing retained values")?;
+    let clients: Vec<_> = (0..SPARSE_CLIENTS).map(|number| Client::publisher(format!("reader-{number}"))).collect();
+    let mut streams = client::open(nodes, &clients)?;
+    // Followers may still apply what was stored.
+    std::thread::sleep(options.warm_up);
+
+    let (before, begun) = (Reading::of(cluster)?, Instant::now());
+    for (number, stream) in streams.iter_mut().enumerate() {
+        stream.set_read_timeout(Some(options.deadline))?;
+        stream.write_all(&wire::subscribe(1, &format!("dev/+/only{number}"), 1))?;
+    }
+    for (stream, topic) in streams.iter_mut().zip(wanted) {
+        receive(stream, &[topic])?;
+    }
+    let mut sample = Sample::new(format!("{SPARSE_CLIENTS} filters"));
+    sample.set(Column::Time, begun.elapsed().as_secs_f64() * 1e3);
+    before.until_now(cluster)?.record(&mut sample, SPARSE_CLIENTS.into());
+    Ok(sample)
 }
 
 /// The value of each topic is its name.

@@ -45,6 +45,8 @@ pub(super) enum Scenario {
     Pairs,
     /// One client subscribes to many topics with retained values
     Retained,
+    /// Clients subscribe to wildcard filters that each match one of many retained topics
+    SparseWildcards,
     /// All devices connect at once with TLS and passwords, and then again
     Storm,
     /// QoS 1 on the same node, and to another
@@ -86,6 +88,12 @@ impl Scenario {
                     "A client with a clean session subscribes at QoS 0 to {devices} exact topics, and waits for their retained values."
                 )
             }
+            Scenario::SparseWildcards => format!(
+                "Among {} retained topics, {} clients on all nodes each subscribe at once to a filter `dev/+/NAME` that matches one, \
+                 and wait for its value.",
+                options.retained_topics,
+                retained::SPARSE_CLIENTS
+            ),
             Scenario::Storm => format!(
                 "{storm_devices} devices connect at once with a full TLS handshake (ECDSA P-256), a password and a persistent session \
                  without subscriptions; then all connections end, and they do so again. Each has a user of its own, hashed as by \
@@ -114,6 +122,7 @@ impl Scenario {
         let (devices, shared) = (options.devices, format!("$share/back-end/{FILTER}"));
         let layout = match self {
             Scenario::Retained => return retained::measure(cluster, devices, record),
+            Scenario::SparseWildcards => return retained::measure_sparse(cluster, options).map(record),
             Scenario::Storm => return storm::measure(cluster, options, record),
             Scenario::SuiteConnections => {
                 return storm::ramp(cluster, devices * SUITE_CONNECTIONS, options).map(record);

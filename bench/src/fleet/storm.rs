@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
@@ -17,15 +17,12 @@ use super::cost::Reading;
 use super::options::Options;
 use super::sample::{Column, Sample};
 use crate::running::CONNACK_MAX;
+use crate::tls::Stream;
 use crate::wire;
 
 /// How long a device waits for its CONNACK before it tries again.
 const ATTEMPT_MAX: Duration = Duration::from_secs(30);
 const PAUSE_MS: Range<u64> = 100..1000;
-
-/// With or without TLS.
-trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
-impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
 
 /// A device that is in.
 struct Connected {
@@ -136,7 +133,7 @@ async fn attempt(node: SocketAddr, access: Option<&Access>, connect: &[u8]) -> R
     let plain = TcpStream::connect(node).await?;
     plain.set_nodelay(true)?;
     let mut stream: Box<dyn Stream> = match access {
-        Some(access) => Box::new(access.handshake(plain).await?),
+        Some(access) => access.connector.handshake(plain).await?,
         None => Box::new(plain),
     };
     stream.write_all(connect).await?;

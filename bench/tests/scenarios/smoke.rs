@@ -1,13 +1,52 @@
 //! Every scenario for a moment with this project's broker alone: that the benchmark works, not how fast anything is.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use mqtt_bench::scenario::{self, Kind, Scenario};
+use tempfile::TempDir;
+
+/// What `mqtt-bench` has printed, and the folder that it ran in.
+struct Run {
+    succeeded: bool,
+    stdout: String,
+    stderr: String,
+    folder: TempDir,
+}
+
+/// Runs `mqtt-bench` with these arguments, which are separated by spaces.
+fn run(broker: &Path, arguments: &str) -> Run {
+    // On the disk of the build, not in a /tmp that may be in memory.
+    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a folder");
+    let output = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
+        .args(arguments.split_whitespace())
+        .arg("--broker")
+        .arg(broker)
+        .current_dir(folder.path())
+        .env("TMPDIR", folder.path())
+        .output()
+        .expect("mqtt-bench runs");
+    let [stdout, stderr] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes).into_owned());
+    Run { succeeded: output.status.success(), stdout, stderr, folder }
+}
+
+/// A run that must succeed, and print only figures that are numbers.
+fn measure(arguments: &str) -> Run {
+    let run = run(&broker(), arguments);
+    assert!(run.succeeded && !run.stdout.contains("NaN"), "{}{}", run.stdout, run.stderr);
+    run
+}
+
+/// The figures in the row of a storm's table that has this heading.
+fn row(table: &str, heading: &str) -> Vec<u64> {
+    let line = table.lines().find_map(|line| line.strip_prefix(&format!("| {heading} |")));
+    let cells = line.unwrap_or_else(|| panic!("no row {heading:?} in {table}")).split('|');
+    cells.filter_map(|cell| cell.trim().parse().ok()).collect()
+}
 
 /// The program in `BROKER`, or `mqtt-broker` of the same build, built if it isn't there.
-fn broker() -> std::path::PathBuf {
+fn broker() -> PathBuf {
     if let Some(named) = std::env::var_os("BROKER") {
         return named.into();
     }
@@ -28,21 +67,10 @@ fn scenarios() -> Vec<Scenario> {
 #[test]
 #[ignore = "e2e/soak benchmark"]
 fn every_scenario_gives_a_figure_and_every_figure_a_line() {
-    let out = Path::new(env!("CARGO_TARGET_TMPDIR")).join("smoke");
-    let _ = fs::remove_dir_all(&out);
-    let run = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
-        .args(["run", "--alone", "--bars", "--rounds", "1", "--seconds", "1", "--warm-up", "0.2"])
-        .args(["--only", &scenarios().iter().map(|scenario| scenario.name).collect::<Vec<_>>().join(",")])
-        .args(["--idle", "500", "--filters", "20000", "--broker"])
-        .arg(broker())
-        .arg("--out")
-        .arg(&out)
-        // On the disk of the build, not in a /tmp that may be in memory.
-        .env("TMPDIR", env!("CARGO_TARGET_TMPDIR"))
-        .output()
-        .expect("mqtt-bench runs");
-    let (stdout, stderr) = (String::from_utf8_lossy(&run.stdout), String::from_utf8_lossy(&run.stderr));
-    assert!(run.status.success(), "{}: {stderr}", run.status);
+    let names = scenarios().iter().map(|scenario| scenario.name).collect::<Vec<_>>().join(",");
+    let Run { stdout, stderr, folder, .. } = measure(&format!(
+        "run --alone --bars --rounds 1 --seconds 1 --warm-up 0.2 --only {names} --idle 500 --filters 20000 --out ."
+    ));
     assert!(!stdout.contains("Not measured:"), "{stdout}");
     assert!(!stderr.contains("was refused"), "{stderr}");
     for scenario in scenarios() {
@@ -50,36 +78,22 @@ fn every_scenario_gives_a_figure_and_every_figure_a_line() {
     }
     assert!(stdout.contains("| bar | wanted | measured |"), "{stdout}");
     for file in ["report.md", "cpu.svg", "latency.svg", "memory.svg"] {
-        assert!(out.join(file).exists(), "{file}");
+        assert!(folder.path().join(file).exists(), "{file}");
     }
 }
 
 #[test]
 #[ignore = "e2e/soak benchmark"]
 fn a_small_backlog_is_measured_and_loses_nothing() {
-    let run = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
-        .args(["backlog", "--queue", "--devices", "30", "--messages", "600", "--fill-rate", "600"])
-        .args(["--warm-up", "0", "--seconds", "1", "--restarts", "1", "--broker"])
-        .arg(broker())
-        .env("TMPDIR", env!("CARGO_TARGET_TMPDIR"))
-        .output()
-        .expect("mqtt-bench runs");
-    let (stdout, stderr) = (String::from_utf8_lossy(&run.stdout), String::from_utf8_lossy(&run.stderr));
-    assert!(run.status.success(), "{}: {stderr}", run.status);
-    assert!(stdout.contains(" 0 lost") && !stdout.contains("NaN") && !stdout.contains("did not catch up"), "{stdout}");
+    let Run { stdout, .. } =
+        measure("backlog --queue --devices 30 --messages 600 --fill-rate 600 --warm-up 0 --seconds 1 --restarts 1");
+    assert!(stdout.contains(" 0 lost") && !stdout.contains("did not catch up"), "{stdout}");
 }
 
 #[test]
 #[ignore = "e2e/soak benchmark"]
 fn a_small_broadcast_is_measured_and_loses_nothing() {
-    let run = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
-        .args(["broadcast", "--devices", "40", "--messages", "5", "--handling-ms", "10", "--rounds", "1", "--broker"])
-        .arg(broker())
-        .env("TMPDIR", env!("CARGO_TARGET_TMPDIR"))
-        .output()
-        .expect("mqtt-bench runs");
-    let (stdout, stderr) = (String::from_utf8_lossy(&run.stdout), String::from_utf8_lossy(&run.stderr));
-    assert!(run.status.success(), "{}: {stderr}", run.status);
+    let Run { stdout, .. } = measure("broadcast --devices 40 --messages 5 --handling-ms 10 --rounds 1");
     for row in ["| lost of 200 broadcast messages | 0 | 0 |", "| lost of 320 messages to single devices | 0 | 0 |"] {
         assert!(stdout.contains(row), "{stdout}");
     }
@@ -88,58 +102,66 @@ fn a_small_broadcast_is_measured_and_loses_nothing() {
 #[test]
 #[ignore = "e2e/soak benchmark"]
 fn a_small_backup_is_measured_and_its_restore_compared() {
-    let run = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
-        .args(["backup", "--no-tenth", "--sessions", "50", "--queues", "7", "--messages", "300", "--devices", "30"])
-        .args(["--warm-up", "0", "--seconds", "1", "--deadline", "120", "--broker"])
-        .arg(broker())
-        .env("TMPDIR", env!("CARGO_TARGET_TMPDIR"))
-        .output()
-        .expect("mqtt-bench runs");
-    let (stdout, stderr) = (String::from_utf8_lossy(&run.stdout), String::from_utf8_lossy(&run.stderr));
-    assert!(run.status.success(), "{}: {stderr}", run.status);
-    assert!(stdout.contains("were compared |  | 300 |") && !stdout.contains("NaN"), "{stdout}");
+    let Run { stdout, .. } = measure(
+        "backup --no-tenth --sessions 50 --queues 7 --messages 300 --devices 30 --warm-up 0 --seconds 1 --deadline 120",
+    );
+    assert!(stdout.contains("were compared |  | 300 |"), "{stdout}");
 }
 
 #[test]
 #[ignore = "e2e/soak benchmark"]
 fn a_small_fleet_is_measured_on_a_slow_disk_and_loses_nothing() {
-    let out = Path::new(env!("CARGO_TARGET_TMPDIR")).join("fleet");
-    let _ = fs::remove_dir_all(&out);
-    let run = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
-        .args([
-            "fleet",
-            "--only",
-            "fan-in,retained,storm",
-            "--devices",
-            "6",
-            "--storm-devices",
-            "6",
-            "--rates",
-            "10,20",
-        ])
-        .args(["--sync-delay-ms", "1", "--rounds", "1", "--warm-up", "0", "--seconds", "1", "--broker"])
-        .arg(broker())
-        .arg("--out")
-        .arg(&out)
-        .env("TMPDIR", env!("CARGO_TARGET_TMPDIR"))
-        .output()
-        .expect("mqtt-bench runs");
-    let (stdout, stderr) = (String::from_utf8_lossy(&run.stdout), String::from_utf8_lossy(&run.stderr));
-    assert!(run.status.success(), "{}: {stderr}", run.status);
-    for load in ["10 a second", "20 a second", "one SUBSCRIBE for all", "one SUBSCRIBE for each", "reconnect"] {
+    let Run { stdout, folder, .. } = measure(
+        "fleet --only fan-in,retained,sparse-wildcards,storm --devices 6 --retained-topics 600 --storm-devices 6 \
+         --rates 10,20 --sync-delay-ms 1 --rounds 1 --warm-up 0 --seconds 1 --out .",
+    );
+    for load in
+        ["10 a second", "20 a second", "one SUBSCRIBE for all", "one SUBSCRIBE for each", "60 filters", "reconnect"]
+    {
         assert!(stdout.contains(&format!("| {load} | mqtt-broker |")), "{load}: {stdout}");
     }
-    let picture = fs::read_to_string(out.join("fan-in-sync-1ms.svg")).expect("a chart");
-    assert!(picture.contains("<polyline") && !picture.contains("NaN") && !stdout.contains("NaN"), "{stdout}{picture}");
+    let picture = fs::read_to_string(folder.path().join("fan-in-sync-1ms.svg")).expect("a chart");
+    assert!(picture.contains("<polyline") && !picture.contains("NaN"), "{stdout}{picture}");
+}
+
+#[test]
+#[ignore = "e2e/soak benchmark"]
+fn a_small_storm_with_tls_and_passwords_is_followed_through_each_fault() {
+    let Run { stdout, folder, .. } = measure(
+        "storm --devices 12 --devices-per-process 5 --bystanders 3 --tls --passwords --rounds 1 \
+         --faults kill,stop-all,cut --logs .",
+    );
+    assert_eq!(row(&stdout, "devices in"), [12; 4], "{stdout}");
+    let [back_ms, puback_ms] =
+        ["are back", "have a PUBACK"].map(|end| row(&stdout, &format!("ms until those {end}"))[0]);
+    assert!(0 < back_ms && back_ms <= puback_ms, "{stdout}");
+    assert!(row(&stdout, "wills")[3] > 0, "{stdout}");
+    assert!(row(&stdout, "their longest PUBACK ms").iter().any(|wait_ms| *wait_ms >= 1000), "{stdout}");
+    let log = fs::read_to_string(folder.path().join("round-1-node-2.log")).expect("a log");
+    assert!(log.contains("mqtts://"), "{log}");
+}
+
+#[test]
+#[ignore = "e2e/soak benchmark"]
+fn a_storm_counts_the_eviction_of_a_node_that_is_stopped_for_long() {
+    let Run { stdout, .. } = measure("storm --devices 12 --rounds 1 --faults stop-one --stop-ms 8000");
+    assert_eq!(row(&stdout, "evictions of running nodes"), [0, 1], "{stdout}");
+    assert!(row(&stdout, "disconnects of devices")[1] > 0, "{stdout}");
+}
+
+#[test]
+#[ignore = "e2e/soak benchmark"]
+fn a_storm_that_times_out_fails_and_still_has_its_table() {
+    let Run { succeeded, stdout, stderr, .. } =
+        run(&broker(), "storm --devices 500 --passwords --bystanders 0 --timeout 0");
+    assert!(!succeeded && stderr.contains("within --timeout 0"), "{stderr}");
+    assert!(stdout.contains("| ms until all have SUBACK | timeout |"), "{stdout}");
 }
 
 #[test]
 fn a_broker_that_is_not_there_is_an_error_that_says_what_to_do() {
-    let run = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
-        .args(["run", "--broker", "/nowhere/mqtt-broker"])
-        .output()
-        .expect("mqtt-bench runs");
-    assert!(!run.status.success());
-    let stderr = String::from_utf8_lossy(&run.stderr);
-    assert!(stderr.contains("cargo build --release -p mqtt-broker"), "{stderr}");
+    for command in ["run", "storm"] {
+        let Run { succeeded, stderr, .. } = run(Path::new("/nowhere/mqtt-broker"), command);
+        assert!(!succeeded && stderr.contains("cargo build --release -p mqtt-broker"), "{stderr}");
+    }
 }
