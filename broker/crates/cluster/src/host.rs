@@ -16,6 +16,7 @@ mod frames;
 mod io;
 mod leader;
 mod leaders;
+mod losses;
 mod origin;
 pub(super) mod ports;
 mod receiver;
@@ -158,12 +159,21 @@ impl ShardHost {
             ShardFrame::Attached { shard, client_id, epoch, sent_to } => {
                 leaders.attached(from, shard, &client_id, epoch, sent_to);
             }
+            // Without an answer the other node asks again.
+            ShardFrame::AskWills { shard, question } => {
+                if let Some(answer) = leaders.with(shard, |led| led.read(|state| question.answer(state))) {
+                    io.send_to(from, ShardFrame::Wills { shard, answer });
+                }
+            }
             ShardFrame::AskReaders(question) => leaders.asked_readers(from, question),
             ShardFrame::AskOutboxes { shard, number, scope } => {
                 leaders.serve(from, shard, |led| led.asked_outboxes(from, number, scope));
             }
             ShardFrame::ReadRetained { shard, read, filter, after } => {
                 leaders.serve(from, shard, |led| led.asked_page(from, PageRequest { shard, read, filter, after }));
+            }
+            ShardFrame::Survey { shard, number, filters } => {
+                leaders.serve(from, shard, |led| led.asked_survey(from, number, filters));
             }
             // Without an answer the other node asks again.
             ShardFrame::ReadSessions { shard, read, after, count } => {
@@ -196,6 +206,9 @@ impl ShardHost {
             }
             ShardFrame::HasSlowReaders { shard } => self.origin().resume(|slow| slow.announced(shard, from.node)),
             ShardFrame::ReadersTook { shard, numbers } => self.origin().resume(|slow| slow.answered(shard, &numbers)),
+            ShardFrame::Wills { shard, answer } => self.origin().will_barrier.answered(shard, &answer),
+            ShardFrame::AskCloses { shard, number } => self.origin().asked_closes(from, shard, number),
+            ShardFrame::ClosesStored { shard, number } => self.origin().will_barrier.confirmed(from, shard, number),
             ShardFrame::AskArrivals { number } => {
                 self.origin().asked(Question { from, number, subject: Subject::Arrivals });
             }
@@ -227,6 +240,7 @@ impl ShardHost {
             ShardFrame::OutboxesKept { shard, number } => {
                 self.receiver().barrier_answered(number, Target::Shard(shard))
             }
+            ShardFrame::Surveyed { shard, number, may_match } => self.receiver().surveyed(number, shard, &may_match),
             ShardFrame::Retained { read, messages, next } => self.receiver().page(read, Page { messages, next }),
             ShardFrame::Partition { read, answer } => self.partition_queries.borrow_mut().answered(read, answer),
             ShardFrame::Sessions { shard, read, sessions } => self.inspections.borrow_mut().add(read, shard, sessions),
@@ -250,12 +264,15 @@ impl Shards for ShardHost {
             ToCluster::HeardRefusal { connection, token } => {
                 self.origin().heard_refusal(Publisher { connection, token })
             }
-            ToCluster::Echoed { token } => self.origin().echoed(token),
+            ToCluster::Echoed { token } => {
+                self.origin().echoed(token);
+                self.receiver().echoed(token);
+            }
             ToCluster::Open(open) => {
                 let reply_to = ReplyTo::Open(open.connection);
                 request(shard_of(&open.client_id), Command::Open(open), reply_to);
             }
-            ToCluster::Close(close) => request(shard_of(&close.client_id), Command::Close(close), ReplyTo::Nobody),
+            ToCluster::Close(close) => self.origin().close(close),
             ToCluster::Subscribe { connection, token, client_id, epoch, subscriptions } => {
                 let reply_to = ReplyTo::Subscribe { connection, token };
                 request(shard_of(&client_id), Command::Subscribe { client_id, epoch, subscriptions }, reply_to);
@@ -346,6 +363,7 @@ impl Shards for ShardHost {
     }
 
     fn link_down(&self, peer: NodeIncarnation) {
+        self.io.losses.borrow_mut().add(peer.node);
         self.origin().link_down(peer.node);
         self.leaders.link_down(peer);
     }
@@ -380,11 +398,23 @@ impl Shards for ShardHost {
         self.leaders.each(|leader| leader.propose_settings());
     }
 
+    fn set_silent(&self, silent: Vec<(NodeId, tokio::time::Instant)>) {
+        self.io.losses.borrow_mut().set_silent(silent);
+    }
+
+    fn hold_deadlines(&self, holds: bool) {
+        if self.io.holds_deadlines.replace(holds) && !holds {
+            self.origin().refuse_overdue();
+            self.io.end_of_turn.ask();
+        }
+    }
+
     fn withdraw_opens(&self) {
         self.origin().withdraw_opens();
     }
 
     fn begin_incarnation(&self) {
+        self.io.losses.borrow_mut().add(self.io.me().node);
         self.receiver.replace(Receiver::new(self.io.clone(), OriginPort::new(&self.origin)));
         self.origin().begin_incarnation();
         self.leaders.begin_incarnation();

@@ -35,6 +35,12 @@ pub const COMMAND_BYTES_MAX: usize = 32 << 20;
 /// Bytes of one frame between nodes. A larger one is not sent, and ends the link where it arrives.
 pub const FRAME_BYTES_MAX: usize = 64 << 20;
 
+/// The longest pause of a node that costs no connection, unless `replication.pause_max_ms` allows more.
+#[doc(hidden)]
+pub const PAUSE_MAX_DEFAULT: Duration = Duration::from_secs(2);
+/// Connections of a suspended member that may lose their client ids. Beyond the limit its clients have given it up, and it is evicted.
+pub(crate) const REVOKED_CONNECTIONS_MAX: usize = 16_384;
+
 /// Bytes in flight to another node. At the limit, frames wait at the sender; heartbeats, votes and lease renewals never do.
 pub const LINK_WINDOW_BYTES: usize = 2 << 20;
 /// Bytes that wait at the sender. At the limit commands, deliveries and relayed messages for that node wait where they are
@@ -62,6 +68,17 @@ pub const OVERFLOW_LOG_SESSIONS_MAX: usize = 10_000;
 pub const MEMBER_COPIES_BYTES_MAX: usize = 64 << 20;
 /// Bytes of the names of the members that get one will. At the limit, those with the longest names do not, which is logged.
 pub const WILL_MEMBERS_BYTES_MAX: usize = 4 << 20;
+/// Wills that all shards together publish at a time, and broken connections that one node reports to them at a time. Further ones wait,
+/// so that the commands of connected clients come in between.
+pub(crate) const ENDINGS_IN_FLIGHT_MAX: usize = 1024;
+/// The least share of one shard in that.
+pub(crate) const SHARD_ENDINGS_IN_FLIGHT_MIN: usize = 16;
+/// The longest that the first PUBLISH of a connection waits for earlier wills on the topic of its own.
+pub(crate) const WILL_BARRIER_WAIT_MAX: Duration = Duration::from_secs(15);
+/// The longest that it waits for a shard that does not answer. Longer than an election.
+pub(crate) const WILL_BARRIER_SILENCE_MAX: Duration = Duration::from_secs(3);
+/// Connections in one question about such wills. Further ones go into the next.
+pub(crate) const WILL_QUESTION_ITEMS_MAX: usize = 1024;
 
 /// Connected clients of one shard with a long queue for which publishers wait. For further ones, `queues.overflow` decides.
 pub const SLOW_READERS_MAX: usize = 1024;
@@ -110,10 +127,20 @@ pub const MEMBER_ANSWER_WAIT: Duration = Duration::from_secs(2);
 
 /// Searches for retained messages that find little get one part in this many of the cluster thread's time: their answers wait.
 pub const RETAINED_SEARCHES_SHARE: u32 = 8;
+/// The time that such searches may take after a quiet period, before any answer waits.
+pub(crate) const RETAINED_SEARCH_BURST: Duration = Duration::from_secs(1);
 /// A search that takes no longer waits for nothing.
 pub const RETAINED_SEARCH_FREE: Duration = Duration::from_micros(50);
 /// The longest that an answer waits.
 pub const RETAINED_SEARCH_PAUSE_MAX: Duration = Duration::from_secs(1);
+/// How long a leader answers requests for retained messages before other tasks run, not counting the last search.
+pub(crate) const RETAINED_SLICE: Duration = Duration::from_micros(250);
+/// Requests for pages that a node has in flight to one shard, and as many again for filters with `+`. Further reads wait on the node.
+pub(crate) const RETAINED_IN_FLIGHT_MAX: usize = 256;
+/// Wildcard filters for which a node asks all shards at once whether they have retained messages. Further ones wait for the answers.
+pub(crate) const SURVEY_FILTERS_MAX: usize = 512;
+/// Bytes of these filters, not counting the last one; same policy.
+pub(crate) const SURVEY_BYTES_MAX: usize = 32 << 10;
 /// Requests for retained messages that wait while a shard's leader confirms its leadership. At the limit, further ones
 /// are dropped; their nodes repeat them.
 pub const RETAINED_QUESTIONS_MAX: usize = 65_536;

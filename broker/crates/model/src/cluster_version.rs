@@ -62,6 +62,24 @@ impl ClusterVersion {
         self >= ClusterVersion::V5
     }
 
+    /// Whether leaders answer surveys of their retained messages.
+    #[doc(hidden)]
+    pub fn has_surveys(self) -> bool {
+        self >= ClusterVersion::V5
+    }
+
+    /// Whether a will is ordered against the messages of connections with other client ids, and needs an answered CONNECT.
+    #[doc(hidden)]
+    pub fn has_will_order(self) -> bool {
+        self >= ClusterVersion::V5
+    }
+
+    /// Whether a silent member is suspended before it is evicted: `docs/internals/pauses.md`.
+    #[doc(hidden)]
+    pub fn has_suspensions(self) -> bool {
+        self >= ClusterVersion::V5
+    }
+
     /// Whether queues follow the rule of `docs/internals/space.md`.
     #[doc(hidden)]
     pub fn has_space_rule(self) -> bool {

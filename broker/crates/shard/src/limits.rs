@@ -110,7 +110,7 @@ pub const WILL_MEMBERS_MIN: usize = 4;
 /// Bytes of messages in the outboxes of one shard. At the limit, publishes are refused: 0x97 Quota exceeded.
 pub const SHARD_OUTBOX_BYTES_MAX: usize = 64 << 20;
 /// Milliseconds that a CONNECT waits until the will of an older connection of its client id has reached every subscriber. After that the
-/// CONNECT continues, and the client's messages may overtake the will.
+/// CONNECT continues, and only the client's first PUBLISH waits, if it has a will on the same topic.
 pub const WILL_WAIT_MS: u64 = 1_000;
 /// From the oldest message in flight to the newest; less than there are packet ids. At the limit the client's connection ends,
 /// and it is sent the oldest again when it returns.
@@ -161,8 +161,10 @@ pub const SHARD_PUBLISHERS_BYTES_MAX: usize = 8 << 20;
 pub const RETAINED_PAGE_ITEMS_MAX: usize = 256;
 /// Bytes of these messages, not counting the last one.
 pub const RETAINED_PAGE_BYTES_MAX: usize = 64 << 10;
-/// Topics that a shard checks before its other work continues.
-pub const RETAINED_PAGE_STEPS_MAX: usize = 1024;
+/// Steps of a search for retained messages, each a match or a seek, before a shard's other work continues.
+pub const RETAINED_PAGE_STEPS_MAX: usize = 512;
+/// Such steps to find out whether a filter matches anything. At the limit, its subscriber asks for a page.
+pub(crate) const RETAINED_SURVEY_STEPS_MAX: usize = 16;
 /// Topics whose retained message has changed while a session was receiving the previous ones. At the limit one is
 /// forgotten, and its older message may follow the newer one.
 pub const RETAINED_SEEN_MAX: usize = 10_000;

@@ -12,7 +12,6 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use mqtt_model::flow::Amount;
-use mqtt_model::identity::ClientId;
 use mqtt_model::message::Message;
 use mqtt_model::trie::LevelMap;
 
@@ -35,6 +34,8 @@ struct RetainedEntry {
     message: Message,
     /// Epoch of the publisher's connection; 0 if unknown.
     epoch: u64,
+    /// When the message was stored; 0 for a will, and before cluster version 5.
+    stored_ms: u64,
 }
 
 fn amount(message: &Message) -> Amount {
@@ -52,7 +53,7 @@ pub struct Page {
 
 impl Retained {
     /// Replaces the message of its topic; an empty payload deletes it ([MQTT-3.3.1-6]).
-    pub(crate) fn put(&mut self, message: Message, epoch: u64, most: Amount) -> Result<(), Full> {
+    pub(crate) fn put(&mut self, message: Message, epoch: u64, stored_ms: u64, most: Amount) -> Result<(), Full> {
         let topic = message.topic.clone();
         if message.payload.is_empty() {
             self.remove(&topic);
@@ -60,25 +61,32 @@ impl Retained {
         }
         let present = self.messages.get(&topic).map(|kept| (kept.message.author.as_ref(), amount(&kept.message)));
         self.shares.admit(message.author.as_ref(), amount(&message), present, most)?;
-        self.replace(message, epoch);
+        self.add(message, epoch, stored_ms);
         Ok(())
     }
 
     /// Replaces the message of its topic, whatever the limits.
     pub(crate) fn replace(&mut self, message: Message, epoch: u64) {
-        self.remove(&message.topic);
-        self.add(message, epoch);
+        self.add(message, epoch, 0);
     }
 
-    fn add(&mut self, message: Message, epoch: u64) {
+    fn add(&mut self, message: Message, epoch: u64, stored_ms: u64) {
+        let entry = RetainedEntry { message: message.clone(), epoch, stored_ms };
+        if let Some(replaced) = self.messages.insert(message.topic.clone(), entry) {
+            self.subtract(&replaced.message);
+        }
         self.shares.add(message.author.as_ref(), amount(&message));
         self.expiries.extend(message.expires_at_ms.map(|at_ms| (at_ms, message.topic.clone())));
-        self.messages.insert(message.topic.clone(), RetainedEntry { message, epoch });
     }
 
     pub(crate) fn remove(&mut self, topic: &str) {
-        let Some(RetainedEntry { message, .. }) = self.messages.remove(topic) else { return };
-        self.shares.subtract(message.author.as_ref(), amount(&message));
+        if let Some(removed) = self.messages.remove(topic) {
+            self.subtract(&removed.message);
+        }
+    }
+
+    fn subtract(&mut self, message: &Message) {
+        self.shares.subtract(message.author.as_ref(), amount(message));
         if let Some(at_ms) = message.expires_at_ms {
             self.expiries.remove(&(at_ms, message.topic.clone()));
         }
@@ -116,20 +124,15 @@ impl Retained {
         page
     }
 
-    /// The messages after a topic, in order, with the epochs of their publishers' connections.
-    pub(crate) fn after(&self, topic: Option<&str>) -> impl Iterator<Item = (&Message, u64)> {
-        self.messages.after(topic).map(|kept| (&kept.message, kept.epoch))
+    /// The messages after a topic, in order, with the epochs of their publishers' connections and the times of storing.
+    pub(crate) fn after(&self, topic: Option<&str>) -> impl Iterator<Item = (&Message, (u64, u64))> {
+        self.messages.after(topic).map(|kept| (&kept.message, (kept.epoch, kept.stored_ms)))
     }
 
-    /// The publisher of a topic's message, and the epoch of its connection.
-    pub(crate) fn publisher(&self, topic: &str) -> Option<(&ClientId, u64)> {
-        self.messages.get(topic).map(|RetainedEntry { message, epoch }| (&message.publisher, *epoch))
-    }
-
-    pub(crate) fn restored(messages: Vec<(Message, u64)>) -> Retained {
+    pub(crate) fn restored(messages: Vec<(Message, u64)>, stored_ms: &[u64]) -> Retained {
         let mut retained = Retained::default();
-        for (message, epoch) in messages {
-            retained.add(message, epoch);
+        for (at, (message, epoch)) in messages.into_iter().enumerate() {
+            retained.add(message, epoch, stored_ms.get(at).copied().unwrap_or(0));
         }
         retained
     }
@@ -144,10 +147,22 @@ impl Retained {
 }
 
 impl Shard {
+    /// False if a short search shows that no retained message matches `filter`.
+    #[doc(hidden)]
+    pub fn may_have_retained(&self, filter: &str) -> bool {
+        let steps_max = limits::RETAINED_SURVEY_STEPS_MAX;
+        self.retained.messages.search(filter, None, steps_max, |_| ControlFlow::Break(())).is_some()
+    }
+
     /// Retains a message that was published with RETAIN ([MQTT-3.3.1-5]) on a connection of this epoch; 0 if unknown.
     pub(crate) fn retain(&mut self, message: Message, epoch: u64) -> Outcome {
-        self.space.publishes += 1;
-        match self.retained.put(message, epoch, self.queue_policy.per_shard.retained()) {
+        self.retain_at(message, epoch, if self.version.has_will_order() { self.now_ms } else { 0 })
+    }
+
+    fn retain_at(&mut self, message: Message, epoch: u64, stored_ms: u64) -> Outcome {
+        // The broker's own messages replace each other.
+        self.space.publishes += u64::from(!message.topic.starts_with("$SYS/"));
+        match self.retained.put(message, epoch, stored_ms, self.queue_policy.per_shard.retained()) {
             Ok(()) => Outcome::Stored(0),
             Err(why) => {
                 let count = match why {
@@ -177,9 +192,10 @@ impl Shard {
                 self.publisher_epochs.admit(&message.publisher, epoch);
                 self.retain(message, epoch)
             }
-            Sender::Over(epoch) => {
-                let late = match self.retained.publisher(&message.topic) {
-                    Some((publisher, newest)) => *publisher == message.publisher && newest > epoch,
+            Sender::Over(epoch) | Sender::Lost { epoch, .. } => {
+                let late = match self.retained.messages.get(&message.topic) {
+                    Some(kept) if kept.message.publisher == message.publisher => kept.epoch > epoch,
+                    Some(kept) => matches!(sender, Sender::Lost { at_ms, .. } if kept.stored_ms > at_ms),
                     // A newer connection may have deleted the message that was here. Even if there never was one, the
                     // client has reconnected.
                     None => self.publisher_epochs.is_over(&message.publisher, epoch),
@@ -187,7 +203,7 @@ impl Shard {
                 if epoch > 0 {
                     self.publisher_epochs.end(&message.publisher, epoch);
                 }
-                if late { Outcome::Stored(0) } else { self.retain(message, epoch) }
+                if late { Outcome::Stored(0) } else { self.retain_at(message, epoch, 0) }
             }
         }
     }

@@ -1,7 +1,8 @@
 //! The barrier: a wait until messages that were published before it have arrived. It has two uses.
 //!
 //! *Arrivals.* While a subscription of a persistent session moves between its worker and its shard, everything published until now
-//! must arrive, in the shards that store it and at the workers that deliver it. The barrier asks every member (`questions`).
+//! must arrive, in the shards that store it and at the workers that deliver it. The barrier asks every member (`questions`). The
+//! connections of one turn share it.
 //!
 //! *Retained messages.* A message that was published with RETAIN before all nodes knew a new subscriber was not forwarded to it, so
 //! it must be stored before the subscriber reads (K8). The barrier asks every member, and then the leader of every shard, which
@@ -50,6 +51,8 @@ pub(super) struct Barriers {
     in_flight: BTreeMap<u64, Barrier>,
     /// For each scope with a barrier in flight: the reads that wait for it, and those that wait for the next.
     reads: BTreeMap<Scope, [BTreeSet<u64>; 2]>,
+    /// The connections that wait for arrivals, with their tokens, by the number of their barrier.
+    connections: BTreeMap<u64, Vec<(ConnectionId, u32)>>,
 }
 
 #[derive(Debug)]
@@ -62,8 +65,8 @@ struct Barrier {
 
 #[derive(Clone, Copy, Debug)]
 enum Stage {
-    /// Members are asked about all publishes, for the request of a connection with this token.
-    Arrivals(ConnectionId, u32),
+    /// Members are asked about all publishes.
+    Arrivals,
     /// Members are asked about retained messages.
     Commands(Scope),
     /// Leaders are asked about retained messages.
@@ -86,9 +89,14 @@ impl Barriers {
     }
 
     /// Starts a wait for arrivals.
-    pub(super) fn await_arrivals(&mut self, connection: ConnectionId, token: u32, all: impl Fn() -> Everybody) -> Step {
-        let mut step = Step::default();
-        self.enter(self.keys.next(), Stage::Arrivals(connection, token), &all, &mut step);
+    pub(super) fn await_arrivals(
+        &mut self,
+        connections: Vec<(ConnectionId, u32)>,
+        all: impl Fn() -> Everybody,
+    ) -> Step {
+        let (mut step, number) = (Step::default(), self.keys.next());
+        self.connections.insert(number, connections);
+        self.enter(number, Stage::Arrivals, &all, &mut step);
         step
     }
 
@@ -130,7 +138,7 @@ impl Barriers {
         for (number, mut barrier) in std::mem::take(&mut self.in_flight) {
             barrier.ticks += 1;
             barrier.outstanding.retain(|to| match (*to, barrier.stage) {
-                (_, Stage::Arrivals(..)) if barrier.ticks >= ARRIVALS_TIMEOUT_TICKS => false,
+                (_, Stage::Arrivals) if barrier.ticks >= ARRIVALS_TIMEOUT_TICKS => false,
                 (Target::Shard(shard), Stage::Outboxes(scope)) => waits_for_shard(scope, shard, barrier.ticks),
                 (to, _) => matches!(to, Target::Node(node) if members.contains(&node)),
             });
@@ -160,7 +168,7 @@ impl Barriers {
     fn advance(&mut self, number: u64, barrier: Barrier, all: &impl Fn() -> Everybody, step: &mut Step) {
         match barrier.stage {
             _ if !barrier.outstanding.is_empty() => self.in_flight.extend([(number, barrier)]),
-            Stage::Arrivals(connection, token) => step.arrived.push((connection, token)),
+            Stage::Arrivals => step.arrived.extend(self.connections.remove(&number).unwrap_or_default()),
             Stage::Commands(scope) => self.enter(number, Stage::Outboxes(scope), all, step),
             Stage::Outboxes(scope) => {
                 let [reads, next] = self.reads.remove(&scope).unwrap_or_default();
@@ -176,7 +184,7 @@ impl Barriers {
 impl Barrier {
     fn ask(&self, number: u64, step: &mut Step) {
         let frame = |to| match (to, self.stage) {
-            (_, Stage::Arrivals(..)) => ShardFrame::AskArrivals { number },
+            (_, Stage::Arrivals) => ShardFrame::AskArrivals { number },
             (Target::Shard(shard), Stage::Outboxes(scope)) => ShardFrame::AskOutboxes { shard, number, scope },
             (_, Stage::Commands(scope) | Stage::Outboxes(scope)) => ShardFrame::AskUnderWay { number, scope },
         };
@@ -293,7 +301,8 @@ mod tests {
     fn a_wait_for_arrivals_asks_only_members_and_times_out() {
         let (mut barriers, everybody, connection) =
             (Barriers::default(), || (members(&[1, 2]), 2), ConnectionId::default());
-        let [first, second] = [7, 8].map(|token| number_of(&barriers.await_arrivals(connection, token, everybody)));
+        let [first, second] =
+            [7, 8].map(|token| number_of(&barriers.await_arrivals(vec![(connection, token)], everybody)));
         assert_eq!(barriers.answered(first, NODES[0], everybody), Step::default());
         let arrived = vec![(connection, 7)];
         assert_eq!(barriers.answered(first, NODES[1], everybody), Step { arrived, ..Step::default() });

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::host::barrier::Scope;
 use crate::host::origin::slow_shards::Question;
+use crate::host::origin::will_barrier::{WillAnswer, WillQuestion};
 use crate::host::space::{Capacity, Report};
 use crate::limits::LIST_BYTES_MAX;
 
@@ -82,6 +83,18 @@ pub(super) enum ShardFrame {
     Capacity(Capacity),
     /// From a leader to all nodes, when it has changed.
     Usage { shard: ShardId, report: Box<Report> },
+    /// To a leader: asks which of these filters match retained messages. From link protocol 7 on, as is the next.
+    Survey { shard: ShardId, number: u64, filters: Vec<Arc<str>> },
+    /// Answers `Survey`, for each filter.
+    Surveyed { shard: ShardId, number: u64, may_match: Vec<bool> },
+    /// To a leader: asks which new connections have to wait for wills. From link protocol 7 on, as are the next.
+    AskWills { shard: ShardId, question: WillQuestion },
+    /// Answers `AskWills`.
+    Wills { shard: ShardId, answer: WillAnswer },
+    /// To a node: asks it to answer when the shard knows of all connections that have broken there until now.
+    AskCloses { shard: ShardId, number: u64 },
+    /// Answers `AskCloses`.
+    ClosesStored { shard: ShardId, number: u64 },
 }
 
 /// A part of what a session has, as [`Outcome::Opened`] tells it.

@@ -13,6 +13,7 @@ mod partitions;
 pub(super) mod proposals;
 mod queries;
 mod redistribution;
+mod search_throttle;
 mod session_reader;
 mod sessions;
 mod slow_readers;
@@ -30,7 +31,7 @@ use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, NodeId, NodeIncarnation, ShardId};
 use mqtt_replication::{Group, Position};
 use mqtt_runtime::latency::Latencies;
-use mqtt_shard::limits::{ANSWER_WITHIN, UNFINISHED_PAGE_ITEMS};
+use mqtt_shard::limits::UNFINISHED_PAGE_ITEMS;
 use mqtt_shard::{ClientEpoch, Command, Effect, Entry, Outcome, Refusal, SessionPlace, Shard};
 use tokio::time::Instant;
 
@@ -41,8 +42,9 @@ use self::outbox_cursors::Relays;
 use self::pacing::SlowReaders;
 use self::partitions::Partitions;
 use self::proposals::{Accepted, Proposals};
-use self::queries::{Queries, SearchThrottle};
+use self::queries::Queries;
 use self::redistribution::Redistribution;
+use self::search_throttle::SearchThrottle;
 pub(super) use self::session_reader::SessionReader;
 use self::sessions::OverflowLog;
 use self::space::Reporting;
@@ -92,6 +94,9 @@ pub(super) struct Shared {
     gathering: Gathering,
     searches: SearchThrottle,
 }
+
+/// The outcomes of commands with their numbers, by origin.
+type Replies = BTreeMap<NodeIncarnation, Vec<(u64, Outcome)>>;
 
 /// A task's hold on its leader. After the end of the leadership it does nothing.
 #[derive(Clone)]
@@ -263,7 +268,7 @@ impl Leader {
             return;
         }
         let _span = tracing::debug_span!("shard", shard = shard.0, term).entered();
-        let mut replies: BTreeMap<NodeIncarnation, Vec<(u64, Outcome)>> = BTreeMap::new();
+        let (mut replies, mut unsettled) = (Replies::new(), Replies::new());
         let (mut deliverable, mut relayable, mut has_unassigned) = (Vec::new(), BTreeSet::new(), false);
         let (mut opened, mut large) = (None, Vec::new());
         for effect in effects {
@@ -271,7 +276,7 @@ impl Leader {
                 Effect::Reply { origin, seq, outcome: outcome @ (Outcome::Codes(_) | Outcome::Restored(_)) }
                     if !faults::has(Bug::SubackBeforeRoutes) =>
                 {
-                    self.reply_when_settled(origin, seq, outcome);
+                    unsettled.entry(origin).or_default().push((seq, outcome));
                 }
                 // `Effect::Opened` precedes this reply: a session with subscriptions has a queue.
                 Effect::Reply { origin, seq, outcome }
@@ -296,6 +301,9 @@ impl Leader {
                 Effect::RouteRemoved(filter) => self.io.deps.announcer.change(shard, term, filter, false),
                 Effect::Evict { .. } | Effect::Will { .. } => self.carry_out(effect),
             }
+        }
+        if !unsettled.is_empty() {
+            self.reply_when_settled(unsettled);
         }
         // Answers come first, so that a client gets CONNACK before its queued messages.
         replies.into_iter().for_each(|(origin, replies)| self.reply(origin, replies));
@@ -330,13 +338,22 @@ impl Leader {
 
     /// Delays SUBACK until every member that may accept publishes knows the routes (K6). If the leadership ends before, the next
     /// leader answers, once it has announced the routes.
-    fn reply_when_settled(&self, to: NodeIncarnation, seq: u64, outcome: Outcome) {
-        let settled = self.io.deps.announcer.settled(self.shard, self.term);
+    fn reply_when_settled(&self, mut replies: Replies) {
+        let (settled, io) = (self.io.deps.announcer.settled(self.shard, self.term), self.io.clone());
         self.spawn(async move |leader| {
             // Two nodes may reach the control leader but not each other, and then the routes never settle.
-            let settled = tokio::time::timeout(ANSWER_WITHIN, settled).await;
-            let outcome = settled.map_or(Outcome::Refused(Refusal::Unavailable), |()| outcome);
-            leader.with(|leader| leader.reply(to, vec![(seq, outcome)]));
+            let is_overdue = tokio::select! {
+                biased;
+                () = settled => false,
+                () = io.until_overdue() => true,
+            };
+            if is_overdue {
+                replies
+                    .values_mut()
+                    .flatten()
+                    .for_each(|(_, outcome)| *outcome = Outcome::Refused(Refusal::Unavailable));
+            }
+            leader.with(|leader| replies.into_iter().for_each(|(to, replies)| leader.reply(to, replies)));
         });
     }
 
@@ -345,7 +362,7 @@ impl Leader {
         match request {
             // The other shard may not have the message: the next tick sends it again.
             LeaderRequest::Relay { to, .. } => self.relays.rewind(to),
-            LeaderRequest::Will(will) => self.wills.fired(&will),
+            LeaderRequest::Will(will) => self.will_fired(&will),
             LeaderRequest::Redistribution { term } if term == self.term => self.redistributed(outcome),
             LeaderRequest::Space { is_order } => self.space_command_answered(is_order),
             LeaderRequest::Redistribution { .. } | LeaderRequest::Expiry => {}

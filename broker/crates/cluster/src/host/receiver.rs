@@ -3,7 +3,9 @@
 
 mod copies;
 mod leases;
+mod relay_receipts;
 mod retained_reads;
+mod surveys;
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -18,8 +20,10 @@ use mqtt_shard::{Page, RetainedPosition};
 
 use self::copies::Copies;
 use self::leases::EndedLeases;
+use self::relay_receipts::RelayReceipts;
+use self::retained_reads::{Answer, Reads};
 pub(super) use self::retained_reads::{PageRequest, Reader};
-use self::retained_reads::{ReadStep, Reads};
+use self::surveys::Surveys;
 use crate::host::admin::Listing;
 use crate::host::barrier::{Barriers, Everybody, Step, Target};
 use crate::host::frames::ShardFrame;
@@ -32,10 +36,14 @@ pub(super) struct Receiver {
     origin: OriginPort,
     /// The last number that was accepted from the outbox of each shard.
     relayed: BTreeMap<ShardId, u64>,
+    receipts: RelayReceipts,
     /// The last number of a message lease that was accepted from each shard.
     leased: BTreeMap<ShardId, u64>,
     ended_leases: EndedLeases,
     barriers: Barriers,
+    /// The connections that have asked to wait for arrivals in this turn, with their tokens.
+    awaiting: Vec<(ConnectionId, u32)>,
+    surveys: Surveys,
     reads: Reads,
     copies: Copies,
 }
@@ -43,8 +51,8 @@ pub(super) struct Receiver {
 impl Receiver {
     pub(super) fn new(io: Rc<Io>, origin: OriginPort) -> Receiver {
         let (barriers, reads) = (Barriers::new(io.keys.clone()), Reads::new(io.keys.clone()));
-        let (relayed, leased, ended_leases, copies) = Default::default();
-        Receiver { io, origin, relayed, leased, ended_leases, barriers, reads, copies }
+        let (relayed, receipts, leased, ended_leases, awaiting, surveys, copies) = Default::default();
+        Receiver { io, origin, relayed, receipts, leased, ended_leases, barriers, awaiting, surveys, reads, copies }
     }
 
     /// Replaces the messages in a frame from another node by the equal ones that clients here are getting already.
@@ -60,8 +68,12 @@ impl Receiver {
     pub(super) fn relay(&mut self, leader: NodeIncarnation, shard: ShardId, number: u64, message: Message) {
         let deliver = || self.io.deps.workers.deliver_locally(message);
         if let Some(number) = accept_once(self.relayed.entry(shard).or_default(), number, deliver) {
-            self.io.send(leader.node, ShardFrame::Relayed { shard, to: self.io.me().incarnation, number });
+            self.receipts.add(&self.io, leader.node, shard, number);
         }
+    }
+
+    pub(super) fn echoed(&mut self, token: u64) {
+        self.receipts.echoed(&self.io, token);
     }
 
     /// Handles a message that is leased to a member of a shared subscription on this incarnation.
@@ -90,8 +102,8 @@ impl Receiver {
     }
 
     pub(super) fn await_arrivals(&mut self, connection: ConnectionId, token: u32) {
-        let step = self.barriers.await_arrivals(connection, token, || everybody(&self.io));
-        self.take_step(step);
+        self.awaiting.push((connection, token));
+        self.io.end_of_turn.ask();
     }
 
     /// Reads a page of retained messages. A subscriber's first page waits for a barrier.
@@ -111,19 +123,24 @@ impl Receiver {
     }
 
     fn drop_reads(&mut self, connection: ConnectionId) {
-        self.reads.drop_earlier(connection).into_iter().for_each(|earlier| self.barriers.leave(earlier));
+        for earlier in self.reads.drop_earlier(connection) {
+            self.barriers.leave(earlier);
+            self.surveys.leave(earlier);
+        }
+        self.io.end_of_turn.ask();
     }
 
     fn begin_read(&mut self, reader: Reader, filter: Arc<str>, place: RetainedPosition) {
         let is_first = matches!(reader, Reader::Subscriber { .. }) && place == RetainedPosition::default();
+        let scope = self.io.shard_of_topic(&filter).filter(|_| !filter.contains(['+', '#']));
         // Without a cluster the reader is dropped, which tells an administrator that there is no answer.
-        let Some(request) = self.reads.begin(reader, filter, place, self.io.deps.directory.shards()) else { return };
+        let Some(read) = self.reads.begin(reader, filter, place, self.io.deps.directory.shards()) else { return };
         if !is_first || faults::has(Bug::RetainLateMessages) {
-            return self.ask(request);
+            self.reads.queue(read);
+            return self.io.end_of_turn.ask();
         }
-        self.reads.hold(request.read);
-        let scope = (!request.filter.contains(['+', '#'])).then_some(request.shard);
-        let step = self.barriers.join(scope, request.read, || everybody(&self.io));
+        self.reads.hold(read);
+        let step = self.barriers.join(scope, read, || everybody(&self.io));
         self.take_step(step);
     }
 
@@ -146,7 +163,13 @@ impl Receiver {
             }
         }
         for read in reads {
-            self.reads.release(read).into_iter().for_each(|request| self.ask(request));
+            match self.reads.release(read) {
+                Some(filter) if self.io.deps.directory.cluster_version().has_surveys() => {
+                    self.surveys.join(read, filter)
+                }
+                _ => self.reads.queue(read),
+            }
+            self.io.end_of_turn.ask();
         }
         for (connection, token) in arrived {
             self.io.to_worker(connection, ToWorker::Arrived { connection, token });
@@ -159,13 +182,24 @@ impl Receiver {
 
     /// A leader has sent a page of retained messages.
     pub(super) fn page(&mut self, read: u64, page: Page) {
-        match self.reads.answered(read, page) {
-            None => {}
-            Some(ReadStep::Ask(request)) => self.ask(request),
-            Some(ReadStep::Answer { reader: Reader::Subscriber { connection, token }, messages, next, .. }) => {
+        self.reads.answered(read, page).into_iter().for_each(|answer| self.pass_on(answer));
+        self.io.end_of_turn.ask();
+    }
+
+    /// A leader has answered a survey.
+    pub(super) fn surveyed(&mut self, number: u64, shard: ShardId, may_match: &[bool]) {
+        for (read, shards) in self.surveys.answered(number, shard, may_match) {
+            self.reads.narrow(read, shards).into_iter().for_each(|answer| self.pass_on(answer));
+        }
+        self.io.end_of_turn.ask();
+    }
+
+    fn pass_on(&mut self, Answer { reader, filter, messages, next }: Answer) {
+        match reader {
+            Reader::Subscriber { connection, token } => {
                 self.io.to_worker(connection, ToWorker::Retained { connection, token, messages, next });
             }
-            Some(ReadStep::Answer { reader: Reader::Administrator(listing), filter, messages, next }) => {
+            Reader::Administrator(listing) => {
                 if let Some((listing, place)) = listing.add(messages, next) {
                     self.read_retained(Reader::Administrator(listing), filter, place);
                 }
@@ -174,7 +208,16 @@ impl Receiver {
     }
 
     pub(super) fn end_turn(&mut self) {
+        self.receipts.end_turn(&self.io);
         self.ended_leases.report(|shard, command, reply_to| self.origin.submit(shard, command, reply_to));
+        if !self.awaiting.is_empty() {
+            let step = self.barriers.await_arrivals(std::mem::take(&mut self.awaiting), || everybody(&self.io));
+            self.take_step(step);
+        }
+        for (shard, frame) in self.surveys.begin(&self.io.keys, || self.io.deps.directory.shards()) {
+            self.origin.send_to_leader(shard, frame);
+        }
+        self.reads.next_requests().into_iter().for_each(|request| self.ask(request));
     }
 
     /// Repeats unanswered requests: they are lost without a leader or a link.
@@ -184,6 +227,7 @@ impl Receiver {
         debug_assert_eq!(self.barriers.waiting(), self.reads.held(), "barriers are for reads that somebody wants (K9)");
         let step = self.barriers.tick(|| everybody(&self.io));
         self.take_step(step);
+        self.surveys.tick().into_iter().for_each(|(shard, frame)| self.origin.send_to_leader(shard, frame));
         self.reads.tick().into_iter().for_each(|request| self.ask(request));
     }
 }

@@ -2,22 +2,33 @@
 //!
 //! The topics are in a sorted map in which `/` is less than any other byte, so all topics below a level are next to
 //! each other. When a search finds a topic that does not match, it knows the next one that could, and continues there.
-//! So its cost depends on the number of matches and of `+` branches, not on the number of topics. A search can continue
-//! after any topic that it has returned.
+//! It also skips the `blocks` of topics that lack a level of the filter, so a `+` with many branches costs little. A search can
+//! continue after any topic that it has returned.
 
+mod blocks;
+
+use std::cell::LazyCell;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
-use crate::trie::levels::{literal_run, split_level};
+use self::blocks::{Bits, Blocks};
+use crate::trie::levels::{literal_run, matches, split_level};
 
 /// A topic counts for one more step of a search for every so many bytes.
 const STEP_BYTES: usize = 256;
+/// Reading the next topic is much cheaper than a seek, so a step passes so many bytes of topics that do not match before it seeks.
+const SCAN_BYTES: usize = 512;
+/// A shorter topic counts for so many of these bytes.
+const TOPIC_BYTES_MIN: usize = 16;
 
 /// Topic names and their values.
 #[derive(Clone, Debug)]
-pub struct LevelMap<T>(BTreeMap<Topic, T>);
+pub struct LevelMap<T> {
+    topics: BTreeMap<Topic, T>,
+    blocks: Blocks,
+}
 
 /// A topic name, ordered level by level.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,45 +36,54 @@ struct Topic(Arc<str>);
 
 impl<T> Default for LevelMap<T> {
     fn default() -> Self {
-        LevelMap(BTreeMap::new())
+        LevelMap { topics: BTreeMap::new(), blocks: Blocks::default() }
     }
 }
 
 impl<T> LevelMap<T> {
     /// Number of topics.
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.topics.len()
     }
 
     /// Whether there are no topics.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.topics.is_empty()
     }
 
     /// The value of `topic`.
     pub fn get(&self, topic: &str) -> Option<&T> {
-        self.0.get(&Topic(topic.into()))
+        self.topics.get(&Topic(topic.into()))
     }
 
     /// Sets the value of `topic`; returns the previous one.
     pub fn insert(&mut self, topic: Arc<str>, value: T) -> Option<T> {
-        self.0.insert(Topic(topic), value)
+        let topic = Topic(topic);
+        // The key is replaced too, since the new value may share its memory.
+        let previous = self.topics.remove(&topic);
+        self.topics.insert(topic.clone(), value);
+        if previous.is_none() {
+            self.blocks.insert(&topic, &self.topics);
+        }
+        previous
     }
 
     /// Removes `topic`; returns its value.
     pub fn remove(&mut self, topic: &str) -> Option<T> {
-        self.0.remove(&Topic(topic.into()))
+        let (topic, value) = self.topics.remove_entry(&Topic(topic.into()))?;
+        self.blocks.remove(&topic, &self.topics);
+        Some(value)
     }
 
     /// The values of the topics after this one, or all, ordered by topic.
     pub fn after(&self, topic: Option<&str>) -> impl Iterator<Item = &T> {
         let from = topic.map_or(Bound::Unbounded, |topic| Bound::Excluded(Topic(topic.into())));
-        self.0.range((from, Bound::Unbounded)).map(|(_, value)| value)
+        self.topics.range((from, Bound::Unbounded)).map(|(_, value)| value)
     }
 
     /// Visits the values of the topics after `after` (or from the start) that match `filter`, in order, until `visit`
-    /// stops the search or `steps_max` topics were checked, long ones counting several times. Returns the topic after which to continue; `None` at the
-    /// end.
+    /// stops the search or `steps_max` steps were taken. A step is a match or a seek; at a long topic it counts several times.
+    /// Returns the topic after which to continue; `None` at the end.
     pub fn search<'t>(
         &'t self,
         filter: &str,
@@ -71,23 +91,29 @@ impl<T> LevelMap<T> {
         steps_max: usize,
         mut visit: impl FnMut(&'t T) -> ControlFlow<()>,
     ) -> Option<Arc<str>> {
-        let from = after.map_or(Bound::Unbounded, |topic| Bound::Excluded(Topic(topic.into())));
-        let mut rest = self.0.range((from, Bound::Unbounded));
-        let mut last = None;
-        let mut steps = 0;
+        let prefix = literal_levels(filter);
+        let from =
+            after.map_or_else(|| Bound::Included(Topic(prefix.into())), |topic| Bound::Excluded(Topic(topic.into())));
+        let mut rest = self.topics.range((from, Bound::Unbounded));
+        let wanted = LazyCell::new(|| Bits::of(filter));
+        let (mut last, mut steps, mut scanned_bytes) = (None, 0, SCAN_BYTES);
         while steps < steps_max {
             let (Topic(topic), value) = rest.next()?;
             last = Some(topic);
-            steps += 1 + topic.len() / STEP_BYTES;
-            match compare(filter, topic) {
-                Verdict::Matches => {
-                    if visit(value).is_break() {
-                        break;
-                    }
+            if matches(filter.as_bytes(), topic.as_bytes()) {
+                if visit(value).is_break() {
+                    break;
                 }
-                Verdict::NotBefore(next) => rest = self.0.range(Topic(next.into())..),
-                Verdict::NoMore => return None,
+            } else {
+                scanned_bytes += topic.len().max(TOPIC_BYTES_MIN);
+                if scanned_bytes < SCAN_BYTES {
+                    continue;
+                }
+                scanned_bytes = 0;
+                let next = Topic(next_candidate(filter, topic)?.into());
+                rest = self.topics.range(self.blocks.skip(&next, &wanted)?..);
             }
+            steps += 1 + topic.len() / STEP_BYTES;
         }
         last.cloned()
     }
@@ -102,9 +128,11 @@ impl<T> LevelMap<T> {
         hidden: &'t str,
     ) -> impl Iterator<Item = (&'t str, Option<&'t T>, bool)> + use<'t, T> {
         let seek = move |from: Bound<Topic>| {
-            let (Topic(topic), value) = self.0.range((from, Bound::Unbounded)).next()?;
+            let (Topic(topic), value) = self.topics.range((from, Bound::Unbounded)).next()?;
             match is_below(topic, hidden) {
-                true => self.0.range(Topic(beyond(hidden).into())..).next().map(|(topic, value)| (&topic.0, value)),
+                true => {
+                    self.topics.range(Topic(beyond(hidden).into())..).next().map(|(topic, value)| (&topic.0, value))
+                }
                 false => Some((topic, value)),
             }
         };
@@ -130,19 +158,11 @@ fn is_below(topic: &str, parent: &str) -> bool {
     topic.strip_prefix(parent).is_some_and(|rest| rest.starts_with('/'))
 }
 
-/// The result of comparing a topic with a filter.
-enum Verdict {
-    Matches,
-    /// The topic does not match, nor does any other topic before this string.
-    NotBefore(String),
-    /// Neither this topic nor any later one matches.
-    NoMore,
-}
-
-fn compare(filter: &str, topic: &str) -> Verdict {
+/// The first string after `topic`, which does not match `filter`, that could match; `None` if there is none.
+fn next_candidate(filter: &str, topic: &str) -> Option<String> {
     // [MQTT-4.7.2-1]
     if topic.starts_with('$') && (filter.starts_with('+') || filter.starts_with('#')) {
-        return Verdict::NotBefore(beyond("$"));
+        return Some(beyond("$"));
     }
     // The end of the level in `topic` that corresponds to the last `+` so far.
     let mut plus_end = None;
@@ -150,19 +170,13 @@ fn compare(filter: &str, topic: &str) -> Verdict {
     let (mut wanted, mut found) = (Some(filter), Some(topic));
     loop {
         let Some(text) = wanted else {
-            return match found {
-                None => Verdict::Matches,
-                // The topic has too many levels, and so do all topics below it.
-                Some(_) => past(topic, plus_end),
-            };
+            // The topic has too many levels, and so do all topics below it.
+            return past(topic, plus_end);
         };
         let (level, after) = split_level(text);
-        if level == "#" {
-            return Verdict::Matches;
-        }
         let Some(rest) = found else {
             // The topic has too few levels. Topics below it may match, and come next.
-            return Verdict::NotBefore(format!("{topic}/{}", literal_levels(text)));
+            return Some(format!("{topic}/{}", literal_levels(text)));
         };
         let (present, below) = split_level(rest);
         let end = at + present.len();
@@ -171,7 +185,7 @@ fn compare(filter: &str, topic: &str) -> Verdict {
         } else {
             match level.cmp(present) {
                 Ordering::Equal => {}
-                Ordering::Greater => return Verdict::NotBefore(format!("{}{}", &topic[..at], literal_levels(text))),
+                Ordering::Greater => return Some(format!("{}{}", &topic[..at], literal_levels(text))),
                 Ordering::Less => return past(topic, plus_end),
             }
         }
@@ -181,8 +195,8 @@ fn compare(filter: &str, topic: &str) -> Verdict {
 }
 
 /// Continues with the next value for the last `+`; without one, the search ends.
-fn past(topic: &str, plus_end: Option<usize>) -> Verdict {
-    plus_end.map_or(Verdict::NoMore, |end| Verdict::NotBefore(beyond(&topic[..end])))
+fn past(topic: &str, plus_end: Option<usize>) -> Option<String> {
+    plus_end.map(|end| beyond(&topic[..end]))
 }
 
 /// Continues after `prefix` and all topics below it.
@@ -252,7 +266,9 @@ mod tests {
             topics.insert(format!("{}{number:02}/y", "a".repeat(65_000)).into(), number);
         }
         assert!(topics.after(None).copied().eq(0..20));
-        let next = topics.search("+/x", None, 1024, |_| panic!("nothing matches")).unwrap();
+        // Without a match in the block, none of its topics would be checked.
+        topics.insert("z/x".into(), 20);
+        let next = topics.search("+/x", None, 1024, |_| panic!("the match is the last topic")).unwrap();
         assert_eq!(topics.get(&next), Some(&4));
     }
 }
