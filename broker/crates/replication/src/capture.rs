@@ -8,19 +8,20 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use mqtt_model::queue_segment::{Segment, SegmentId, SegmentRead};
-use mqtt_storage::{GroupLog, PurgeHold};
+use mqtt_storage::{GroupLog, PurgeHold, StoredSnapshot};
 use openraft::EntryPayload;
 
 use crate::StateMachine;
 use crate::log::decode_entry;
-use crate::queue_segments::QueueSegments;
+use crate::queue_segments::{Loan, QueueSegments};
 use crate::replica::Parts;
 use crate::snapshot::Stored;
 use crate::state_machine::Applied;
 
-/// See [`Group::capture`](crate::Group::capture). It takes room on the disk until it is dropped.
+/// See [`Group::capture`](crate::Group::capture). It takes room on the disk until it is dropped, or the store needs that.
 pub struct Capture {
-    snapshot: Option<Stored>,
+    snapshot: Option<StoredSnapshot>,
+    loan: Rc<Loan>,
     next_index: u64,
     segments: Rc<QueueSegments>,
     log: GroupLog,
@@ -30,9 +31,11 @@ pub struct Capture {
 
 impl Capture {
     pub(super) fn of<S: StateMachine>(parts: &Parts<S>) -> Capture {
-        let (meta, snapshot) = parts.snapshots.newest().unzip();
+        let (meta, stored) = parts.snapshots.newest().unzip();
+        let (snapshot, pinned) = stored.map(|Stored { file, segments }| (file, segments)).unzip();
         Capture {
             snapshot,
+            loan: parts.snapshots.segments.lend(pinned.unwrap_or_default()),
             next_index: meta.and_then(|meta| meta.last_log_id).map_or(0, |last| last.index() + 1),
             segments: parts.snapshots.segments.clone(),
             log: parts.log.clone(),
@@ -43,7 +46,7 @@ impl Capture {
 
     /// The size of the snapshot; 0 without one.
     pub fn snapshot_bytes(&self) -> u64 {
-        self.snapshot.as_ref().map_or(0, |stored| stored.file.data.len() as u64)
+        self.snapshot.as_ref().map_or(0, |file| file.data.len() as u64)
     }
 
     /// Some of the snapshot, from `offset` on; nothing after its end.
@@ -52,7 +55,7 @@ impl Capture {
     /// If that part is damaged.
     pub async fn snapshot_from(&self, offset: u64) -> io::Result<Bytes> {
         match self.snapshot.as_ref().filter(|_| offset < self.snapshot_bytes()) {
-            Some(stored) => stored.file.copy_from(offset as usize).await,
+            Some(file) => file.copy_from(offset as usize).await,
             None => Ok(Bytes::new()),
         }
     }
@@ -91,8 +94,17 @@ impl Capture {
     /// Ranges of a queue segment of the snapshot.
     ///
     /// # Errors
-    /// If no member has an intact copy.
+    /// If no member has an intact copy, or the store has needed its space.
     pub async fn segment(&self, id: SegmentId, ranges: Vec<Range<u32>>) -> io::Result<Vec<Bytes>> {
-        self.segments.read(&SegmentRead { segment: Segment::stored(id), ranges }).await
+        let read = self.segments.read(&SegmentRead { segment: Segment::stored(id), ranges }).await;
+        if read.is_err() && self.segments.is_removed(id) {
+            let reason = format!(
+                "queue segment {} has made room for new messages, which come faster than the backup reads; enlarge the store, \
+                 end its largest queues, or write the backup to a faster place",
+                id.number
+            );
+            return Err(io::Error::new(io::ErrorKind::NotFound, reason));
+        }
+        read.inspect(|parts| self.loan.count_read(id, parts.iter().map(Bytes::len).sum()))
     }
 }

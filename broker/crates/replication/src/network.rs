@@ -27,13 +27,14 @@ use super::limits::OFFER_RENEWED_AFTER;
 use super::messages::{Appended, Candidacy, last_of};
 use super::queue_segments::SegmentPiece;
 use super::raft::{LogId, Snapshot, SnapshotMeta, Types, Vote};
-use super::snapshot::{Data, Snapshots};
+use super::snapshot::{Data, Snapshots, Stored};
 use super::wire::{decode, encode, entries_bytes};
 
 /// Number of append requests in transit to one follower.
 const PIPELINE_MAX: usize = 16;
-/// The longest that a follower takes to store entries before they are sent again.
-const ENTRIES_DEADLINE: Duration = Duration::from_secs(1);
+/// The shortest wait for an answer. `openraft` allows one heartbeat interval, in which a busy member or a slow disk would never answer, and
+/// a repeated request only adds to their work.
+const DEADLINE_MIN: Duration = Duration::from_secs(1);
 /// Entries from this size on give way to other groups.
 const BULK_BYTES_MIN: usize = 200 << 10;
 /// The largest snapshot that a node accepts.
@@ -272,8 +273,7 @@ impl PeerClient {
             Request::Snapshot { .. } | Request::OfferSegments { .. } => Urgency::Bulk,
             Request::AwaitSegments(_) | Request::SegmentPiece(_) => Urgency::Entries,
         };
-        // It is in the log of the peer when it answers, and the disk may be slow: to send it again would make that worse.
-        let deadline = if appends { deadline.max(ENTRIES_DEADLINE) } else { deadline };
+        let deadline = deadline.max(DEADLINE_MIN);
         let appending = appends.then(|| self.appending.clone());
         let Network { group, transport, .. } = &self.network;
         let call = transport.call(self.to, *group, urgency, encode(request), deadline);
@@ -395,14 +395,17 @@ impl RaftNetworkV2<Types> for PeerClient {
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let meta = snapshot.meta;
         let Data::Stored(stored) = snapshot.snapshot else { return Err(streaming_error(unexpected())) };
-        let total = stored.file.data.len() as u64;
+        let Stored { file, segments } = *stored;
+        let loan = self.network.snapshots.segments.lend(segments);
+        let segments = loan.ids();
+        let total = file.data.len() as u64;
         let mut cancel = Box::pin(cancel);
-        let has_segments = !stored.segments.ids().is_empty();
+        let has_segments = !segments.is_empty();
         if has_segments {
             let refusal = tokio::select! {
                 biased;
                 closed = &mut cancel => return Err(StreamingError::Closed(closed)),
-                refusal = self.offer_segments(vote, &meta, stored.segments.ids(), option.hard_ttl()) => refusal,
+                refusal = self.offer_segments(vote, &meta, &segments, option.hard_ttl()) => refusal,
             };
             if let Some(answer) = refusal.map_err(streaming_error)? {
                 return Ok(answer);
@@ -411,7 +414,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         let mut offset = 0;
         loop {
             // Send one block at a time, so that a heartbeat never waits long. A damaged block is not sent.
-            let chunk = stored.file.block_from(offset).await.map_err(|error| {
+            let chunk = file.block_from(offset).await.map_err(|error| {
                 tracing::error!(group = %self.network.group, %error, "cannot send a snapshot");
                 streaming_error(RPCError::Unreachable(Unreachable::new(&error)))
             })?;

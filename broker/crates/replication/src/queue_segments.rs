@@ -1,10 +1,11 @@
 //! The queue segments of a replica: those that its state and its snapshots name.
 //!
 //! `writing` stores what the state seals. `fetching` reads for the state, and gets from other members what is missing or damaged.
-//! `staging` gets the segments of a snapshot before the snapshot arrives. `upkeep` removes and verifies files. Deliberately absent: the
-//! layout of the files, and the meaning of their bytes.
+//! `staging` gets the segments of a snapshot before the snapshot arrives. `loans` keeps segments for readers outside of the replica.
+//! `upkeep` removes and verifies files. Deliberately absent: the layout of the files, and the meaning of their bytes.
 
 mod fetching;
+mod loans;
 mod staging;
 mod upkeep;
 mod writing;
@@ -20,6 +21,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 pub(super) use self::fetching::{Peers, SegmentPiece};
+pub(super) use self::loans::Loan;
 use self::staging::Staging;
 pub(super) use self::upkeep::keep_up;
 use self::writing::Unwritten;
@@ -34,6 +36,7 @@ pub(super) struct QueueSegments {
     peers: RefCell<Option<Peers>>,
     unwritten: Unwritten,
     pins: RefCell<Vec<Weak<Pinned>>>,
+    loans: RefCell<Vec<Weak<Loan>>>,
     staging: RefCell<Option<Staging>>,
     /// Bytes that were ever staged.
     staged_bytes: Cell<u64>,
@@ -88,6 +91,7 @@ impl QueueSegments {
             peers: RefCell::default(),
             unwritten: Unwritten::default(),
             pins: RefCell::default(),
+            loans: RefCell::default(),
             staging: RefCell::default(),
             staged_bytes: Cell::new(0),
             suspects: RefCell::default(),

@@ -8,6 +8,7 @@ pub(crate) mod ranking;
 pub(crate) mod session_shares;
 pub(crate) mod shared_subscriptions;
 pub(crate) mod subscriptions;
+pub(crate) mod will_index;
 pub(crate) mod wills;
 
 use std::sync::Arc;
@@ -134,6 +135,11 @@ impl Sessions {
         let to = from + SessionPlace::STEP;
         let next = (to < self.table.num_buckets()).then_some(SessionPlace { at: to, moves: self.moves });
         ((from..to).filter_map(|at| self.table.get_bucket(at)).map(|session| &**session), next)
+    }
+
+    /// Whether a walk that has come to this place begins again.
+    pub(crate) fn restarts(&self, place: SessionPlace) -> bool {
+        place.moves != self.moves
     }
 
     /// Visits as many sessions from a place on as a query may in one step, and returns the next place.

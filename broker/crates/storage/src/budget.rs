@@ -26,6 +26,11 @@ const RESUME_PERCENT: u64 = 95;
 /// Consumed queue segments may take one part in so many of the capacity before they count as live data.
 const CONSUMED_PARTS: u64 = 8;
 
+/// On a store that is fuller, consumed segments do not wait for others to be freed with.
+const TIGHT_PERCENT: u64 = 70;
+/// They may all the same while the room for queues is twice the live data and this much, however large the files of others are.
+const ROOMY_BYTES: u64 = 1 << 30;
+
 /// What a store of unknown size counts as for queues, which need some bound.
 const UNKNOWN_SIZE_BYTES: u64 = 8 << 30;
 
@@ -48,6 +53,20 @@ pub(super) struct QueueBytes {
     pub all: u64,
     /// Those that no replica's state has. They are removed after its next snapshot, unless a backup reads them.
     pub consumed: u64,
+}
+
+/// How urgently a store needs the space of consumed segments.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Pressure {
+    /// They may wait for the next snapshot.
+    Low,
+    /// They are worth an early one.
+    Tight,
+    /// They are so many that they count as live data, and that is beyond seven eighths of its room.
+    High,
+    /// It is beyond fifteen sixteenths: they are about to make the store full.
+    Critical,
 }
 
 /// How full a store is.
@@ -100,6 +119,8 @@ pub struct Budget {
     /// Whether there is room for a further copy of queued messages.
     pub(super) may_spill: bool,
     pub(super) queue_room: QueueRoom,
+    /// Whether some consumed segments count as live data.
+    counts_consumed: bool,
 }
 
 impl Budget {
@@ -142,6 +163,20 @@ impl Budget {
             writable_bytes: share + space.reserve_bytes,
             may_spill: share.min(free_bytes) > demand.largest_bytes + room / 4,
             queue_room: QueueRoom::of(space, size_bytes, capacity, demand),
+            counts_consumed: queues.consumed > capacity / CONSUMED_PARTS,
+        }
+    }
+
+    pub(super) fn pressure(&self) -> Pressure {
+        let (live, room) = (self.fill.live_bytes, self.queue_room.now_bytes);
+        if self.fill.percent <= TIGHT_PERCENT || room > 2 * live + ROOMY_BYTES {
+            Pressure::Low
+        } else if !self.counts_consumed || live <= room / 8 * 7 {
+            Pressure::Tight
+        } else if live <= room / 16 * 15 {
+            Pressure::High
+        } else {
+            Pressure::Critical
         }
     }
 
@@ -216,6 +251,25 @@ mod tests {
             [is_full(650, 0), is_full(650, 60), is_full(699, 500), is_full(700, 500)],
             [true, false, false, true]
         );
+    }
+
+    #[test]
+    fn k14_consumed_segments_are_critical_before_they_fill_a_store() {
+        use Pressure::{Critical, High, Low, Tight};
+        for (needed, consumed, pressure) in
+            [(200, 200, Low), (525, 100, Tight), (590, 100, Tight), (525, 110, High), (525, 140, Critical)]
+        {
+            let queues = QueueBytes { all: (needed + consumed) * MIB, consumed: consumed * MIB };
+            let budget = Budget::of(space(800, needed + consumed, 0), None, live(0, 0), queues, false);
+            assert_eq!((budget.pressure(), budget.fill.is_full), (pressure, false), "{needed} and {consumed} MiB");
+        }
+    }
+
+    #[test]
+    fn other_files_cause_early_snapshots_only_if_they_leave_little() {
+        let pressure =
+            |others| Budget::of(space(250_000, 100, others), None, live(100, 10), NO_QUEUES, false).pressure();
+        assert_eq!([200_000, 249_500].map(pressure), [Pressure::Low, Pressure::Tight]);
     }
 
     #[test]

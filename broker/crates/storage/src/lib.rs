@@ -40,6 +40,8 @@ mod writer;
 mod tests;
 
 pub use account::Reservation;
+#[doc(hidden)]
+pub use budget::Pressure;
 pub use budget::{Budget, Demand, Fill, QueueRoom};
 pub use disk::database::postgres::PostgresPlace;
 pub use disk::database::redis::RedisPlace;

@@ -19,7 +19,7 @@ use zstd::bulk::Decompressor;
 
 pub(super) use self::blocks::file_bytes_max;
 use self::blocks::{BLOCK_BYTES, Damaged, Encoder, Table, table_bytes};
-use super::budget::QueueBytes;
+use super::budget::{Pressure, QueueBytes};
 use super::disk::{Disk, Durability, Extent, FileName, Pending, WriteError};
 use super::log::GroupLog;
 use super::writer::Shared;
@@ -94,6 +94,12 @@ impl SegmentFiles {
     /// Tells the budget the size of the segments that the replica's state has now.
     pub fn set_state_bytes(&self, bytes: u64) {
         self.with(|group| group.state_bytes = Some(bytes));
+    }
+
+    /// How urgently the store needed the space of consumed segments at the last measurement.
+    #[doc(hidden)]
+    pub fn pressure(&self) -> Pressure {
+        self.shared().account.budget().map_or(Pressure::Low, |budget| budget.pressure())
     }
 
     /// The segments that have a file, in order.

@@ -5,15 +5,22 @@
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
+use std::time::Duration;
 
 use mqtt_model::identity::{ConnectionId, Incarnation, NodeId, NodeIncarnation, ShardId};
-use mqtt_shard::Outcome;
 use mqtt_shard::bus::ToWorker;
+use mqtt_shard::limits::ANSWER_WITHIN;
+use mqtt_shard::{Outcome, Refusal};
 
 use crate::host::frames::ShardFrame;
+use crate::host::losses::Losses;
 use crate::host::origin::LeaderRequest;
 use crate::host::ports::ShardHostDeps;
+use crate::limits::{ENDINGS_IN_FLIGHT_MAX, SHARD_ENDINGS_IN_FLIGHT_MIN};
 use crate::links::tasks::EndOfTurn;
+
+/// The precision of [`Io::until_overdue`].
+const DEADLINE_STEP: Duration = Duration::from_millis(50);
 
 /// The node's ports, and the inbox for messages between its own parts.
 pub(super) struct Io {
@@ -22,9 +29,12 @@ pub(super) struct Io {
     pub end_of_turn: EndOfTurn,
     /// A message has found this node's store full since that was last measured.
     pub has_refused: Cell<bool>,
+    /// No request is refused for being late, because a node may only have paused.
+    pub holds_deadlines: Cell<bool>,
     inbox: RefCell<VecDeque<Mail>>,
     /// The incarnations of other nodes that are linked, or were last.
     peers: RefCell<BTreeMap<NodeId, Incarnation>>,
+    pub losses: RefCell<Losses>,
 }
 
 /// A message of this node to itself, handled before the turn ends.
@@ -47,15 +57,26 @@ impl Keys {
 
 impl Io {
     pub(super) fn new(deps: ShardHostDeps) -> Io {
-        let (keys, end_of_turn, has_refused, inbox, peers) = Default::default();
-        Io { deps, keys, end_of_turn, has_refused, inbox, peers }
+        let (keys, end_of_turn, has_refused, holds_deadlines, inbox, peers) = Default::default();
+        Io { deps, keys, end_of_turn, has_refused, holds_deadlines, inbox, peers, losses: RefCell::new(Losses::new()) }
     }
 
-    /// Whether a new message has to be refused because this node's store is full.
-    pub(super) fn refuses_message(&self) -> bool {
-        let is_full = self.deps.log.is_full();
-        self.has_refused.update(|has_refused| has_refused || is_full);
-        is_full
+    /// Refuses a new message if this node's store is full, and notes that for the space rule.
+    pub(super) fn admit_message(&self) -> Result<(), Refusal> {
+        if self.deps.log.is_full() {
+            self.has_refused.set(true);
+            return Err(Refusal::Shortage);
+        }
+        Ok(())
+    }
+
+    /// Ready when a request that begins now is late (K3). Counts in steps, so that a pause of this node is one step.
+    pub(super) async fn until_overdue(&self) {
+        let mut waited = Duration::ZERO;
+        while waited < ANSWER_WITHIN || self.holds_deadlines.get() {
+            tokio::time::sleep(DEADLINE_STEP).await;
+            waited += DEADLINE_STEP;
+        }
     }
 
     pub(super) fn me(&self) -> NodeIncarnation {
@@ -76,6 +97,17 @@ impl Io {
 
     pub(super) fn link_up(&self, peer: NodeIncarnation) {
         self.peers.borrow_mut().insert(peer.node, peer.incarnation);
+    }
+
+    /// Since when, by the cluster's clock, this node has not reached an incarnation; `None` while it does.
+    pub(super) fn lost_at_ms(&self, peer: NodeIncarnation) -> Option<u64> {
+        let since = self.losses.borrow().time(peer.node, self.is_linked(peer))?;
+        Some(self.deps.clock.cluster_ms().saturating_sub(since.elapsed().as_millis() as u64))
+    }
+
+    /// The share of one shard in [`ENDINGS_IN_FLIGHT_MAX`].
+    pub(super) fn endings_max(&self) -> usize {
+        (ENDINGS_IN_FLIGHT_MAX / usize::from(self.deps.directory.shards().max(1))).max(SHARD_ENDINGS_IN_FLIGHT_MIN)
     }
 
     /// The incarnation of a node that a frame reaches now.

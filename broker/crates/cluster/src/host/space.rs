@@ -26,7 +26,7 @@ const KEPT_HEADROOM_PARTS: u64 = 64;
 const UNREPORTED_PARTS: u64 = 64;
 /// The size that a snapshot reaches with the unsealed messages of sessions and of message queues.
 const USUAL_SNAPSHOT_BYTES: u64 = 2 * mqtt_shard::limits::SEGMENT_BYTES as u64;
-/// After so many ticks without the report of a publish, no space is taken back.
+/// After so many ticks without a report of new data, no space is taken back.
 const IDLE_TICKS: u32 = 2;
 /// Publishers wait for space to be taken back for so many ticks at most.
 const PAUSE_TICKS_MAX: u32 = 3;
@@ -82,7 +82,7 @@ struct Store {
 /// What publishers have lately asked of the stores.
 #[derive(Clone, Copy, PartialEq)]
 enum Traffic {
-    /// Nothing is published, so nothing is dropped, even without headroom.
+    /// No publish adds anything, so nothing is dropped, even without headroom.
     Idle,
     Stored,
     /// Most stores are full. They cannot grow, so a refused message has to count as new data.
@@ -133,7 +133,9 @@ impl Stores {
     }
 
     pub(super) fn reported(&mut self, leader: NodeId, shard: ShardId, report: Report) {
-        if self.report_by(leader, shard).is_some_and(|last| last.usage.publishes != report.usage.publishes) {
+        let Usage { publishes, live_bytes, .. } = report.usage;
+        let has_new_data = |last: &Report| publishes != last.usage.publishes && live_bytes > last.usage.live_bytes;
+        if self.report_by(leader, shard).is_some_and(has_new_data) {
             self.ticks_until_idle = IDLE_TICKS;
         }
         self.reports.insert(shard, (leader, report));

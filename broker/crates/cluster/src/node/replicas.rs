@@ -14,7 +14,7 @@ use mqtt_runtime::progress::Progress;
 use tokio::time::{Instant, sleep};
 
 use crate::control::placement;
-use crate::control::reconfiguration::{self, Step, TargetMembership};
+use crate::control::reconfiguration::{self, IN_SYNC_ENTRIES, Step, TargetMembership};
 use crate::control::replica::Replica;
 use crate::control::rpc::{ControlRequest, ControlResponse};
 use crate::control::state::Control;
@@ -274,12 +274,13 @@ impl ClusterNode {
     /// Takes the next step towards the members that a group should have.
     fn converge(&self, group: GroupId, replica: Rc<dyn Replica>) {
         let (me, status) = (self.myself().node, replica.replication_status());
-        let usable = |node| self.reaches(node);
+        let usable = |node| node == me || self.links.hears(node);
         let is_full = |node| self.host().is_store_full(node);
+        let is_ready = |node| usable(node) && status.in_sync(node, IN_SYNC_ENTRIES);
         // An earlier placement of a shard may have a single replica.
         let control = if group.shard().is_some() { self.current_control() } else { self.control() };
         let target = control.map(|control| {
-            target(&control, group, &status.voters, is_full)
+            target(&control, group, me, &status.voters, is_full, is_ready)
                 .without(&self.rebuilds.borrow_mut().excluded_from(group), &status)
         });
         let step = match target {
@@ -308,15 +309,18 @@ impl ClusterNode {
 fn target(
     control: &Control,
     group: GroupId,
+    me: NodeId,
     now: &BTreeSet<NodeId>,
     is_full: impl Fn(NodeId) -> bool,
+    is_ready: impl Fn(NodeId) -> bool,
 ) -> TargetMembership {
     match group.shard() {
         Some(shard) => {
             let voters = control.voters(shard);
-            // A leader that cannot write would hold up the majority.
-            let leader = voters.iter().copied().find(|voter| !is_full(*voter)).filter(|leader| {
-                control.members.get(leader).is_some_and(|member| !member.unreachable && !member.leaving)
+            let leader = preferred_leader(voters, is_full(me), |voter| {
+                !is_full(voter)
+                    && is_ready(voter)
+                    && control.members.get(&voter).is_some_and(|member| !member.unreachable && !member.leaving)
             });
             TargetMembership { voters: voters.iter().copied().collect(), learners: BTreeSet::new(), leader }
         }
@@ -326,5 +330,23 @@ fn target(
             let learners = control.members.keys().copied().filter(|node| !voters.contains(node)).collect();
             TargetMembership { voters, learners, leader: None }
         }
+    }
+}
+
+/// The first voter, if it can lead. A leader whose store is full would hold up the majority, so it gives way to any voter that can.
+fn preferred_leader(voters: &[NodeId], is_leader_full: bool, can_lead: impl Fn(NodeId) -> bool) -> Option<NodeId> {
+    voters.iter().copied().take(if is_leader_full { voters.len() } else { 1 }).find(|voter| can_lead(*voter))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn k14_only_a_full_leader_looks_beyond_a_voter_that_cannot_lead() {
+        let voters = [1, 2, 3].map(NodeId);
+        assert_eq!(preferred_leader(&voters, true, |voter| voter == NodeId(3)), Some(NodeId(3)));
+        assert_eq!(preferred_leader(&voters, false, |voter| voter != NodeId(1)), None);
+        assert_eq!(preferred_leader(&voters, false, |_| true), Some(NodeId(1)));
     }
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::join3;
 use mqtt_model::queue_segment::SegmentId;
+use mqtt_storage::Pressure;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::fetching::FetchError;
@@ -28,9 +29,7 @@ const SWEEP_PAUSE_PER_SEGMENT: Duration = Duration::from_micros(20);
 const SNAPSHOT_PAUSE: Duration = Duration::from_secs(1);
 /// The pause after a removal or a repair has failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
-/// On a store that is fuller, consumed segments do not wait for others to be freed with.
-const FILL_PERCENT_MAX: u64 = 70;
-/// There, a snapshot may write so many times the bytes that it frees.
+/// On a tight store, a snapshot may write so many times the bytes that it frees.
 const TIGHT_SNAPSHOT_COST: u64 = 8;
 
 /// Runs until the segments are closed.
@@ -134,16 +133,20 @@ impl<S: StateMachine> Replica<S> {
 
 impl QueueSegments {
     fn is_tight(&self) -> bool {
-        self.log.fill().is_some_and(|fill| fill.percent > FILL_PERCENT_MAX)
+        self.files.pressure() >= Pressure::Tight
     }
 
     fn find_garbage(&self, in_state: &[SegmentId], sweep: &mut Sweep) {
         let (pins, spared_until) = (self.pins(), self.spared_until.get());
         let is_unnamed = |id: &SegmentId| in_state.binary_search(id).is_err() && !pins.iter().any(|pin| pin.has(*id));
+        let (loans, pressure) = (self.loans(), self.files.pressure());
         let spares = Instant::now() < spared_until;
         for id in self.files.list().into_iter().filter(is_unnamed) {
             if spares && id.number > self.last_number.get() {
                 sweep.again_at(spared_until);
+            } else if loans.iter().any(|loan| loan.keeps(id, pressure)) {
+                // The loan may end, or another group may fill the store.
+                sweep.again_at(Instant::now() + SWEEP_PAUSE);
             } else if sweep.garbage.len() < REMOVALS_MAX {
                 sweep.garbage.push(id);
             }

@@ -10,7 +10,7 @@ use mqtt_model::identity::{Incarnation, NodeId, NodeIncarnation};
 use mqtt_storage::{Crash, Disk as _};
 use tokio::time::sleep;
 
-use self::fixture::{Backlog, Cluster, Command, Node, SEGMENT_BYTES, content, file};
+use self::fixture::{Backlog, Cluster, Command, Node, SEGMENT_BYTES, content, file, id};
 use super::{GROUP, simulate, within};
 use crate::limits::{SEGMENT_PIECE_BYTES, SEGMENT_REPAIR_TIMEOUT, UNKNOWN_SEGMENTS_KEPT_FOR};
 use crate::network::{Answer, Request};
@@ -404,5 +404,64 @@ fn k14_a_group_is_foreseen_and_handed_over_with_its_segments() {
         let heir = cluster.start(2).await;
         within(10, || heir.group.leadership().borrow().ready.then_some(())).await;
         heir.propose(Command::Pop, 2).await;
+    });
+}
+
+/// An only replica with 40 segments in its snapshot, which is about what the queues of its store may have.
+async fn at_the_limit() -> (Cluster, Node) {
+    let (cluster, node) = Cluster::of(1).await;
+    node.push(40).await;
+    node.compact().await;
+    cluster.limit(1, 62 * u64::from(SEGMENT_BYTES)).await;
+    (cluster, node)
+}
+
+/// Drops the oldest segments for as many new ones, which the store must take.
+async fn turn_over(node: &Node, segments: usize) {
+    for _ in 0..segments {
+        node.propose(Command::Pop, 1).await;
+        node.push(1).await;
+        sleep(Duration::from_millis(300)).await;
+        assert!(!node.log.is_full(), "{:?}", node.files());
+    }
+}
+
+#[test]
+fn k14_a_backup_that_keeps_ahead_of_the_drops_gets_all_segments_and_fills_no_store() {
+    simulate(1, async |_| {
+        let (_cluster, node) = at_the_limit().await;
+        let capture = node.group.capture();
+        turn_over(&node, 6).await;
+        for number in 1..=20 {
+            let parts = capture.segment(id(number), vec![0..1, 1..SEGMENT_BYTES]).await.unwrap();
+            assert!(parts.concat() == content(number, SEGMENT_BYTES));
+            turn_over(&node, 1).await;
+        }
+    });
+}
+
+#[test]
+fn k14_a_backup_that_stands_still_fails_before_the_store_is_full() {
+    simulate(1, async |_| {
+        let (_cluster, node) = at_the_limit().await;
+        let capture = node.group.capture();
+        turn_over(&node, 20).await;
+        let error = capture.segment(id(1), vec![0..1, 1..2]).await.unwrap_err().to_string();
+        assert!(error.contains("queue segment 1 has made room for new messages"), "{error}");
+        assert!(!node.is_damaged());
+    });
+}
+
+#[test]
+fn k14_a_slow_member_fills_no_store_and_catches_up_from_a_newer_snapshot() {
+    simulate(1, async |_| {
+        let (cluster, leader) = at_the_limit().await;
+        cluster.pace.set(Duration::from_secs(4));
+        let member = cluster.start(2).await;
+        leader.group.add_learner(NodeId(2)).await.unwrap();
+        within(10, || (member.group.arriving().total > 0).then_some(())).await;
+        turn_over(&leader, 20).await;
+        cluster.pace.set(Duration::ZERO);
+        member.until_counts(60, 60, 20).await;
     });
 }

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::flow::Amount;
 use mqtt_model::identity::Map;
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +14,7 @@ use super::extents::covering;
 use super::run::{Contents, Details, Expiry, Run, Slot};
 use super::segments::SegmentIo;
 use crate::limits;
-use crate::queue::QueueTotals;
+use crate::queue::{QueueTotals, Queued};
 
 /// Tails that are compared for one segment.
 const COMPARED_TAILS_MAX: usize = 4096;
@@ -29,6 +30,15 @@ const RUN_EXTENTS_MAX: usize = 64;
 
 /// Sealed messages for each unit of [`limits::APPLY_WORK_MAX`].
 const SEALED_ITEMS_PER_WORK: usize = 4;
+
+/// The search for further tails with the messages of a segment visits one item for so many bytes that another copy would take.
+const SHARED_BYTES_PER_ITEM: usize = 4;
+/// It visits at most so many, since a segment is sealed in one step.
+const SEARCHED_ITEMS_MAX: usize = 4 * limits::SEGMENT_ITEMS_MAX;
+/// A tail costs as much as so many more items, for its run.
+const TAIL_ITEMS: usize = 4;
+/// Bytes that those tails may add to the segment, even to a full one.
+const JOINED_BYTES_MAX: usize = 4 * limits::SEGMENT_BYTES;
 
 /// The backlogs whose tails are worth a run, by their keys.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -54,6 +64,10 @@ impl<K: Clone + Ord> Candidates<K> {
             self.bytes += backlog.tail_bytes;
             self.keys.insert(key.clone());
         }
+    }
+
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &K> {
+        self.keys.iter()
     }
 
     /// Whether there may be enough for a segment.
@@ -94,11 +108,24 @@ pub(crate) struct Sealing {
     places: Map<usize, Range<u32>>,
     version: ClusterVersion,
     items: usize,
+    /// The segment is full at so many items, and takes no further content at so many bytes.
+    room: Amount,
+    /// Bytes of its messages that were in several queues.
+    shared_bytes: usize,
 }
 
 impl Sealing {
     pub(crate) fn begin(io: &SegmentIo, version: ClusterVersion) -> Sealing {
-        Sealing { number: io.next_number(), content: Vec::new(), places: Map::default(), version, items: 0 }
+        let room = Amount { items: limits::SEGMENT_ITEMS_MAX, bytes: 2 * limits::SEGMENT_BYTES };
+        Sealing {
+            number: io.next_number(),
+            content: Vec::new(),
+            places: Map::default(),
+            version,
+            items: 0,
+            room,
+            shared_bytes: 0,
+        }
     }
 
     /// Turns the tail of a backlog into runs, as far as the segment has room.
@@ -109,6 +136,36 @@ impl Sealing {
             backlog.runs.push_back(run);
         }
         backlog.tail.shrink_to_fit();
+    }
+
+    /// What [`Sealing::join`] may spend: items to visit, and bytes to add. `None` if another copy of the messages would be small.
+    pub(crate) fn allowance(&self) -> Option<Amount> {
+        let items = SEARCHED_ITEMS_MAX.min(self.shared_bytes / SHARED_BYTES_PER_ITEM);
+        (self.version.has_space_rule() && self.shared_bytes >= limits::RUN_BYTES_MIN)
+            .then_some(Amount { items, bytes: JOINED_BYTES_MAX })
+    }
+
+    /// Seals a tail up to the last message that the segment has already, if that spares a later segment a large copy.
+    pub(crate) fn join(&mut self, backlog: &mut Backlog, totals: &mut QueueTotals, allowance: &mut Amount) {
+        allowance.items = allowance.items.saturating_sub(backlog.tail.len() + TAIL_ITEMS);
+        let tail = backlog.tail.iter().map(|(queued, _)| queued);
+        let Some(last) = tail.clone().rposition(|queued| self.places.contains_key(&address(queued))) else { return };
+        let (mut places, mut new_bytes) = (Vec::new(), 0);
+        for queued in tail.take(last + 1) {
+            match self.places.get(&address(queued)) {
+                Some(place) => places.push(place.clone()),
+                None => new_bytes += queued.message.kept().len(),
+            }
+        }
+        let bytes = |ranges: &[Range<u32>]| ranges.iter().map(ExactSizeIterator::len).sum::<usize>();
+        let spared_bytes = bytes(&places);
+        // The extents of small messages that are far apart would keep those of other queues alive.
+        let is_dense = bytes(&covering(places, RUN_EXTENTS_MAX - 1)) <= 2 * spared_bytes;
+        if spared_bytes >= limits::RUN_BYTES_MIN && is_dense && new_bytes <= allowance.bytes {
+            allowance.bytes -= new_bytes;
+            self.room = Amount { items: self.items + last + 1, bytes: usize::MAX };
+            self.add(backlog, totals);
+        }
     }
 
     /// Seals the tail of a backlog, whose next message then gets a later offset. False if the segment has no room for the whole tail.
@@ -188,11 +245,14 @@ impl Sealing {
 
     /// The place of the oldest message of a tail, which is added unless it is there already. `None` if there is no room for it.
     fn place_next(&mut self, backlog: &Backlog) -> Option<Range<u32>> {
-        let (queued, _) = backlog.tail.front().filter(|_| self.items < limits::SEGMENT_ITEMS_MAX)?;
-        let address = Rc::as_ptr(queued.message.kept()).addr();
+        let (queued, _) = backlog.tail.front().filter(|_| self.items < self.room.items)?;
+        let address = address(queued);
         if !self.places.contains_key(&address) {
-            if self.content.len() >= 2 * limits::SEGMENT_BYTES {
+            if self.content.len() >= self.room.bytes {
                 return None;
+            }
+            if queued.message.kept().is_in_several_queues() {
+                self.shared_bytes += queued.message.kept().len();
             }
             let start = self.content.len() as u32;
             self.content.extend_from_slice(&queued.message.kept().bytes());
@@ -209,4 +269,8 @@ impl Sealing {
         }
         self.items / SEALED_ITEMS_PER_WORK
     }
+}
+
+fn address(queued: &Queued) -> usize {
+    Rc::as_ptr(queued.message.kept()).addr()
 }

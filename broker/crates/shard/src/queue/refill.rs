@@ -210,14 +210,34 @@ impl Shard {
     }
 
     fn seal_sessions(&mut self) {
-        let mut sealing = Sealing::begin(&self.segment_io, self.version);
+        let (mut sealing, protected) = (Sealing::begin(&self.segment_io, self.version), self.queue_policy.protected());
+        let mut is_protected = false;
         for client_id in self.sessions_to_seal() {
             if let Some(session) = self.sessions.get_mut(&client_id) {
+                is_protected = protected.contains(session.class);
                 sealing.add(&mut session.durable.queue.backlog, &mut self.queued);
                 self.work += 1;
             }
         }
+        self.join_receivers(&mut sealing, is_protected);
         self.work += sealing.finish(&mut self.segment_io, &mut self.queued);
+    }
+
+    /// Lets the other receivers of a segment's broadcasts use its copy. Protected queues keep theirs apart, so that a drop frees space.
+    fn join_receivers(&mut self, sealing: &mut Sealing, is_protected: bool) {
+        let Some(mut allowance) = sealing.allowance() else { return };
+        let (protected, mut candidates) = (self.queue_policy.protected(), self.backlogs.candidates.keys());
+        while allowance.items > 0
+            && let Some(client_id) = candidates.next()
+        {
+            self.work += 1;
+            if let Some(session) = self.sessions.get_mut(client_id)
+                && session.durable.queue.backlog.tail_bytes() > 0
+                && protected.contains(session.class) == is_protected
+            {
+                sealing.join(&mut session.durable.queue.backlog, &mut self.queued, &mut allowance);
+            }
+        }
     }
 }
 

@@ -77,7 +77,7 @@ impl Shard {
         if found.is_batch_full() && !wanted.counts_all {
             return None;
         }
-        if place.moves != self.sessions.moves {
+        if self.sessions.restarts(place) {
             found.clone_from(before);
         }
         self.sessions.visit_some(place, |session| {

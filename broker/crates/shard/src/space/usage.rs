@@ -33,7 +33,7 @@ pub struct Usage {
     pub session_bytes: u64,
     /// Bytes of segments that no queue needs.
     pub garbage_bytes: u64,
-    /// A counter of the messages that the leader's replica has applied. While it stands still, the shard has no new data.
+    /// A counter of the clients' messages that the leader's replica has applied. While it stands still, the shard has no new data.
     pub publishes: u64,
     /// The partitions that have messages.
     pub partitions: Vec<PartitionUsage>,
@@ -151,7 +151,7 @@ impl Shard {
         Usage {
             live_bytes: self.live_bytes(),
             session_live_bytes: self.session_live_bytes(),
-            session_bytes: self.queued.bytes as u64,
+            session_bytes: self.session_bytes(),
             garbage_bytes: self.garbage_bytes(),
             publishes: self.space.publishes,
             partitions: self.message_queues.usage(),
@@ -169,6 +169,11 @@ impl Shard {
         self.session_live_bytes() + (messages + self.session_shares.bytes() / SESSION_MEMORY_PARTS) as u64
     }
 
+    /// See [`Usage::session_bytes`].
+    pub fn session_bytes(&self) -> u64 {
+        self.queued.bytes as u64
+    }
+
     /// See [`Usage::garbage_bytes`].
     pub fn garbage_bytes(&self) -> u64 {
         (self.queued.segments().garbage_bytes() + self.message_queues.totals.segments().garbage_bytes()) as u64
@@ -181,6 +186,12 @@ impl Shard {
 
     /// Adds some sessions from a place on to `sizes`; returns the next place, if there is one.
     pub fn measure_sessions(&self, place: SessionPlace, sizes: &mut SessionSizes) -> Option<SessionPlace> {
+        if self.queued.bytes == 0 || self.sessions.restarts(place) {
+            *sizes = SessionSizes::default();
+        }
+        if self.queued.bytes == 0 {
+            return None;
+        }
         self.sessions.visit_some(place, |session| {
             let bytes = session.durable.queue.bytes() as u64;
             if bytes > 0 {
@@ -190,8 +201,10 @@ impl Shard {
                 } else {
                     sizes.protected.add(bytes)
                 }
-                LargeQueue { name: QueueName::Session(session.client_id.clone()), bytes, overflow }
-                    .rank_among(&mut sizes.largest);
+                if sizes.largest.get(LargeQueue::LISTED - 1).is_none_or(|last| bytes >= last.bytes) {
+                    LargeQueue { name: QueueName::Session(session.client_id.clone()), bytes, overflow }
+                        .rank_among(&mut sizes.largest);
+                }
             }
         })
     }

@@ -4,7 +4,7 @@ use mqtt_model::cluster_version::ClusterVersion;
 
 use super::replicas::{Replicas, numbered};
 use super::*;
-use crate::space::{Limits, SpaceCommand};
+use crate::space::{Limits, SessionSizes, SpaceCommand};
 
 const MIB: u64 = 1 << 20;
 
@@ -145,4 +145,49 @@ fn k14_no_message_is_acknowledged_that_a_queue_below_its_share_lacks() {
     limit(&mut replicas, Limits { share_bytes: Some(2 * MIB), droppable_bytes_max: Some(MIB), ..roomy() });
     assert_eq!((replicas.publish("t", 300..310), replicas.publish("u", 0..10)), (10, 0));
     assert_eq!(replicas.drain("long"), Vec::from_iter(0..300));
+}
+
+#[test]
+fn k14_a_broadcast_is_sealed_once_behind_private_messages_and_for_tails_of_any_size() {
+    // The first fills a segment by itself. With the second, one tail is more than four times as long as the others.
+    for (broadcast_bytes, busy_messages) in [(5 << 20, 0), (200_000, 250)] {
+        let (mut replicas, clients) = (replicas(), Vec::from_iter((0..8).map(|client| format!("c{client}"))));
+        for client in &clients {
+            replicas.leave_subscribed(client, "all");
+            replicas.leave_subscribed(client, client);
+            replicas.publish(client, 0..6);
+        }
+        replicas.publish("c0", 6..6 + busy_messages);
+        let before = replicas.leader.live_bytes();
+        replicas.publish_with(0..1, |_| message("all", &("6".to_owned() + &" ".repeat(broadcast_bytes))));
+        assert!(replicas.leader.segment_bytes() > MIB);
+        assert_eq!((replicas.leader.live_bytes() - before) / broadcast_bytes as u64, 1);
+        replicas.restart();
+        assert_eq!(replicas.drain("c7"), Vec::from_iter(0..7));
+    }
+}
+
+#[test]
+fn k14_the_probe_is_no_new_data() {
+    let mut replicas = replicas();
+    for (topic, publishes) in [("$SYS/broker/probe/1/0", 0), ("t", 1)] {
+        replicas.say(NODE_A, Command::Retain { message: message(topic, "1"), publisher_epoch: 0 });
+        assert_eq!(replicas.leader.usage(0).publishes, publishes);
+    }
+}
+
+#[test]
+fn k14_no_queue_is_measured_twice_when_new_sessions_restart_the_walk() {
+    let (mut replicas, mut sizes) = (replicas(), SessionSizes::default());
+    replicas.leave_subscribed("c", "t");
+    replicas.publish("t", 0..1);
+    let open = |replicas: &mut Replicas, slots: std::ops::Range<u32>| {
+        replicas.say_all(NODE_A, slots.map(|slot| Command::Open(durable(&slot.to_string(), slot))).collect());
+    };
+    open(&mut replicas, 10..300);
+    let (_, place) = replicas.leader.sessions.some(Default::default());
+    replicas.leader.measure_sessions(Default::default(), &mut sizes);
+    open(&mut replicas, 300..600);
+    assert!(replicas.leader.measure_sessions(place.unwrap(), &mut sizes).is_none());
+    assert_eq!(sizes.droppable.sum(|_| 1), 1);
 }

@@ -24,6 +24,30 @@ pub(super) struct Reporting {
     unanswered_commands: usize,
     /// Orders that have changed nothing so far. They are repeated only after a tick.
     fruitless: Vec<Command>,
+    survey: Survey,
+}
+
+/// The last walk through the sessions. Later reports repeat its sizes for a tick for each further step that it took, so that steady
+/// traffic costs a step in a tick, however many sessions there are.
+#[derive(Default)]
+struct Survey {
+    /// The sum of the sizes when it began.
+    session_bytes: u64,
+    ticks_left: u32,
+    is_repeated: bool,
+}
+
+impl Survey {
+    /// Whether its sizes will do for queues that have this sum now.
+    fn holds_for(&self, session_bytes: u64, change_bytes_max: u64) -> bool {
+        self.ticks_left > 0 && self.session_bytes.abs_diff(session_bytes) <= change_bytes_max
+    }
+
+    /// Returns whether the last report has to be corrected now.
+    fn tick(&mut self) -> bool {
+        self.ticks_left = self.ticks_left.saturating_sub(1);
+        self.ticks_left == 0 && self.is_repeated
+    }
 }
 
 impl Leader {
@@ -36,6 +60,7 @@ impl Leader {
         let is_current = |report: &Report| report.voters == voters && report.usage == usage;
         self.space.is_due |=
             !self.shared.borrow().stores.report_by(self.io.me().node, self.shard).is_some_and(is_current);
+        self.space.is_due |= self.space.survey.tick();
         self.space.fruitless.clear();
         self.follow_plans();
     }
@@ -64,7 +89,10 @@ impl Leader {
 
     pub(super) fn space_command_answered(&mut self, is_order: bool) {
         self.space.unanswered_commands = self.space.unanswered_commands.saturating_sub(1);
-        self.space.is_due |= is_order;
+        if is_order {
+            self.space.is_due = true;
+            self.space.survey = Survey::default();
+        }
         self.follow_plans();
     }
 
@@ -102,15 +130,29 @@ impl Leader {
             return;
         }
         self.space.is_due = false;
-        let mut sessions = self.shared.borrow().stores.needs_sessions(self.shard).then(SessionSizes::default);
+        let needs_sessions = self.shared.borrow().stores.needs_sessions(self.shard);
+        let session_bytes = self.read(Shard::session_bytes);
+        if needs_sessions && let Some(sizes) = self.recent_sizes(session_bytes) {
+            self.space.survey.is_repeated = true;
+            self.spawn(async move |leader| _ = leader.with(|leader| leader.send_report(Some(sizes))));
+            return;
+        }
+        self.space.survey = Survey { session_bytes, ..Survey::default() };
+        let mut sessions = needs_sessions.then(SessionSizes::default);
         let step = move |leader: &mut Leader, place| {
             let next = sessions.as_mut().and_then(|sizes| leader.read(|state| state.measure_sessions(place, sizes)));
-            if next.is_none() {
-                leader.send_report(sessions.take());
+            match next {
+                Some(_) => leader.space.survey.ticks_left += 1,
+                None => leader.send_report(sessions.take()),
             }
             next
         };
         self.spawn(async move |leader| leader.in_steps(SessionPlace::default(), step).await);
+    }
+
+    fn recent_sizes(&self, session_bytes: u64) -> Option<SessionSizes> {
+        let holds = self.space.survey.holds_for(session_bytes, self.space.unreported_bytes_max?);
+        self.shared.borrow().stores.report_by(self.io.me().node, self.shard).filter(|_| holds)?.sessions.clone()
     }
 
     fn send_report(&mut self, sessions: Option<SessionSizes>) {
@@ -138,4 +180,18 @@ fn differ(old: &Limits, new: &Limits) -> bool {
     old.is_filling != new.is_filling
         || old.full_queues != new.full_queues
         || sizes(old).into_iter().zip(sizes(new)).any(differ)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn k9_a_long_walk_is_repeated_only_after_a_large_change_or_a_rest() {
+        let mut survey = Survey { session_bytes: 1_000, ticks_left: 3, is_repeated: true };
+        assert_eq!([899, 900, 1_100, 1_101].map(|bytes| survey.holds_for(bytes, 100)), [false, true, true, false]);
+        assert_eq!([survey.tick(), survey.tick(), survey.tick()], [false, false, true]);
+        assert!(!survey.holds_for(1_000, 100));
+        assert!(!Survey::default().tick(), "an idle shard is not walked");
+    }
 }

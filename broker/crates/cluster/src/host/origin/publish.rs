@@ -72,7 +72,7 @@ impl Origin {
         let reply_to = ReplyTo::PublishOnce(receipt);
         match self.io.shard_of_client(&publish.client_id) {
             None => self.refuse(reply_to, Refusal::Unavailable),
-            Some(own) if self.refuses_once(own, &publish) => self.refuse(reply_to, Refusal::Shortage),
+            Some(own) if let Err(refusal) = self.admit_once(own, &publish) => self.refuse(reply_to, refusal),
             Some(own) => {
                 self.await_readers(by, &publish.message, targets, &members);
                 let fanout = fanout(&self.io, own, &publish.message, targets, members);
@@ -102,7 +102,7 @@ impl Origin {
         match (self.io.shard_of_topic(&message.topic), key) {
             (None, Some(key)) => self.end_part(key, Err(Refusal::Unavailable)),
             (Some(shard), Some(key)) if self.is_unserved(shard) => self.end_part(key, Err(Refusal::Unavailable)),
-            (Some(shard), _) if self.has_room_for(shard, &message) => {
+            (Some(shard), _) if self.admit(shard, &message).is_ok() => {
                 let reply_to = key.map_or(ReplyTo::Nobody, ReplyTo::Publish);
                 let publisher_epoch = if faults::has(Bug::RetainLateMessages) { 0 } else { epoch };
                 self.push(shard, Command::Retain { message, publisher_epoch }, reply_to);
@@ -135,7 +135,7 @@ impl Origin {
     fn store(&mut self, key: Option<u64>, shard: ShardId, command: Command) {
         match key {
             Some(key) if self.is_unserved(shard) => self.end_part(key, Err(Refusal::Unavailable)),
-            Some(key) if self.is_full(shard) || self.io.refuses_message() || self.cannot_write(shard) => {
+            Some(key) if self.is_full(shard) || self.io.admit_message().is_err() || self.cannot_write(shard) => {
                 self.end_part(key, Err(Refusal::Shortage));
             }
             Some(key) => {
@@ -145,7 +145,7 @@ impl Origin {
                 }
             }
             // A message queue stores QoS 0 only while that is possible at once.
-            None if self.is_unserved(shard) || self.is_full(shard) || self.io.refuses_message() => {
+            None if self.is_unserved(shard) || self.is_full(shard) || self.io.admit_message().is_err() => {
                 tracing::debug!(shard = shard.0, "a message of QoS 0 for a message queue was dropped");
             }
             None => self.push(shard, command, ReplyTo::Nobody),
@@ -203,7 +203,7 @@ impl Origin {
     }
 
     pub(super) fn refuse_overdue_publishes(&mut self) {
-        let (keys, receipts): (Vec<_>, Vec<_>) = self.publishes.tick().into_iter().unzip();
+        let (keys, receipts): (Vec<_>, Vec<_>) = self.publishes.take_overdue().into_iter().unzip();
         for receipt in receipts {
             self.answer_publisher(receipt, Outcome::Refused(Refusal::Unavailable));
         }

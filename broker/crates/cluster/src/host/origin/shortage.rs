@@ -24,22 +24,28 @@ impl Origin {
             Command::Unsubscribe { .. } => of_stream(),
             // An administrator's message needs room like a client's. The broker's own replace each other.
             Command::Retain { message, .. } if !message.payload.is_empty() && !message.topic.starts_with("$SYS/") => {
-                (!self.has_room_for(shard, message)).then_some(Refusal::Shortage)
+                self.admit(shard, message).err()
             }
             _ => None,
         }
     }
 
-    /// Whether to refuse a QoS 2 PUBLISH before it gets a number: it is new, and the store is full or refuses writes.
-    pub(super) fn refuses_once(&self, shard: ShardId, publish: &PublishOnce) -> bool {
+    /// Refuses a QoS 2 PUBLISH before it gets a number if it is new, and the store is full or refuses writes.
+    pub(super) fn admit_once(&self, shard: ShardId, publish: &PublishOnce) -> Result<(), Refusal> {
         let is_lost = |state: &Shard| matches!(exchange_fate(state, publish), CommandFate::Lost(_));
-        !self.has_room_for(shard, &publish.message)
-            || (self.cannot_write(shard) && self.replicas.settled(shard).is_some_and(|group| group.with(is_lost)))
+        self.admit(shard, &publish.message)?;
+        if self.cannot_write(shard) && self.replicas.settled(shard).is_some_and(|group| group.with(is_lost)) {
+            return Err(Refusal::Shortage);
+        }
+        Ok(())
     }
 
-    /// Whether the stream and this node's store take a message. One that removes a retained message frees more than it takes.
-    pub(super) fn has_room_for(&self, shard: ShardId, message: &Message) -> bool {
-        !self.is_full(shard) && ((message.retain && message.payload.is_empty()) || !self.io.refuses_message())
+    /// Refuses a message if the stream or this node's store is full. One that removes a retained message frees more than it takes.
+    pub(super) fn admit(&self, shard: ShardId, message: &Message) -> Result<(), Refusal> {
+        if self.is_full(shard) {
+            return Err(Refusal::Shortage);
+        }
+        if message.retain && message.payload.is_empty() { Ok(()) } else { self.io.admit_message() }
     }
 
     pub(super) fn is_full(&self, shard: ShardId) -> bool {

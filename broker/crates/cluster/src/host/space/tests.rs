@@ -138,7 +138,7 @@ fn k14_stores_that_readers_have_filled_make_room_once_a_message_is_refused() {
 }
 
 #[test]
-fn k14_neither_growth_nor_a_new_leader_drops_anything_before_the_next_publish() {
+fn k14_neither_growth_nor_a_new_leader_drops_anything_before_a_publish_adds_data() {
     let mut stores = stores();
     stores.has(0, sessions(&[640]));
     stores.ticks_until_idle = 0;
@@ -147,7 +147,9 @@ fn k14_neither_growth_nor_a_new_leader_drops_anything_before_the_next_publish() 
     stores.plan();
     assert_eq!(stores.all_orders(), []);
     stores.has(1, sessions(&[1]));
-    assert_eq!(stores.all_orders(), [(0, shrink(619, 619))]);
+    assert_eq!(stores.all_orders(), [], "a message has only passed through, or replaced a retained one");
+    stores.has(1, sessions(&[2]));
+    assert_eq!(stores.all_orders(), [(0, shrink(618, 618))]);
 }
 
 #[test]

@@ -172,7 +172,7 @@ impl Node {
     }
 }
 
-fn id(number: u64) -> SegmentId {
+pub(super) fn id(number: u64) -> SegmentId {
     SegmentId::of(number, &content(number, SEGMENT_BYTES))
 }
 
