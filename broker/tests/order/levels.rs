@@ -36,3 +36,16 @@ pub(crate) fn a_will_follows_the_messages_of_its_client(nodes: &Nodes) {
     drop(publisher);
     assert_eq!((0..).position(|_| next_message(&mut subscriber).payload == b"will"), Some(COUNT));
 }
+
+/// With one node, where nothing can delay a message from the queue of a client that keeps up.
+pub(crate) fn a_persistent_session_ends_with_the_last_state_of_a_topic(nodes: &Nodes) {
+    let mut subscriber = nodes.connect(0, &Connect::kept(V5, "lamp"));
+    assert_eq!(subscriber.subscribe("lamp", 1), 1);
+    let mut publisher = nodes.connect(0, &Connect::clean(V5, "switch"));
+    for (round, levels) in [[1, 0], [0, 1], [2, 0]].into_iter().enumerate() {
+        let numbers = [2 * round, 2 * round + 1];
+        publisher.send(&[0, 1].map(|at| numbered("lamp", levels[at], numbers[at])).concat());
+        let got = [(); 2].map(|()| next_message(&mut subscriber).payload);
+        assert_eq!(got, numbers.map(|number| number.to_string().into_bytes()), "{levels:?}");
+    }
+}

@@ -22,7 +22,9 @@ fn check(nodes: &Nodes) {
 #[test]
 #[ignore = "e2e/test processes"]
 fn one_worker_keeps_the_order() {
-    check(&Nodes::one(1));
+    let nodes = Nodes::one(1);
+    check(&nodes);
+    levels::a_persistent_session_ends_with_the_last_state_of_a_topic(&nodes);
 }
 
 #[test]

@@ -357,17 +357,13 @@ fn offline_never_follows_online(brokers: &Brokers, takeovers: usize) {
         again.accepted();
         assert!(again.answered(PUBACK, 1) < 0x80);
         for (at, host) in hosts.iter_mut().enumerate() {
-            let mut got = [(); 2].map(|()| {
+            let got = [(); 2].map(|()| {
                 let message = host.message();
                 if message.id > 0 {
                     host.send(&answer(PUBACK, message.id));
                 }
                 (message.topic, String::from_utf8(message.payload).unwrap())
             });
-            // A persistent session is promised no order between QoS 0 and its queue.
-            if at % 2 == 0 && will_qos == 0 {
-                got.sort();
-            }
             let expected = ["offline", "online"].map(|payload| (topic.clone(), payload.to_owned()));
             assert_eq!(got, expected, "takeover {number}, host {at}");
         }

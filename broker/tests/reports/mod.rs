@@ -5,6 +5,7 @@ mod access;
 mod connecting;
 mod delivery;
 mod in_flight;
+mod presence;
 mod resuming;
 mod seeing;
 mod slow_readers;

@@ -18,6 +18,7 @@ use mqtt_model::identity::{ClientId, ConnectionId, Map, Principal};
 use mqtt_model::protocol::ReasonCode;
 use mqtt_model::sparse::{EmptyValue, Sparse};
 use mqtt_runtime::rate::LimitedConnection;
+use mqtt_shard::CloseCause;
 pub(crate) use output::{BufferPool, Output};
 use tokio::sync::oneshot;
 pub(crate) use traffic::{Meter, Traffic};
@@ -201,7 +202,7 @@ pub(crate) enum State {
     },
     /// The client has disconnected while its CONNECT waited for the shard. Only the slot remains, to close the session
     /// when it opens; or until the last route of an ended session is removed.
-    Orphan(Box<ClientId>),
+    Orphan(Box<(ClientId, CloseCause)>),
 }
 
 /// A reason why nothing is read from a connection. The code that sets a reason also lifts it.
@@ -215,6 +216,8 @@ pub(crate) enum Pause {
     Receipts,
     /// Too many SUBSCRIBE packets are unanswered, or a PUBLISH waits for one.
     Answers,
+    /// A SUBSCRIBE or UNSUBSCRIBE waits for room in the window of requests.
+    Admission,
     /// A receiver of the client's messages is too slow.
     Receiver,
     /// Another worker is too slow.
@@ -227,6 +230,8 @@ pub(crate) enum Pause {
     TimeSlice,
     /// The client has sent more than it may in a second.
     Rate,
+    /// The session has ended, and the output is withheld until its shard has stored that.
+    Close,
 }
 
 /// A set of [`Pause`]s.
@@ -344,8 +349,8 @@ impl Connection {
     }
 
     /// Closes the stream and ends the task, but keeps the slot: see [`State::Orphan`].
-    pub(crate) fn orphan(&mut self, client_id: ClientId, buffer_pool: &mut BufferPool) {
-        self.state = State::Orphan(Box::new(client_id));
+    pub(crate) fn orphan(&mut self, client_id: ClientId, cause: CloseCause, buffer_pool: &mut BufferPool) {
+        self.state = State::Orphan(Box::new((client_id, cause)));
         self.output.clear(buffer_pool);
         self.stream = Stream::Closed;
         self.wake();

@@ -70,6 +70,10 @@ pub(crate) struct ConnectParams {
     pub aliases_in_max: u16,
     /// The highest topic alias that the client accepts.
     pub aliases_out_max: u16,
+    /// The client has a will with a Will Delay Interval.
+    pub has_will_delay: bool,
+    /// The client's first PUBLISH waits for earlier wills on the topic of its own (K7).
+    pub awaits_wills: bool,
 }
 
 /// The session of a connected client.

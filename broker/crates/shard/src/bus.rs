@@ -351,6 +351,12 @@ pub enum ToWorker {
     /// Before the answer to a publish: one more [`ToWorker::Published`] comes when slow readers with persistent sessions have made
     /// room for the message.
     AwaitReaders { connection: ConnectionId, token: u64 },
+    /// Before [`ToWorker::Opened`]: the connection's first PUBLISH waits for [`ToWorker::WillsArrived`].
+    #[doc(hidden)]
+    AwaitWills { connection: ConnectionId },
+    /// No earlier will on the topic of the connection's own can follow its messages any more.
+    #[doc(hidden)]
+    WillsArrived { connection: ConnectionId },
     /// The answer to [`ToCluster::EndExchange`]: [`Outcome::Done`], `NotFound`, `Stale` or `Refused`.
     ExchangeEnded { connection: ConnectionId, packet_id: u16, outcome: Outcome },
     /// Answers [`ToCluster::Acknowledge`]: it is stored that the client has received these messages.
@@ -472,4 +478,11 @@ pub enum ToWorker {
     /// The answer to [`ToCluster::CountOlder`]; without a count if the shard could not be asked.
     #[doc(hidden)]
     CountedOlder { connection: ConnectionId, count: Option<u32> },
+    /// The cluster suspended this node, and these connections have lost their client ids meanwhile. Counts as a fence of the clock, as
+    /// [`ToWorker::Fenced`] does.
+    #[doc(hidden)]
+    Revoked(Vec<(ConnectionId, Evicted)>),
+    /// For how long clients stay connected while this node may not serve (K3).
+    #[doc(hidden)]
+    CutOffAfter { ms: u64 },
 }

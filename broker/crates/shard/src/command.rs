@@ -251,6 +251,10 @@ pub enum Sender {
     /// A connection that has ended. Its message does not replace one that a newer connection of the client has
     /// published. 0 if the epoch is unknown.
     Over(u64),
+    /// A connection that was lost with its node. Its will does not replace what another client has retained since, either. From
+    /// version 5 on.
+    #[doc(hidden)]
+    Lost { epoch: u64, at_ms: u64 },
 }
 
 /// Moves a message of a shared subscription to another member.

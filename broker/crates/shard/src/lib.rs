@@ -57,6 +57,8 @@ pub use retained::recent_pages::ProposedPages;
 pub use session::absence::{AbsentSessions, AbsentWanted};
 pub use session::ranking::{ListedSession, SessionOrder, SessionRanking, SessionsWanted};
 pub use session::shared_subscriptions::Unassigned;
+#[doc(hidden)]
+pub use session::will_index::{WillPlace, WillTopic};
 pub use session::{Attached, SessionPlace};
 pub use state_machine::{Shard, Totals};
 pub use streams::Expected;

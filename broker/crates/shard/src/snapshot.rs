@@ -150,7 +150,10 @@ impl Shard {
             .collect();
         let leases = self.leases.records(|message| messages.place(message));
         let backlogs = self.finish_backlogs(backlogs, &mut messages);
-        let space = self.version.has_space_rule().then(|| self.space_record(&mut messages, draft.departures_ms));
+        let space = self
+            .version
+            .has_space_rule()
+            .then(|| self.space_record(&mut messages, draft.departures_ms, draft.retained_ms));
         let mut head = Chunks::default();
         head.push(&(
             format(self.version),
@@ -215,9 +218,10 @@ impl Shard {
     /// Writes some retained messages, and returns the work: 0 if none was left.
     fn write_retained(&self, draft: &mut Draft) -> usize {
         let (last, mut work) = (draft.last_topic.clone(), 0);
-        for retained in self.retained.after(last.as_deref()) {
-            work += 1 + draft.retained_messages.push(&retained) / WORK_BYTES;
-            draft.last_topic = Some(retained.0.topic.clone());
+        for (message, (epoch, stored_ms)) in self.retained.after(last.as_deref()) {
+            work += 1 + draft.retained_messages.push(&(message, epoch)) / WORK_BYTES;
+            draft.last_topic = Some(message.topic.clone());
+            draft.retained_ms.push(stored_ms);
             draft.retained += 1;
             if work >= STEP_WORK_MAX {
                 break;
@@ -284,7 +288,8 @@ impl Shard {
         shard.dropped_queue_full = state.dropped_queue_full;
         shard.wills = state.wills;
         shard.evictions = state.evictions;
-        shard.retained = Retained::restored(state.retained);
+        shard.retained =
+            Retained::restored(state.retained, space.as_ref().map_or(&[][..], |space| &space.retained_ms[..]));
         shard.unassigned = state.unassigned;
         shard.publisher_epochs = PublisherEpochs::restored(state.publisher_epochs);
         let mut departures_ms = space.iter().flat_map(|space| &space.departures_ms);
@@ -346,6 +351,7 @@ pub struct Draft {
     wills: WillsDraft,
     unassigned: MapChunks<u64>,
     retained_messages: Chunks,
+    retained_ms: Vec<u64>,
     /// Number of retained messages that are written, and the topic of the last.
     retained: usize,
     last_topic: Option<Arc<str>>,

@@ -183,6 +183,7 @@ impl Shard {
         self.backlogs.orphans.iter().for_each(|backlog| backlog.count(&mut self.queued, Account::NOBODY));
         self.wanted.extend(self.message_queues.routes());
         self.wills.count_again(self.sessions.values().filter_map(|session| session.durable.will.as_deref()));
+        self.index_wills();
     }
 }
 

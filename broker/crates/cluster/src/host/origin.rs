@@ -1,6 +1,7 @@
 //! This node as the origin of commands: it numbers them in a stream for each shard, sends them to the leaders, and passes the
 //! answers on. `publish` has the way of a PUBLISH into these streams.
 
+mod closes;
 pub(super) mod command_stream;
 mod publish;
 mod publishes;
@@ -8,10 +9,12 @@ mod refusals;
 mod sequence_map;
 mod shortage;
 pub(super) mod slow_shards;
+pub(super) mod will_barrier;
 
 use std::cell::{LazyCell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::time::Duration;
 
 use mqtt_model::encoding::pieces;
 use mqtt_model::identity::{ConnectionId, NodeId, ShardId};
@@ -21,12 +24,14 @@ use mqtt_shard::bus::ToWorker;
 use mqtt_shard::{Ack, Close, CloseCause, Command, Destination, Open, Outcome, Owner, Refusal, Relayed};
 use tokio::sync::oneshot;
 
+use self::closes::Closes;
 use self::command_stream::{CommandStream, command_bytes};
 pub(super) use self::command_stream::{LeaderRequest, ReplyTo};
 pub(super) use self::publishes::Publisher;
 use self::publishes::Publishes;
 use self::refusals::Refusals;
 use self::slow_shards::SlowShards;
+use self::will_barrier::WillBarrier;
 use crate::host::barrier::{Mark, Question, Questions, Subject, waits_for_shard};
 use crate::host::frames::{SessionPart, ShardFrame};
 use crate::host::io::{Io, Mail};
@@ -41,6 +46,8 @@ pub(super) struct Origin {
     publishes: Publishes,
     refusals: Refusals,
     slow_shards: SlowShards,
+    closes: BTreeMap<ShardId, Closes>,
+    pub will_barrier: WillBarrier,
     /// Messages whose member has gone with its node, and the keys of their publishes, while a worker chooses another.
     selections: BTreeMap<u64, (u64, Message)>,
     /// The barriers of all nodes that wait for this one.
@@ -85,12 +92,14 @@ impl OriginPort {
 impl Origin {
     pub(super) fn new(io: Rc<Io>, replicas: Rc<Replicas>) -> Origin {
         Origin {
+            will_barrier: WillBarrier::new(io.clone()),
             io,
             replicas,
             streams: BTreeMap::new(),
             publishes: Publishes::default(),
             refusals: Refusals::default(),
             slow_shards: SlowShards::default(),
+            closes: BTreeMap::new(),
             selections: BTreeMap::new(),
             questions: Questions::default(),
             arrived: BTreeMap::new(),
@@ -102,6 +111,7 @@ impl Origin {
     /// Replaces the whole state. Only the known leaders pass to the new one, and the publishes that workers wait for.
     pub(super) fn begin_incarnation(&mut self) {
         self.resume(|slow| slow.lost(|_| true));
+        self.will_barrier.release_after(Duration::ZERO);
         let ended = std::mem::replace(self, Origin::new(self.io.clone(), self.replicas.clone()));
         self.streams = ended.streams;
         (self.publishes, self.refusals, self.selections) = (ended.publishes, ended.refusals, ended.selections);
@@ -147,7 +157,14 @@ impl Origin {
 
     /// Records, at the end of the turn, that a destination has received the messages of a shard's outbox up to a number.
     pub(super) fn arrived(&mut self, shard: ShardId, to: Destination, number: u64, refused: Option<Refusal>) {
-        self.arrived.entry(shard).or_default().push(Relayed { to, number, refused });
+        let arrived = self.arrived.entry(shard).or_default();
+        match arrived.iter_mut().rfind(|earlier| earlier.to == to) {
+            // A number stands for all before it.
+            Some(earlier) if earlier.refused.is_none() && earlier.number < number => {
+                *earlier = Relayed { to, number, refused }
+            }
+            _ => arrived.push(Relayed { to, number, refused }),
+        }
         self.io.end_of_turn.ask();
     }
 
@@ -158,6 +175,7 @@ impl Origin {
             }
         }
         self.answer_questions();
+        self.will_barrier.ask(|shard| self.streams.get(&shard)?.leader());
     }
 
     pub(super) fn shards_with_unsent(&self) -> Vec<ShardId> {
@@ -192,6 +210,16 @@ impl Origin {
             self.end_span(key, What::Store { shard, stored: matches!(outcome, Outcome::Stored(_)) });
         }
         match (reply_to, command, outcome) {
+            (
+                ReplyTo::Open(connection),
+                Command::Open(open),
+                outcome @ Outcome::Opened { epoch, session_present, .. },
+            ) => {
+                self.will_barrier.add(shard, &open, epoch, session_present);
+                self.submit_close(shard);
+                self.reply(ReplyTo::Open(connection), outcome);
+            }
+            (ReplyTo::Close, ..) => self.close_stored(shard),
             (ReplyTo::Open(_), Command::Open(open), Outcome::OwnedBy(owner)) => self.open_owned(shard, open, owner),
             // The client was already refused, so the session that it opened is closed again.
             (ReplyTo::Withdrawn, Command::Open(Open { client_id, .. }), Outcome::Opened { epoch, .. }) => {
@@ -266,7 +294,10 @@ impl Origin {
                     answer(outcome);
                 }
             }
-            (ReplyTo::Nobody | ReplyTo::Acknowledge(_) | ReplyTo::Withdrawn | ReplyTo::Begun(_), _) => {}
+            (
+                ReplyTo::Nobody | ReplyTo::Close | ReplyTo::Acknowledge(_) | ReplyTo::Withdrawn | ReplyTo::Begun(_),
+                _,
+            ) => {}
         }
     }
 
@@ -301,6 +332,7 @@ impl Origin {
 
     pub(super) fn leader_known(&mut self, shard: ShardId, leader: NodeId, term: u64) {
         self.streams.entry(shard).or_default().leader_known(leader, term);
+        self.will_barrier.ask_again(shard);
         self.io.end_of_turn.ask();
     }
 
@@ -319,11 +351,19 @@ impl Origin {
         for stream in self.streams.values_mut() {
             stream.tick(stream.leader().is_some_and(|leader| self.io.linked(leader).is_some()));
         }
-        self.refuse_overdue_publishes();
-        self.refuse_all(CommandStream::take_overdue);
+        self.publishes.tick();
+        if !self.io.holds_deadlines.get() {
+            self.refuse_overdue();
+        }
         self.withdraw_unwritable();
+        self.will_barrier.tick();
         self.questions.tick(|from| self.io.is_linked(from));
         self.resume(SlowShards::tick);
+    }
+
+    pub(super) fn refuse_overdue(&mut self) {
+        self.refuse_overdue_publishes();
+        self.refuse_all(CommandStream::take_overdue);
     }
 
     pub(super) fn unanswered_bytes(&self) -> usize {

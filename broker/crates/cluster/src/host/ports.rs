@@ -130,6 +130,12 @@ pub(crate) trait Shards {
     /// This node must stop serving: refuses unanswered CONNECTs, and undoes them if they are stored later (K3).
     fn withdraw_opens(&self);
 
+    /// While a node may only have paused, no request is refused for being late. Afterwards the late ones are, at once (K3).
+    fn hold_deadlines(&self, holds: bool);
+
+    /// The nodes that are linked and silent now, each with the time by which it had stopped.
+    fn set_silent(&self, silent: Vec<(NodeId, tokio::time::Instant)>);
+
     /// The cluster ended this incarnation while the process was running. From now on [`Mesh::me`] returns the new one,
     /// numbering starts again, and the workers close every connection ([`mqtt_shard::bus::ToWorker::Fenced`]).
     fn begin_incarnation(&self);

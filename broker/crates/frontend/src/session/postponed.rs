@@ -24,8 +24,8 @@ pub(crate) struct Postponed {
     enqueued: HashSet<Arc<str>>,
     /// The tick at which nothing waits any longer.
     until: u32,
-    /// Messages that the worker delivers itself.
-    routed: VecDeque<Waiting>,
+    /// Messages that the worker delivers itself, each with the number of the queue's message that waits before it, or 0.
+    routed: VecDeque<(Waiting, u64)>,
     /// Messages of the persistent queue.
     queued: VecDeque<Delivery>,
     /// The topics of those that were published with RETAIN.
@@ -95,13 +95,13 @@ impl Postponed {
 
     /// Whether a message that the worker delivers must wait.
     pub(crate) fn applies_to(&self, topic: &str) -> bool {
-        !self.routed.is_empty() || self.matches(topic)
+        !self.routed.is_empty() || !self.queued.is_empty() || self.matches(topic)
     }
 
     /// Adds such a message.
     pub(crate) fn push(&mut self, waiting: Waiting, bounds: BacklogBounds) {
         self.bytes += waiting.message.size();
-        self.routed.push_back(waiting);
+        self.routed.push_back((waiting, self.queued.back().map_or(0, |last| last.seq)));
         self.check(bounds);
     }
 
@@ -139,18 +139,23 @@ impl Postponed {
             if self.queued.len() >= usize::from(receive_maximum) {
                 self.end_all();
             }
-            ready.extend(std::iter::from_fn(|| self.next_queued()));
+            ready.extend(std::iter::from_fn(|| self.next_queued_in_turn()));
         }
         ready
     }
 
     /// Removes and returns the first message that the worker delivers, unless it must still wait.
     pub(crate) fn next_routed(&mut self) -> Option<Waiting> {
-        self.routed.front().filter(|first| !self.matches(&first.message.topic))?;
-        self.routed.pop_front().inspect(|first| self.bytes -= first.message.size())
+        self.routed.front().filter(|(first, _)| self.is_routed_next() && !self.matches(&first.message.topic))?;
+        self.routed.pop_front().map(|(first, _)| first).inspect(|first| self.bytes -= first.message.size())
     }
 
     /// The same for the messages of the persistent queue.
+    pub(crate) fn next_queued_in_turn(&mut self) -> Option<Delivery> {
+        if self.is_routed_next() { None } else { self.next_queued() }
+    }
+
+    /// The same, even if that message passes some that the worker delivers.
     pub(crate) fn next_queued(&mut self) -> Option<Delivery> {
         self.queued.front().filter(|first| !self.matches(first.message.view().topic))?;
         if self.queued.len() == 1 {
@@ -161,12 +166,17 @@ impl Postponed {
 
     /// The waiting messages that the worker delivers.
     pub(super) fn messages(&self) -> impl Iterator<Item = &Message> {
-        self.routed.iter().map(|waiting| &waiting.message)
+        self.routed.iter().map(|(waiting, _)| &waiting.message)
     }
 
     /// Whether no message waits, and none will.
     pub(super) fn is_empty(&self) -> bool {
         self.filters.is_empty() && self.routed.is_empty() && self.queued.is_empty()
+    }
+
+    /// Whether the message that has waited longest is one that the worker delivers.
+    fn is_routed_next(&self) -> bool {
+        self.routed.front().is_some_and(|(_, after)| self.queued.front().is_none_or(|first| first.seq > *after))
     }
 
     fn matches(&self, topic: &str) -> bool {
@@ -178,6 +188,8 @@ impl Postponed {
     /// Ends the wait at half of the backlog's limits: from there on, publishers may have to wait for the client.
     fn check(&mut self, bounds: BacklogBounds) {
         if self.routed.len() + self.queued.len() >= bounds.items_max / 2 || self.bytes >= bounds.bytes_max / 2 {
+            // The rest of a burst needs their room before the queue's messages can be written.
+            self.routed.iter_mut().for_each(|(_, after)| *after = 0);
             self.end_all();
         }
     }

@@ -61,6 +61,8 @@ pub(crate) fn opening(connect: &Connect<'_>, client_id: ClientId, limits: &Clien
         client_id,
         epoch: 0,
         persistent: false,
+        has_will_delay: connect.will.is_some_and(|will| will.properties.int(PropertyId::WillDelayInterval) > Some(0)),
+        awaits_wills: false,
         version: connect.version,
         bridge: connect.bridge,
         receive_maximum: receive_maximum.min(limits.in_flight_max),

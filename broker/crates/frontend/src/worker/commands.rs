@@ -10,6 +10,7 @@ use mqtt_shard::{Evicted, Outcome};
 
 use super::publish::delivery::Outgoing;
 use super::publish::fanout::Routed;
+use super::rebalance::BARRIER_PACKET_ID;
 use super::subscribe::filter_work;
 use super::{Core, Ending};
 use crate::connection::State;
@@ -36,6 +37,11 @@ impl Core {
             }
             ToWorker::AwaitReaders { connection, token } => {
                 self.connections.session(connection.into())?.receipts.await_readers(token)
+            }
+            ToWorker::AwaitWills { connection } => self.connections.set_awaits_wills(connection.into(), true),
+            ToWorker::WillsArrived { connection } => self.connections.set_awaits_wills(connection.into(), false),
+            ToWorker::ExchangeEnded { connection, packet_id: BARRIER_PACKET_ID, .. } => {
+                self.close_stored(connection.into())
             }
             ToWorker::ExchangeEnded { connection, packet_id, outcome } => {
                 self.exchange_ended(connection.into(), packet_id, &outcome)
@@ -83,6 +89,11 @@ impl Core {
                 }
                 self.connections.promises.fenced();
             }
+            ToWorker::Revoked(connections) => {
+                connections.into_iter().for_each(|(connection, why)| self.close_evicted(connection, why));
+                self.connections.promises.fenced();
+            }
+            ToWorker::CutOffAfter { ms } => self.availability.set_cut_off_ms(ms),
             ToWorker::Drain { rate } => self.availability.begin_drain(rate),
         }
         None
@@ -95,7 +106,19 @@ impl Core {
 
     /// A connection has lost its client id. Once it is closed, the newer connection may proceed (K4).
     fn evict(&mut self, connection: ConnectionId, client_id: ClientId, epoch: u64, why: Evicted) {
-        if self.holds(connection, epoch) {
+        let state = self.connections.get(connection.into()).map(|connection| &connection.state);
+        let is_opening = matches!(state, Some(State::Opening(opening)) if opening.params.client_id == client_id);
+        if is_opening || self.holds(connection, epoch) {
+            self.close_evicted(connection, why);
+        }
+        self.tell(ToCluster::Released { client_id, epoch });
+    }
+
+    fn close_evicted(&mut self, connection: ConnectionId, why: Evicted) {
+        if faults::has(Bug::ServeRevoked) && !self.may_route() {
+            return;
+        }
+        if self.connections.session(connection.into()).is_some() {
             let why = match why {
                 Evicted::TakenOver => {
                     ReasonCode::SESSION_TAKEN_OVER.with_reason("another connection has this client id now")
@@ -105,13 +128,11 @@ impl Core {
             self.close(connection.slot, Some(why), Ending::Evicted);
         } else if let Some(State::Opening(opening)) =
             self.connections.get(connection.into()).map(|connection| &connection.state)
-            && opening.params.client_id == client_id
         {
             // The answer to its CONNECT may still be in flight; it will be too late.
             let (params, words) = (opening.params.clone(), "the client id was taken over meanwhile");
             self.refuse_opening(connection.slot, &params, ReasonCode::SERVER_UNAVAILABLE.with_reason(words));
         }
-        self.tell(ToCluster::Released { client_id, epoch });
     }
 
     /// Finds the receivers of a message that the broker itself publishes, such as a will.

@@ -18,7 +18,7 @@ use super::{Core, ticks};
 use crate::client_log::Happened;
 use crate::connection::{ConnectionKey, Pause, Pauses, State};
 use crate::limits::{LEAVING_WORK_MAX, SMALL_SESSION_WORK_MAX};
-use crate::session::Session;
+use crate::session::{ConnectParams, Session};
 
 /// The first byte of a CONNACK.
 const CONNACK: u8 = 0x20;
@@ -48,7 +48,7 @@ pub(crate) enum Ending {
     DisconnectWithWill(Option<u32>),
     /// Any other end.
     WithWill,
-    /// The client may no longer be connected, nor publish its will.
+    /// The client may no longer publish its will, or is asked to move to another node.
     WithoutWill,
     /// The shard has ended it and needs no report.
     Evicted,
@@ -107,8 +107,10 @@ impl Core {
                 }
                 self.end_session(key, *session, ending);
             }
+            State::Opening(_) if self.admission.has_connect(key) => {}
             State::Opening(opening) => {
-                return connection.orphan(opening.params.client_id, &mut self.connections.buffer_pool);
+                let cause = cause_without_connack(&opening.params);
+                return connection.orphan(opening.params.client_id, cause, &mut self.connections.buffer_pool);
             }
             state @ (State::Closing { .. } | State::Orphan(..)) => {
                 connection.state = state;
@@ -125,6 +127,7 @@ impl Core {
 
     /// Closes all sessions and connections of a node without a majority.
     pub(crate) fn close_sessions(&mut self, ending: Ending) {
+        self.connections.counters.dropped_not_serving += self.connections.promises.take_waiting_qos0();
         let slots: Vec<u32> = self.connections.sessions().map(|(slot, ..)| slot).collect();
         for slot in slots {
             self.close(slot, Some(Outage::CutOff.explained()), ending);
@@ -145,6 +148,7 @@ impl Core {
         connection.input = Default::default();
         let key = ConnectionKey { slot, generation: connection.generation };
         self.connections.end_congestion(slot);
+        self.cancel_requests(key);
         self.connections.check_at(key, deadline);
         self.connections.mark_dirty(slot);
     }
@@ -168,12 +172,13 @@ impl Core {
             && let Some(connection) = self.connections.slab.get_mut(slot as usize)
         {
             // Some routes still name the slot: it must not get another connection yet.
-            return connection.orphan(ClientId::default(), &mut self.connections.buffer_pool);
+            return connection.orphan(ClientId::default(), CloseCause::Normal, &mut self.connections.buffer_pool);
         }
         self.connections.end_congestion(slot);
         let Some(mut connection) = self.connections.slab.try_remove(slot as usize) else {
             return;
         };
+        self.cancel_requests(ConnectionKey { slot, generation: connection.generation });
         self.connections.counters.connections -= 1;
         self.connections.meter.forget(slot);
         self.observers.forget_will(slot);
@@ -248,11 +253,19 @@ impl Core {
         }
         let (cause, session_expiry_seconds) = match ending {
             Ending::Normal(session_expiry_seconds) => (CloseCause::Normal, session_expiry_seconds),
+            Ending::WithWill if session.is_held() => (cause_without_connack(&session.params), None),
             Ending::WithWill => (CloseCause::WithWill, None),
             Ending::WithoutWill => (CloseCause::Normal, None),
             Ending::DisconnectWithWill(session_expiry_seconds) => (CloseCause::WithWill, session_expiry_seconds),
             Ending::Evicted => return,
         };
+        // The client may reconnect to another worker as soon as it notices the end. If the takeover would lose nothing by coming first,
+        // the end goes with the batch of this turn: thousands of connections may break together.
+        let is_urgent = ending != Ending::WithWill
+            || session.sent_to() > 0
+            || !session.awaited.is_empty()
+            || !session.receipts.is_empty()
+            || session.extras.exchanges.releasing() > 0;
         let connection = self.id_of(key);
         if let Some(acknowledgements) = take_acknowledgements(connection, &mut session) {
             self.tell(acknowledgements);
@@ -268,8 +281,13 @@ impl Core {
             session_expiry_seconds,
             sent_to: session.sent_to(),
         }));
-        // The client may reconnect to another worker as soon as it notices the end, so report its acknowledgements
-        // first.
-        self.cluster.send(&mut self.connections.turn);
+        if is_urgent {
+            self.cluster.send(&mut self.connections.turn);
+        }
     }
+}
+
+/// Only an accepted CONNECT has a will ([MQTT-3.1.2-7]). One with a delay stays: it stands for the will that it has cancelled.
+fn cause_without_connack(params: &ConnectParams) -> CloseCause {
+    if params.has_will_delay { CloseCause::WithWill } else { CloseCause::Normal }
 }

@@ -81,7 +81,7 @@ impl Shard {
         fanout.recipients.truncate(copies);
         let behalf = OnBehalfOf::Over { client_id: client_id.clone(), epoch };
         let sent = self.fanout(message, fanout, &behalf, effects);
-        self.wills.leave(client_id, sent.outstanding);
+        self.wills.leave(client_id, epoch, sent.outstanding);
         self.admit_waiting(client_id, effects);
         Outcome::Done
     }
@@ -236,8 +236,8 @@ impl Shard {
     ) {
         let (client_id, packet_id, number) = match behalf {
             OnBehalfOf::Nobody => return,
-            OnBehalfOf::Over { client_id, .. } => {
-                self.wills.arrive(&client_id);
+            OnBehalfOf::Over { client_id, epoch } => {
+                self.wills.arrive(&client_id, epoch);
                 return self.admit_waiting(&client_id, effects);
             }
             OnBehalfOf::Exchange { client_id, packet_id, number } => (client_id, packet_id, number),

@@ -75,7 +75,7 @@ impl Shard {
         session.classify(&self.queue_policy);
         self.queued.add_protected(session.account(), session.durable.queue.amount());
         if let Some(will) = &open.will {
-            self.wills.hold(will);
+            self.wills.hold(will, self.epochs, origin);
         }
         session.set_will(open.will.map(|will| *will));
         self.session_shares.add(session);
@@ -114,12 +114,16 @@ impl Shard {
         let Some(session) = self.sessions.get(client_id) else { return };
         let Some(holder) = session.holder else { return };
         let (epoch, sent_to) = (session.epoch, presumed_sent(session));
+        // Only an accepted CONNECT has a will ([MQTT-3.1.2-7]). One with a delay stays: it stands for the will that it has cancelled.
+        let has_delay = session.durable.will.as_ref().is_some_and(|will| will.delay_seconds > 0);
+        let is_void = self.version.has_will_order() && self.evictions.is_waiting(client_id) && !has_delay;
+        let cause = if is_void { CloseCause::Normal } else { CloseCause::WithWill };
         match self.evictions.stop_waiting(client_id) {
             // Its CONNECT was still waiting, so it never held the client id.
             Some((origin, seq)) => effects.push(Effect::Reply { origin, seq, outcome: Outcome::Stale }),
             None => effects.push(self.evictions.put(client_id.clone(), holder, epoch, why)),
         }
-        self.detach(client_id, CloseCause::WithWill, sent_to, effects);
+        self.detach(client_id, cause, sent_to, effects);
     }
 
     /// The connection of this epoch has closed: a newer one that waited now holds the client id alone (K4).
@@ -161,7 +165,7 @@ impl Shard {
     /// Does the same, but a will without a delay waits for the next time that [`Shard::pass_time`] publishes some.
     pub(crate) fn let_go(&mut self, client_id: &ClientId, cause: CloseCause, sent_to: u64, effects: &mut Vec<Effect>) {
         let Some(session) = self.sessions.get_mut(client_id) else { return };
-        session.holder = None;
+        let holder = session.holder.take();
         self.evictions.stop_waiting(client_id);
         if sent_to > session.durable.sent_to {
             session.durable.sent_to = sent_to;
@@ -171,10 +175,9 @@ impl Shard {
         self.work += session.memberships_work();
         let will = session.set_will(None);
         if let Some(will) = will.as_ref().filter(|_| cause != CloseCause::WithWill) {
-            self.wills.discard(will);
+            self.wills.discard(will, session.epoch, holder);
         } else if let Some(will) = will {
-            let due_ms = self.now_ms.saturating_add(u64::from(will.delay_seconds) * 1000);
-            self.wills.put(client_id.clone(), session.epoch, will, due_ms);
+            self.wills.put(client_id.clone(), session.epoch, holder, will, self.now_ms);
         }
         match session.expiry_seconds {
             0 => self.delete(client_id, effects),

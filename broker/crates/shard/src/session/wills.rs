@@ -6,12 +6,13 @@ use std::ops::Bound;
 use mqtt_model::encoding::{Chunks, MapChunks};
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::flow::Amount;
-use mqtt_model::identity::{ClientId, Principal};
+use mqtt_model::identity::{ClientId, NodeIncarnation, Principal};
 use mqtt_model::message::Message;
 use serde::{Deserialize, Serialize};
 
-use crate::command::{ClientEpoch, Effect, Will};
+use crate::command::{ClientEpoch, Effect, Holder, Will};
 use crate::limits;
+use crate::session::will_index::WillIndex;
 use crate::shares::Shares;
 
 /// Encoded by [`Wills::write_next`] and [`Wills::finish`].
@@ -28,6 +29,8 @@ pub(crate) struct Wills {
     /// The usage of each user: these wills, and those of connected clients.
     #[serde(skip)]
     shares: Shares,
+    #[serde(skip)]
+    pub(super) index: WillIndex,
 }
 
 /// The wills that are written to a snapshot so far.
@@ -70,12 +73,15 @@ impl Wills {
     }
 
     /// A session has this will now.
-    pub(crate) fn hold(&mut self, will: &Will) {
+    pub(crate) fn hold(&mut self, will: &Will, epoch: u64, node: NodeIncarnation) {
+        self.index.connect(epoch, &will.message.topic, node);
         self.shares.add(will.author.user.as_ref(), amount(&will.message));
     }
 
     /// The will of a session is discarded.
-    pub(crate) fn discard(&mut self, will: &Will) {
+    pub(crate) fn discard(&mut self, will: &Will, epoch: u64, holder: Option<Holder>) {
+        self.index.disconnect(epoch, &will.message.topic, holder.map(|holder| holder.origin));
+        self.index.remove(epoch);
         self.shares.subtract(will.author.user.as_ref(), amount(&will.message));
     }
 
@@ -102,8 +108,24 @@ impl Wills {
         }
     }
 
+    /// Adds the wills that wait or are due to the index, after a snapshot was restored.
+    pub(super) fn index_unpublished(&mut self, now_ms: u64) {
+        let waiting = self.waiting.iter().map(|(key, will)| (key.1, &will.message, will.due_ms <= now_ms));
+        for (epoch, message, is_due) in waiting.chain(self.due.iter().map(|(key, will)| (key.1, &will.message, true))) {
+            self.index.disconnect(epoch, &message.topic, None);
+            if is_due {
+                self.index.fall_due(epoch);
+            }
+        }
+    }
+
     /// The connection of a session has ended, and its will waits for its delay.
-    pub(crate) fn put(&mut self, client_id: ClientId, epoch: u64, will: Will, due_ms: u64) {
+    pub(crate) fn put(&mut self, client_id: ClientId, epoch: u64, holder: Option<Holder>, will: Will, now_ms: u64) {
+        self.index.disconnect(epoch, &will.message.topic, holder.map(|holder| holder.origin));
+        if will.delay_seconds == 0 {
+            self.index.fall_due(epoch);
+        }
+        let due_ms = now_ms.saturating_add(u64::from(will.delay_seconds) * 1000);
         let (key, Will { message, expiry_seconds, author, .. }) = ((client_id, epoch), will);
         self.by_time.insert((due_ms, key.clone()));
         self.waiting.insert(key, Waiting { message, due_ms, expiry_seconds, author });
@@ -114,6 +136,7 @@ impl Wills {
         for key in self.waiting_of(client_id) {
             if let Some(will) = self.waiting.remove(&key) {
                 self.shares.subtract(will.author.user.as_ref(), amount(&will.message));
+                self.index.remove(key.1);
                 self.by_time.remove(&(will.due_ms, key));
             }
         }
@@ -125,6 +148,7 @@ impl Wills {
             if let Some(will) = self.waiting.get_mut(&key).filter(|will| will.due_ms > now_ms) {
                 self.by_time.remove(&(will.due_ms, key.clone()));
                 will.due_ms = now_ms;
+                self.index.fall_due(key.1);
                 self.by_time.insert((now_ms, key));
             }
         }
@@ -142,14 +166,16 @@ impl Wills {
     }
 
     /// Adds this many copies of a client's will to the outboxes.
-    pub(crate) fn leave(&mut self, client_id: &ClientId, copies: u32) {
+    pub(crate) fn leave(&mut self, client_id: &ClientId, epoch: u64, copies: u32) {
+        self.index.count_copies(epoch, |before| before + copies);
         if copies > 0 {
             *self.leaving.entry(client_id.clone()).or_default() += copies;
         }
     }
 
     /// One copy has arrived, or its destination has gone.
-    pub(crate) fn arrive(&mut self, client_id: &ClientId) {
+    pub(crate) fn arrive(&mut self, client_id: &ClientId, epoch: u64) {
+        self.index.count_copies(epoch, |copies| copies.saturating_sub(1));
         if let Some(copies) = self.leaving.get_mut(client_id) {
             *copies = copies.saturating_sub(1);
             if *copies == 0 {
@@ -183,6 +209,7 @@ impl Wills {
     fn publish(&mut self, key: ClientEpoch, now_ms: u64) -> Option<Effect> {
         let Waiting { mut message, due_ms, expiry_seconds, author } = self.waiting.remove(&key)?;
         self.by_time.remove(&(due_ms, key.clone()));
+        self.index.fall_due(key.1);
         // The expiry counts from the publication (section 3.1.3.2.4).
         message.fields_mut().expires_at_ms =
             expiry_seconds.map(|seconds| now_ms.saturating_add(u64::from(seconds) * 1000));

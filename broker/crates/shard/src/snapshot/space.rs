@@ -24,11 +24,18 @@ pub(super) struct SpaceRecord {
     absences_from_ms: u64,
     /// When the clients have left that are away from sessions without an expiry, in the order of those sessions.
     pub departures_ms: Vec<u64>,
+    /// When the retained messages were stored, in their order.
+    pub retained_ms: Vec<u64>,
 }
 
 impl Shard {
     /// All queues must have been written.
-    pub(super) fn space_record(&self, messages: &mut Messages, departures_ms: Vec<u64>) -> SpaceRecord {
+    pub(super) fn space_record(
+        &self,
+        messages: &mut Messages,
+        departures_ms: Vec<u64>,
+        retained_ms: Vec<u64>,
+    ) -> SpaceRecord {
         let mut interned: Vec<_> = self.queued.interned().all().map(|message| messages.place(message)).collect();
         interned.sort_unstable();
         SpaceRecord {
@@ -42,6 +49,7 @@ impl Shard {
             next_rationed_page_ms: self.next_rationed_page_ms,
             absences_from_ms: self.absences_from_ms,
             departures_ms,
+            retained_ms,
         }
     }
 

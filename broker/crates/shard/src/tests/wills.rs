@@ -1,5 +1,6 @@
 //! Wills: each is published once, to all its receivers.
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::message::MessageFields;
 
 use super::*;
@@ -148,4 +149,66 @@ fn k13_wills_have_a_bound_and_no_user_has_more_than_remains_for_others() {
     let (epoch, _) = given.open(NODE_A, open("a", 4, "ann"));
     given.say(NODE_A, close("a", epoch, CloseCause::Normal));
     given.open(NODE_A, open("c", 3, "cem"));
+}
+
+fn restored(shard: &Shard) -> Shard {
+    let mut restored = Shard::default();
+    restored.restore(&shard.snapshot().to_bytes()).unwrap();
+    restored
+}
+
+#[test]
+fn k7_a_will_is_found_by_its_topic_until_all_receivers_have_it() {
+    let expect = |given: &Given, expected: &[WillPlace]| {
+        for shard in [&given.shard, &restored(&given.shard)] {
+            assert_eq!(shard.will_places(WillTopic::of("t"), u64::MAX).collect::<Vec<_>>(), expected);
+            assert_eq!(shard.will_places(WillTopic::of("other"), u64::MAX).count(), 0);
+        }
+    };
+    let mut given = Given::default();
+    for (delay_seconds, cause) in [(0, CloseCause::Normal), (5, CloseCause::WithWill)] {
+        let (epoch, _) = given.open(NODE_A, Open { will: will(delay_seconds, None), ..durable("c", 1) });
+        given.say(NODE_A, close("c", epoch, cause));
+        expect(&given, &[]);
+    }
+    let (epoch, _) = given.open(NODE_A, Open { will: will(0, None), ..durable("c", 1) });
+    expect(&given, &[WillPlace::Connected(NODE_A)]);
+    assert_eq!(given.shard.will_places(WillTopic::of("t"), epoch).count(), 0, "nobody waits for its own will");
+    given.say(NODE_B, Command::NodeGone(NODE_A));
+    expect(&given, &[WillPlace::InFlight]);
+    given.say(NODE_B, fire(epoch, everywhere()));
+    assert_eq!(given.shard.node_of_will(epoch), Some(NODE_A));
+    for to in [TO_SHARD, TO_NODE, TO_KEEPER] {
+        expect(&given, &[WillPlace::InFlight]);
+        given.say(NODE_B, Command::Relayed(vec![Relayed { to, number: 1, refused: None }]));
+    }
+    expect(&given, &[]);
+}
+
+#[test]
+fn k8_the_will_of_a_lost_node_gives_way_to_what_another_client_has_retained_since() {
+    let by = |publisher: &str, payload| {
+        Message::new(MessageFields { retain: true, publisher: publisher.into(), ..message("t", payload).into_fields() })
+    };
+    for (publisher, now_ms, expected) in [("new", 101, "online"), ("new", 99, "offline"), ("old", 101, "offline")] {
+        let mut given = Given { now_ms, ..Given::default() };
+        given.say(NODE_A, Command::SetVersion(ClusterVersion::V5));
+        given.say(NODE_A, Command::Retain { message: by(publisher, "online"), publisher_epoch: 1 });
+        given.shard = restored(&given.shard);
+        let (message, sender) = (by("old", "offline"), Sender::Lost { epoch: 1, at_ms: 100 });
+        given.say(NODE_A, Command::RetainRelayed { from: ShardId(9), number: 1, message, sender });
+        assert_eq!(given.shard.retained("t", None).messages[0].payload, expected, "{publisher} at {now_ms}");
+    }
+}
+
+#[test]
+fn a_connect_that_is_taken_over_while_it_waits_has_no_will_from_version_5_on() {
+    for (version, wills) in [(ClusterVersion::V4, 1), (ClusterVersion::V5, 0)] {
+        let mut given = Given::default();
+        given.say(NODE_A, Command::SetVersion(version));
+        given.open(NODE_A, durable("c", 1));
+        assert_eq!(given.connect(NODE_B, Open { will: will(0, None), ..durable("c", 2) }), None);
+        given.connect(NODE_B, durable("c", 3));
+        assert_eq!(given.wills(), wills);
+    }
 }

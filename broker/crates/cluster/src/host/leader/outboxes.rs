@@ -35,6 +35,18 @@ impl Leader {
         })
     }
 
+    /// The connection that has published a message in an outbox.
+    fn sender(&self, to: Destination, number: u64) -> Sender {
+        self.read(|state| match state.sender(to, number) {
+            _ if faults::has(Bug::RetainLateMessages) => Sender::Unknown,
+            Sender::Over(epoch) if state.version().has_will_order() => {
+                let at_ms = state.node_of_will(epoch).and_then(|node| self.io.lost_at_ms(node));
+                at_ms.map_or(Sender::Over(epoch), |at_ms| Sender::Lost { epoch, at_ms })
+            }
+            sender => sender,
+        })
+    }
+
     /// Sends the next messages of the outbox for a destination, if there is room on the way there.
     pub(super) fn relay(&mut self, to: Destination) {
         let must_wait = match to {
@@ -60,8 +72,7 @@ impl Leader {
                     }
                 }
                 Destination::RetainedShard(other) => {
-                    let sender = self.read(|state| state.sender(to, number));
-                    let sender = if faults::has(Bug::RetainLateMessages) { Sender::Unknown } else { sender };
+                    let sender = self.sender(to, number);
                     self.origin.submit(
                         other,
                         Command::RetainRelayed { from: shard, number, message, sender },

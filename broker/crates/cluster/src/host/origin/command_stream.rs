@@ -25,6 +25,8 @@ pub(crate) enum ReplyTo {
     Open(ConnectionId),
     /// A connection that opened a session and was refused meanwhile.
     Withdrawn,
+    /// The reports of broken connections that wait behind this one.
+    Close,
     /// A SUBSCRIBE or UNSUBSCRIBE.
     Subscribe { connection: ConnectionId, token: u32 },
     /// A publish, by its key.

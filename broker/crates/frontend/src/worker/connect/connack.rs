@@ -68,8 +68,9 @@ impl Core {
             }
             (orphan, outcome) => {
                 self.remove(key.slot);
-                if let (State::Orphan(client_id), Outcome::Opened { epoch, .. }) = (orphan, outcome) {
-                    self.close_unused(*client_id, epoch, CloseCause::WithWill);
+                if let (State::Orphan(orphan), Outcome::Opened { epoch, .. }) = (orphan, outcome) {
+                    let (client_id, cause) = *orphan;
+                    self.close_unused(client_id, epoch, cause);
                 }
             }
         }
@@ -160,6 +161,7 @@ impl Core {
         if let Some(output) = self.connections.output(key.slot) {
             output.extend_from_slice(connack);
         }
+        self.finish_request((key, None));
         self.deliver_queued(key, deliveries);
         self.join_groups(key.slot);
         self.connections.resume(key, Pause::Opening);

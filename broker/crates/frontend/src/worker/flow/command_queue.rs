@@ -93,7 +93,10 @@ impl CommandQueue {
                 | ToWorker::Subscribed { connection, .. }
                 | ToWorker::Settled { connection, .. }
                 | ToWorker::Enqueued { connection, .. } => passed.push(ConnectionKey::from(*connection)),
-                ToWorker::Routes { .. } => {}
+                ToWorker::Routes { .. }
+                | ToWorker::Originate { .. }
+                | ToWorker::AwaitWills { .. }
+                | ToWorker::WillsArrived { .. } => {}
                 _ => break,
             }
         }

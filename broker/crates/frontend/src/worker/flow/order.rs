@@ -7,22 +7,26 @@
 //! them through its shard. Persistent subscribers get QoS 1 and 2 from their shards, and QoS 0 directly; there only a message of the
 //! same topic waits, or a client that mixes QoS levels would wait for the disk at every change.
 //!
+//! The first PUBLISH of a client with a will waits for earlier wills on that topic, so that "offline" does not follow "online" (K7).
+//!
 //! The wait depends on nothing that the client sends, and ends with an answer or with the connection (K3).
 
 use mqtt_model::message::QoS;
 use mqtt_model::protocol::{Packet, PacketType, decode};
 
-use crate::connection::{Connection, Pause, State};
+use crate::connection::{Connection, ConnectionKey, Pause, State};
 use crate::session::Session;
+use crate::worker::Connections;
 
 /// The reason for a pause, if the packet at the beginning of `input` would overtake an earlier one.
 #[inline]
 pub(crate) fn must_wait(session: &Session, input: &[u8]) -> Option<Pause> {
-    if session.awaited.is_empty() && !session.receipts.is_storing() {
+    let awaits_answer = !session.awaited.is_empty() || session.params.awaits_wills;
+    if !awaits_answer && !session.receipts.is_storing() {
         return None;
     }
     let first = input.first().filter(|first| *first >> 4 == PacketType::Publish as u8)?;
-    if !session.awaited.is_empty() {
+    if awaits_answer {
         return Some(Pause::Answers);
     }
     let overtakes = match QoS::from_bits(first >> 1 & 3)? {
@@ -49,5 +53,23 @@ pub(crate) fn has_waiting_packets(connection: &Connection) -> bool {
         pauses.lift(Pause::Receipts);
     }
     pauses.lift(Pause::Answers);
+    pauses.lift(Pause::Admission);
     pauses.none() && connection.input.has_unprocessed()
+}
+
+impl Connections {
+    /// Begins or ends the wait of a connection's first PUBLISH for earlier wills.
+    pub(crate) fn set_awaits_wills(&mut self, key: ConnectionKey, awaits_wills: bool) {
+        match self.get(key).map(|connection| &mut connection.state) {
+            Some(State::Opening(opening)) => opening.params.awaits_wills = awaits_wills,
+            Some(State::Open(session)) => {
+                session.params.awaits_wills = awaits_wills;
+                // Otherwise the next answer resumes the client.
+                if session.awaited.is_empty() {
+                    self.resume(key, Pause::Answers);
+                }
+            }
+            _ => {}
+        }
+    }
 }

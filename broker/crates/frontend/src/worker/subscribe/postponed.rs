@@ -37,12 +37,17 @@ impl Core {
         }
     }
 
-    /// Sends the messages that need not wait any longer.
+    /// Sends the messages that need not wait any longer, in the order in which they came.
     pub(super) fn send_postponed(&mut self, key: ConnectionKey) {
-        self.connections.send_released(key.slot);
-        let Some(postponed) = self.connections.postponed(key.slot) else { return };
-        let deliveries: Vec<_> = std::iter::from_fn(|| postponed.next_queued()).collect();
-        self.send_deliveries(key, &deliveries);
+        loop {
+            self.connections.send_released(key.slot);
+            let Some(postponed) = self.connections.postponed(key.slot) else { return };
+            let deliveries: Vec<_> = std::iter::from_fn(|| postponed.next_queued_in_turn()).collect();
+            if deliveries.is_empty() {
+                return;
+            }
+            self.send_deliveries(key, &deliveries);
+        }
     }
 }
 
