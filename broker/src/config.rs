@@ -46,6 +46,8 @@ const TAKE_OVER_AFTER_SECONDS_DEFAULT: u16 = 10;
 /// Half a day.
 const REPAIR_AFTER_SECONDS_MAX: u16 = 43_200;
 const COMMIT_DELAY_MS_MAX: u16 = 100;
+const PAUSE_MS_MIN: u64 = mqtt_cluster::limits::PAUSE_MAX_DEFAULT.as_millis() as u64;
+const PAUSE_MS_MAX: u64 = 30_000;
 /// More shards would cost more than they gain.
 const SHARDS_MAX: u16 = 256;
 /// More workers have no use.
@@ -128,6 +130,8 @@ pub struct Config {
     pub take_over_after_seconds: u16,
     /// Milliseconds for which the leader of a shard waits for more commands.
     pub commit_delay_ms: u16,
+    /// Milliseconds for which a node may stand still without losing its connections.
+    pub pause_max_ms: u64,
     /// Limits of clients.
     pub limits: ClientLimits,
     /// `limits.packet_bytes_max` as written, if it had to be lowered.
@@ -311,6 +315,7 @@ impl Config {
                     return Err(ConfigError::value("replication.commit_delay_ms", delay, &remedy));
                 }
             },
+            pause_max_ms: pause_max_ms(replication.pause_max_ms)?,
             excessive_packet_bytes_max: limits.excessive_packet_bytes_max(),
             limits: limits.resolve()?,
             absence_seconds_max: absence_seconds_max(file.sessions.unwrap_or_default())?,
@@ -619,5 +624,16 @@ fn host_name() -> String {
 
 #[cfg(test)]
 mod reference;
+fn pause_max_ms(typed: Option<u64>) -> Result<u64, ConfigError> {
+    match typed.unwrap_or(PAUSE_MS_MIN) {
+        ms @ PAUSE_MS_MIN..=PAUSE_MS_MAX => Ok(ms),
+        ms => Err(ConfigError::value(
+            "replication.pause_max_ms",
+            ms,
+            &format!("choose from {PAUSE_MS_MIN} to {PAUSE_MS_MAX}"),
+        )),
+    }
+}
+
 #[cfg(test)]
 mod tests;

@@ -141,7 +141,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
 
     let listener_states: Vec<Arc<ListenerState>> = listeners.iter().map(|(_, state)| state.clone()).collect();
     for (sockets, state) in listeners {
-        sockets.into_iter().for_each(|socket| accept_clients(socket, state.clone(), &handles, &cluster));
+        sockets.into_iter().for_each(|socket| accept_clients(socket, state.clone(), &handles, &cluster, &auth));
     }
     if let Some(seconds) = config.sys_interval_seconds {
         tokio::spawn(sys::report(Duration::from_secs(seconds), handles.clone()));
@@ -214,13 +214,24 @@ fn bind_listeners(config: &Config) -> Result<Vec<(Vec<TcpListener>, Arc<Listener
     Ok(listeners)
 }
 
-fn accept_clients(socket: TcpListener, state: Arc<ListenerState>, workers: &[WorkerHandle], cluster: &ClusterHandle) {
+fn accept_clients(
+    socket: TcpListener,
+    state: Arc<ListenerState>,
+    workers: &[WorkerHandle],
+    cluster: &ClusterHandle,
+    auth: &AuthHandle,
+) {
     let accepted = workers.iter().map(|worker| worker.accepted.clone()).collect();
     let mut status = cluster.status.clone();
+    let mut catching_up = auth.checker().verified().catching_up().subscribe();
+    let started = async move {
+        let _ = status.wait_for(|status| status.serving).await;
+        let _ = catching_up.wait_for(|catching_up| !catching_up).await;
+    };
     tokio::spawn(async move {
         // Clients that connect during the start wait in the backlog instead of being refused, but not forever: a
         // node without a majority must refuse them (K3).
-        let _ = timeout(limits::START_TIMEOUT, status.wait_for(|status| status.serving)).await;
+        let _ = timeout(limits::START_TIMEOUT, started).await;
         listener::run(socket, state, accepted).await;
     });
 }
@@ -233,6 +244,7 @@ fn start_auth(config: &Config) -> Result<(watch::Sender<Arc<Policy>>, AuthHandle
         true => PasswordChecker::start(usize::from(config.workers).min(limits::CHECK_THREADS_MAX))
             .context("cannot start a thread that checks passwords")?,
     };
+    checker.verified().catching_up().send_replace(policy.passwords.is_some() && config.cluster.is_some());
     let (policy, followed) = watch::channel(Arc::new(policy));
     Ok((policy, AuthHandle::new(followed, Arc::new(checker))))
 }
@@ -341,7 +353,8 @@ fn spawn_cluster(
                 Some(peers) => Rc::new(TlsNet::new(peer_files(peers), &peers.names).context("cluster.tls")?),
             };
             let world = ClusterWorld { origin, net, log, from_workers, to_workers, clock };
-            api::run(cluster_config(&config, store, shared), world, channels).await
+            let pause_max = Duration::from_millis(config.pause_max_ms);
+            api::run_with_pause_max(cluster_config(&config, store, shared), pause_max, world, channels).await
         };
         // The process may be ending.
         let _ = end.send(running.await);

@@ -316,6 +316,7 @@ impl Reloader {
             shards,
             repair_after_seconds,
             commit_delay_ms,
+            pause_max_ms,
             take_over_after_seconds,
             limits,
             excessive_packet_bytes_max,
@@ -344,6 +345,7 @@ impl Reloader {
         changed("replication.shards", shards == old.shards);
         changed("replication.repair_after_seconds", repair_after_seconds == old.repair_after_seconds);
         changed("replication.commit_delay_ms", commit_delay_ms == old.commit_delay_ms);
+        changed("replication.pause_max_ms", pause_max_ms == old.pause_max_ms);
         changed("replication.take_over_after_seconds", take_over_after_seconds == old.take_over_after_seconds);
         changed("limits.peer_batches_max", limits.peer_batches_max == old.limits.peer_batches_max);
         let fixed_of_admin = |admin: &Option<Admin>| {

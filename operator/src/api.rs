@@ -16,6 +16,7 @@ mod login;
 mod monitoring;
 mod network;
 mod queue;
+mod rebalance;
 mod secret_key;
 mod spread;
 mod status;
@@ -49,6 +50,8 @@ pub use queue::{
     Group, GroupStatus, Keep, MqttQueue, MqttQueueSpec, MqttQueueStatus, OWNER_ANNOTATION, Order, QueueColumns,
     QueueDeletionPolicy,
 };
+#[doc(hidden)]
+pub use rebalance::Rebalance;
 pub use secret_key::{CA_KEY, JWKS_KEY, SecretKey, TOKEN_KEY};
 pub use spread::{Spread, Spreading};
 pub use status::{Binding, ListenerStatus, MqttBrokerStatus, StoreStatus, condition};
@@ -259,6 +262,11 @@ pub struct MqttBrokerSpec {
     #[doc(hidden)]
     pub sessions: Sessions,
 
+    /// Evens out the connections of the brokers, as after scaling out or a roll. Off by default. A change restarts no pod.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[doc(hidden)]
+    pub rebalance: Rebalance,
+
     /// Shared subscriptions (`$share/NAME/FILTER`).
     #[serde(default, skip_serializing_if = "is_default")]
     pub shared_subscriptions: SharedSubscriptions,
@@ -360,6 +368,12 @@ pub struct Replication {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 100))]
     pub commit_delay_ms: Option<i32>,
+
+    /// The longest time for which a broker may stand still without losing its connections. Defaults to 2000. Beyond that, the wills of a
+    /// machine that has failed are later by as much. A change restarts the brokers one by one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 2000, max = 30000))]
+    pub pause_max_ms: Option<i32>,
 }
 
 /// CPU and memory of each broker.
@@ -405,7 +419,13 @@ impl std::fmt::Display for Amount {
 
 impl Default for Replication {
     fn default() -> Self {
-        Self { factor: None, shards: default_shards(), repair_after_seconds: None, commit_delay_ms: None }
+        Self {
+            factor: None,
+            shards: default_shards(),
+            repair_after_seconds: None,
+            commit_delay_ms: None,
+            pause_max_ms: None,
+        }
     }
 }
 

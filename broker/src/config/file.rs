@@ -510,6 +510,11 @@ pub struct Replication {
     /// Default: `0`.
     /// Range: 0 to 100.
     pub commit_delay_ms: Option<u64>,
+    /// The longest time for which a node may stand still without losing its connections. Beyond the default, the wills of a machine that
+    /// has failed, and the requests that wait for it, are later by as much. Give all nodes the same value.
+    /// Default: `2000`.
+    /// Range: 2000 to 30000.
+    pub pause_max_ms: Option<u64>,
 }
 
 /// The section `shared_subscriptions`.

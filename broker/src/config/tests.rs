@@ -197,6 +197,7 @@ fn a_value_out_of_range_is_named_with_its_place_and_what_to_write() {
     assert!(error.starts_with("broker.yaml:2: storage.url: mysql:…: write ") && !error.contains("secret"), "{error}");
     refused("replication:\n  shards: 1\n  factor: 2", &["broker.yaml:3: replication.factor: 2: choose 1, 3 or 5"]);
     refused("replication: {factor: 259}", &["replication.factor: 259: choose 1, 3 or 5"]);
+    refused("replication: {pause_max_ms: 5}", &["replication.pause_max_ms: 5: choose from 2000 to 30000"]);
     refused("replication: {commit_delay_ms: 101}", &["replication.commit_delay_ms: 101: choose from 0 to 100"]);
     refused("replication: {shards: 0}", &["broker.yaml:1: replication.shards: 0: choose from 1 to 256"]);
     refused("\nlimits:\n  receive_maximum: 0", &["broker.yaml:3: limits.receive_maximum: 0: choose from 1 to 65535"]);

@@ -39,21 +39,35 @@ pub(crate) struct Shards {
 
 /// Prepares a cluster in `directory` and starts its nodes.
 pub(crate) fn start(directory: &Path, nodes: u16, environment: &[(&str, &str)]) -> Result<Vec<Node>> {
-    prepare(directory, nodes, environment, &[])
+    prepare(directory, nodes, environment, &[], "")
+}
+
+/// The same with further lines in each node's configuration.
+pub(crate) fn start_with(directory: &Path, nodes: u16, settings: &str) -> Result<Vec<Node>> {
+    prepare(directory, nodes, &[], &[], settings)
 }
 
 /// The same, but the nodes in `small` store their data on small file systems.
 pub(crate) fn start_on_small_disks(directory: &Path, nodes: u16, small: &[usize]) -> Result<Vec<Node>> {
-    prepare(directory, nodes, &[], small)
+    prepare(directory, nodes, &[], small, "")
 }
 
 /// Mounts a small file system over the first argument, visible only to the broker, and runs the broker.
 const ON_SMALL_DISK: &str = "mkdir -p \"$0\" && mount -t tmpfs -o size=32m mqtt \"$0\" && exec \"$@\"";
 
-fn prepare(directory: &Path, nodes: u16, environment: &[(&str, &str)], small: &[usize]) -> Result<Vec<Node>> {
+fn prepare(
+    directory: &Path,
+    nodes: u16,
+    environment: &[(&str, &str)],
+    small: &[usize],
+    settings: &str,
+) -> Result<Vec<Node>> {
     let port = free_local_port();
     let nodes = local_commands(directory, nodes.into(), port)?.into_iter().zip(0..).map(|(words, number): (_, u16)| {
         let data_dir = directory.join(format!("node-{number}"));
+        if let Some(file) = words.last().filter(|_| !settings.is_empty()) {
+            std::fs::write(file, std::fs::read_to_string(file)? + settings)?;
+        }
         let mut command = Command::new(&words[0]);
         if small.contains(&number.into()) {
             command = Command::new("unshare");

@@ -318,6 +318,18 @@ fn k3_a_node_that_stood_still_acknowledges_nothing_by_old_routes() {
 
 #[test]
 #[ignore = "e2e/test ledger"]
+fn a_short_pause_of_one_node_or_all_costs_no_connection() {
+    run(suspended::a_short_pause_costs_no_connection(3));
+}
+
+#[test]
+#[ignore = "e2e/test ledger"]
+fn a_short_pause_of_a_single_broker_costs_no_connection() {
+    run(suspended::a_short_pause_costs_no_connection(1));
+}
+
+#[test]
+#[ignore = "e2e/test ledger"]
 fn a_full_disk_refuses_acknowledgements_and_recovers_by_itself() {
     run(disk::a_full_disk_refuses_and_recovers());
 }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use mqtt_broker::message::QoS;
 use mqtt_broker::protocol::Version;
+use mqtt_test_support::ledger::pauses::{Fleet, PAUSE};
 use mqtt_test_support::timing::bound;
 use tokio::time::timeout;
 
@@ -41,6 +42,30 @@ pub(crate) async fn a_node_that_stood_still_acknowledges_nothing_by_old_routes()
         for node in &mut nodes {
             node.until_ready().await?;
         }
+    }
+    Ok(())
+}
+
+/// Stops the founder, which leads the control group; then the same node, which no longer does; then all nodes.
+pub(crate) async fn a_short_pause_costs_no_connection(count: u16) -> Result<()> {
+    let directory = tempfile::tempdir()?;
+    // The default leaves less than a second to catch up, which takes a quiet machine.
+    let settings = format!("replication: {{ pause_max_ms: {} }}\n", bound(2_000, 10_000).as_millis());
+    let mut nodes = cluster::start_with(directory.path(), count, &settings)?;
+    for node in &mut nodes {
+        node.until_ready().await?;
+    }
+    let dials: Vec<_> = nodes.iter().map(Node::dial).collect();
+    for (round, stopped) in [&nodes[..1], &nodes[..1], &nodes[..]].into_iter().take(nodes.len()).enumerate() {
+        if count > 1 {
+            nodes[0].until_failover_ready().await?;
+        }
+        let mut fleet = Fleet::connect(&dials, &format!("fleet-{round}")).await?;
+        stopped.iter().try_for_each(|node| node.signal(libc::SIGSTOP))?;
+        let (asked, ()) = tokio::join!(fleet.ask(), tokio::time::sleep(PAUSE));
+        stopped.iter().try_for_each(|node| node.signal(libc::SIGCONT))?;
+        asked?;
+        fleet.check().await?;
     }
     Ok(())
 }

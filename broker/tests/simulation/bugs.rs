@@ -9,19 +9,20 @@ use std::sync::Mutex;
 
 use mqtt_broker::faults::{self, Bug};
 
-use crate::{chaos, clocks, groups, k1, k3, k6, k10, k14, k16, space};
+use crate::{chaos, clocks, groups, k1, k3, k6, k10, k14, k16, pauses, space};
 
 /// Each bug is found within so many seeds.
 const SEEDS: u64 = 200;
 
 /// Histories that are made for one bug: chaos seldom gets there. Each panics if something is wrong.
-const STAGED: [(Bug, fn(u64)); 16] = [
+const STAGED: [(Bug, fn(u64)); 17] = [
     (Bug::ForgetVote, groups::votes_of_a_node_that_dies),
     (Bug::VoteFromEmptyReplica, groups::vote_of_a_node_without_its_disk),
     (Bug::ForgetLeases, k1::deaths_of_borrowers),
     (Bug::ForgetForwards, k6::messages_for_brokers_out_of_reach),
     (Bug::SubackBeforeRoutes, k6::messages_right_after_a_suback),
     (Bug::IgnoreLease, k3::brokers_that_stood_still),
+    (Bug::ServeRevoked, pauses::takeovers_during_pauses),
     (Bug::IgnoreChecksums, k10::damage_to_a_log),
     (Bug::TrustWallClock, clocks::jumps_of_clocks),
     (Bug::LoseSegment, k14::blackout_with_a_backlog),

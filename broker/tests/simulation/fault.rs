@@ -4,12 +4,16 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use mqtt_broker::storage::Crash;
+use mqtt_test_support::ledger::pauses::Device;
+use tokio::task::JoinSet;
 
 use crate::brokers::{Brokers, HOSTS, SPARES};
 use crate::world::World;
 
 /// How far a clock jumps, at most, to either side.
 const CLOCK_JUMP_MS: u64 = 2 * 60 * 60 * 1000;
+/// The clients of a storm.
+const STORM_CLIENTS: usize = 300;
 
 /// What happens to the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,6 +26,10 @@ pub(crate) enum Fault {
     Blackout,
     /// A process stands still.
     Pause,
+    /// A process stands still for longer than its lease, and not long enough to be evicted.
+    ShortPause,
+    /// Many clients connect and subscribe in the same moment, and then vanish together.
+    Storm,
     /// One host does not reach the others, nor they it.
     Isolate,
     /// Two hosts do not reach each other, though both reach the third.
@@ -56,11 +64,13 @@ pub(crate) enum Fault {
 
 impl Fault {
     /// Every kind, and how often it is drawn: what takes many seconds, less.
-    pub(crate) const ALL: [(Fault, u64); 19] = [
+    pub(crate) const ALL: [(Fault, u64); 21] = [
         (Fault::Kill, 4),
         (Fault::PowerCut, 4),
         (Fault::Blackout, 4),
         (Fault::Pause, 4),
+        (Fault::ShortPause, 4),
+        (Fault::Storm, 2),
         (Fault::Isolate, 4),
         (Fault::Part, 4),
         (Fault::OneWay, 4),
@@ -110,9 +120,10 @@ pub(crate) async fn inflict(world: &World, brokers: &Rc<Brokers>, fault: Fault) 
                 world.wait_ms(0..500).await;
             }
         }
-        Fault::Pause => {
+        Fault::Storm => storm(brokers).await,
+        Fault::Pause | Fault::ShortPause => {
             world.pause(host, true);
-            world.wait_ms(100..5_000).await;
+            world.wait_ms(if fault == Fault::Pause { 100..5_000 } else { 1_100..2_300 }).await;
             world.pause(host, false);
         }
         Fault::Isolate => {
@@ -237,5 +248,21 @@ pub(crate) async fn inflict(world: &World, brokers: &Rc<Brokers>, fault: Fault) 
             brokers.set_factor(None).await;
             brokers.until_whole().await;
         }
+    }
+}
+
+async fn storm(brokers: &Rc<Brokers>) {
+    brokers.until_whole().await;
+    let mut devices = JoinSet::new();
+    for number in 0..STORM_CLIENTS {
+        let dial = brokers.dial(HOSTS[number % 3]);
+        devices.spawn_local(async move {
+            let mut device = Device::connect(&dial, &format!("storm-{number}"), true).await?;
+            device.subscribe(&[&format!("storm/{number}/#")]).await?;
+            anyhow::Ok(device)
+        });
+    }
+    for device in devices.join_all().await {
+        device.expect("every client of a storm gets in");
     }
 }

@@ -20,6 +20,7 @@ mod k16;
 mod k3;
 mod k6;
 mod k8;
+mod pauses;
 mod replicas;
 mod seeds;
 mod space;

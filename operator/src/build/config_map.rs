@@ -118,6 +118,9 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
     if let Some(seconds) = spec.replication.repair_after_seconds {
         replication["repair_after_seconds"] = json!(seconds);
     }
+    if let Some(pause) = spec.replication.pause_max_ms {
+        replication["pause_max_ms"] = json!(pause);
+    }
     if let Some(delay) = spec.replication.commit_delay_ms.filter(|delay| *delay > 0) {
         replication["commit_delay_ms"] = json!(delay);
     }

@@ -13,5 +13,6 @@ pub(super) mod rpc;
 pub mod state;
 pub mod status;
 pub(super) mod survival;
+pub(super) mod suspension;
 pub(super) mod time;
 pub(super) mod view;

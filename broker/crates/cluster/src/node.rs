@@ -19,6 +19,7 @@ mod identity;
 mod joining;
 mod lease;
 mod membership;
+mod pauses;
 
 mod control_leader;
 mod control_replica;
@@ -72,6 +73,7 @@ const BEAT: Duration = LOOK;
 /// One node.
 struct ClusterNode {
     config: ClusterConfig,
+    pause_max: pauses::PauseMax,
     /// This object, for the tasks that it spawns.
     me: Weak<ClusterNode>,
     tasks: Tasks,
@@ -98,7 +100,12 @@ struct ClusterNode {
 
 impl ClusterNode {
     /// Builds a node. Nothing runs before [`ClusterNode::start`].
-    fn new(config: ClusterConfig, world: &ClusterWorld, status: watch::Sender<Status>) -> Rc<ClusterNode> {
+    fn new(
+        config: ClusterConfig,
+        pause_max: Duration,
+        world: &ClusterWorld,
+        status: watch::Sender<Status>,
+    ) -> Rc<ClusterNode> {
         let hello = Hello {
             protocol: PROTOCOL,
             protocol_min: PROTOCOL_MIN,
@@ -113,6 +120,7 @@ impl ClusterNode {
         Rc::new_cyclic(|me: &Weak<ClusterNode>| ClusterNode {
             links: Links::new(world.net.clone(), hello, config.peers.clone(), me.clone(), tasks.clone(), rng),
             config,
+            pause_max: pauses::PauseMax(pause_max),
             me: me.clone(),
             tasks,
             log: world.log.clone(),
@@ -168,6 +176,7 @@ impl ClusterNode {
             }
         }
         if let Some(listen) = &self.config.listen {
+            self.links.set_timeout(self.pause_max.link_timeout());
             self.links.start(listen).await?;
         }
         self.spawn(|this| this.beat_loop(first_beat));
@@ -183,22 +192,28 @@ impl ClusterNode {
     /// The periodic work of a node.
     async fn beat_loop(self: Rc<Self>, first_beat: Instant) {
         let (mut adoption, mut disk) = (adoption::Adoption::default(), status::DiskHealth::default());
+        let mut pauses = pauses::Pauses::default();
         let mut beats = interval_at(first_beat, BEAT);
         beats.set_missed_tick_behavior(MissedTickBehavior::Skip);
         for beat in 0_u64.. {
             beats.tick().await;
             self.update_serving();
+            self.watch_pauses(&mut pauses);
             self.follow_placement();
             self.lead_control_group(&mut adoption);
-            for (_, replica) in self.replicas.all() {
-                replica.watch_leader(beat, &|node| self.links.hears(node));
+            for (group, replica) in self.replicas.all() {
+                let is_alive =
+                    |node| if group == GroupId::CONTROL { self.hears_promptly(node) } else { self.links.hears(node) };
+                replica.watch_leader(beat, &is_alive);
             }
             if beat.is_multiple_of(rebuild::REBUILDING_BEATS) {
                 self.check_damage();
                 self.replicas.update_snapshot_progress();
             }
             self.admin.publish(self.status(disk.check(&self.log)));
-            self.expire_settlements();
+            if !pauses.holds_deadlines() {
+                self.expire_settlements();
+            }
             // Publishers may wait for a node or a shard that has stopped answering.
             if self.forwards.borrow_mut().tick() || self.workers.borrow().has_credit_requests() {
                 self.end_of_turn.ask();

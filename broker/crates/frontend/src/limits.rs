@@ -148,8 +148,9 @@ pub(crate) const PACED_STALL_MS: u64 = 500;
 pub(crate) const RECOUNT_MS: u64 = 500;
 /// Milliseconds of one tick of a worker's timer, which is the precision of keep-alive and time-outs.
 pub const TICK_MS: u64 = 100;
-/// Milliseconds that clients stay connected to a node that has lost the majority, in case it regains it (K3).
-pub const CUT_OFF_MS: u64 = 1_000;
+/// Milliseconds that clients stay connected to a node that has lost the majority, in case it regains it (K3), unless the cluster
+/// thread names another time.
+pub const CUT_OFF_MS: u64 = 1_600;
 /// Ticks of one revolution of a worker's timer wheel.
 pub const WHEEL_TICKS: u32 = 1024;
 /// Bytes of a worker's read buffer, which is the most that one read returns.
@@ -205,6 +206,25 @@ pub const SMALL_PUBLISHERS_BYTES_MAX: usize = 4 << 20;
 /// Replaces [`RECEIPTS_BYTES_MAX`] for a publisher whose messages go to a shard with slow readers. Its messages are stored before they
 /// wait, and many publishers share the room that a queue has left.
 pub const SLOW_READER_RECEIPTS_BYTES_MAX: usize = 1 << 20;
+
+/// Fewest CONNECT, SUBSCRIBE and UNSUBSCRIBE requests that a node may have in flight, however slow the answers. Further ones wait.
+pub(crate) const REQUESTS_MIN: usize = 32;
+/// Most such requests, however fast the answers.
+pub(crate) const REQUESTS_MAX: usize = 2_048;
+/// So many topic filters count as one more request.
+pub(crate) const REQUEST_WEIGHT: usize = 4;
+/// The median latency of these requests under overload. The publishes of connected clients take no longer.
+pub(crate) const REQUEST_LATENCY_MS: u64 = 100;
+/// A request without an answer no longer counts after this time.
+pub(crate) const REQUEST_STALLED_MS: u64 = 1_000;
+/// Requests of established clients that are admitted for each newcomer, while both wait.
+pub(crate) const NEWCOMER_SHARE: u32 = 8;
+/// Newcomers that have waited less are admitted in order. No common client has a shorter timeout.
+pub(crate) const NEWCOMER_RECENT_MS: u64 = 1_000;
+/// How long a client waits for admission before it is refused (0x89 Server busy), unless `limits.connect_ms` is longer.
+pub(crate) const ADMISSION_TIMEOUT_MS: u64 = 60_000;
+/// How often a waiting TLS handshake checks whether its client has left.
+pub(crate) const HANDSHAKE_CLOSE_POLL: Duration = Duration::from_secs(1);
 
 /// How long a client waits for its password to be checked before it is refused: 0x89 Server busy.
 pub const CHECK_TIMEOUT_MS: u64 = 30_000;

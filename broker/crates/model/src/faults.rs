@@ -96,6 +96,8 @@ bugs! {
     CountEveryCopy = "count-every-copy",
     /// Unread messages are dropped while a message queue keeps its history (K14).
     KeepHistory = "keep-history",
+    /// A node that stood still goes on serving connections that have lost their client ids meanwhile (K4).
+    ServeRevoked = "serve-revoked",
 }
 
 thread_local! {

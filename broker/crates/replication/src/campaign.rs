@@ -27,6 +27,11 @@ pub const LOOK: Duration = Duration::from_millis(100);
 /// How long a replica without a leader waits before it campaigns, at random, so that members rarely do at the same time
 /// (Raft paper, section 5.2).
 const CAMPAIGN_MS: (u64, u64) = (50, 350);
+/// Every second campaign that fails although a majority is alive adds that wait once more, up to this factor: among busy members, each
+/// campaign would otherwise end the one before it.
+const CAMPAIGN_BACKOFF_MAX: u32 = 4;
+/// A leader whose node is alive is only busy until it has been silent for this long.
+const BUSY_SILENCE: Duration = Duration::from_millis(2_500);
 /// After a start, an election waits this long for members that cannot be reached yet.
 const ABSENT: Duration = Duration::from_secs(1);
 /// After a start, a member with a later log goes first for this long. Raft needs neither this nor [`ABSENT`]; but if the disks of a
@@ -47,6 +52,8 @@ const RESIGNATION: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(super) struct Campaign {
     due: Cell<Option<Instant>>,
+    /// Campaigns since there was last a leader, or no living majority.
+    attempts: Cell<u32>,
     /// The vote of a leader that has resigned, or whose link has closed. Its node may be back before another leads.
     ended: Cell<Option<Vote>>,
     /// Since when this replica leads without a majority.
@@ -129,11 +136,16 @@ impl<S: StateMachine> Replica<S> {
         }
         let leaderless = self.campaign.without_first_leader(now);
         let timeout = Duration::from_millis(settings.election_timeout_min_ms);
-        let silent = self.campaign.silence(now) >= leaderless.map_or(timeout, |_| timeout.min(FIRST_SILENCE));
+        let silent =
+            self.campaign.silence(now) >= leaderless.map_or(timeout.max(BUSY_SILENCE), |_| timeout.min(FIRST_SILENCE));
         let ended = silent || self.campaign.ended.get() == Some(vote);
         if !is_voter || leader.is_some_and(|leader| leader == me || (alive(leader) && !ended)) {
             self.campaign.due.set(None);
+            self.campaign.attempts.set(0);
             return;
+        }
+        if !has_majority || leaderless.is_some() {
+            self.campaign.attempts.set(0);
         }
         self.campaign_if_due(leader, vote, alone, leaderless, now, alive);
     }
@@ -155,7 +167,9 @@ impl<S: StateMachine> Replica<S> {
         if due.is_some_and(|due| now < due) {
             return;
         }
-        self.campaign.due.set(Some(now + wait));
+        let attempts = self.campaign.attempts.get();
+        self.campaign.attempts.set(attempts.saturating_add(1));
+        self.campaign.due.set(Some(now + wait * attempts.div_ceil(2).clamp(1, CAMPAIGN_BACKOFF_MAX)));
         let campaigns = due.is_some() || alone;
         let voters = ReplicationStatus::read(&self.raft().metrics().borrow_watched()).voters;
         let others = voters.into_iter().filter(|voter| *voter != me);

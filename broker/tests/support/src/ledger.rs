@@ -3,6 +3,7 @@
 pub mod client;
 pub mod history;
 pub mod load;
+pub mod pauses;
 pub mod retained;
 pub mod sharing;
 pub mod wills;

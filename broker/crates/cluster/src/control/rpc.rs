@@ -16,6 +16,7 @@ use crate::control::recovery::Survivor;
 use crate::control::restore::RestoreStep;
 use crate::control::state::{ControlAnswer, Joiner};
 use crate::control::status::{Overview, Report};
+use crate::control::suspension::{Suspension, SuspensionStep};
 use crate::control::time::ClusterTime;
 
 /// What a node has of a group that could be gone on from.
@@ -132,6 +133,8 @@ pub(crate) enum ControlRequest {
     },
     /// To one node: it answers once its workers enforce the bans of this version of the control state.
     AwaitBans(u64),
+    /// Change the suspension of a member. Sent only from cluster version 5 on.
+    Suspension(NodeIncarnation, SuspensionStep),
 }
 
 /// The leader's answer.
@@ -174,4 +177,6 @@ pub(crate) enum ControlResponse {
     Position(ShardPosition),
     /// The answer to [`ControlRequest::Capture`].
     Capture(Result<CaptureAnswer, Failure>),
+    /// The sender gets no lease until it has ended this suspension.
+    Suspended(Suspension),
 }

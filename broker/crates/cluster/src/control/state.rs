@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::control::recovery::{Recovery, Survivor};
 use crate::control::restore::{Restore, RestoreStep};
+use crate::control::suspension::{Suspension, SuspensionStep};
 
 mod machine;
 
@@ -68,6 +69,10 @@ pub struct Control {
     /// Who may not connect. A snapshot has them after the restore, if there are any.
     #[serde(skip)]
     pub bans: Bans,
+    /// The suspended members. A snapshot has them after the bans, if there are any.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub suspensions: BTreeMap<NodeIncarnation, Suspension>,
 }
 
 /// A member of the cluster.
@@ -228,6 +233,9 @@ pub enum ControlCommand {
         /// The cluster's time, by which bans have expired on every replica alike.
         now_ms: u64,
     },
+    /// Change the suspension of a member. From cluster version 5 on.
+    #[doc(hidden)]
+    Suspension(NodeIncarnation, SuspensionStep),
 }
 
 /// A node that joins.
@@ -317,6 +325,7 @@ impl Control {
             }
             ControlCommand::Restore(step) => self.step_restore(step),
             ControlCommand::ChangeBans { change, now_ms } => self.change_bans(change, *now_ms),
+            ControlCommand::Suspension(origin, step) => self.step_suspension(*origin, step),
         };
         match changed {
             Ok(changed) => {
@@ -487,6 +496,7 @@ impl Control {
     }
 
     fn end(&mut self, origin: NodeIncarnation) {
+        self.suspensions.remove(&origin);
         self.ended.push_back(origin);
         while self.ended.len() > ENDED_RUNS_MAX {
             self.ended.pop_front();

@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::links::frames::{Frame, Hello, Peer};
 use crate::links::incompatible::IncompatiblePeers;
-use crate::links::link::{self, Lane, LinkError, LinkUser, Outbound};
+use crate::links::link::{self, Lane, LinkError, LinkUser, Outbound, Silence};
 use crate::links::net::{BoxStream, Net};
 use crate::links::tasks::Tasks;
 
@@ -90,6 +90,8 @@ struct Inner {
     unproven: RefCell<LogRate>,
     incompatible: RefCell<IncompatiblePeers>,
     dial_now: Notify,
+    /// The silence after which a link is closed.
+    timeout_ms: Cell<u64>,
     serial: Cell<u64>,
     /// A cluster that a peer belongs to.
     heard_of: Cell<Option<u64>>,
@@ -144,6 +146,7 @@ impl Links {
                 unproven: RefCell::default(),
                 incompatible: RefCell::default(),
                 dial_now: Notify::new(),
+                timeout_ms: Cell::new(link::LINK_TIMEOUT_MS),
                 serial: Cell::new(0),
                 heard_of: Cell::new(None),
             }),
@@ -294,6 +297,16 @@ impl Links {
     /// Whether `node` is linked and has sent something lately.
     pub fn hears(&self, node: NodeId) -> bool {
         self.inner.live.borrow().get(&node).is_some_and(|live| live.outbound.hears())
+    }
+
+    /// The silence of `node`, if it is linked.
+    pub(crate) fn silence(&self, node: NodeId) -> Option<Silence> {
+        self.inner.live.borrow().get(&node)?.outbound.silence()
+    }
+
+    /// Sets the silence after which new links are closed.
+    pub(crate) fn set_timeout(&self, timeout: Duration) {
+        self.inner.timeout_ms.set(timeout.as_millis() as u64);
     }
 
     /// Queues a frame; false if there is no link.
@@ -552,7 +565,7 @@ impl Links {
     async fn run(&self, stream: BoxStream, peer: Peer, cluster: Option<u64>) -> LinkError {
         let node = peer.node();
         let serial = self.next_serial();
-        let outbound = Rc::new(Outbound::default());
+        let outbound = Rc::new(Outbound::with_timeout_ms(self.inner.timeout_ms.get()));
         // The first frame: it says that this stream is the link.
         outbound.send(&Frame::Ping, Lane::Control, None);
         self.remove_link(node);

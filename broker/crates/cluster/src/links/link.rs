@@ -29,11 +29,15 @@ pub const PING_MS: u64 = 250;
 /// A peer that has sent nothing for this time counts as silent: groups that it leads elect others.
 pub const PEER_SUSPECT_MS: u64 = 700;
 
-/// A link is closed when the peer has sent nothing for this time.
-pub const LINK_TIMEOUT_MS: u64 = 1_500;
+/// A link is closed when the peer has sent nothing for this time, unless longer pauses are allowed.
+pub const LINK_TIMEOUT_MS: u64 = 2_500;
 // Names that earlier releases have made public.
 #[doc(hidden)]
 pub use self::{LINK_TIMEOUT_MS as SILENCE_MS, PEER_SUSPECT_MS as SILENT_MS};
+
+/// Silence is counted in steps, so that a pause of this node itself, however long, is one step. The first is longer than [`PING_MS`].
+const FIRST_SILENCE_STEP_MS: u64 = 300;
+const SILENCE_STEP_MS: u64 = 200;
 
 /// How long to wait for a peer's hello.
 pub const HELLO_MS: u64 = 1_000;
@@ -81,7 +85,7 @@ pub enum LinkError {
     #[error("closed by the peer")]
     Closed,
     /// The peer has sent nothing for [`LINK_TIMEOUT_MS`].
-    #[error("the peer has sent nothing for {LINK_TIMEOUT_MS} ms")]
+    #[error("the peer has sent nothing for too long")]
     Silent,
     /// A frame cannot be decoded.
     #[error("malformed frame: {0}")]
@@ -119,8 +123,18 @@ pub struct Outbound {
     is_awaited: Cell<bool>,
     wake: Notify,
     closed: Cell<Option<&'static str>>,
-    /// When the peer has sent something.
-    heard: Cell<Option<Instant>>,
+    /// `None` until the stream is read.
+    silence: Cell<Option<Silence>>,
+    /// Replaces [`LINK_TIMEOUT_MS`].
+    timeout_ms: Option<u64>,
+}
+
+/// The time since a peer last sent something.
+#[derive(Clone, Copy)]
+pub(crate) struct Silence {
+    pub since: Instant,
+    /// For how much of it this node has been listening.
+    pub observed_ms: u64,
 }
 
 /// One frame of a call, or several others.
@@ -133,6 +147,10 @@ struct Queued {
 }
 
 impl Outbound {
+    pub(crate) fn with_timeout_ms(timeout_ms: u64) -> Outbound {
+        Outbound { timeout_ms: Some(timeout_ms), ..Outbound::default() }
+    }
+
     /// Queues a frame; it is written with all others of this turn. A `call` can be [given up](Outbound::give_up).
     pub fn send(&self, frame: &Frame, lane: Lane, call: Option<u64>) {
         let mut queue = self.queues[lane as usize].borrow_mut();
@@ -176,7 +194,11 @@ impl Outbound {
 
     /// Whether the peer has sent something in the last [`PEER_SUSPECT_MS`].
     pub fn hears(&self) -> bool {
-        self.heard.get().is_some_and(|heard| heard.elapsed() < Duration::from_millis(PEER_SUSPECT_MS))
+        self.silence().is_some_and(|silence| silence.observed_ms < PEER_SUSPECT_MS)
+    }
+
+    pub(crate) fn silence(&self) -> Option<Silence> {
+        self.silence.get()
     }
 
     /// What is to be written next; empty if nothing may be now.
@@ -410,16 +432,31 @@ async fn read(mut reader: impl AsyncRead + Unpin, outbound: &Outbound, user: &im
                 tokio::task::yield_now().await;
             }
         }
-        outbound.heard.set(Some(Instant::now()));
-        let silence = Duration::from_millis(LINK_TIMEOUT_MS);
         buffer.reserve(16 << 10);
-        match timeout(silence, reader.read_buf(&mut buffer)).await {
-            Err(_) => return LinkError::Silent,
-            Ok(Err(error)) => return error.into(),
-            Ok(Ok(0)) => return LinkError::Closed,
-            Ok(Ok(_)) => {}
+        match listen(outbound, reader.read_buf(&mut buffer)).await {
+            None => return LinkError::Silent,
+            Some(Err(error)) => return error.into(),
+            Some(Ok(0)) => return LinkError::Closed,
+            Some(Ok(_)) => {}
         }
     }
+}
+
+/// Waits for a read, and counts the peer's silence meanwhile. `None` when the link times out.
+async fn listen<T>(outbound: &Outbound, read: impl Future<Output = T>) -> Option<T> {
+    let (mut read, since) = (std::pin::pin!(read), Instant::now());
+    let (mut observed_ms, mut step_ms) = (0, FIRST_SILENCE_STEP_MS);
+    let timeout_ms = outbound.timeout_ms.unwrap_or(LINK_TIMEOUT_MS);
+    while observed_ms < timeout_ms {
+        outbound.silence.set(Some(Silence { since, observed_ms }));
+        if let Ok(result) = timeout(Duration::from_millis(step_ms), read.as_mut()).await {
+            outbound.silence.set(Some(Silence { since, observed_ms: 0 }));
+            return Some(result);
+        }
+        observed_ms += step_ms;
+        step_ms = SILENCE_STEP_MS.min(timeout_ms.saturating_sub(observed_ms));
+    }
+    None
 }
 
 /// Frames of which not all chunks have come, by lane.

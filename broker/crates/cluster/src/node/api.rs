@@ -27,6 +27,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use crate::control::status::Status;
 use crate::host::ShardHost;
 pub use crate::host::session_queues::{LedSessions, Peek, SessionRequest};
+use crate::limits::PAUSE_MAX_DEFAULT;
 use crate::links::net::Net;
 use crate::node::ClusterNode;
 use crate::node::bans::BanRequest;
@@ -211,6 +212,16 @@ pub enum ClusterRequest {
         question: Bytes,
         /// Receives an entry for each of them, also for those that are silent.
         answer: oneshot::Sender<Vec<MemberAnswer>>,
+    },
+    /// The same for one member.
+    #[doc(hidden)]
+    AskMember {
+        /// Name of the member.
+        name: String,
+        /// The question.
+        question: Bytes,
+        /// Receives `None` if the member does not answer in time.
+        answer: oneshot::Sender<Option<Bytes>>,
     },
     /// From now on, the questions of other members go here.
     AnswerMembers(mpsc::Sender<Inquiry>),
@@ -422,9 +433,20 @@ impl ClusterChannels {
 ///
 /// # Errors
 /// When the peer address can't be listened on, or the log can't be read.
-pub async fn run(config: ClusterConfig, world: ClusterWorld, mut channels: ClusterChannels) -> anyhow::Result<()> {
+pub async fn run(config: ClusterConfig, world: ClusterWorld, channels: ClusterChannels) -> anyhow::Result<()> {
+    run_with_pause_max(config, PAUSE_MAX_DEFAULT, world, channels).await
+}
+
+/// The same with another longest pause of a node that costs no connection.
+#[doc(hidden)]
+pub async fn run_with_pause_max(
+    config: ClusterConfig,
+    pause_max: Duration,
+    world: ClusterWorld,
+    mut channels: ClusterChannels,
+) -> anyhow::Result<()> {
     mqtt_replication::seed(config.seed);
-    let this = ClusterNode::new(config, &world, channels.status);
+    let this = ClusterNode::new(config, pause_max, &world, channels.status);
     let _end = this.tasks.end_on_drop();
     this.start(Box::new(ShardHost::build)).await?;
     let (mut from_workers, mut handled) = (world.from_workers, 0);

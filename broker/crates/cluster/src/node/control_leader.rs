@@ -9,11 +9,12 @@ use mqtt_replication::Group;
 use mqtt_runtime::clock::Clock;
 use tokio::time::Instant;
 
-use crate::control::leases::{MemberView, member_step};
+use crate::control::leases::{Contact, MemberView, member_step};
 use crate::control::placement;
 use crate::control::rpc::ControlResponse;
 use crate::control::state::{Control, ControlAnswer, ControlCommand};
 use crate::control::status::{Overview, Report};
+use crate::control::suspension::SuspensionStep;
 use crate::control::time::{self, ClusterTime, TimeReport};
 use crate::node::ClusterNode;
 use crate::node::adoption::Adoption;
@@ -36,6 +37,8 @@ pub(super) struct ControlLeader {
     /// Incarnations that get no lease any more, because the command that ends them is in the log, and since when. A lease granted
     /// now would outlive them.
     revoked: BTreeMap<NodeIncarnation, Instant>,
+    /// Incarnations whose suspension was proposed, and for which version of the control state. They get no lease in that version.
+    suspending: BTreeMap<NodeIncarnation, u64>,
     unreachable_since: BTreeMap<NodeId, Instant>,
     /// The version of the control state in which no replica had to move.
     well_placed: Option<u64>,
@@ -44,13 +47,15 @@ pub(super) struct ControlLeader {
 impl ControlLeader {
     /// A majority follows this node in `term`. In a new term, or after it stood still, every member gets the full time to report again.
     fn confirmed(&mut self, term: u64, now: Instant) {
-        if self.term != term || self.has_stood_still(now) {
-            self.heard.values_mut().for_each(|(heard_at, _)| *heard_at = now);
-        }
+        let begins_anew = self.term != term || self.has_stood_still(now);
         if self.term != term {
             // Commands proposed in an earlier term have been applied by now, or never will be.
             let ControlLeader { heard, clocks, .. } = mem::take(self);
             *self = ControlLeader { heard, clocks, term, ..ControlLeader::default() };
+        }
+        if begins_anew {
+            let undecided = self.heard.iter_mut().filter(|(origin, _)| !self.revoked.contains_key(origin));
+            undecided.for_each(|(_, (heard_at, _))| *heard_at = now);
         }
         self.confirmed_at = Some(now);
     }
@@ -70,11 +75,13 @@ impl ControlLeader {
         let refusal = match control.members.get(&origin.node) {
             Some(member) if member.unreachable || member.origin.incarnation > origin.incarnation => ControlAnswer::Over,
             Some(member) if member.origin != origin => ControlAnswer::Unknown,
-            Some(_) if self.revoked.contains_key(&origin) => return Some(ControlResponse::NotLeader(None)),
+            Some(_) if self.revoked.contains_key(&origin) || self.suspending.get(&origin) == Some(&control.version) => {
+                return Some(ControlResponse::NotLeader(None));
+            }
             Some(_) => {
                 self.clocks.insert(origin.node, (clock.steady_ms(), report.time));
                 self.heard.insert(origin, (Instant::now(), report));
-                return None;
+                return control.suspensions.get(&origin).cloned().map(ControlResponse::Suspended);
             }
             None if control.left.contains_key(&origin.node) => ControlAnswer::Left,
             None => ControlAnswer::Unknown,
@@ -130,11 +137,19 @@ impl ControlLeader {
 
     /// Checks all members, forgets incarnations that are no longer members, and returns the commands to propose. `voters` are those of
     /// the control group.
-    fn check_members(&mut self, control: &Control, voters: &BTreeSet<NodeId>, now: Instant) -> Vec<ControlCommand> {
+    fn check_members(
+        &mut self,
+        control: &Control,
+        voters: &BTreeSet<NodeId>,
+        contact: impl Fn(NodeIncarnation) -> Contact,
+        busy_max: Duration,
+        now: Instant,
+    ) -> Vec<ControlCommand> {
         let is_member =
             |origin: &NodeIncarnation| control.members.get(&origin.node).is_some_and(|m| m.origin == *origin);
         self.heard.retain(|origin, _| is_member(origin));
         self.revoked.retain(|origin, _| is_member(origin));
+        self.suspending.retain(|_, version| *version >= control.version);
         self.clocks.retain(|node, _| control.members.contains_key(node));
         for member in control.reachable() {
             // Silence counts from when this leader first expects to hear from the member.
@@ -143,16 +158,24 @@ impl ControlLeader {
         let mut commands = Vec::new();
         for member in control.members.values() {
             let (origin, heard) = (member.origin, self.heard.get(&member.origin));
-            let step = member_step(&MemberView {
+            let view = MemberView {
                 origin,
                 active: member.active,
                 unreachable: member.unreachable,
                 leaving: member.leaving,
                 synced: heard.is_some_and(|(_, report)| report.synced),
                 empty: member.leaving && !voters.contains(&origin.node) && self.has_no_replica(control, origin.node),
+                suspended: control.suspensions.contains_key(&origin),
+                contact: contact(origin),
                 silent_for: heard.map_or(Duration::ZERO, |(at, _)| now.duration_since(*at)),
                 denied_for: self.revoked.get(&origin).map(|since| now.duration_since(*since)),
-            });
+            };
+            let step = member_step(&view, busy_max);
+            // A proposal is repeated until it is decided, also if the member is heard again.
+            if step.suspends || self.suspending.get(&origin) == Some(&control.version) {
+                self.suspending.insert(origin, control.version);
+                commands.push(ControlCommand::Suspension(origin, SuspensionStep::Begin(control.version)));
+            }
             match step.may_renew {
                 Some(true) => drop(self.revoked.remove(&origin)),
                 Some(false) => drop(self.revoked.entry(origin).or_insert(now)),
@@ -246,7 +269,13 @@ impl ClusterNode {
         if replica.led_term() != Some(leader.term) || leader.has_stood_still(now) {
             return;
         }
-        let mut commands = leader.check_members(&control, &replica.replication_status().voters, now);
+        let contact = |origin| match self.contact(origin) {
+            // Without suspensions, only an eviction frees the member's client ids in time (K2).
+            Contact::Silent if !control.cluster_version.has_suspensions() => Contact::Lost,
+            contact => contact,
+        };
+        let voters = replica.replication_status().voters;
+        let mut commands = leader.check_members(&control, &voters, contact, self.pause_max.busy_max(), now);
         let has_changed = |ahead_ms: &i64| control.wall_offset_ms.abs_diff(*ahead_ms) > time::WALL_OFFSET_CHANGE_MIN_MS;
         let ahead_ms = leader.walls_ahead_ms(&control, &self.clock);
         commands.extend(ahead_ms.filter(has_changed).map(ControlCommand::SetWallOffset));

@@ -156,6 +156,7 @@ impl ClusterNode {
         };
         let members = control.members.values().filter(may_publish).map(|member| member.origin.node);
         self.routes.borrow_mut().set_members(members.filter(|node| *node != me.node).collect());
+        self.routes.borrow_mut().set_suspended(control.suspended().map(|origin| origin.node).collect());
         self.links.remember(control.members.values().map(|member| (member.origin.node, member.address.clone())));
         for origin in &ended {
             self.forwards.borrow_mut().ended(*origin);

@@ -21,29 +21,43 @@ use crate::node::{BEAT, ClusterNode, next_beat};
 /// Interval of the renewals. All members renew at the same moments of the cluster's time, so that the leader confirms its leadership
 /// once for all.
 const RENEWAL_MS: u64 = 200;
+/// Interval at which peers are asked again for their routes. They answer each request with whole lists.
+const ROUTES_RETRY: Duration = Duration::from_millis(500);
 
 impl ClusterNode {
     pub(super) async fn lease_loop(self: Rc<Self>, first_beat: Instant) {
-        let mut wall_differs = false;
+        let (mut wall_differs, mut routes_asked) = (false, first_beat);
         loop {
             if self.joined().is_some() && !self.membership.borrow().is_drained() {
                 let (sent_ms, me) = (self.clock.steady_ms(), self.myself());
-                let reply = self.ask(ControlRequest::Renew(me, self.report())).await;
+                let reply = self.ask_current_leader(ControlRequest::Renew(me, self.report())).await;
                 if self.membership.borrow().is_drained() || self.myself() != me {
                     // The request has become unnecessary.
                     continue;
                 }
                 match reply {
                     Some(ControlResponse::Renewed { overview, time, version }) => {
+                        if self.membership.borrow_mut().take_suspended() {
+                            // Subscriptions have not waited for this node (K6).
+                            self.belongs_from(version);
+                            routes_asked = Instant::now();
+                        }
                         self.control.borrow_mut().leader_has(version);
                         self.volume.borrow_mut().note_promises(&overview);
                         self.membership.borrow_mut().renewed(sent_ms, overview);
                         self.follow_time(sent_ms, time, &mut wall_differs);
                         self.publish_lease();
                         if !self.knows_routes() {
-                            // Ask again the nodes that could not answer yet.
-                            self.ask_all_for_routes();
+                            if routes_asked.elapsed() >= ROUTES_RETRY {
+                                routes_asked = Instant::now();
+                                self.ask_all_for_routes();
+                            }
                             self.recall_routes();
+                        }
+                    }
+                    Some(ControlResponse::Suspended(suspension)) => {
+                        if self.end_suspension(suspension).await {
+                            continue;
                         }
                     }
                     Some(ControlResponse::Control(ControlAnswer::Over)) => self.evicted(),
@@ -57,6 +71,10 @@ impl ClusterNode {
                     }
                 }
                 self.update_serving();
+                if self.clock.steady_ms().saturating_sub(sent_ms) >= RENEWAL_MS {
+                    // The next renewal is overdue.
+                    continue;
+                }
             }
             let serves = self.membership.borrow().serves();
             match self.clock.estimated_cluster_ms().filter(|_| serves) {

@@ -41,6 +41,8 @@ struct IncarnationState {
     joined: Option<u64>,
     /// End of the lease on the steady clock.
     lease_until_ms: Option<u64>,
+    /// It was suspended since its last lease.
+    was_suspended: bool,
     /// Peers whose routes it knows.
     synced: BTreeSet<NodeId>,
     /// It has known all routes once; nodes that join later wait for it.
@@ -100,6 +102,19 @@ impl Membership {
     pub(super) fn renewed(&mut self, sent_ms: u64, overview: Overview) {
         self.incarnation.lease_until_ms = Some(sent_ms.saturating_add(LEASE.as_millis() as u64));
         self.overview = Rc::new(overview);
+    }
+
+    pub(super) fn suspended(&mut self) {
+        (self.incarnation.was_suspended, self.incarnation.lease_until_ms) = (true, None);
+    }
+
+    pub(super) fn was_suspended(&self) -> bool {
+        self.incarnation.was_suspended
+    }
+
+    /// True once after a suspension.
+    pub(super) fn take_suspended(&mut self) -> bool {
+        mem::take(&mut self.incarnation.was_suspended)
     }
 
     /// True if this is a change.

@@ -21,6 +21,8 @@ use crate::node::ClusterNode;
 const CONTROL_LEADER_SUSPECT_MS: u64 = 500;
 /// Time after the longest pause in which the node catches up, or is evicted. With the default pause, it ends within K3's three seconds.
 const RECOVERY: Duration = Duration::from_millis(800);
+/// A beat that follows the last after this time is late.
+const LATE_BEAT: Duration = Duration::from_millis(250);
 /// From the loss of the majority until the workers count: the lease, a beat and a tick.
 const CUT_OFF_NOTICED: Duration = Duration::from_millis(1_200);
 
@@ -32,6 +34,8 @@ pub(super) struct PauseMax(pub Duration);
 #[derive(Default)]
 pub(super) struct Pauses {
     last_beat: Option<Instant>,
+    /// When a beat was last late, because this node stood still or is overloaded.
+    late_at: Option<Instant>,
     /// Until then, no request is refused for being late.
     held_until: Option<Instant>,
     /// What the workers were last told.
@@ -59,9 +63,9 @@ impl PauseMax {
         self.0 + RECOVERY
     }
 
-    /// For how long clients stay connected to a node that may not serve. With a lease, it is only fetching routes.
-    fn cut_off(self, has_lease: bool) -> Duration {
-        if has_lease { self.wait_max() } else { self.wait_max().saturating_sub(CUT_OFF_NOTICED) }
+    /// For how long clients stay connected to a node that may not serve. One that is only slow gets all the time of a request.
+    fn cut_off(self, is_only_slow: bool) -> Duration {
+        if is_only_slow { self.wait_max() } else { self.wait_max().saturating_sub(CUT_OFF_NOTICED) }
     }
 }
 
@@ -73,8 +77,11 @@ impl Pauses {
     /// `awaited_until` is when the wait for the silent peers ends, if there are any. A hold is not extended for them: a peer that falls
     /// silent again and again must not keep every request waiting (K3).
     fn beat(&mut self, now: Instant, awaited_until: Option<Instant>) {
-        let stood_still =
-            self.last_beat.replace(now).is_some_and(|last| now - last >= Duration::from_millis(PEER_SUSPECT_MS));
+        let gap = self.last_beat.replace(now).map_or(Duration::ZERO, |last| now - last);
+        if gap >= LATE_BEAT {
+            self.late_at = Some(now);
+        }
+        let stood_still = gap >= Duration::from_millis(PEER_SUSPECT_MS);
         let held_until = self.held_until.or(awaited_until).max(stood_still.then(|| now + RECOVERY));
         self.held_until = held_until.filter(|until| now < *until);
     }
@@ -107,7 +114,8 @@ impl ClusterNode {
         pauses.beat(Instant::now(), silent_since.map(|since| since + self.pause_max.wait_max()));
         self.host().hold_deadlines(pauses.holds_deadlines());
 
-        let cut_off = self.pause_max.cut_off(self.has_lease());
+        let was_late = pauses.late_at.is_some_and(|at| at.elapsed() < self.pause_max.wait_max());
+        let cut_off = self.pause_max.cut_off(was_late || self.has_lease() || self.membership.borrow().was_suspended());
         if std::mem::replace(&mut pauses.cut_off, cut_off) != cut_off {
             self.to_all_workers(|| ToWorker::CutOffAfter { ms: cut_off.as_millis() as u64 });
         }

@@ -11,9 +11,7 @@ use crate::links::frames::Frame;
 use crate::links::link::Lane;
 use crate::node::ClusterNode;
 
-/// Timeout of one node's answer to a renewal, so that another can be asked before the lease ends.
-const RENEWAL_TIMEOUT: Duration = Duration::from_millis(400);
-/// Timeout of any other answer of a leader.
+/// Timeout of a leader's answer.
 const LEADER_TIMEOUT: Duration = Duration::from_millis(1_000);
 
 impl ClusterNode {
@@ -21,6 +19,18 @@ impl ClusterNode {
     pub(super) async fn ask(&self, request: ControlRequest) -> Option<ControlResponse> {
         let known = self.control.borrow().group().and_then(|group| group.leadership().borrow().leader);
         self.ask_around(known, request).await
+    }
+
+    /// The same for a request that is repeated anyway: gives up as soon as another leader is known.
+    pub(super) async fn ask_current_leader(&self, request: ControlRequest) -> Option<ControlResponse> {
+        let group = self.control.borrow().group();
+        let Some(mut leadership) = group.map(|group| group.leadership()) else { return self.ask(request).await };
+        let known = leadership.borrow().leader;
+        tokio::select! {
+            biased;
+            reply = self.ask_around(known, request) => reply,
+            Ok(_) = leadership.wait_for(|now| now.leader.is_some() && now.leader != known) => None,
+        }
     }
 
     /// Has the control group apply a command; `None` if no leader answers.
@@ -35,14 +45,16 @@ impl ClusterNode {
         self.ask_around(known.filter(|leader| *leader != self.myself().node), request).await
     }
 
-    /// Asks the leader that is known, then all other nodes. Returns the last answer if none of them is the leader.
+    /// Asks the leader that is known, then all other nodes, except silent ones. Returns the last answer if none of them is the leader.
     async fn ask_around(&self, known: Option<NodeId>, request: ControlRequest) -> Option<ControlResponse> {
-        let timeout = if matches!(request, ControlRequest::Renew(..)) { RENEWAL_TIMEOUT } else { LEADER_TIMEOUT };
         let mut candidates: Vec<NodeId> = known.into_iter().chain(self.links.nodes()).collect();
         let (mut asked, mut reply) = (Vec::new(), None);
         while let Some(node) = candidates.iter().copied().find(|node| !asked.contains(node)) {
             asked.push(node);
-            reply = self.ask_node(node, &request, timeout).await;
+            if node != self.myself().node && !self.links.hears(node) {
+                continue;
+            }
+            reply = self.ask_node(node, &request, LEADER_TIMEOUT).await;
             match &reply {
                 Some(ControlResponse::NotLeader(Some(leader))) => candidates.insert(0, *leader),
                 Some(ControlResponse::NotLeader(None)) | None => {}
@@ -121,6 +133,7 @@ impl ClusterNode {
                 ControlCommand::DeclareQueue { declaration, history }
             }
             ControlRequest::DeleteQueue(id) => ControlCommand::DeleteQueue(id),
+            ControlRequest::Suspension(origin, step) => ControlCommand::Suspension(origin, step),
             ControlRequest::Restore(step) => ControlCommand::Restore(step),
             ControlRequest::ChangeBans { change, now_ms } => ControlCommand::ChangeBans { change, now_ms },
         };

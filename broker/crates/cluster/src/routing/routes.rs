@@ -44,6 +44,8 @@ pub(crate) struct Routes<W> {
     links: BTreeMap<NodeId, PeerRoutes>,
     /// The other members that may accept publishes.
     members: BTreeSet<NodeId>,
+    /// Members that nothing waits for: they fetch all routes before they accept a publish again.
+    suspended: BTreeSet<NodeId>,
     settlements: VecDeque<Settlement<W>>,
     out: Vec<RouteOut<W>>,
     /// The last flush has left something that can be done now.
@@ -102,6 +104,7 @@ impl<W> Routes<W> {
             led: BTreeMap::new(),
             links: BTreeMap::new(),
             members: BTreeSet::new(),
+            suspended: BTreeSet::new(),
             settlements: VecDeque::new(),
             out: Vec::new(),
             has_more: false,
@@ -217,6 +220,11 @@ impl<W> Routes<W> {
             settlement.nodes.retain(|node, _| members.contains(node));
         }
         self.members = members;
+    }
+
+    /// Sets the suspended members, from the control group.
+    pub(crate) fn set_suspended(&mut self, suspended: BTreeSet<NodeId>) {
+        self.suspended = suspended;
     }
 
     /// Takes a frame of a linked peer. [`RouteFrame::Sync`] is answered later, by [`Routes::answer_syncs`].
@@ -354,7 +362,7 @@ impl<W> Routes<W> {
             applied(workers, &settlement.workers)
                 && settlement.nodes.iter().all(|(node, number)| {
                     let known = links.get(node).map(|peer| peer.applied);
-                    number.is_some_and(|number| known >= Some(number))
+                    number.is_some_and(|number| known >= Some(number)) || self.suspended.contains(node)
                 })
         };
         // A later request waits for at least as much, so the first that is not settled ends the search.

@@ -31,7 +31,10 @@ fn golden_bytes_of_the_control_group() {
     let read = |bytes: &[u8]| {
         let mut control = Control::default();
         control.restore(&bytes.to_vec().into())?;
-        Ok((control.snapshot().to_bytes().to_vec(), format!("{control:?}").replace(&no_bans, "")))
+        Ok((
+            control.snapshot().to_bytes().to_vec(),
+            format!("{control:?}").replace(&no_bans, "").replace(", suspensions: {}", ""),
+        ))
     };
     for version in ClusterVersion::ALL {
         golden::check_lines(&format!("control-snapshot-{version}"), samples(version, &Bans::default()), read);

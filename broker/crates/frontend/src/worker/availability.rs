@@ -20,8 +20,10 @@ pub(crate) const DRAINED: &str = "this node is being drained";
 #[derive(Default)]
 pub(crate) struct Availability {
     is_serving: bool,
-    /// While the node may not serve: the tick at which its clients are disconnected.
-    cut_off_at: Option<u32>,
+    /// The tick since which the node may not serve, until its clients are disconnected.
+    stopped_at: Option<u32>,
+    /// Replaces [`CUT_OFF_MS`].
+    cut_off_ms: Option<u64>,
     drain: Option<Drain>,
 }
 
@@ -42,12 +44,22 @@ impl Availability {
     /// Sets whether the node may serve.
     pub(crate) fn set_serving(&mut self, is_serving: bool, now: u32) {
         self.is_serving = is_serving;
-        self.cut_off_at = (!is_serving).then(|| self.cut_off_at.unwrap_or(now + ticks(CUT_OFF_MS)));
+        self.stopped_at = (!is_serving).then(|| self.stopped_at.unwrap_or(now));
+    }
+
+    pub(crate) fn set_cut_off_ms(&mut self, ms: u64) {
+        self.cut_off_ms = Some(ms);
+    }
+
+    /// For how many ticks clients wait for a node that may not serve.
+    pub(crate) fn cut_off_ticks(&self) -> u32 {
+        ticks(self.cut_off_ms.unwrap_or(CUT_OFF_MS))
     }
 
     /// True once when the node has not served for too long: its clients must be disconnected, so that they try another node.
     pub(crate) fn take_cut_off(&mut self, now: u32) -> bool {
-        self.cut_off_at.take_if(|at| *at <= now).is_some()
+        let ticks = self.cut_off_ticks();
+        self.stopped_at.take_if(|at| *at + ticks <= now).is_some()
     }
 
     /// The Reason String with which a CONNECT is refused now, if it is.

@@ -3,7 +3,6 @@
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::rc::Rc;
-use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -13,7 +12,7 @@ use mqtt_model::protocol::{Packet, ReasonCode, Version, decode, frame};
 use tokio::task::spawn_local;
 
 use super::flow::order::must_wait;
-use super::{Core, Worker, ticks};
+use super::{Core, Worker, handshake_task, ticks};
 use crate::connection::{Chunk, Connection, ConnectionKey, ProofStep, Renewal, State};
 use crate::limits::{
     AUTH_BYTES_MAX, EARLY_BYTES_MAX, LARGE_PACKET_BYTES_MIN, LARGE_PUBLISH_BYTES_MIN, PACKET_WORK, SCRATCH_BYTES,
@@ -34,28 +33,16 @@ pub(crate) fn accept(worker: &Rc<Worker>, accepted: Accepted) {
     let mut core = worker.core.borrow_mut();
     if core.has_room(&pending.origin) {
         core.connections.handshakes += 1;
-        spawn_local(shake_hands(worker.clone(), pending, Duration::from_millis(core.connections.limits.connect_ms)));
-    }
-}
-
-async fn shake_hands(worker: Rc<Worker>, pending: PendingConnection, timeout: Duration) {
-    let (peer, listener_state) = (pending.origin.peer, pending.origin.listener_state.share());
-    let done = pending.shake_hands(&worker.handshakes, timeout).await;
-    worker.core.borrow_mut().connections.handshakes -= 1;
-    match done {
-        Ok(pending) => begin(&worker, pending),
-        Err(error) => {
-            listener_state.handshakes_failed.fetch_add(1, Ordering::Relaxed);
-            if !error.is_silence() {
-                let observers = &worker.core.borrow().observers;
-                observers.log_stranger(&listener_state, peer, ReasonCode::UNSPECIFIED_ERROR, format_args!("{error}"));
-            }
-        }
+        spawn_local(handshake_task::run(
+            worker.clone(),
+            pending,
+            Duration::from_millis(core.connections.limits.connect_ms),
+        ));
     }
 }
 
 /// Starts MQTT on a connection. Its task has no buffer of its own: it reads into the worker's.
-fn begin(worker: &Rc<Worker>, pending: PendingConnection) {
+pub(super) fn begin(worker: &Rc<Worker>, pending: PendingConnection) {
     let Some(key) = worker.core.borrow_mut().add(pending) else { return };
     let worker = worker.clone();
     spawn_local(poll_fn(move |context| worker.core.borrow_mut().poll_connection(key, context)));
@@ -117,6 +104,7 @@ impl Core {
             match connection.state {
                 State::Orphan(_) => return Poll::Ready(()),
                 State::Closing { .. } => return self.poll_end(key, context),
+                State::Opening(_) if self.admission.has_connect(key) => return self.poll_gone(key, context),
                 _ => {}
             }
             if let State::Authenticating(proof) = &mut connection.state
@@ -240,6 +228,8 @@ impl Core {
             connection.extras.limited.is_some() || !connection.listener_state.rate.is_unlimited()
         });
         self.connections.read_bytes = bytes.len();
+        // After the read: these packets were sent before any SUBACK that has not waited for this node.
+        let may_route = self.may_route();
         let mut at = 0;
         loop {
             let rest = &bytes[at..];
@@ -275,6 +265,10 @@ impl Core {
                 continue;
             }
             match decode(rest, version, packet_bytes_max) {
+                Ok(Some((Packet::Publish(publish), _))) if !may_route && self.connections.session(key).is_some() => {
+                    self.postpone_publish(key, publish.qos);
+                }
+                Ok(Some((Packet::Subscribe(_) | Packet::Unsubscribe(_), _))) if !self.try_admit_change(key) => {}
                 Ok(Some((packet, length))) => {
                     self.observers.topics.begin_packet(at);
                     at += length;
@@ -303,7 +297,7 @@ impl Core {
         }
     }
 
-    /// Notices when a client disconnects while its password waits to be checked, which makes the check unnecessary.
+    /// Notices when a client disconnects while its password or its CONNECT waits, which makes that work unnecessary.
     /// Data that arrives meanwhile is stored up to a limit.
     fn poll_gone(&mut self, key: ConnectionKey, context: &mut Context<'_>) -> Poll<()> {
         let mut scratch = std::mem::take(&mut self.connections.scratch);

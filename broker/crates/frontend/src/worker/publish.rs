@@ -70,12 +70,9 @@ impl Core {
         if let Err(why) = check_limits(session, &publish, receive_maximum) {
             return self.break_off(key.slot, why);
         }
-        if !self.availability.is_serving() {
-            return self.refuse_publish(key, publish.qos, Outage::CutOff);
-        }
         let pressure = self.memory.pressure();
         if pressure > Pressure::None && takes_memory(pressure, &mut self.router, &publish) {
-            return self.refuse_publish(key, publish.qos, Outage::Memory);
+            return self.refuse_publish(key, publish.qos);
         }
         let ConnectParams { epoch, version, persistent, .. } = session.params;
         let token = (publish.qos > QoS::AtMostOnce).then(|| session.receipts.next_token());
@@ -159,18 +156,14 @@ impl Core {
         }
     }
 
-    /// Refuses a PUBLISH while this node may have lost the majority (K3), or while memory is scarce.
+    /// Refuses a PUBLISH while memory is scarce.
     #[cold]
-    fn refuse_publish(&mut self, key: ConnectionKey, qos: QoS, outage: Outage) {
-        let is_dropped = qos == QoS::AtMostOnce && !self.is_request(key);
-        let counters = &mut self.connections.counters;
-        match (is_dropped, outage) {
-            (true, Outage::Memory) => counters.dropped_memory += 1,
-            (true, _) => counters.dropped_not_serving += 1,
-            _ => {
-                counters.refused_memory += u64::from(matches!(outage, Outage::Memory));
-                self.disconnect_to_retry(key, outage);
-            }
+    fn refuse_publish(&mut self, key: ConnectionKey, qos: QoS) {
+        if qos == QoS::AtMostOnce && !self.is_request(key) {
+            self.connections.counters.dropped_memory += 1;
+        } else {
+            self.connections.counters.refused_memory += 1;
+            self.disconnect_to_retry(key, Outage::Memory);
         }
     }
 

@@ -57,6 +57,9 @@ impl StateMachine for Control {
         };
         // The state consists of maps of known length and plain values, which postcard can always encode.
         let encoded = match self.cluster_version >= ClusterVersion::V4 {
+            true if !self.suspensions.is_empty() => {
+                postcard::to_extend(&(self, &self.catalog, &self.restore, &self.bans, &self.suspensions), header)
+            }
             true if self.bans.is_empty() => postcard::to_extend(&(self, &self.catalog, &self.restore), header),
             true => postcard::to_extend(&(self, &self.catalog, &self.restore, &self.bans), header),
             false => postcard::to_extend(self, header),
@@ -79,11 +82,15 @@ impl StateMachine for Control {
             true => postcard::take_from_bytes(rest).map_err(|error| invalid(error.to_string()))?,
             false => Default::default(),
         };
-        let bans = match rest {
-            [] => Bans::default(),
+        let (bans, rest) = match rest {
+            [] => (Bans::default(), rest),
+            rest => postcard::take_from_bytes(rest).map_err(|error| invalid(error.to_string()))?,
+        };
+        let suspensions = match rest {
+            [] => Default::default(),
             rest => postcard::from_bytes(rest).map_err(|error| invalid(error.to_string()))?,
         };
-        *self = Control { cluster_version, catalog, restore, bans, ..state };
+        *self = Control { cluster_version, catalog, restore, bans, suspensions, ..state };
         Ok(())
     }
 }

@@ -1,6 +1,10 @@
 //! The control group's state machine, command by command.
 
+use mqtt_model::identity::ConnectionId;
+use mqtt_shard::Evicted;
+
 use super::*;
+use crate::limits::REVOKED_CONNECTIONS_MAX;
 
 fn joiner(node: u64, run: u64, name: &str) -> Joiner {
     Joiner {
@@ -192,4 +196,43 @@ fn bans_are_made_from_version_4_on_and_survive_a_snapshot() {
     assert_eq!(restored, control);
     let lift = |now_ms| ControlCommand::ChangeBans { change: BanChange::Remove(kind, ban.value.clone()), now_ms };
     assert_eq!([restored.apply(&lift(9)), restored.apply(&lift(8))], [ControlAnswer::Unknown, ControlAnswer::Done(4)]);
+}
+
+fn suspension(control: &mut Control, step: SuspensionStep) -> ControlAnswer {
+    control.apply(&ControlCommand::Suspension(joiner(1, 1, "a").origin, step))
+}
+
+fn revoke(slots: std::ops::Range<u32>) -> SuspensionStep {
+    let connections = slots.map(|slot| (ConnectionId { slot, ..ConnectionId::default() }, Evicted::TakenOver));
+    SuspensionStep::Revoke(connections.collect())
+}
+
+#[test]
+fn k4_a_suspension_ends_only_when_its_member_knows_all_that_was_revoked() {
+    let mut control = Control { cluster_version: ClusterVersion::V5, ..founded() };
+    for (step, answer) in [
+        (revoke(0..1), ControlAnswer::Outdated),
+        (SuspensionStep::Begin(1), ControlAnswer::Done(2)),
+        (revoke(0..1), ControlAnswer::Done(3)),
+        (revoke(0..1), ControlAnswer::Done(3)),
+        (SuspensionStep::End(2), ControlAnswer::Outdated),
+        (SuspensionStep::End(3), ControlAnswer::Done(4)),
+        (SuspensionStep::Begin(1), ControlAnswer::Outdated),
+    ] {
+        assert_eq!(suspension(&mut control, step.clone()), answer, "{step:?}");
+        let (snapshot, mut copy) = (mqtt_replication::StateMachine::snapshot(&control), Control::default());
+        mqtt_replication::StateMachine::restore(&mut copy, &snapshot.to_bytes().to_vec().into()).unwrap();
+        assert_eq!(copy, control);
+    }
+}
+
+#[test]
+fn a_suspended_member_that_loses_too_many_client_ids_is_evicted() {
+    let (mut control, most) =
+        (Control { cluster_version: ClusterVersion::V5, ..founded() }, REVOKED_CONNECTIONS_MAX as u32);
+    suspension(&mut control, SuspensionStep::Begin(1));
+    suspension(&mut control, revoke(0..most));
+    assert_eq!(control.suspended().count(), 1);
+    suspension(&mut control, revoke(most..most + 1));
+    assert!(control.suspensions.is_empty() && !control.is_reachable(NodeId(1)));
 }

@@ -101,10 +101,14 @@ impl Publishes {
         self.in_flight().next().map_or(u64::MAX, |(key, _)| key)
     }
 
-    /// Called at intervals: removes the publishes that have waited too long, and returns them in order.
-    pub(super) fn tick(&mut self) -> Vec<(u64, Receipt)> {
+    /// Called at intervals.
+    pub(super) fn tick(&mut self) {
         self.ticks = self.ticks.wrapping_add(1);
         self.pending.shrink();
+    }
+
+    /// Removes the publishes that have waited too long, and returns them in order.
+    pub(super) fn take_overdue(&mut self) -> Vec<(u64, Receipt)> {
         // Publishers wait for subscribers that take what they are sent, however slowly.
         let is_overdue = |pending: &Pending| self.ticks.wrapping_sub(pending.since) >= ticks_of(ANSWER_WITHIN);
         let overdue: Vec<u64> =

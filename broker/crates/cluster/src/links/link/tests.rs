@@ -173,3 +173,15 @@ proptest! {
         prop_assert_eq!(read, sent);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_pause_of_this_node_is_no_silence_of_the_peer() {
+    let outbound = Outbound::default();
+    let mut listening = std::pin::pin!(listen(&outbound, std::future::pending::<()>()));
+    assert!(timeout(Duration::from_millis(1), listening.as_mut()).await.is_err());
+    tokio::time::advance(Duration::from_secs(60)).await;
+    assert!(timeout(Duration::from_millis(PING_MS), listening.as_mut()).await.is_err());
+    assert!(outbound.hears());
+    assert_eq!(timeout(Duration::from_millis(LINK_TIMEOUT_MS), listening).await, Ok(None));
+    assert!(!outbound.hears());
+}

@@ -101,7 +101,7 @@ impl Core {
     }
 
     /// The same for a CONNECT that was admitted before the ban. Returns its client id if so.
-    pub(super) fn refuse_opening_if_banned(&mut self, key: ConnectionKey) -> Option<ClientId> {
+    pub(crate) fn refuse_opening_if_banned(&mut self, key: ConnectionKey) -> Option<ClientId> {
         let connection = self.connections.at(key.slot).filter(|connection| connection.generation == key.generation)?;
         let State::Opening(opening) = &connection.state else { return None };
         let who = Who { user: connection.user.as_deref().unwrap_or_default(), ..(&opening.params).into() };

@@ -36,12 +36,9 @@ impl Core {
     }
 
     /// Sends a message of a persistent session to its shard, which knows whether it has arrived before. The shard sends it once, to the
-    /// receivers that are known here: without the lease some may be missing, who are connected elsewhere by now (K6).
+    /// receivers that are known here.
     pub(super) fn publish_once(&mut self, key: ConnectionKey, packet_id: u16, source: &Outgoing<'_>) {
         let routed = self.find_receivers(source);
-        if !self.connections.promises.may_leave() {
-            return self.disconnect_to_retry(key, Outage::CutOff);
-        }
         self.record_topic(source);
         let connection = self.id_of(key);
         let Some(session) = self.connections.session(key) else { return };

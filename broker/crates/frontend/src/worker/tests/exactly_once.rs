@@ -37,7 +37,7 @@ fn delivery(seq: u64, received: bool) -> Delivery {
     Delivery { seq, message: message.into(), qos: Q2, retain: false, dup: received, received, identifiers: Vec::new() }
 }
 
-async fn connect_persistent(node: &Node) -> (Client, ConnectionId, u64) {
+pub(super) async fn connect_persistent(node: &Node) -> (Client, ConnectionId, u64) {
     let mut client = node.open(0).await;
     let hour = PropertiesBuilder::new().int(PropertyId::SessionExpiryInterval, 3600);
     client.connect_with(Version::V5, "client", false, &hour).await;

@@ -2,11 +2,13 @@
 
 use mqtt_model::message::QoS;
 use mqtt_model::protocol::{Packet, Version};
+use mqtt_shard::Evicted;
 use mqtt_shard::bus::ToWorker;
 
+use super::exactly_once::connect_persistent;
 use super::fixture::*;
 
-/// A client whose PUBLISH was acknowledged by a node that has lost its lease meanwhile.
+/// A client whose PUBLISH has reached a node that has lost its lease.
 async fn withheld(node: &Node) -> Client {
     let mut client = node.connect(0, Version::V5, "publisher").await;
     node.clock.hold_lease_until(node.clock.steady_ms());
@@ -66,7 +68,7 @@ fn an_acknowledgement_does_not_leave_because_its_client_goes() {
         publish(QoS::AtLeastOnce, 7, "nobody/wants/it", "x").encode(Version::V5, &mut bytes);
         bytes.extend([0xe0, 0]);
         client.send_bytes(&bytes).await;
-        client.expect_end().await;
+        client.expect_disconnect(0x9c).await;
     });
 }
 
@@ -131,5 +133,36 @@ fn a_worker_that_stood_still_reads_before_it_judges_keep_alive() {
         // The runtime and all its tasks continue an hour later.
         tokio::time::advance(std::time::Duration::from_secs(3600)).await;
         client.expect(Packet::PingResp).await;
+    });
+}
+
+#[test]
+fn k6_a_publish_waits_for_the_routes_as_well_as_for_the_lease() {
+    run_test(async {
+        let node = Node::start(1);
+        let mut client = withheld(&node).await;
+        node.command(0, ToWorker::Serving(false));
+        assert!(client.is_silent().await);
+        node.clock.hold_lease_until(u64::MAX);
+        assert!(client.is_silent().await);
+        node.command(0, ToWorker::Serving(true));
+        client.expect(puback_with(7, 0x10)).await;
+    });
+}
+
+#[test]
+fn k4_a_revoked_connection_gets_nothing_more_and_the_others_go_on() {
+    run_test(async {
+        let node = Node::start(1);
+        let (mut revoked, connection, _) = connect_persistent(&node).await;
+        let mut other = withheld(&node).await;
+        revoked.send(Packet::PingReq).await;
+        // The lease is back before the worker hears what was revoked.
+        node.clock.fence();
+        node.clock.hold_lease_until(u64::MAX);
+        assert!(revoked.is_silent().await);
+        node.command(0, ToWorker::Revoked(vec![(connection, Evicted::TakenOver)]));
+        revoked.expect_disconnect(0x8e).await;
+        other.expect(puback_with(7, 0x10)).await;
     });
 }

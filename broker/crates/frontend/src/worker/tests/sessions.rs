@@ -285,8 +285,8 @@ fn a_node_that_is_cut_off_refuses() {
         new.expect_nothing().await;
         new.publish(Q0, 0, "a", "x").await;
         new.publish(Q1, 1, "a", "x").await;
-        new.expect_disconnect(0x9c).await;
         old.publish(Q1, 1, "a", "x").await;
+        new.expect_disconnect(0x9c).await;
         old.expect_end().await;
         for (version, code) in [(Version::V5, 0x88), (Version::V3_1_1, 3)] {
             let mut client = node.open(0).await;
