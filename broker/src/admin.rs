@@ -18,7 +18,9 @@ mod monitoring;
 mod node;
 mod openapi;
 mod probe;
+mod proofs;
 mod publish;
+mod rebalance;
 mod recovery;
 mod refusals;
 mod restore;
@@ -30,7 +32,7 @@ mod topics;
 mod traces;
 mod users;
 
-use std::sync::atomic::AtomicU32;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 
 use anyhow::{Context as _, Result};
@@ -110,6 +112,14 @@ struct Shared {
     pulse: Pulse,
     /// Limits the lines about requests that were not allowed.
     denied: Mutex<LogRate>,
+    rebalance: rebalance::OwnRun,
+}
+
+impl Shared {
+    /// The clients that wait to connect to this node.
+    fn clients_waiting(&self) -> u64 {
+        self.node.workers.iter().map(|worker| worker.counters.clients_waiting.load(Ordering::Relaxed)).sum()
+    }
 }
 
 /// The sockets of the server.
@@ -140,9 +150,10 @@ pub(crate) async fn bind(admin: &Admin) -> Result<(AdminListeners, AdminTokens)>
 /// Serves until the process ends. Without listeners, it only answers what other members ask.
 pub(crate) async fn serve(listeners: Option<AdminListeners>, node: AdminState) {
     let pulse = Pulse::new(node.cluster.heartbeat.clone());
-    let shared = Arc::new(Shared { node, pulse, denied: Mutex::default() });
+    let shared = Arc::new(Shared { node, pulse, denied: Mutex::default(), rebalance: rebalance::OwnRun::default() });
     tokio::spawn(monitoring::watch(shared.clone()));
     tokio::spawn(sessions::end_abandoned(shared.clone()));
+    tokio::spawn(proofs::exchange(shared.clone()));
     let members = members::answer_members(shared.clone());
     let Some(listeners) = listeners else { return members.await };
     let probes = async {
@@ -203,6 +214,7 @@ fn router(shared: Arc<Shared>) -> Router {
         .merge(clients::routes())
         .merge(monitoring::routes())
         .merge(publish::routes())
+        .merge(rebalance::routes())
         .merge(retained::routes())
         .merge(sessions::routes())
         .merge(topics::routes())

@@ -8,7 +8,7 @@ mod recover;
 
 pub(crate) use admin_client::AdminClient;
 pub use ctl::ctl;
-pub use passwd::passwd;
+pub use passwd::{generate_passwords, passwd};
 pub use recover::recover;
 
 pub use crate::config::flags::*;

@@ -29,6 +29,8 @@ pub const ADMIN_PAGE_MAX: usize = 1000;
 
 /// Threads that check passwords; each needs about 20 MiB during a check.
 pub const CHECK_THREADS_MAX: usize = 4;
+/// How long a starting node fetches the proofs of verified passwords before it is ready. It gets the rest while it serves.
+pub(crate) const PROOFS_CATCH_UP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Bytes of an issuer's key set. A larger one is refused, and the previous one stays in force.
 pub const TOKEN_KEYS_BYTES_MAX: usize = 256 << 10;
@@ -116,6 +118,15 @@ pub const ZONE_FILE_TIMEOUT: Duration = Duration::from_secs(5);
 pub const START_TIMEOUT: Duration = Duration::from_secs(2);
 /// Longest duration of a drain.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Clients that a rebalance disconnects per second in the whole cluster.
+pub(crate) const REBALANCE_RATE_DEFAULT: u32 = 100;
+/// The highest rate that may be asked for.
+pub(crate) const REBALANCE_RATE_MAX: u32 = 10_000;
+/// How long a round of a rebalance waits for its clients. Then the rebalance fails.
+pub(crate) const REBALANCE_RETURN_SECONDS_DEFAULT: u32 = 30;
+/// The longest wait that may be asked for.
+pub(crate) const REBALANCE_RETURN_SECONDS_MAX: u32 = 3600;
 
 // Limits that depend on each other.
 const _: () = {

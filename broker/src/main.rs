@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
 use clap::{CommandFactory as _, FromArgMatches as _};
-use mqtt_broker::cli::{self, Cli, Command, LocalArguments, Run};
+use mqtt_broker::cli::{self, Cli, Command, GenerateFor, LocalArguments, Run};
 use mqtt_broker::config::Config;
 use mqtt_broker::local::{Access, Local};
 use mqtt_broker::log_format::Lines;
@@ -31,14 +31,14 @@ fn main() -> ExitCode {
     let stop = listen_to_signals();
     forget_empty_variables();
     let compression = forget_span_compression();
-    let cli = parse_arguments();
+    let (cli, generate) = parse_arguments();
     let (set_log_filter, from_environment) = start_log();
     if let (Some(variable), None) = (compression, &cli.command) {
         tracing::warn!("{variable} is ignored: spans are sent without compression");
     }
     // A person runs these commands, so their errors go to the terminal instead of the log.
     let answers_a_person = cli.command.is_some() || cli.run.check_config;
-    match stop.and_then(|(runtime, stop)| run(&runtime, stop, cli, set_log_filter, from_environment)) {
+    match stop.and_then(|(runtime, stop)| run(&runtime, stop, cli, generate, set_log_filter, from_environment)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) if answers_a_person => {
             terminal::note(format_args!("error: {error:#}"));
@@ -51,9 +51,11 @@ fn main() -> ExitCode {
     }
 }
 
-fn parse_arguments() -> Cli {
+fn parse_arguments() -> (Cli, Option<GenerateFor>) {
     let mut command = Cli::command().version(version());
-    Cli::from_arg_matches_mut(&mut command.get_matches_mut()).unwrap_or_else(|error| error.format(&mut command).exit())
+    let matches = command.get_matches_mut();
+    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit());
+    (cli, GenerateFor::asked_by(&matches))
 }
 
 /// The release and its commit. They are looked up here, so that a new commit compiles no library again.
@@ -117,6 +119,7 @@ fn run(
     runtime: &Runtime,
     stop: StopSignals,
     cli: Cli,
+    generate: Option<GenerateFor>,
     set_log_filter: SetLogFilter,
     from_environment: bool,
 ) -> Result<()> {
@@ -132,7 +135,10 @@ fn run(
         Some(Command::Passwd(asked)) => {
             // `passwd` waits for input, so Ctrl-C must end it at once.
             stop.give_back();
-            cli::passwd(&asked)
+            match generate {
+                Some(users) => cli::generate_passwords(&asked, &users),
+                None => cli::passwd(&asked),
+            }
         }
         Some(Command::Ctl(asked)) => {
             stop.give_back();

@@ -1,7 +1,7 @@
 //! `GET /healthz` and `GET /readyz`: whether the process works, and whether it can serve clients now.
 //!
-//! Deliberately absent: the conditions for being ready. The cluster node decides them, and explains why it is not
-//! ready.
+//! Deliberately absent: the cluster's conditions for being ready. The cluster node decides them, and explains why it
+//! is not ready.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -54,6 +54,8 @@ pub(super) fn why_not_ready(shared: &Shared) -> Option<String> {
         Some(status.not_ready.clone())
     } else if status.cluster == 0 {
         Some("has not joined a cluster yet".to_owned())
+    } else if *shared.node.auth.checker().verified().catching_up().borrow() {
+        Some("learns from the other nodes which passwords they have verified".to_owned())
     } else {
         None
     }

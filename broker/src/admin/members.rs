@@ -21,7 +21,9 @@ use serde_json::{Value, json};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-use super::{Shared, ask, clients, ending, monitoring, no_answer, node, refusals, refuse, sessions, topics};
+use super::{
+    Shared, ask, clients, ending, monitoring, no_answer, node, proofs, rebalance, refusals, refuse, sessions, topics,
+};
 use crate::limits::{ADMIN_REQUEST_WAIT, MEMBER_ANSWER_BYTES_MAX, MEMBER_QUESTIONS_MAX, TRACE_EVENTS_MAX, TRACES_MAX};
 
 /// A question that every node answers about itself, with a list.
@@ -54,6 +56,10 @@ pub(super) enum Question {
     Sessions(sessions::MemberQuestion),
     /// See [`topics::MemberQuestion`].
     Topics(topics::MemberQuestion),
+    /// See [`rebalance::MemberQuestion`].
+    Rebalance(rebalance::MemberQuestion),
+    /// See [`proofs::MemberQuestion`].
+    Proofs(proofs::MemberQuestion),
 }
 
 /// The answer of one node.
@@ -163,6 +169,13 @@ pub(super) async fn gather_within(
     Ok(Gathered { items, next, missing })
 }
 
+/// The items of one other member, if it answers.
+pub(super) async fn ask_member(shared: &Shared, name: &str, question: &Question) -> Option<Vec<Value>> {
+    let (name, question) = (name.to_owned(), Bytes::from(serde_json::to_vec(question).ok()?));
+    let answer = ask_cluster(shared, |answer| ClusterRequest::AskMember { name, question, answer }).await.ok()??;
+    serde_json::from_slice::<Part>(&answer).ok().map(|part| part.items)
+}
+
 /// Every other member, with its answer if there is one.
 async fn ask_others(shared: &Shared, question: Vec<u8>) -> Vec<(String, Option<Part>)> {
     let (answer, wait) = oneshot::channel();
@@ -239,6 +252,8 @@ async fn answer(shared: &Arc<Shared>, question: Question) -> Result<Part, Respon
         Question::Monitoring(question) => monitoring::answer(shared, question).await,
         Question::Sessions(question) => sessions::answer(shared, question).await,
         Question::Topics(question) => topics::answer(shared, question).await,
+        Question::Proofs(question) => Ok(proofs::answer(shared, question).await),
+        Question::Rebalance(question) => rebalance::answer(shared, question).await,
         Question::Node => Ok(Part::of(vec![node::Figures::of(shared)], 1)),
         Question::Clients(wanted) => clients::own_by_id(shared, wanted).await,
         Question::Users { after, limit } => {

@@ -59,6 +59,7 @@ struct Snapshot {
     totals: Totals,
     latencies: [(&'static str, &'static str, Latencies); 4],
     probe: Findings,
+    password_hashes: u64,
     spans_sent: u64,
     /// Dropped spans, by reason.
     spans_dropped: [(&'static str, u64); 2],
@@ -101,6 +102,7 @@ impl Snapshot {
             ("members", "Nodes of the cluster", status.members.len() as i64),
             ("cluster_connections", "Client connections of all nodes", connections),
             ("cluster_sessions", "Persistent sessions of the cluster", sessions as i64),
+            ("clients_waiting", "Clients that wait to connect to this node", shared.clients_waiting() as i64),
             ("peers_linked", "Other nodes that this node has a link to", status.linked as i64),
             ("shards", "Shards of the cluster", i64::from(status.shards)),
             ("shards_under_replicated", "Shards with a replica missing or behind", shards.under_replicated as i64),
@@ -174,6 +176,11 @@ impl Snapshot {
                 "1 while memory is scarce and what would be stored is refused, 2 while every CONNECT and PUBLISH is",
                 node.memory.pressure() as i64,
             ),
+            (
+                "password_proofs",
+                "Users whose verified password this node recognizes without its slow hash",
+                node.auth.checker().verified().count() as i64,
+            ),
             ("subscribes_unsettled", "SUBSCRIBE packets whose answer waits for other nodes", status.unsettled as i64),
         ];
         let read = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
@@ -220,6 +227,7 @@ impl Snapshot {
             totals,
             latencies,
             probe,
+            password_hashes: node.auth.checker().slow_hashes(),
             spans_sent,
             spans_dropped,
             lags,
@@ -289,6 +297,7 @@ impl Collector for Snapshot {
                 "Messages of the probe that were not acknowledged within 5 seconds",
                 self.probe.unanswered,
             ),
+            ("password_hashes", "Passwords that this node has checked with a slow hash", self.password_hashes),
             ("spans_sent", "Spans that the collector of telemetry.otlp_endpoint has accepted", self.spans_sent),
         ] {
             let counter = ConstCounter::new(value);

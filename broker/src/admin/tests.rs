@@ -137,7 +137,7 @@ async fn start_beating(
                     let _ = answer.send(other_members(&question));
                 }
                 ClusterRequest::AnswerMembers(_) | ClusterRequest::MessageQueues(_) => {}
-                ClusterRequest::Bans(_) => {}
+                ClusterRequest::Bans(_) | ClusterRequest::AskMember { .. } => {}
                 ClusterRequest::Backup(..) | ClusterRequest::Restore(..) | ClusterRequest::SentRestore(..) => {}
                 ClusterRequest::Finalize(answer) => {
                     let _ = answer.send(Err(api::FinalizeError::Unreachable { name: "mqtt-2".into() }));
@@ -279,7 +279,10 @@ fn workers(count: u16, counted: Counters) -> Vec<WorkerHandle> {
                         let users = users.map(|(user, connections)| UserConnections { user: user.into(), connections });
                         let _ = answer.send(users.collect());
                     }
-                    AdminRequest::Topics(_) => {}
+                    AdminRequest::Rebalance(mqtt_frontend::worker::RebalanceRequest::Count(answer)) => {
+                        let _ = answer.send(1);
+                    }
+                    AdminRequest::Topics(_) | AdminRequest::Rebalance(_) => {}
                     AdminRequest::Disconnect { client_id, answer } => drop(answer.send(client_id == own)),
                     AdminRequest::Subscriptions { answer, .. } => {
                         let client_id = own.as_str().into();
@@ -415,6 +418,16 @@ async fn every_node_tells_its_figures_and_its_limits() {
     }
     let (_, body) = ask(address, "GET /api/v1/limits", "").await;
     assert!(body.contains("\"receive_maximum\":1024"), "{body}");
+}
+
+#[tokio::test]
+async fn no_rebalance_begins_while_a_member_is_silent() {
+    let address = start(healthy(), None).await;
+    for request in ["GET /api/v1/rebalance", "DELETE /api/v1/rebalance"] {
+        let (code, body) = ask(address, request, "").await;
+        assert!(code == 200 && body.contains("mqtt-2 does not answer"), "{body}");
+    }
+    assert_eq!(ask(address, "POST /api/v1/rebalance", "").await.0, 409);
 }
 
 /// The document describes the routes, and [`ask_as`] compares every answer with it.
@@ -937,7 +950,7 @@ async fn another_machine_needs_no_token_only_if_anonymous_requests_are_allowed()
         let (_channels, cluster) = api::channels();
         let pulse = Pulse::new(cluster.heartbeat.clone());
         let node = AdminState { allow_anonymous, ..state(cluster, Vec::new(), None) };
-        let shared = Arc::new(Shared { node, pulse, denied: Mutex::default() });
+        let shared = Arc::new(Shared { node, pulse, denied: Mutex::default(), rebalance: rebalance::OwnRun::default() });
         let service = hyper_util::service::TowerToHyperService::new(router(shared));
         for path in ["/api/v1/limits", "/"] {
             let from = RequestAddress([192, 0, 2, 1].into());

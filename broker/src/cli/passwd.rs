@@ -1,15 +1,18 @@
-//! `mqtt-broker passwd`: writes the entry of one user in a password file, and leaves the others unchanged.
+//! `mqtt-broker passwd`: writes the entries of some users in a password file, and leaves the others unchanged.
+
+mod user_list;
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, BufRead as _, IsTerminal as _, Read as _, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
-use mqtt_auth::{hash_password, without_user};
+use mqtt_auth::{generate_password, hash_password, without_user, without_users};
 use mqtt_runtime::bounded_file;
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
-use crate::cli::PasswdArguments;
+use crate::cli::{GenerateFor, PasswdArguments};
 use crate::limits::{USERS_BYTES_MAX, VALUE_FILE_BYTES_MAX};
 use crate::terminal;
 
@@ -19,21 +22,64 @@ use crate::terminal;
 /// If the file cannot be read or written, or the user to remove does not exist.
 pub fn passwd(asked: &PasswdArguments) -> Result<()> {
     let name = asked.file.display();
-    let before = match bounded_file::read_to_string(&asked.file, USERS_BYTES_MAX) {
-        Ok(text) => text,
-        Err(error) if error.kind() == io::ErrorKind::NotFound && !asked.delete => String::new(),
-        Err(error) => return Err(error).with_context(|| name.to_string()),
-    };
-    let (mut text, had_user) = without_user(&before, &asked.user);
+    let (mut text, had_user) = without_user(&read_file(asked)?, &asked.user);
     if asked.delete {
         ensure!(had_user, "{name} has no user {:?}: check the name", asked.user);
     } else {
         text.push_str(&hash_password(&asked.user, read_password()?.as_bytes(), asked.scram)?);
     }
-    // Replace the file in one step, since a broker may read it at any moment.
-    let mut unfinished = asked.file.clone().into_os_string();
+    replace_file(&asked.file, &text, || Ok(()))
+}
+
+/// Gives users random passwords, and prints them.
+///
+/// # Errors
+/// If a file cannot be read or written, a name is invalid, or the passwords cannot be printed. The password file is then unchanged.
+#[doc(hidden)]
+pub fn generate_passwords(asked: &PasswdArguments, whom: &GenerateFor) -> Result<()> {
+    let name = asked.file.display();
+    let users = match whom {
+        GenerateFor::User => vec![asked.user.clone()],
+        GenerateFor::List(list) => user_list::read(list)?,
+    };
+    let (mut text, replaced) = without_users(&read_file(asked)?, &users.iter().map(String::as_str).collect());
+    let mut printed = String::new();
+    for user in &users {
+        let (password, lines) = generate_password(user, asked.scram)?;
+        text.push_str(&lines);
+        ensure!(
+            text.len() as u64 <= USERS_BYTES_MAX,
+            "{name} would grow beyond the limit of {USERS_BYTES_MAX} bytes; give fewer users"
+        );
+        printed.push_str(&match whom {
+            GenerateFor::User => format!("{password}\n"),
+            GenerateFor::List(_) => format!("{user}:{password}\n"),
+        });
+    }
+    // A password that nobody has seen would lock its user out, so even a closed pipe is an error.
+    replace_file(&asked.file, &text, || {
+        let written = io::stdout().write_all(printed.as_bytes()).and_then(|()| io::stdout().flush());
+        written.with_context(|| format!("cannot print the passwords, so {name} is unchanged"))
+    })?;
+    if replaced > 0 {
+        note!("replaced {replaced} of the passwords in {name}");
+    }
+    Ok(())
+}
+
+fn read_file(asked: &PasswdArguments) -> Result<String> {
+    match bounded_file::read_to_string(&asked.file, USERS_BYTES_MAX) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound && !asked.delete => Ok(String::new()),
+        read => read.with_context(|| asked.file.display().to_string()),
+    }
+}
+
+/// Replaces the file in one step, since a broker may read it at any moment; but not if `before_rename` fails.
+fn replace_file(path: &Path, text: &str, before_rename: impl FnOnce() -> Result<()>) -> Result<()> {
+    let name = path.display();
+    let mut unfinished = path.as_os_str().to_owned();
     unfinished.push(".unfinished");
-    let mode = fs::metadata(&asked.file).map_or(0o600, |data| data.mode() & 0o777);
+    let mode = fs::metadata(path).map_or(0o600, |data| data.mode() & 0o777);
     // What is there may be a link to another file.
     let _ = fs::remove_file(&unfinished);
     let opened = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&unfinished);
@@ -44,7 +90,8 @@ pub fn passwd(asked: &PasswdArguments) -> Result<()> {
     file.set_permissions(fs::Permissions::from_mode(mode))?;
     file.write_all(text.as_bytes())?;
     file.sync_all()?;
-    fs::rename(&unfinished, &asked.file).with_context(|| name.to_string())
+    before_rename().inspect_err(|_| drop(fs::remove_file(&unfinished)))?;
+    fs::rename(&unfinished, path).with_context(|| name.to_string())
 }
 
 fn read_password() -> Result<String> {

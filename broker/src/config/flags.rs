@@ -6,8 +6,10 @@ mod clients;
 mod confirmation;
 mod import;
 mod monitoring;
+mod passwd;
 mod publish;
 mod queue;
+mod rebalance;
 mod sessions;
 mod topics;
 
@@ -20,8 +22,11 @@ pub use self::bans::*;
 pub use self::clients::*;
 pub use self::import::{ImportArguments, ImportFiles, ImportSource, MosquittoFiles};
 pub use self::monitoring::*;
+pub use self::passwd::GenerateFor;
 pub use self::publish::*;
 pub use self::queue::{DeclarationFlags, DeclareArguments, QueueQuestion, Replay};
+#[doc(hidden)]
+pub use self::rebalance::RebalanceArguments;
 pub use self::sessions::*;
 pub use self::topics::*;
 
@@ -49,6 +54,7 @@ pub enum Command {
     /// Make the certificates by which the nodes of a cluster recognize each other, and their authority; existing files are kept
     Certificates(CertificatesArguments),
     /// Add, change or remove a user in a password file
+    #[command(args = passwd::flags(), mut_arg("user", passwd::optional_with_list))]
     Passwd(PasswdArguments),
     /// Ask running brokers who is connected, what waits, and why a client was refused
     Ctl(CtlArguments),
@@ -381,6 +387,10 @@ pub enum Question {
     /// See [`BanQuestion`].
     #[command(flatten)]
     AboutBans(BanQuestion),
+    /// Even out the connections, as after scaling out: brokers with more than their share disconnect clients, without their wills,
+    /// until the load balancer has spread them
+    #[doc(hidden)]
+    Rebalance(RebalanceArguments),
 }
 
 /// How to connect as an MQTT client.

@@ -12,6 +12,7 @@ mod input_limits;
 mod listeners;
 mod openssl;
 mod passwd;
+mod proofs;
 mod rates;
 mod refusals;
 mod revocation;

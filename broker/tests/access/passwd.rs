@@ -1,4 +1,4 @@
-//! `mqtt-broker passwd` on a terminal.
+//! `mqtt-broker passwd` on a terminal, and with generated passwords.
 
 use std::fs::{File, OpenOptions};
 use std::io::{Read as _, Write as _};
@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
 
+use mqtt_broker::auth::Passwords;
 use mqtt_test_support::broker::{passwd, program};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 
@@ -89,4 +90,39 @@ fn a_link_at_the_place_of_the_new_file_is_not_followed() {
     passwd(&users, "ann", "s3cret", &[]);
     assert_eq!(std::fs::read_to_string(victim).unwrap(), "precious");
     assert!(std::fs::read_to_string(users).unwrap().starts_with("ann:"));
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn generated_passwords_are_printed_and_stored_or_nothing_changes() {
+    let folder = tempfile::tempdir().unwrap();
+    let list: Vec<u8> = "\u{feff}zoë\r\n\r\nbob\r\nzoë".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    std::fs::write(folder.path().join("list"), list).unwrap();
+    let run = |words: &str, output: Stdio| {
+        let mut command = Command::new(program());
+        command.current_dir(&folder).args(["passwd", "users"]).args(words.split(' ')).stdout(output);
+        let done = command.stdin(File::open(folder.path().join("list")).unwrap()).output().unwrap();
+        (done.status.code().unwrap(), String::from_utf8(done.stdout).unwrap())
+    };
+    let [ann, replaced, listed] = ["ann", "--users-from list", "--users-from -"].map(|whom| {
+        let (code, printed) = run(&format!("--generate {whom}"), Stdio::piped());
+        assert_eq!(code, 0, "{whom}");
+        printed
+    });
+    for words in ["--generate", "--users-from list", "--generate --delete ann", "--generate ann --users-from list"] {
+        assert_eq!(run(words, Stdio::piped()), (2, String::new()), "{words}");
+    }
+    assert_eq!(run("--generate --users-from users", Stdio::piped()), (1, String::new()));
+    let full = OpenOptions::new().write(true).open("/dev/full").unwrap();
+    assert_eq!(run("--generate ann", full.into()).0, 1);
+
+    let text = std::fs::read_to_string(folder.path().join("users")).unwrap();
+    assert_eq!(text.matches(":$7$101$").count(), 3, "{text}");
+    let passwords = Passwords::parse(&text).unwrap();
+    let is_right = |line: &str| {
+        let (user, password) = line.split_once(':').unwrap();
+        passwords.proofs_of(user).verify(password.as_bytes())
+    };
+    let verdicts: Vec<bool> = format!("ann:{ann}{listed}{replaced}").lines().map(is_right).collect();
+    assert_eq!(verdicts, [true, true, true, false, false]);
 }

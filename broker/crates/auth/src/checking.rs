@@ -1,12 +1,13 @@
 //! Checks passwords on a few separate threads, from a limited queue: workers never wait, and a flood of wrong passwords
-//! has a limited cost. A password that was correct a moment ago is recognized for the cost of one HMAC.
+//! has a limited cost. A correct password that was verified before, or has a fast hash, is accepted without the queue.
 //!
 //! The queue is fair: addresses are served round-robin, and so are the users of one address. After several wrong passwords for a
 //! user from an address, the next checks are delayed, each time a little longer; a correct password is delayed too, but
-//! then accepted. To be recognized at once tells a guesser that a password is right, so after several others, only a password that
-//! was right from the same address is.
+//! then accepted.
 
-use std::collections::{BTreeMap, VecDeque};
+mod memory;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -17,14 +18,16 @@ use mqtt_runtime::mutex::lock;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::passwords::{Proofs, Verifier};
+use self::memory::{Memory, Outcome};
+use super::passwords::{Passwords, Proofs};
 use super::scram::array;
 use super::server::{Answer, Question};
 use super::tokens::{self, Login, MissingKey, Refusal};
+use super::verified::{Page, VerifiedPasswords};
 use crate::limits::{
     CHECK_COPIES_MAX, CHECK_DELAY_MAX, CHECK_DELAY_MIN, CHECK_FAILURES_FREE, CHECK_FAILURES_KNOWN_MAX,
     CHECK_FAILURES_REMEMBERED, CHECK_NAME_BYTES_MAX, CHECK_PENDING_PER_USER_MAX, CHECK_QUEUE_BYTES_MAX,
-    CHECK_QUEUE_MAX, CHECKED_REMEMBERED, CHECKED_REMEMBERED_MAX,
+    CHECK_QUEUE_MAX,
 };
 
 /// The least time between two searches of a full queue for clients that have gone.
@@ -33,7 +36,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_millis(20);
 /// The result of asking for a check.
 #[derive(Debug)]
 pub enum Checked {
-    /// The password was correct a moment ago, or there is no delay.
+    /// The password is known to be correct, or there is no delay.
     Right,
     /// A thread will check the password.
     Wait(oneshot::Receiver<Verdict>),
@@ -61,7 +64,7 @@ pub struct PasswordChecker {
 }
 
 struct Shared {
-    remembered: Mutex<Remembered>,
+    memory: Memory,
     queue: Mutex<Queue>,
     work: Condvar,
 }
@@ -81,6 +84,7 @@ impl Job {
 }
 
 struct Check {
+    user: Arc<str>,
     proofs: Proofs,
     password: Vec<u8>,
     tag: Tag,
@@ -112,24 +116,6 @@ fn client_key(peer: Option<IpAddr>, user: &str) -> ClientKey {
     (peer.map(client_network), user[..user.floor_char_boundary(CHECK_NAME_BYTES_MAX)].into())
 }
 
-#[derive(Default)]
-struct Remembered {
-    /// `None` if the system has provided no key; then no correct password is remembered.
-    key: Option<hmac::Key>,
-    right: Recent<Tag>,
-    /// The same with the addresses that have sent them.
-    right_from: Recent<(Option<IpAddr>, Tag)>,
-    /// Passwords that were not recognized, whether or not they were checked afterwards.
-    unrecognized: Failures,
-}
-
-/// Correct passwords, for [`CHECKED_REMEMBERED`].
-#[derive(Default)]
-struct Recent<K> {
-    until: BTreeMap<K, Instant>,
-    order: VecDeque<K>,
-}
-
 impl PasswordChecker {
     /// Starts this many threads.
     ///
@@ -147,8 +133,7 @@ impl PasswordChecker {
 
     /// A checker without threads, which checks nothing.
     pub fn idle() -> PasswordChecker {
-        let remembered = Mutex::new(Remembered { key: random_key(), ..Remembered::default() });
-        let shared = Shared { remembered, queue: Mutex::default(), work: Condvar::new() };
+        let shared = Shared { memory: Memory::new(), queue: Mutex::default(), work: Condvar::new() };
         PasswordChecker { shared: Arc::new(shared), has_threads: false }
     }
 
@@ -162,11 +147,11 @@ impl PasswordChecker {
         bytes: usize,
         now: Instant,
     ) -> Checked {
-        let tag = lock(&self.shared.remembered).tag(user, proofs.own.as_ref(), password);
-        if proofs.own.is_some() && lock(&self.shared.remembered).recognizes(client_key(peer, user), tag, now) {
+        let tag = self.shared.memory.tag(user, &proofs, password);
+        let check = Check { user: user.into(), proofs, password: password.to_vec(), tag };
+        if self.shared.memory.recognizes(client_key(peer, user), &check, now) {
             return Checked::Right;
         }
-        let check = Check { proofs, password: password.to_vec(), tag };
         // Both are in the CONNECT, which waits, and in the check.
         self.enqueue(peer, user, Some(check), bytes + 2 * (user.len() + password.len()), now)
     }
@@ -185,6 +170,24 @@ impl PasswordChecker {
         lock(&self.shared.queue).failures.add(client_key(peer, user), now);
     }
 
+    /// The proofs of the passwords that this node or another has verified.
+    #[doc(hidden)]
+    pub fn verified(&self) -> &VerifiedPasswords {
+        &self.shared.memory.verified
+    }
+
+    /// Takes proofs from another node.
+    #[doc(hidden)]
+    pub fn learn(&self, page: Page, passwords: &Passwords) {
+        self.shared.accept_proven(&self.verified().learn(page, passwords));
+    }
+
+    /// How many passwords were checked with a slow hash.
+    #[doc(hidden)]
+    pub fn slow_hashes(&self) -> u64 {
+        self.shared.memory.slow_hashes()
+    }
+
     fn enqueue(&self, peer: Option<IpAddr>, user: &str, check: Option<Check>, bytes: usize, now: Instant) -> Checked {
         if !self.has_threads {
             return Checked::Busy;
@@ -199,10 +202,27 @@ impl PasswordChecker {
     }
 }
 
+impl Shared {
+    /// Accepts the waiting clients for whom there is a new proof: devices that share a user, or that have tried another node before.
+    fn accept_proven(&self, users: &[Arc<str>]) {
+        let mut queue = lock(&self.queue);
+        let users: BTreeSet<_> = users.iter().filter(|user| queue.per_user.by_key().contains_key(*user)).collect();
+        if users.is_empty() {
+            return;
+        }
+        let is_proven = |check: &Check| users.contains(&check.user) && self.memory.proves(check);
+        let proven = queue.extract(|job| job.check.as_ref().is_some_and(is_proven));
+        drop(queue);
+        for job in proven {
+            let _ = job.answer.send(Verdict::Right);
+        }
+    }
+}
+
 fn work(shared: &Arc<Shared>) {
     loop {
         let Job { client, check, bytes, answer } = next(shared);
-        let Some(Check { proofs, password, tag }) = check else {
+        let Some(check) = check else {
             let _ = answer.send(Verdict::Right);
             continue;
         };
@@ -210,20 +230,14 @@ fn work(shared: &Arc<Shared>) {
         if answer.is_closed() {
             continue;
         }
-        // Devices that share their credentials may all have come before the first one was checked.
-        let is_known =
-            proofs.own.is_some() && lock(&shared.remembered).right_from.contains(&(client.0, tag), Instant::now());
-        if is_known {
-            let _ = answer.send(Verdict::Right);
-            continue;
-        }
-        let (verdict, missing_key) = judge(&proofs, &password);
+        let (verdict, missing_key) = judge(shared, &check);
+        let Check { proofs, password, tag, .. } = check;
         let (shared, address) = (shared.clone(), client.0);
         let finish = Box::new(move |verdict: Verdict| {
             // These threads have no runtime, and simulations do not use them.
             let now = Instant::now();
             match verdict {
-                Verdict::Right => lock(&shared.remembered).add(client.0, tag, now),
+                Verdict::Right => shared.memory.note_right(client.0, tag, now),
                 Verdict::Wrong(_) => lock(&shared.queue).failures.add(client, now),
                 // Its time is limited.
                 Verdict::Login(_) | Verdict::Unavailable => {}
@@ -243,12 +257,17 @@ fn work(shared: &Arc<Shared>) {
 }
 
 /// A token that is not valid is checked as a password, too, so that its refusal takes as long as any other.
-fn judge(proofs: &Proofs, password: &[u8]) -> (Verdict, Option<MissingKey>) {
-    let Refusal { why, missing_key } = match judge_token(proofs, password) {
+fn judge(shared: &Shared, check: &Check) -> (Verdict, Option<MissingKey>) {
+    let Refusal { why, missing_key } = match judge_token(&check.proofs, &check.password) {
         Ok(login) => return (Verdict::Login(Box::new(login)), None),
         Err(refusal) => refusal,
     };
-    if proofs.verify(password) { (Verdict::Right, None) } else { (Verdict::Wrong(why), missing_key) }
+    match shared.memory.verify(check, Instant::now()) {
+        Outcome::Wrong => return (Verdict::Wrong(why), missing_key),
+        Outcome::NewProof => shared.accept_proven(std::slice::from_ref(&check.user)),
+        Outcome::Right => {}
+    }
+    (Verdict::Right, None)
 }
 
 /// Judges a token whose key was missing.
@@ -305,6 +324,8 @@ struct Queue {
     per_client: FairShare<ClientKey>,
     /// The jobs with each password.
     per_password: FairShare<(ClientKey, Tag)>,
+    /// The checks for each user, from all addresses.
+    per_user: FairShare<Arc<str>>,
     /// When jobs of clients that have gone were last removed.
     swept: Option<Instant>,
     numbered: u64,
@@ -326,8 +347,9 @@ impl Queue {
         if self.copies(&job) == 0 {
             self.per_client.add(job.client.clone(), Amount::item(0));
         }
-        if let Some(password) = job.password() {
+        if let Some((password, check)) = job.password().zip(job.check.as_ref()) {
             self.per_password.add(password, Amount::item(0));
+            self.per_user.add(check.user.clone(), Amount::item(0));
         }
         let at = self.failures.may_try_at(&job.client, now);
         if at > now {
@@ -359,20 +381,26 @@ impl Queue {
             return;
         }
         self.swept = Some(now);
-        let mut gone: Vec<Job> =
-            self.delayed.extract_if(.., |_, job| job.answer.is_closed()).map(|(_, job)| job).collect();
+        self.extract(|job| job.answer.is_closed());
+    }
+
+    /// Removes and returns some jobs, out of turn.
+    fn extract(&mut self, is_wanted: impl Fn(&Job) -> bool) -> Vec<Job> {
+        let mut jobs: Vec<Job> = self.delayed.extract_if(.., |_, job| is_wanted(job)).map(|(_, job)| job).collect();
         let mut ready = std::mem::take(&mut self.ready);
         while let Some(job) = ready.pop() {
-            if job.answer.is_closed() { gone.push(job) } else { self.make_ready(job) }
+            if is_wanted(&job) { jobs.push(job) } else { self.make_ready(job) }
         }
-        gone.iter().for_each(|job| self.subtract(job));
+        jobs.iter().for_each(|job| self.subtract(job));
+        jobs
     }
 
     /// A job has left the queue.
     fn subtract(&mut self, job: &Job) {
         self.per_address.subtract(&job.client.0, Amount::item(job.bytes));
-        if let Some(password) = job.password() {
+        if let Some((password, check)) = job.password().zip(job.check.as_ref()) {
             self.per_password.subtract(&password, Amount::item(0));
+            self.per_user.subtract(&check.user, Amount::item(0));
         }
         if self.copies(job) == 0 {
             self.per_client.subtract(&job.client, Amount::item(0));
@@ -438,53 +466,6 @@ impl Failures {
     }
 }
 
-impl Remembered {
-    /// Identifies user, password and hash, so that a changed password file is noticed.
-    fn tag(&self, user: &str, verifier: Option<&Arc<Verifier>>, password: &[u8]) -> Tag {
-        let Some(key) = &self.key else { return Tag::default() };
-        let proof = verifier.map(|verifier| verifier.fingerprint()).unwrap_or_default();
-        keyed_tag(key, &[user.as_bytes(), &proof, password])
-    }
-
-    /// Whether the password of `tag` is accepted without a check.
-    fn recognizes(&mut self, client: ClientKey, tag: Tag, now: Instant) -> bool {
-        if self.right_from.contains(&(client.0, tag), now) {
-            return true;
-        }
-        let is_guessing = self.unrecognized.of(&client, now).is_some_and(|failed| failed.times > CHECK_FAILURES_FREE);
-        if !is_guessing && self.right.contains(&tag, now) {
-            self.right_from.add((client.0, tag), now);
-            return true;
-        }
-        self.unrecognized.add(client, now);
-        false
-    }
-
-    fn add(&mut self, address: Option<IpAddr>, tag: Tag, now: Instant) {
-        if self.key.is_some() {
-            self.right.add(tag, now);
-            self.right_from.add((address, tag), now);
-        }
-    }
-}
-
-impl<K: Copy + Ord> Recent<K> {
-    fn contains(&self, key: &K, now: Instant) -> bool {
-        self.until.get(key).is_some_and(|until| now < *until)
-    }
-
-    fn add(&mut self, key: K, now: Instant) {
-        if self.until.insert(key, now + CHECKED_REMEMBERED).is_none() {
-            self.order.push_back(key);
-        }
-        if self.order.len() > CHECKED_REMEMBERED_MAX
-            && let Some(oldest) = self.order.pop_front()
-        {
-            self.until.remove(&oldest);
-        }
-    }
-}
-
 /// Groups addresses: an IPv6 /64 network usually belongs to one customer.
 pub(crate) fn client_network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
@@ -498,8 +479,9 @@ pub(crate) fn client_network(address: IpAddr) -> IpAddr {
 
 #[cfg(test)]
 mod tests {
-    use super::super::passwords::Passwords;
     use super::*;
+    use crate::verified::Position;
+    use crate::{ScramVerifier, generate_password};
 
     /// PBKDF2 with few rounds: fast, but still checked by the threads.
     fn proofs() -> Proofs {
@@ -517,8 +499,8 @@ mod tests {
         assert!(matches!(answer.await, Ok(Verdict::Right)));
         assert!(matches!(checker.check(None, "ann", proofs(), b"secret", 0, now), Checked::Right));
         assert!(matches!(checker.check(None, "bob", proofs(), b"secret", 0, now), Checked::Wait(_)));
-        let later = now + CHECKED_REMEMBERED + Duration::from_secs(60);
-        assert!(matches!(checker.check(None, "ann", proofs(), b"secret", 0, later), Checked::Wait(_)));
+        let later = now + Duration::from_secs(365 * 24 * 3600);
+        assert!(matches!(checker.check(None, "ann", proofs(), b"secret", 0, later), Checked::Right));
         let changed = Passwords::parse(&super::super::hash_password("ann", b"other", false).unwrap()).unwrap();
         assert!(matches!(checker.check(None, "ann", changed.proofs_of("ann"), b"secret", 0, now), Checked::Wait(_)));
     }
@@ -528,17 +510,75 @@ mod tests {
         // Without threads nothing is checked, as if the guesser had hung up at once.
         let (checker, now) = (PasswordChecker::idle(), Instant::now());
         let [device, other_device, guesser] = [1, 2, 3].map(|host| Some(IpAddr::from([192, 0, 2, host])));
-        let tag = lock(&checker.shared.remembered).tag("ann", proofs().own.as_ref(), b"secret");
-        lock(&checker.shared.remembered).add(device, tag, now);
+        checker.verified().add("ann", &proofs().own.unwrap(), b"secret");
         let is_right = |address, password: &[u8]| {
             matches!(checker.check(address, "ann", proofs(), password, 0, now), Checked::Right)
         };
+        assert!(is_right(device, b"secret"));
         for guess in 0..=CHECK_FAILURES_FREE {
-            assert!(!is_right(guesser, &guess.to_be_bytes()) && !is_right(device, &guess.to_be_bytes()));
+            assert!(!is_right(guesser, &guess.to_be_bytes()) && !is_right(device, guess.to_string().as_bytes()));
         }
         assert!(!is_right(guesser, b"secret"));
         assert!(is_right(device, b"secret"), "a wrong device keeps no right one at its address out");
         assert!(is_right(other_device, b"secret"));
+    }
+
+    /// `ann` with the password `secret`, and a hash that takes milliseconds.
+    fn slow_file() -> Passwords {
+        Passwords::parse(&format!("ann:{}", ScramVerifier::of(b"secret", b"salt"))).unwrap()
+    }
+
+    fn check_ann(checker: &PasswordChecker, file: &Passwords, host: u8, password: &str) -> Checked {
+        let address = Some(IpAddr::from([192, 0, 2, host]));
+        checker.check(address, "ann", file.proofs_of("ann"), password.as_bytes(), 0, Instant::now())
+    }
+
+    #[tokio::test]
+    async fn devices_that_share_a_right_or_a_wrong_password_cost_one_hash() {
+        let (checker, file) = (PasswordChecker::start(4).unwrap(), slow_file());
+        for (password, hashes) in [("secret", 1), ("outdated", 2)] {
+            let checks: Vec<_> = (0..100).map(|host| check_ann(&checker, &file, host, password)).collect();
+            for check in checks {
+                let is_right = match check {
+                    Checked::Right => true,
+                    Checked::Wait(answer) => matches!(answer.await.unwrap(), Verdict::Right),
+                    Checked::Busy => panic!("the queue has room"),
+                };
+                assert_eq!(is_right, password == "secret");
+            }
+            assert_eq!(checker.slow_hashes(), hashes);
+        }
+    }
+
+    #[test]
+    fn a_device_that_has_tried_often_leaves_the_queue_when_another_node_has_verified_it() {
+        let stuck = || PasswordChecker { has_threads: true, ..PasswordChecker::idle() };
+        let (checker, other, file) = (stuck(), stuck(), slow_file());
+        (0..20).for_each(|_| drop(check_ann(&checker, &file, 1, "secret")));
+        let Checked::Wait(mut right) = check_ann(&checker, &file, 1, "secret") else { panic!() };
+        let Checked::Wait(mut wrong) = check_ann(&checker, &file, 1, "wrong") else { panic!() };
+
+        // On the other node, the client hangs up while its password is hashed.
+        let client = check_ann(&other, &file, 1, "secret");
+        let job = next(&other.shared);
+        drop(client);
+        judge(&other.shared, &job.check.unwrap());
+
+        checker.learn(other.verified().page(Position::default(), &[]), &file);
+        assert!(matches!(right.try_recv(), Ok(Verdict::Right)));
+        assert!(matches!(wrong.try_recv(), Err(oneshot::error::TryRecvError::Empty)));
+        assert!(matches!(check_ann(&checker, &file, 1, "secret"), Checked::Right));
+    }
+
+    #[test]
+    fn a_generated_password_needs_no_thread_unless_its_address_guesses() {
+        let (password, lines) = generate_password("ann", true).unwrap();
+        let (checker, file) = (PasswordChecker::idle(), Passwords::parse(&lines).unwrap());
+        assert!(file.scram_of("ann").unwrap().is_of(password.as_bytes()));
+        assert!(matches!(check_ann(&checker, &file, 1, &password), Checked::Right));
+        for guess in (0..=CHECK_FAILURES_FREE).map(|guess| guess.to_string()).chain([password]) {
+            assert!(matches!(check_ann(&checker, &file, 2, &guess), Checked::Busy));
+        }
     }
 
     fn job(address: Option<&str>, user: &str) -> (Job, oneshot::Receiver<Verdict>) {
@@ -548,8 +588,9 @@ mod tests {
     }
 
     fn is_empty(queue: &Queue) -> bool {
-        let totals = [queue.per_address.total(), queue.per_client.total(), queue.per_password.total()];
-        queue.ready.is_empty() && totals == [Amount::default(); 3]
+        let totals =
+            [queue.per_address.total(), queue.per_client.total(), queue.per_password.total(), queue.per_user.total()];
+        queue.ready.is_empty() && totals == [Amount::default(); 4]
     }
 
     /// The job of a client that stays connected.
@@ -562,7 +603,7 @@ mod tests {
     fn k13_guessers_that_have_hung_up_and_devices_with_the_same_password_keep_nobody_out() {
         let (mut queue, now, mut clients) = (Queue::default(), Instant::now(), Vec::new());
         let with = |tag: u8, job: Job| Job {
-            check: Some(Check { proofs: proofs(), password: Vec::new(), tag: [tag; 32] }),
+            check: Some(Check { user: "ann".into(), proofs: proofs(), password: Vec::new(), tag: [tag; 32] }),
             ..job
         };
         for guess in 0..CHECK_PENDING_PER_USER_MAX as u8 {

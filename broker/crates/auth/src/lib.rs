@@ -2,7 +2,7 @@
 //! control lists; the code that starts and reloads a node reads them.
 //!
 //! Deliberately absent: packets, sockets, and waiting, except in [`PasswordChecker`], whose threads are the only place
-//! where passwords are hashed.
+//! where slow hashes are computed.
 
 mod acl;
 mod authenticate;
@@ -14,6 +14,8 @@ mod passwords;
 mod scram;
 mod server;
 mod tokens;
+#[doc(hidden)]
+pub mod verified;
 
 use std::fmt;
 use std::sync::Arc;
@@ -26,6 +28,8 @@ use mqtt_model::identity::Principal;
 use mqtt_model::shared_subscription::Strategy;
 use mqtt_runtime::rate::LimitedUsers;
 pub use passwords::{PasswordError, Passwords, Proofs, Verifier, hash_password, without_user};
+#[doc(hidden)]
+pub use passwords::{check_user_name, generate_password, without_users};
 pub use scram::{Exchange, METHOD as SCRAM_METHOD, ScramError, ScramVerifier};
 pub use server::{Answer, AskLogin, LoginServer, LoginServerSettings, Question};
 pub use tokens::{Algorithm, Issuer, IssuerSettings, KeySet, KeySource, Login, METHOD as TOKEN_METHOD};

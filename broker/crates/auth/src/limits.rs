@@ -1,5 +1,6 @@
 //! Limits of clients, which change with the policy, and of password checks, tokens and the login server.
 
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 /// Limits of each client and connection, which the configuration may set (`limits`). The doc comments are the text of the
@@ -123,10 +124,16 @@ pub const CHECK_DELAY_MAX: Duration = Duration::from_secs(2);
 pub const CHECK_FAILURES_REMEMBERED: Duration = Duration::from_secs(60);
 /// Pairs of user and address whose wrong passwords are remembered. At the limit, the older half is forgotten.
 pub const CHECK_FAILURES_KNOWN_MAX: usize = 32_768;
-/// How long a correct password is accepted again without a new check.
+/// How long a wrong password is refused without a new hash, and a correct one is accepted at once from an address that also guesses.
 pub const CHECKED_REMEMBERED: Duration = Duration::from_secs(600);
-/// Correct passwords that are remembered. At the limit, the oldest is forgotten.
+/// Passwords of each kind that are remembered for this. At the limit, the oldest is forgotten.
 pub const CHECKED_REMEMBERED_MAX: usize = 65_536;
+/// Iterations of PBKDF2 up to which a worker checks a password itself. Generated passwords have so many.
+pub(crate) const FAST_ITERATIONS_MAX: NonZeroU32 = NonZeroU32::new(101).unwrap();
+/// Proofs of verified passwords that are looked at for one answer to another node; the next page has the rest.
+pub(crate) const PROOFS_PAGE_MAX: usize = 2048;
+/// Their bytes, not counting the last one.
+pub(crate) const PROOFS_PAGE_BYTES_MAX: usize = 256 << 10;
 
 /// Public keys of an issuer of tokens. A larger set is refused, and the previous one stays in force.
 pub const TOKEN_KEYS_MAX: usize = 32;

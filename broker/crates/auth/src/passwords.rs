@@ -15,9 +15,12 @@ use super::lines::{Warning, entries, lines};
 use super::scram::{ScramDecoys, ScramVerifier};
 use super::server::{LoginServer, Question};
 use super::tokens::Issuer;
+use crate::limits::FAST_ITERATIONS_MAX;
 
 /// Bytes of the salt of a new hash.
 const SALT_BYTES: usize = 16;
+/// The same for a generated password. Mosquitto 2.0 reads no other length.
+const GENERATED_SALT_BYTES: usize = 12;
 /// The PHC string format allows no shorter hash.
 const ARGON2_HASH_BYTES_MIN: usize = 10;
 /// A shorter argon2id hash at the end of a file without a final line break may have been truncated.
@@ -77,10 +80,24 @@ pub struct Proofs {
 impl Proofs {
     /// Whether the password is correct. Takes milliseconds.
     pub fn verify(&self, password: &[u8]) -> bool {
-        if self.own.as_ref().is_some_and(|own| own.verify(password)) {
+        self.verify_with(password, |_| true)
+    }
+
+    /// Whether the password is correct and its hash is fast.
+    pub(super) fn verify_fast(&self, password: &[u8]) -> bool {
+        self.verify_with(password, Verifier::is_fast)
+    }
+
+    /// The hashes that a refusal computes.
+    pub(super) fn hashes(&self) -> impl Iterator<Item = &Arc<Verifier>> {
+        self.own.iter().chain(&self.others)
+    }
+
+    fn verify_with(&self, password: &[u8], is_used: fn(&Verifier) -> bool) -> bool {
+        if self.own.as_ref().is_some_and(|own| is_used(own) && own.verify(password)) {
             return true;
         }
-        for other in &self.others {
+        for other in self.others.iter().filter(|other| is_used(other)) {
             std::hint::black_box(other.verify(password));
         }
         false
@@ -96,7 +113,7 @@ enum Cost {
     Scram(NonZeroU32),
 }
 
-/// The hash of a password. Slow by design: never checked on a worker.
+/// The hash of a password. Most kinds are slow by design, and never checked on a worker.
 #[derive(PartialEq, Eq)]
 pub enum Verifier {
     /// An argon2id PHC string.
@@ -292,6 +309,15 @@ impl Verifier {
         }
     }
 
+    /// Whether a check is so cheap that it needs neither a thread nor a proof.
+    pub(super) fn is_fast(&self) -> bool {
+        match self {
+            Verifier::Sha512 { .. } => true,
+            Verifier::Pbkdf2 { iterations, .. } => *iterations <= FAST_ITERATIONS_MAX,
+            Verifier::Argon2(_) | Verifier::Scram(_) => false,
+        }
+    }
+
     /// Distinguishes the hash from others.
     pub(super) fn fingerprint(&self) -> Vec<u8> {
         match self {
@@ -369,9 +395,21 @@ fn why_unreadable(hash: &str) -> &'static str {
 
 /// The text of a password file without the lines of a user, and whether it had any.
 pub fn without_user(text: &str, user: &str) -> (String, bool) {
-    let is_of_user = |line: &str| split_entry(line).is_some_and(|(name, _)| name == user);
-    let others = lines(text).filter(|line| !is_of_user(line)).map(|line| format!("{line}\n"));
-    (others.collect(), lines(text).any(is_of_user))
+    let (rest, removed) = without_users(text, &BTreeSet::from([user]));
+    (rest, removed > 0)
+}
+
+/// The text of a password file without the lines of these users, and how many of them it had.
+pub fn without_users(text: &str, users: &BTreeSet<&str>) -> (String, usize) {
+    let (mut rest, mut removed) = (String::new(), BTreeSet::new());
+    for line in lines(text) {
+        if let Some((user, _)) = split_entry(line).filter(|(user, _)| users.contains(user)) {
+            removed.insert(user);
+        } else {
+            rest.extend([line, "\n"]);
+        }
+    }
+    (rest, removed.len())
 }
 
 /// The lines of a user for a password file: an argon2id hash and, if `scram`, a SCRAM verifier.
@@ -379,20 +417,50 @@ pub fn without_user(text: &str, user: &str) -> (String, bool) {
 /// # Errors
 /// If the user name cannot be written to a line, or the system provides no random bytes.
 pub fn hash_password(user: &str, password: &[u8], scram: bool) -> anyhow::Result<String> {
+    check_user_name(user)?;
+    let salt = SaltString::encode_b64(&random::<SALT_BYTES>()?).map_err(|error| anyhow::anyhow!("{error}"))?;
+    let hash = Argon2::default().hash_password(password, &salt).map_err(|error| anyhow::anyhow!("{error}"))?;
+    lines_of(user, &hash.to_string(), password, scram)
+}
+
+/// A random password, and the lines of its user. Nobody can try 128 bits, so the hash is a fast one.
+///
+/// # Errors
+/// Like [`hash_password`].
+pub fn generate_password(user: &str, scram: bool) -> anyhow::Result<(String, String)> {
+    check_user_name(user)?;
+    let password = format!("{:032x}", u128::from_be_bytes(random()?));
+    let (salt, mut hash) = (random::<GENERATED_SALT_BYTES>()?, [0; digest::SHA512_OUTPUT_LEN]);
+    pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA512, FAST_ITERATIONS_MAX, &salt, password.as_bytes(), &mut hash);
+    let hash = format!("$7${FAST_ITERATIONS_MAX}${}${}", STANDARD.encode(salt), STANDARD.encode(hash));
+    let lines = lines_of(user, &hash, password.as_bytes(), scram)?;
+    Ok((password, lines))
+}
+
+/// Checks a name for a password file.
+///
+/// # Errors
+/// If it cannot be written to a line.
+pub fn check_user_name(user: &str) -> anyhow::Result<()> {
     anyhow::ensure!(
         !user.is_empty() && !user.contains([':', '\n', '\r']) && !user.starts_with('#') && user.trim() == user,
         "user {user:?}: choose a name without colon, line break, outer spaces or # in front"
     );
-    let mut salt = [0; SALT_BYTES];
-    rand::fill(&mut salt).map_err(|_| anyhow::anyhow!("the system gives no random bytes"))?;
-    let salt_string = SaltString::encode_b64(&salt).map_err(|error| anyhow::anyhow!("{error}"))?;
-    let hash = Argon2::default().hash_password(password, &salt_string).map_err(|error| anyhow::anyhow!("{error}"))?;
+    Ok(())
+}
+
+fn lines_of(user: &str, hash: &str, password: &[u8], scram: bool) -> anyhow::Result<String> {
     let mut lines = format!("{user}:{hash}\n");
     if scram {
-        rand::fill(&mut salt).map_err(|_| anyhow::anyhow!("the system gives no random bytes"))?;
-        lines.push_str(&format!("{user}:{}\n", ScramVerifier::of(password, &salt)));
+        lines.push_str(&format!("{user}:{}\n", ScramVerifier::of(password, &random::<SALT_BYTES>()?)));
     }
     Ok(lines)
+}
+
+pub(super) fn random<const BYTES: usize>() -> anyhow::Result<[u8; BYTES]> {
+    let mut bytes = [0; BYTES];
+    rand::fill(&mut bytes).map_err(|_| anyhow::anyhow!("the system gives no random bytes"))?;
+    Ok(bytes)
 }
 
 #[cfg(test)]

@@ -69,6 +69,7 @@ impl ClusterNode {
             ClusterRequest::Recover { given_up, answer } => send(answer, self.recover(given_up).await),
             ClusterRequest::BeginAnew(answer) => send(answer, self.begin_anew()),
             ClusterRequest::AskMembers { question, answer } => send(answer, self.ask_members(question).await),
+            ClusterRequest::AskMember { name, question, answer } => send(answer, self.inquire(&name, question).await),
             ClusterRequest::AnswerMembers(inquiries) => drop(self.admin.inquiries.replace(Some(inquiries))),
             ClusterRequest::AbsentSubscribers { wanted, answer } => send(answer, host.absent_subscribers(&wanted)),
             ClusterRequest::StoredSession { client_id, answer } => send(answer, host.stored_session(&client_id)),
@@ -120,6 +121,14 @@ impl ClusterNode {
         match self.command(ControlRequest::SetFactor(factor)).await {
             Some(ControlAnswer::Done(_)) => Ok(()),
             _ => Err(FactorError::Unavailable),
+        }
+    }
+
+    async fn inquire(&self, name: &str, question: Bytes) -> Option<Bytes> {
+        let node = self.control()?.members.values().find(|member| member.name == name)?.origin.node;
+        match self.ask_node(node, &ControlRequest::Inquire(question), MEMBER_ANSWER_WAIT).await? {
+            ControlResponse::Inquired(answer) => answer,
+            _ => None,
         }
     }
 

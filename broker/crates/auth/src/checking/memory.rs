@@ -1,0 +1,166 @@
+//! What is known of passwords, so that none is hashed twice.
+//!
+//! To be recognized at once tells a guesser that a password is right. So after several other passwords for a user from an address, only
+//! one that was right from the same address is; the others take their turn in the queue.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Condvar, Mutex, PoisonError};
+
+use aws_lc_rs::hmac;
+use mqtt_runtime::mutex::lock;
+use tokio::time::Instant;
+
+use super::{Check, ClientKey, Failures, Tag, keyed_tag, random_key};
+use crate::limits::{CHECK_FAILURES_FREE, CHECKED_REMEMBERED, CHECKED_REMEMBERED_MAX};
+use crate::passwords::Proofs;
+use crate::verified::VerifiedPasswords;
+
+pub(super) struct Memory {
+    pub(super) verified: VerifiedPasswords,
+    /// `None` if the system has provided no key; then all tags are equal, and no result is remembered by them.
+    key: Option<hmac::Key>,
+    attempts: Mutex<Attempts>,
+    hashing: Mutex<Hashing>,
+    hashed: Condvar,
+    slow_hashes: AtomicU64,
+}
+
+#[derive(Default)]
+struct Attempts {
+    /// Correct passwords, with the addresses that have sent them.
+    right_from: Recent<(Option<IpAddr>, Tag)>,
+    /// Passwords that were not recognized, whether or not they were checked afterwards.
+    guesses: Failures,
+    /// Those that were compared. A device that sends one again is not guessing.
+    compared: Recent<Tag>,
+}
+
+#[derive(Default)]
+struct Hashing {
+    running: BTreeSet<Tag>,
+    wrong: Recent<Tag>,
+}
+
+/// A set that keeps its members for [`CHECKED_REMEMBERED`].
+#[derive(Default)]
+struct Recent<K> {
+    until: BTreeMap<K, Instant>,
+    order: VecDeque<K>,
+}
+
+/// The result of [`Memory::verify`].
+pub(super) enum Outcome {
+    Wrong,
+    Right,
+    /// Right, and there was no proof of it before.
+    NewProof,
+}
+
+impl Memory {
+    pub(super) fn new() -> Memory {
+        Memory {
+            verified: VerifiedPasswords::new(),
+            key: random_key(),
+            attempts: Mutex::default(),
+            hashing: Mutex::default(),
+            hashed: Condvar::new(),
+            slow_hashes: AtomicU64::new(0),
+        }
+    }
+
+    pub(super) fn slow_hashes(&self) -> u64 {
+        self.slow_hashes.load(Ordering::Relaxed)
+    }
+
+    /// Identifies user, password and hash, so that a changed password file is noticed.
+    pub(super) fn tag(&self, user: &str, proofs: &Proofs, password: &[u8]) -> Tag {
+        let Some(key) = &self.key else { return Tag::default() };
+        let hash = proofs.own.as_ref().map(|own| own.fingerprint()).unwrap_or_default();
+        keyed_tag(key, &[user.as_bytes(), &hash, password])
+    }
+
+    /// Whether a password is accepted without waiting. Fast enough for a worker.
+    pub(super) fn recognizes(&self, client: ClientKey, check: &Check, now: Instant) -> bool {
+        if self.key.is_none() || check.proofs.hashes().next().is_none() {
+            return false;
+        }
+        let attempts = lock(&self.attempts);
+        if attempts.right_from.contains(&(client.0, check.tag), now) {
+            return true;
+        }
+        let is_guessing = attempts.guesses.of(&client, now).is_some_and(|failed| failed.times > CHECK_FAILURES_FREE);
+        drop(attempts);
+        if !is_guessing && (self.proves(check) || check.proofs.verify_fast(&check.password)) {
+            self.note_right(client.0, check.tag, now);
+            return true;
+        }
+        let mut attempts = lock(&self.attempts);
+        if !attempts.compared.contains(&check.tag, now) {
+            attempts.guesses.add(client, now);
+            if !is_guessing {
+                attempts.compared.add(check.tag, now);
+            }
+        }
+        false
+    }
+
+    pub(super) fn note_right(&self, address: Option<IpAddr>, tag: Tag, now: Instant) {
+        lock(&self.attempts).right_from.add((address, tag), now);
+    }
+
+    pub(super) fn proves(&self, check: &Check) -> bool {
+        check.proofs.own.as_ref().is_some_and(|own| self.verified.proves(&check.user, own, &check.password))
+    }
+
+    /// Hashes a password, unless the result is known or another thread is about to know it.
+    ///
+    /// A password that contradicts a proof is hashed too: a faster refusal would tell that the user exists.
+    pub(super) fn verify(&self, check: &Check, now: Instant) -> Outcome {
+        let Check { user, proofs, password, tag } = check;
+        let waited = self.hashed.wait_while(lock(&self.hashing), |hashing| hashing.running.contains(tag));
+        let mut hashing = waited.unwrap_or_else(PoisonError::into_inner);
+        if self.proves(check) {
+            return Outcome::Right;
+        }
+        if self.key.is_some() && hashing.wrong.contains(tag, now) {
+            return Outcome::Wrong;
+        }
+        hashing.running.insert(*tag);
+        drop(hashing);
+
+        let (outcome, was_slow) = match (proofs.verify(password), &proofs.own) {
+            (true, Some(own)) if own.is_fast() => (Outcome::Right, false),
+            (true, Some(own)) if self.verified.add(user, own, password) => (Outcome::NewProof, true),
+            (true, _) => (Outcome::Right, true),
+            (false, _) => (Outcome::Wrong, proofs.hashes().any(|hash| !hash.is_fast())),
+        };
+        self.slow_hashes.fetch_add(u64::from(was_slow), Ordering::Relaxed);
+
+        let mut hashing = lock(&self.hashing);
+        hashing.running.remove(tag);
+        if was_slow && matches!(outcome, Outcome::Wrong) {
+            hashing.wrong.add(*tag, now);
+        }
+        self.hashed.notify_all();
+        outcome
+    }
+}
+
+impl<K: Copy + Ord> Recent<K> {
+    fn contains(&self, key: &K, now: Instant) -> bool {
+        self.until.get(key).is_some_and(|until| now < *until)
+    }
+
+    fn add(&mut self, key: K, now: Instant) {
+        if self.until.insert(key, now + CHECKED_REMEMBERED).is_none() {
+            self.order.push_back(key);
+        }
+        if self.order.len() > CHECKED_REMEMBERED_MAX
+            && let Some(oldest) = self.order.pop_front()
+        {
+            self.until.remove(&oldest);
+        }
+    }
+}
