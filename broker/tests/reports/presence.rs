@@ -41,6 +41,7 @@ fn gets_of_each_device(subscriber: &mut Client, expected: &[&str]) {
 /// `signal` goes to the node of the devices.
 fn devices_return(signal: Option<libc::c_int>) {
     let cluster = Cluster::start(3, "");
+    cluster.until_replicated();
     let [first, second, third] = [0, 1, 2].map(|node| cluster.addresses[node]);
     let mut hosts = [Connect::clean(V5, "live"), Connect::kept(V5, "kept")].map(|connect| subscriber(third, &connect));
     let mut devices: Vec<_> = (0..DEVICES).map(|number| online(first, number)).collect();
