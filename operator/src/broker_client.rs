@@ -6,6 +6,7 @@
 
 mod message_queues;
 mod queues;
+pub(crate) mod rebalance;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -116,6 +116,7 @@ fn subject(reason: &'static str) -> &'static str {
         "Unavailable" => "Available",
         "QueueNotReady" | "QueueFull" => "QueueReady",
         "FailoverNotReady" => "FailoverReady",
+        "Rebalanced" | "RebalanceStopped" | "RebalanceFailed" => "Rebalancing",
         reason => reason,
     }
 }

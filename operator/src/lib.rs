@@ -2,7 +2,7 @@
 //!
 //! A reconcile has five steps, and the modules are in that order. `validate`, `plan` and `build` are pure. Requests to
 //! the API server and the brokers happen in `observe`, `apply` and `status`, and in `reconcile` with its helpers `users`,
-//! `message_queues`, `queue_limits`, `mounted`, `pod_ids`, `legacy`, `rival` and `backups`.
+//! `message_queues`, `queue_limits`, `rebalance`, `mounted`, `pod_ids`, `legacy`, `rival` and `backups`.
 //!
 //! Deliberately absent: the broker crate. The operator uses only the brokers' admin API, so that both can be upgraded
 //! independently.
@@ -46,6 +46,7 @@ mod message_queues;
 mod mounted;
 mod pod_ids;
 mod queue_limits;
+mod rebalance;
 mod reconcile;
 mod restore;
 mod rival;

@@ -536,10 +536,14 @@ fn pod_view(
 
 fn is_newly_ready(pod: &Pod, spec: &MqttBrokerSpec, observed: &Observed) -> bool {
     let wait = SignedDuration::from_secs(spec.seconds_until_available().into());
-    let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
-    let since = conditions.find(|one| one.type_ == "Ready").and_then(|ready| ready.last_transition_time.as_ref());
     // Without a wait, a node whose clock is ahead delays nothing.
-    wait.is_positive() && since.is_some_and(|since| observed.at.duration_since(since.0) < wait)
+    wait.is_positive() && ready_since(pod).is_some_and(|since| observed.at.duration_since(since) < wait)
+}
+
+/// When the readiness of a pod has last changed.
+pub(crate) fn ready_since(pod: &Pod) -> Option<jiff::Timestamp> {
+    let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
+    Some(conditions.find(|one| one.type_ == "Ready")?.last_transition_time.as_ref()?.0)
 }
 
 fn replicas(stateful_set: &StatefulSet) -> Option<i32> {

@@ -48,7 +48,7 @@ use crate::{
         places::{self, Places},
         plan,
     },
-    pod_ids, queue_limits, restore,
+    pod_ids, queue_limits, rebalance, restore,
     rival::{self, Rival},
     settings::Settings,
     status::{self, Outcome},
@@ -188,11 +188,12 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
         context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, now).await;
     }
     let queues_due = message_queues::look_after(&broker, &observed, &outcome, &context).await;
+    let is_rebalancing = rebalance::look_after(&broker, &observed, &outcome, &status, &context).await;
     let wait = match failure {
         Some(error) => return Err(error),
         None if broker.spec.replicas == 0 && observed.pods.is_empty() => REST_INTERVAL,
         None if observed.users_wait && !status::is_hindered(&status) => WAITING_INTERVAL,
-        None if observed.since.has_fault() => interval(&outcome, &status).min(RECOVERING_INTERVAL),
+        None if observed.since.has_fault() || is_rebalancing => interval(&outcome, &status).min(RECOVERING_INTERVAL),
         None => interval(&outcome, &status),
     };
     Ok(Action::requeue(queues_due.map_or(wait, |due| wait.min(due))))

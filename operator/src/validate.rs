@@ -148,6 +148,7 @@ pub fn validate(broker: &Arc<MqttBroker>) -> Result<ValidBroker, Invalid> {
     }
 
     check_amounts(spec, &mut report);
+    check_rebalance(spec, &mut report);
     errors.extend(pod_template::unknown(&spec.pod_template));
 
     let (Some(namespace), Some(uid)) = (broker.namespace(), broker.uid()) else {
@@ -212,6 +213,18 @@ fn check_amounts(spec: &MqttBrokerSpec, report: &mut impl FnMut(&str, String)) {
                 let message = format!("is {amount}, must be a quantity such as 500m or 1Gi");
                 report(&format!("spec.resources.{list}.{name}"), message);
             }
+        }
+    }
+}
+
+fn check_rebalance(spec: &MqttBrokerSpec, report: &mut impl FnMut(&str, String)) {
+    for (field, value, min, max) in [
+        ("thresholdPercent", spec.rebalance.threshold_percent, 10, 99),
+        ("rate", spec.rebalance.rate, 1, 10_000),
+        ("returnSeconds", spec.rebalance.return_seconds, 1, 3600),
+    ] {
+        if let Some(value) = value.filter(|value| !(min..=max).contains(value)) {
+            report(&format!("spec.rebalance.{field}"), format!("is {value}, must be from {min} to {max}"));
         }
     }
 }

@@ -8,13 +8,14 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
 
-const PARTS: [&str; 10] = [
+const PARTS: [&str; 11] = [
     include_str!("openapi/bans.yaml"),
     include_str!("openapi/clients.yaml"),
     include_str!("openapi/cluster.yaml"),
     include_str!("openapi/message_queues.yaml"),
     include_str!("openapi/monitoring.yaml"),
     include_str!("openapi/publish.yaml"),
+    include_str!("openapi/rebalance.yaml"),
     include_str!("openapi/sessions.yaml"),
     include_str!("openapi/settings.yaml"),
     include_str!("openapi/subscriptions.yaml"),

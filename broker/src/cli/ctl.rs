@@ -11,6 +11,7 @@ mod monitoring;
 mod publish;
 mod queue;
 mod queue_limits;
+mod rebalance;
 mod replay;
 mod sessions;
 mod status;
@@ -111,6 +112,7 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
     };
     let text = match &asked.question {
         Question::Status => return status::show(asked, broker),
+        Question::Rebalance(wanted) => return rebalance::run(asked, broker, wanted),
         Question::AboutBans(question) => bans::ask(asked, broker, question)?,
         Question::AboutClients(question) => clients::ask(asked, broker, question)?,
         Question::AboutMonitoring(question) => monitoring::ask(asked, broker, question)?,

@@ -4,6 +4,7 @@ mod bans;
 mod clients;
 mod monitoring;
 mod publish;
+mod rebalance;
 mod sessions;
 mod terminal;
 mod topics;

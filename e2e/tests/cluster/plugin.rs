@@ -23,6 +23,21 @@ pub(crate) async fn status_is_answered(cluster: &Cluster) -> Result<()> {
     .await
 }
 
+pub(crate) async fn a_rebalance_ends_in_balance(cluster: &Cluster, brokers: usize) -> Result<()> {
+    if !cluster.is_local() {
+        println!("SKIPPED: kubectl mqtt rebalance, which needs the local cluster");
+        return Ok(());
+    }
+    // It is refused while a member still joins or leaves.
+    wait::until("kubectl mqtt rebalance balances all brokers", TRAFFIC_DEADLINE, async || {
+        let output = run(cluster, &["rebalance", "--rate", "50", "-o", "json"], TRAFFIC_DEADLINE).await?;
+        let balance: Value = serde_json::from_str(&output)?;
+        let has_all = balance["nodes"].as_array().map(Vec::len) == Some(brokers);
+        Ok(seen(has_all && balance["run"]["state"] == "balanced", || output.clone()))
+    })
+    .await
+}
+
 pub(crate) async fn a_short_drill_passes(cluster: &Cluster) -> Result<()> {
     // The plugin would need the context of another cluster.
     if !cluster.is_local() {

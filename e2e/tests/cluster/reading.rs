@@ -18,6 +18,7 @@ pub(crate) async fn kubectl_tells_the_truth(cluster: &Cluster) -> Result<()> {
     for replicas in [5, 3] {
         installation.scale(replicas).await?;
         installation.available(replicas, 3 * TRAFFIC_DEADLINE).await?;
+        super::plugin::a_rebalance_ends_in_balance(cluster, replicas as usize).await?;
     }
     installation.resource().says("Progressing", "False", "Settled", TRAFFIC_DEADLINE).await?;
     let wait = ["wait", "mqb", BROKER, "-n", NAMESPACE, "--for=condition=Available", "--timeout=20s"];

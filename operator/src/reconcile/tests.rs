@@ -7,6 +7,7 @@ mod many_users;
 mod message_queues;
 mod passwords;
 mod queue_limits;
+mod rebalance;
 mod upgrade;
 mod workload;
 
@@ -41,6 +42,7 @@ struct Stage {
     /// The limits of queues that the brokers hold.
     limits: Arc<Mutex<Value>>,
     catalog: Arc<Mutex<message_queues::Catalog>>,
+    balance: Arc<Mutex<rebalance::Balance>>,
 }
 
 impl Stage {
@@ -55,6 +57,8 @@ impl Stage {
         let catalog = Arc::<Mutex<message_queues::Catalog>>::default();
         let limits = Arc::new(Mutex::new(json!(QueueLimits::of(&crate::api::Queues::default(), false))));
         let admin_api = admin_api(cluster.clone(), node.clone(), reload.clone(), connected.clone(), limits.clone());
+        let balance = Arc::<Mutex<rebalance::Balance>>::default();
+        let admin_api = admin_api.merge(rebalance::admin_api(balance.clone()));
         let broker = broker(spec);
         server.insert(RESOURCE, serde_json::to_value(&*broker).unwrap());
         let context = Arc::new(Context {
@@ -72,7 +76,7 @@ impl Stage {
             metrics: Metrics::default(),
             now,
         });
-        Self { server, writers, context, broker, cluster, node, reload, connected, limits, catalog }
+        Self { server, writers, context, broker, cluster, node, reload, connected, limits, catalog, balance }
     }
 
     /// With three running brokers and nothing left to do.

@@ -15,7 +15,7 @@ use crate::client_log::Trace;
 use crate::connection::Connection;
 use crate::router::Subscriber;
 use crate::session::Session;
-use crate::worker::{Core, TopicsRequest};
+use crate::worker::{Core, RebalanceRequest, TopicsRequest};
 
 /// A request of an administrator to a worker.
 #[derive(Debug)]
@@ -75,6 +75,9 @@ pub enum AdminRequest {
     /// Publishes `$SYS` messages to this worker's subscribers, and keeps them for clients that subscribe before the
     /// next report.
     Report(Vec<Message>),
+    /// Counts, finds or disconnects clients for a rebalance.
+    #[doc(hidden)]
+    Rebalance(RebalanceRequest),
 }
 
 /// The connected clients that an administrator asks for.
@@ -176,6 +179,7 @@ impl Core {
                 let _ = answer.send(groups);
             }
             AdminRequest::Topics(request) => self.observers.topics.answer(request),
+            AdminRequest::Rebalance(request) => self.answer_rebalance(request),
             AdminRequest::Publish(message) => self.publish_own(message),
             AdminRequest::Trace(trace) => self.observers.follow_trace(trace),
             AdminRequest::Disconnect { client_id, answer } => {
