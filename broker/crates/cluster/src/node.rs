@@ -197,6 +197,8 @@ impl ClusterNode {
         beats.set_missed_tick_behavior(MissedTickBehavior::Skip);
         for beat in 0_u64.. {
             beats.tick().await;
+            // A pause may begin in the middle of this beat, and only the next one notices it.
+            let began = Instant::now();
             self.update_serving();
             self.watch_pauses(&mut pauses);
             self.follow_placement();
@@ -212,7 +214,7 @@ impl ClusterNode {
             }
             self.admin.publish(self.status(disk.check(&self.log)));
             if !pauses.holds_deadlines() {
-                self.expire_settlements();
+                self.expire_settlements(began);
             }
             // Publishers may wait for a node or a shard that has stopped answering.
             if self.forwards.borrow_mut().tick() || self.workers.borrow().has_credit_requests() {

@@ -63,8 +63,7 @@ impl ClusterNode {
 
     /// Refuses requests that have waited too long for routes to be known everywhere: two nodes may not reach each other
     /// while both reach the control leader (K3).
-    pub(super) fn expire_settlements(&self) {
-        let now = Instant::now();
+    pub(super) fn expire_settlements(&self, now: Instant) {
         let expired = self.routes.borrow_mut().take_waiters(|wait| match wait {
             Wait::Worker { since, .. } => now.duration_since(*since) >= ANSWER_WITHIN,
             Wait::Leader(done) => done.is_closed(),
