@@ -19,6 +19,7 @@ mod control_characters;
 mod core;
 mod flow;
 mod flush;
+mod handshake_task;
 mod ids;
 mod lifetime;
 mod members;
@@ -26,6 +27,7 @@ mod observe;
 mod packets;
 mod peers;
 mod publish;
+mod rebalance;
 mod subscribe;
 mod timeouts;
 
@@ -57,6 +59,8 @@ pub use self::observe::clients::{ClientOrder, ClientSearch, ClientTraffic, Found
 pub use self::observe::counters::{Counters, PublishedCounters};
 pub use self::observe::topics::questions::{SeenLevel, SeenTopic, TopicOrder, TopicRate, TopicsRequest};
 use self::peers::Peers;
+#[doc(hidden)]
+pub use self::rebalance::{Candidate, CandidatesWanted, RebalanceRequest};
 use self::timeouts::ticks;
 use crate::client_log::ClientLog;
 use crate::limits::{ACCEPT_BATCH_MAX, ACCEPTED_MAX, ADMIN_REQUESTS_MAX, TICK_MS};

@@ -44,6 +44,7 @@ pub(super) struct NodeFacts {
     pub draining: bool,
     pub restoring: bool,
     pub clients: u64,
+    pub clients_waiting: u64,
     /// These three are of the shards that it leads.
     pub sessions: u64,
     pub queued_messages: u64,
@@ -132,6 +133,7 @@ impl NodeFacts {
             draining: status.draining,
             restoring: status.restoring,
             clients: levels.clients,
+            clients_waiting: shared.clients_waiting(),
             sessions: status.totals.persistent_sessions as u64,
             queued_messages: levels.queued_messages,
             retained_messages: status.totals.retained_items as u64,

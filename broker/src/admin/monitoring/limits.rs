@@ -50,3 +50,5 @@ pub(super) const FIGHT_TAKEOVERS: u64 = 4;
 pub(super) const FIGHT_REFUSALS_MAX: usize = 200;
 /// Queues, client ids or errors that one node names for one kind of finding.
 pub(super) const NAMED_MAX: usize = 5;
+/// From so many clients that wait to connect on, there is a finding. A few wait for a moment in any burst.
+pub(super) const CLIENTS_WAITING_MIN: u64 = 50;

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::facts::{ClusterFacts, Facts, MemberFacts, NodeFacts};
 use super::journal::Severity::{self, Critical, Warning};
-use super::limits::LEADERLESS_CRITICAL_MS;
+use super::limits::{CLIENTS_WAITING_MIN, LEADERLESS_CRITICAL_MS};
 use super::trends::recent_growth;
 
 #[derive(Debug, Serialize)]
@@ -100,6 +100,7 @@ pub(super) fn judge(facts: &Facts) -> Verdict {
     };
     findings.extend(facts.nodes.iter().flat_map(|(name, node)| of_node::findings(name, node)));
     findings.extend(growing_backlog(facts, &totals));
+    findings.extend(waiting_clients(facts));
     // Several nodes may name the same queue or client id.
     let mut told = BTreeSet::new();
     findings.retain(|finding| told.insert(finding.what.clone()));
@@ -117,6 +118,14 @@ pub(super) fn judge(facts: &Facts) -> Verdict {
     };
     let (node, missing) = (facts.node.clone(), facts.missing.clone());
     Verdict { status, summary, node, by_majority: cluster.is_some(), totals, nodes, findings, missing }
+}
+
+fn waiting_clients(facts: &Facts) -> Option<Finding> {
+    let clients: u64 = facts.nodes.values().map(|node| node.clients_waiting).sum();
+    let what = format!("{clients} clients wait to connect.");
+    let next_step = "They are admitted as fast as the cluster can serve them, so restart nothing. If the number does not fall, \
+                     give the nodes more CPU, or look for clients that reconnect in a loop.";
+    (clients >= CLIENTS_WAITING_MIN).then(|| Finding::new("clients_waiting", Warning, what, next_step))
 }
 
 fn failover(cluster: &ClusterFacts) -> String {

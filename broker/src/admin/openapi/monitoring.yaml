@@ -71,7 +71,7 @@ components:
         kind:
           enum: [no_majority, not_ready, restoring, node_unreachable, node_silent, node_draining, node_catching_up, node_not_ready, shards_without_leader,
             under_replicated, reload_failed, storage_filling, storage_full, storage_unavailable, storage_failed, replica_damaged, memory_scarce,
-            probe_lost, backlog_growing, queue_full, client_id_fight, storage_size_unknown]
+            probe_lost, backlog_growing, queue_full, client_id_fight, storage_size_unknown, clients_waiting]
         severity: { enum: [warning, critical] }
         what: { type: string }
         next_step: { type: string }

@@ -19,6 +19,7 @@ use super::cluster_link::ClusterLink;
 use super::connect::admission::Openings;
 use super::connect::bans::Banning;
 use super::connect::connack::Restoring;
+use super::flow::admission_queue::AdmissionQueue;
 use super::flow::command_queue::CommandQueue;
 use super::flow::promises::Promises;
 use super::flow::scheduler::Scheduler;
@@ -52,6 +53,7 @@ pub(crate) struct Core {
     pub peers: Peers,
     pub availability: Availability,
     pub banning: Banning,
+    pub admission: AdmissionQueue,
     pub openings: Openings,
     /// The session that the last command opened, until its subscriptions are routed.
     pub restoring: Option<Box<Restoring>>,
@@ -83,6 +85,7 @@ impl Core {
             router: Router::default(),
             scheduler: Scheduler::default(),
             commands: CommandQueue::default(),
+            admission: AdmissionQueue::new(peers.workers()),
             cluster,
             peers,
             availability: Availability::default(),
@@ -144,6 +147,7 @@ impl Core {
         self.connections.renew_rates();
         self.shed_connections();
         self.check_openings();
+        self.check_admission();
         self.retry_retained();
         for slot in self.availability.next_drained(&self.connections) {
             self.disconnect(slot, ReasonCode::USE_ANOTHER_SERVER.with_reason(DRAINED));

@@ -2,12 +2,15 @@
 //!
 //! `docs/internals/flow-control.md` describes how these bounds work together with those of the cluster.
 
+pub(super) mod admission_queue;
 pub(super) mod command_queue;
 pub(super) mod congestion;
 pub(super) mod order;
 pub(super) mod placeholders;
 pub(super) mod promises;
 pub(super) mod publish_window;
+mod request_window;
 pub(super) mod scheduler;
 pub(super) mod send_buffers;
 pub(super) mod shedding;
+mod wait_queue;

@@ -11,7 +11,7 @@ use mqtt_shard::bus::LeaseEnd;
 use super::Core;
 use super::flow::order::has_waiting_packets;
 use super::publish::queued::take_acknowledgements;
-use crate::connection::{Connection, State};
+use crate::connection::{Connection, Pause, State};
 use crate::limits::{
     FLUSH_BYTES_MAX, FLUSH_CONNECTIONS_MAX, PUMPS_PER_TURN_MAX, SHARED_PAYLOAD_BYTES_MIN, SMALL_OUTPUT_BYTES,
     UNREAD_BYTES_MAX,
@@ -106,6 +106,7 @@ impl Core {
         self.peers.flush(self.index, &mut self.connections);
         let leaving = self.remove_some_routes();
         let admits = self.admit_large();
+        self.admit_waiting();
         self.report_members();
         // Send the messages first, then the notifications about them.
         self.cluster.send(&mut self.connections.turn);
@@ -158,6 +159,9 @@ impl Core {
                 return;
             };
             connection.dirty = false;
+            if connection.pauses.has(Pause::Close) {
+                return;
+            }
             if !connection.has_unsent() || connection.blocked {
                 break;
             }

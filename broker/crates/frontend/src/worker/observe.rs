@@ -13,6 +13,7 @@ mod traces;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use mqtt_model::flow::{Amount, FairShare};
@@ -140,5 +141,9 @@ impl Observers {
     pub(crate) fn publish(&self, counters: &Counters) {
         self.published.publish(counters);
         self.published.acknowledged.publish(&self.receipt_times);
+    }
+
+    pub(crate) fn publish_waiting(&self, clients: usize) {
+        self.published.clients_waiting.store(clients as u64, Ordering::Relaxed);
     }
 }

@@ -1,5 +1,6 @@
 //! Complete workers, with raw bytes on one side and a scripted cluster on the other.
 
+mod admission;
 mod aliases;
 mod bans;
 mod delivery;
@@ -13,6 +14,7 @@ mod order;
 mod outages;
 mod persistent;
 mod promises;
+mod rebalance;
 mod retained;
 mod sessions;
 mod sharing;

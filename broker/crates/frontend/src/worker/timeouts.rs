@@ -7,7 +7,7 @@ use mqtt_model::protocol::{ReasonCode, ReasonString};
 
 use super::Core;
 use crate::connection::{ConnectionKey, ProofStep, State};
-use crate::limits::{CHECK_TIMEOUT_MS, TICK_MS, WHEEL_TICKS};
+use crate::limits::{ADMISSION_TIMEOUT_MS, CHECK_TIMEOUT_MS, TICK_MS, WHEEL_TICKS};
 
 /// Connections by the tick at which they are checked.
 #[derive(Debug)]
@@ -72,6 +72,7 @@ impl Core {
                 connect_ticks.max(ticks(CHECK_TIMEOUT_MS))
             }
             State::Connecting | State::Authenticating(_) => connect_ticks,
+            State::Opening(_) if self.admission.has_connect(key) => connect_ticks.max(ticks(ADMISSION_TIMEOUT_MS)),
             State::Opening(_) | State::Orphan(_) => return,
             State::Open(_) => connection.silence_ticks_max,
             State::Closing { .. } => linger_ticks,
@@ -113,6 +114,11 @@ impl Core {
             State::Authenticating(_) => {
                 self.connections.counters.refused_connect_ms += 1;
                 self.authentication_timed_out(key);
+            }
+            State::Opening(_) => {
+                self.connections.counters.refused_connect_ms += 1;
+                let words = "more clients connect than the cluster can admit at a time; try again";
+                self.refuse_waiting(key, ReasonCode::SERVER_BUSY.with_reason(words));
             }
             _ => self.remove(key.slot),
         }

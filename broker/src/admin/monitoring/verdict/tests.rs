@@ -100,7 +100,7 @@ fn each_fault_of_the_cluster_is_found() {
 #[test]
 fn each_fault_of_another_node_is_found() {
     type Fault = fn(&mut NodeFacts);
-    let faults: [(Fault, Status, &str); 16] = [
+    let faults: [(Fault, Status, &str); 17] = [
         (|node| node.size_is_unknown = true, Status::Warning, "storage_size_unknown"),
         (|node| node.cluster = None, Status::Warning, "node_not_ready"),
         (|node| node.reload_errors = vec!["acl".into()], Status::Warning, "reload_failed"),
@@ -115,6 +115,7 @@ fn each_fault_of_another_node_is_found() {
             "replica_damaged",
         ),
         (|node| node.memory_scarce = true, Status::Warning, "memory_scarce"),
+        (|node| node.clients_waiting = 50, Status::Warning, "clients_waiting"),
         (|node| node.probe_lost = true, Status::Critical, "probe_lost"),
         (|node| node.full_session = Some("x".into()), Status::Warning, "queue_full"),
         (|node| node.full_queues = vec!["q".into()], Status::Warning, "queue_full"),

@@ -51,7 +51,7 @@ impl Core {
         };
         let bytes = will_bytes(&open);
         if bytes < LARGE_WILL_BYTES_MIN {
-            return self.tell(ToCluster::Open(open));
+            return self.queue_connect(key, open);
         }
         if self.openings.waiting_bytes + bytes > WAITING_WILLS_BYTES_MAX {
             return self.refuse_large_will(key);
@@ -171,18 +171,11 @@ impl Core {
         self.send_openings();
     }
 
-    /// Refuses a CONNECT that the cluster thread was not told of.
     fn refuse_large_will(&mut self, key: ConnectionKey) {
-        match self.connections.get(key).map(|connection| &connection.state) {
-            Some(State::Opening(opening)) => {
-                let params = opening.params.clone();
-                let why = ReasonCode::SERVER_BUSY.with_reason("too many clients with large wills connect at a time");
-                self.refuse_opening(key.slot, &params, why);
-            }
-            // No answer will come that removes it.
-            Some(State::Orphan(_)) => self.remove(key.slot),
-            _ => {}
-        }
+        self.refuse_waiting(
+            key,
+            ReasonCode::SERVER_BUSY.with_reason("too many clients with large wills connect at a time"),
+        );
     }
 }
 

@@ -19,6 +19,9 @@ macro_rules! counters {
             $($name: AtomicU64,)*
             /// How long PUBACK and PUBREC took.
             pub acknowledged: PublishedLatencies,
+            /// Clients whose TLS handshake or CONNECT waits for admission.
+            #[doc(hidden)]
+            pub clients_waiting: AtomicU64,
         }
 
         impl PublishedCounters {

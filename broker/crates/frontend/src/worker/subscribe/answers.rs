@@ -24,6 +24,7 @@ impl Core {
     pub(super) fn await_answer(&mut self, key: ConnectionKey, awaited: Awaited) {
         let (token, change, settling) = (awaited.token, awaited.change, awaited.settling.is_some());
         let awaited_max = self.connections.limits.awaited_max;
+        self.begin_change(key, token, awaited.filters.len());
         if let Some(connection) = self.connections.get(key)
             && let Some(session) = connection.session_mut()
         {
@@ -213,6 +214,7 @@ impl Core {
             AwaitedKind::Unsuback if version != Version::V5 && failed => self.close(key.slot, None, Ending::WithWill),
             AwaitedKind::Unsuback => answer(self, PacketType::UnsubAck),
         }
+        self.finish_request((key, Some(token)));
         if below_bound {
             self.connections.resume(key, Pause::Answers);
         }

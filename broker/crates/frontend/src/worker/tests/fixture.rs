@@ -149,10 +149,14 @@ impl Node {
 
     /// Listens on loopback.
     pub(super) fn listen(&self) -> SocketAddr {
+        self.listen_as(ListenerState::plain(true))
+    }
+
+    pub(super) fn listen_as(&self, state: Arc<ListenerState>) -> SocketAddr {
         let listener = listener::bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let address = listener.local_addr().unwrap();
         let workers = self.workers.iter().map(|worker| worker.accepted.clone()).collect();
-        spawn_local(listener::run(listener, ListenerState::plain(true), workers));
+        spawn_local(listener::run(listener, state, workers));
         address
     }
 
@@ -178,9 +182,16 @@ impl Node {
 
     /// Answers the CONNECTs that were held.
     pub(super) fn answer_openings(&self) {
+        self.answer_openings_of("");
+    }
+
+    /// The same for the client ids with this prefix.
+    pub(super) fn answer_openings_of(&self, prefix: &str) {
         let mut cluster = self.cluster.borrow_mut();
         let told = std::mem::take(&mut cluster.told);
-        for what in told.iter().filter(|what| matches!(what, ToCluster::Open(_))) {
+        for what in
+            told.iter().filter(|what| matches!(what, ToCluster::Open(open) if open.client_id.starts_with(prefix)))
+        {
             cluster.answer(what, &self.workers);
         }
         cluster.told = told;
