@@ -118,7 +118,9 @@ struct Shared {
 impl Shared {
     /// The clients that wait to connect to this node.
     fn clients_waiting(&self) -> u64 {
-        self.node.workers.iter().map(|worker| worker.counters.clients_waiting.load(Ordering::Relaxed)).sum()
+        let for_admission =
+            self.node.workers.iter().map(|worker| worker.counters.clients_waiting.load(Ordering::Relaxed));
+        for_admission.sum::<u64>() + self.node.auth.checker().waiting()
     }
 }
 

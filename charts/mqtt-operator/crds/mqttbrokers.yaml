@@ -1587,6 +1587,41 @@ spec:
                         type: integer
                     type: object
                 type: object
+              rebalance:
+                description: Evens out the connections of the brokers, as after scaling out or a roll. Off by default. A change restarts no pod.
+                properties:
+                  enabled:
+                    description: |-
+                      Brokers with more than their share disconnect clients, without their wills, until the Service has spread them evenly. Nothing
+                      moves during a roll, during scaling, or while the cluster is degraded. Defaults to false.
+                    nullable: true
+                    type: boolean
+                  persistentOnly:
+                    description: Only clients with persistent sessions are moved. Defaults to false, with which they go first.
+                    nullable: true
+                    type: boolean
+                  rate:
+                    description: The most disconnects per second, of all brokers together. Defaults to 100.
+                    format: int64
+                    maximum: 10000.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  returnSeconds:
+                    description: A rebalance fails if disconnected clients are not back after so long. Defaults to 30.
+                    format: int64
+                    maximum: 3600.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  thresholdPercent:
+                    description: A rebalance begins when a broker differs from its share by more than this, and by more than two connections. Defaults to 20.
+                    format: int64
+                    maximum: 99.0
+                    minimum: 10.0
+                    nullable: true
+                    type: integer
+                type: object
               replicas:
                 default: 3
                 description: |-
@@ -1618,6 +1653,15 @@ spec:
                     x-kubernetes-validations:
                     - message: 'replication.factor must be 1, 3 or 5: a majority of an even number survives no more losses than of the odd number below it'
                       rule: self in [1, 3, 5]
+                  pauseMaxMs:
+                    description: |-
+                      The longest time for which a broker may stand still without losing its connections. Defaults to 2000. Beyond that, the wills of a
+                      machine that has failed are later by as much. A change restarts the brokers one by one.
+                    format: int32
+                    maximum: 30000.0
+                    minimum: 2000.0
+                    nullable: true
+                    type: integer
                   repairAfterSeconds:
                     description: Time after which a shard that has lost a replica gets another one on a broker that has none of it. Defaults to 300.
                     format: int32

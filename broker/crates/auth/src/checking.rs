@@ -188,6 +188,13 @@ impl PasswordChecker {
         self.shared.memory.slow_hashes()
     }
 
+    /// How many clients wait for a check. Those that are delayed for wrong passwords do not count.
+    #[doc(hidden)]
+    pub fn waiting(&self) -> u64 {
+        let queue = lock(&self.shared.queue);
+        queue.per_address.total().items.saturating_sub(queue.delayed.len()) as u64
+    }
+
     fn enqueue(&self, peer: Option<IpAddr>, user: &str, check: Option<Check>, bytes: usize, now: Instant) -> Checked {
         if !self.has_threads {
             return Checked::Busy;

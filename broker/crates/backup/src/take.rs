@@ -83,6 +83,7 @@ pub async fn take<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>>(
 impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
     async fn write(&mut self, output: impl Write, progress: impl FnMut(u64, u64)) -> Result<Summary> {
         let BackupAnswer::Positions(here, positions) = self.insist(BackupRequest::Positions).await? else { bail!(ODD) };
+        sleep(FOLLOWER_LAG).await;
         for (shard, position) in (0..).map(ShardId).zip(&positions) {
             let source = self.capture(shard, here, position).await?;
             self.sources.push(source);
@@ -336,6 +337,8 @@ impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
     }
 }
 
+/// Within this time a healthy follower applies what its leader has. The backup reads a slower one's shard from the leader.
+const FOLLOWER_LAG: Duration = Duration::from_millis(200);
 const ODD: &str = "the answer of the broker does not fit the request; ask the nodes of one cluster, with the program of their release";
 
 fn unreadable(shard: ShardId) -> String {

@@ -160,8 +160,8 @@ pub const CAPTURE_IDLE_MAX: Duration = Duration::from_secs(60);
 pub const CAPTURE_ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 /// Bytes of entries in one such answer, about.
 pub const CAPTURE_PART_BYTES: usize = 256 << 10;
-/// A replica that lacks more entries is not captured.
-pub const CAPTURE_LAG_ENTRIES_MAX: u64 = 1000;
+/// A replica that lacks more entries is not captured. On a full store, the leader may have compacted even the last one.
+pub const CAPTURE_LAG_ENTRIES_MAX: u64 = 0;
 
 const _: () = {
     assert!(LARGEST_PACKET_BYTES + WILL_MEMBERS_BYTES_MAX < COMMAND_BYTES_MAX, "a command holds any message");

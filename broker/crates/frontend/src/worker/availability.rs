@@ -67,6 +67,11 @@ impl Availability {
         if self.drain.is_some() { Some(DRAINED) } else { (!self.is_serving).then_some(CUT_OFF) }
     }
 
+    /// The same for clients that wait for admission. Like connected ones, they outlast a short loss of the lease.
+    pub(crate) fn lasting_refusal(&self) -> Option<&'static str> {
+        self.refusal().filter(|_| self.stopped_at.is_none())
+    }
+
     /// Begins to disconnect `rate` clients per second.
     pub(crate) fn begin_drain(&mut self, rate: u32) {
         self.drain = Some(Drain { rate: rate.max(1), credit: 0, next: 0 });

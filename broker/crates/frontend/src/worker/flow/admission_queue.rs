@@ -153,12 +153,12 @@ impl Core {
         }
     }
 
-    /// Called in each flush: fills the window. A node that refuses CONNECTs keeps nobody waiting (K3).
+    /// Called in each flush: fills the window. A node that is cut off or drained keeps nobody waiting (K3).
     pub(crate) fn admit_waiting(&mut self) {
         if self.admission.is_empty() {
             return;
         }
-        let (now_ms, refusal) = (self.steady_ms(), self.availability.refusal());
+        let (now_ms, refusal) = (self.steady_ms(), self.availability.lasting_refusal());
         while (refusal.is_some() || (self.availability.is_serving() && !self.admission.window.is_full()))
             && let Some(waiter) = self.admission.next(now_ms)
         {

@@ -30,7 +30,7 @@ impl RequestWindow {
     pub(super) fn new(workers: usize) -> RequestWindow {
         let [size_min, size_max] =
             [REQUESTS_MIN, REQUESTS_MAX].map(|of_node| (of_node / workers).max(8) * REQUEST_WEIGHT);
-        let size = (4 * size_min).min(size_max);
+        let size = (2 * size_min).min(size_max);
         RequestWindow { requests: BTreeMap::new(), used: 0, size, size_min, size_max }
     }
 
@@ -101,7 +101,7 @@ mod tests {
     fn k17_the_window_follows_what_the_cluster_completes() {
         let mut window = RequestWindow::new(1);
         for (per_second, expected) in
-            [(10_000, 400..=1_600), (1_000, 40..=160), (10, 32..=32), (1_000_000, 2_048..=2_048)]
+            [(5_000, 500..=1_500), (2_000, 200..=600), (10, 128..=128), (1_000_000, 2_048..=2_048)]
         {
             let mut count = 0;
             for _ in 0..20 {

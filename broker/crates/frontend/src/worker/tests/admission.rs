@@ -15,7 +15,7 @@ use crate::limits::REQUESTS_MIN;
 use crate::listener::ListenerState;
 use crate::listener::settings::{CertificateFiles, ClientCertificates, Listen, ListenTls, TlsVersion};
 
-const WINDOW: usize = 4 * REQUESTS_MIN;
+const WINDOW: usize = 2 * REQUESTS_MIN;
 const WAITING: usize = 40;
 
 fn opens(node: &Node) -> usize {
@@ -101,6 +101,19 @@ fn k3_a_drain_refuses_the_clients_that_wait() {
             assert_eq!(client.receive().await[3], 0x88);
         }
         assert_eq!(opens(&node), WINDOW);
+    });
+}
+
+#[test]
+fn k3_waiting_clients_outlast_a_short_loss_of_the_lease_and_are_refused_after_a_long_one() {
+    run_test(async {
+        let node = Node::start(1);
+        let (_first, mut others) = storm(&node).await;
+        node.command(0, ToWorker::Serving(false));
+        assert_eq!(waiting(&node).await, WAITING);
+        for client in &mut others {
+            assert_eq!(client.receive().await[3], 0x88);
+        }
     });
 }
 
