@@ -207,15 +207,20 @@ pub const SMALL_PUBLISHERS_BYTES_MAX: usize = 4 << 20;
 /// wait, and many publishers share the room that a queue has left.
 pub const SLOW_READER_RECEIPTS_BYTES_MAX: usize = 1 << 20;
 
-/// Fewest CONNECT, SUBSCRIBE and UNSUBSCRIBE requests that a node may have in flight, however slow the answers. Further ones wait. With fewer,
-/// most of the time would go into the fixed cost of small log entries.
-pub(crate) const REQUESTS_MIN: usize = 128;
+/// Fewest CONNECT, SUBSCRIBE and UNSUBSCRIBE requests that a node may have in flight, however slow the answers. Further ones wait.
+pub(crate) const REQUESTS_MIN: usize = 16;
+/// Their number at first. With fewer, most of the time goes into the fixed cost of small log entries.
+pub(crate) const REQUESTS_EFFICIENT: usize = 128;
 /// Most such requests, however fast the answers.
 pub(crate) const REQUESTS_MAX: usize = 2_048;
 /// So many topic filters count as one more request.
 pub(crate) const REQUEST_WEIGHT: usize = 4;
 /// The median latency of these requests under overload. The publishes of connected clients wait behind them.
 pub(crate) const REQUEST_LATENCY_MS: u64 = 200;
+/// The same with no more than [`REQUESTS_EFFICIENT`] in flight. Beyond it, lease renewals are in danger.
+pub(crate) const REQUEST_LATENCY_MAX_MS: u64 = 500;
+/// Pause after each batch of accepted connections while they are. The other connections wait in the kernel's backlog.
+pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// A request without an answer no longer counts after this time.
 pub(crate) const REQUEST_STALLED_MS: u64 = 2_000;
 /// Requests of established clients that are admitted for each newcomer, while both wait.

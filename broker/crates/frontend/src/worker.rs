@@ -63,7 +63,7 @@ use self::peers::Peers;
 pub use self::rebalance::{Candidate, CandidatesWanted, RebalanceRequest};
 use self::timeouts::ticks;
 use crate::client_log::ClientLog;
-use crate::limits::{ACCEPT_BATCH_MAX, ACCEPTED_MAX, ADMIN_REQUESTS_MAX, TICK_MS};
+use crate::limits::{ACCEPT_BATCH_MAX, ACCEPT_PAUSE, ACCEPTED_MAX, ADMIN_REQUESTS_MAX, TICK_MS};
 use crate::listener::{Accepted, StepScheduler};
 
 /// The settings of a worker.
@@ -171,6 +171,9 @@ pub async fn run(config: WorkerConfig, channels: WorkerChannels) {
             some.drain(..).for_each(|accepted| connection_task::accept(&worker, accepted));
             // Hundreds may have come at once, and clients come in between.
             tokio::task::yield_now().await;
+            if worker.core.borrow().admission.is_congested() {
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+            }
         }
     });
     tasks.add(|worker| async move {

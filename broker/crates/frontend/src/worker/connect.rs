@@ -35,7 +35,12 @@ impl Core {
     }
 
     fn check_connect(&mut self, connect: &Connect<'_>) -> Result<(), Explained> {
-        if let Some(words) = self.availability.refusal() {
+        // Under overload a lease is late now and then, and retries would add to the load.
+        let refusal = match self.admission.waiting_clients() {
+            0 => self.availability.refusal(),
+            _ => self.availability.lasting_refusal(),
+        };
+        if let Some(words) = refusal {
             // Not 0x9C for a drain: in CONNACK it is a redirection, after which some libraries never return to this address.
             return Err(ReasonCode::SERVER_UNAVAILABLE.with_reason(words));
         }

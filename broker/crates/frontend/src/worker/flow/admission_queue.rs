@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 use super::request_window::{RequestId, RequestWindow};
 use super::wait_queue::WaitQueue;
 use crate::connection::{ConnectionKey, Pause, State};
-use crate::limits::NEWCOMER_SHARE;
+use crate::limits::{NEWCOMER_SHARE, REQUESTS_MAX};
 use crate::worker::Core;
 
 enum Waiter {
@@ -58,6 +58,11 @@ impl AdmissionQueue {
     /// Whether the CONNECT of this connection waits here, so that its shard knows nothing of it.
     pub(crate) fn has_connect(&self, key: ConnectionKey) -> bool {
         self.opens.contains_key(&key)
+    }
+
+    /// Whether accepting more connections would only take the processor from the requests in flight.
+    pub(crate) fn is_congested(&self) -> bool {
+        self.window.is_congested() && self.waiting_clients() > REQUESTS_MAX
     }
 
     fn is_empty(&self) -> bool {
@@ -207,6 +212,9 @@ impl Core {
         let now_ms = self.steady_ms();
         let AdmissionQueue { window, newcomers, opens, .. } = &mut self.admission;
         window.remove_stalled(now_ms);
+        if !self.availability.is_serving() && !newcomers.is_empty() {
+            window.back_off();
+        }
         newcomers.trim(|waiter| match waiter {
             Waiter::Handshake(admit) => admit.is_closed(),
             Waiter::Connect(key) | Waiter::Change(key) => !opens.contains_key(key),

@@ -6,7 +6,10 @@
 use std::collections::BTreeMap;
 
 use crate::connection::ConnectionKey;
-use crate::limits::{REQUEST_LATENCY_MS, REQUEST_STALLED_MS, REQUEST_WEIGHT, REQUESTS_MAX, REQUESTS_MIN};
+use crate::limits::{
+    REQUEST_LATENCY_MAX_MS, REQUEST_LATENCY_MS, REQUEST_STALLED_MS, REQUEST_WEIGHT, REQUESTS_EFFICIENT, REQUESTS_MAX,
+    REQUESTS_MIN,
+};
 
 /// A connection, and the token of its request. A CONNECT has none, nor has a packet that is admitted and not yet processed.
 pub(crate) type RequestId = (ConnectionKey, Option<u32>);
@@ -22,16 +25,26 @@ pub(super) struct RequestWindow {
     used: usize,
     size: usize,
     size_min: usize,
+    size_efficient: usize,
     size_max: usize,
 }
 
 impl RequestWindow {
     /// The window of one of so many workers, which share the cluster thread.
     pub(super) fn new(workers: usize) -> RequestWindow {
-        let [size_min, size_max] =
-            [REQUESTS_MIN, REQUESTS_MAX].map(|of_node| (of_node / workers).max(8) * REQUEST_WEIGHT);
-        let size = (2 * size_min).min(size_max);
-        RequestWindow { requests: BTreeMap::new(), used: 0, size, size_min, size_max }
+        let [size_min, size_efficient, size_max] = [REQUESTS_MIN, REQUESTS_EFFICIENT, REQUESTS_MAX]
+            .map(|of_node| of_node / workers.min(REQUESTS_MIN) * REQUEST_WEIGHT);
+        RequestWindow { requests: BTreeMap::new(), used: 0, size: size_efficient, size_min, size_efficient, size_max }
+    }
+
+    /// Whether the cluster is too slow even for a window of efficient size.
+    pub(super) fn is_congested(&self) -> bool {
+        self.size < self.size_efficient
+    }
+
+    /// Shrinks the window while there are no answers to go by.
+    pub(super) fn back_off(&mut self) {
+        self.size = (self.size - self.size / 8).max(self.size_min);
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -44,19 +57,22 @@ impl RequestWindow {
 
     pub(super) fn begin(&mut self, request: RequestId, filters: usize, now_ms: u64) {
         self.remove(request);
-        // No single request fills the window (K13).
-        let weight = (REQUEST_WEIGHT + filters).min(self.size_min / 2);
+        // A single request takes only a part of the window (K13).
+        let weight = (REQUEST_WEIGHT + filters).min(self.size_efficient / 4);
         self.used += weight;
         self.requests.insert(request, InFlight { since_ms: now_ms, weight });
     }
 
-    /// A request was answered. Only a window that others wait for has shown that it is too small.
+    /// A request was answered. The window grows beyond its efficient size only while others wait for it.
     pub(super) fn finish(&mut self, request: RequestId, others_wait: bool, now_ms: u64) {
         let Some(&InFlight { since_ms, weight }) = self.requests.get(&request) else { return };
         self.remove(request);
-        if now_ms > since_ms + REQUEST_LATENCY_MS {
-            self.size = (self.size - weight / 2).max(self.size_min);
-        } else if others_wait {
+        let latency_ms = now_ms.saturating_sub(since_ms);
+        if latency_ms > REQUEST_LATENCY_MAX_MS {
+            self.size = self.size.saturating_sub(weight / 2).max(self.size_min);
+        } else if latency_ms > REQUEST_LATENCY_MS && !self.is_congested() {
+            self.size = (self.size - weight / 2).max(self.size_efficient);
+        } else if others_wait || self.is_congested() {
             self.size = (self.size + weight / 2).min(self.size_max);
         }
     }
@@ -100,9 +116,14 @@ mod tests {
     #[test]
     fn k17_the_window_follows_what_the_cluster_completes() {
         let mut window = RequestWindow::new(1);
-        for (per_second, expected) in
-            [(5_000, 500..=1_500), (2_000, 200..=600), (10, 128..=128), (1_000_000, 2_048..=2_048)]
-        {
+        for (per_second, expected) in [
+            (5_000, 500..=1_500),
+            (2_000, 200..=600),
+            (400, 128..=128),
+            (100, 25..=75),
+            (10, 16..=16),
+            (1_000_000, 2_048..=2_048),
+        ] {
             let mut count = 0;
             for _ in 0..20 {
                 count = fill(&mut window, 0);

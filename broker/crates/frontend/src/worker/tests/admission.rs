@@ -11,11 +11,11 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
 use super::fixture::*;
-use crate::limits::REQUESTS_MIN;
+use crate::limits::REQUESTS_EFFICIENT;
 use crate::listener::ListenerState;
 use crate::listener::settings::{CertificateFiles, ClientCertificates, Listen, ListenTls, TlsVersion};
 
-const WINDOW: usize = 2 * REQUESTS_MIN;
+const WINDOW: usize = REQUESTS_EFFICIENT;
 const WAITING: usize = 40;
 
 fn opens(node: &Node) -> usize {
@@ -111,6 +111,9 @@ fn k3_waiting_clients_outlast_a_short_loss_of_the_lease_and_are_refused_after_a_
         let (_first, mut others) = storm(&node).await;
         node.command(0, ToWorker::Serving(false));
         assert_eq!(waiting(&node).await, WAITING);
+        others.push(node.open(0).await);
+        others[WAITING].connect_with_will("late", b"offline").await;
+        assert_eq!(waiting(&node).await, WAITING + 1);
         for client in &mut others {
             assert_eq!(client.receive().await[3], 0x88);
         }
