@@ -24,7 +24,9 @@ const FLOOD: Duration = Duration::from_secs(3);
 fn start(limits: &str) -> (Broker, SocketAddr) {
     let address = free_address();
     let config = format!("limits: {{ {limits} }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]");
-    (Broker::start(tempfile::tempdir().unwrap(), &config), address)
+    // The allocator otherwise keeps freed pages for ten seconds, and their number follows the machine's speed, not the broker's limits.
+    let variables = [("_RJEM_MALLOC_CONF", "dirty_decay_ms:0")];
+    (Broker::start_with_variables(tempfile::tempdir().unwrap(), &config, &variables), address)
 }
 
 /// The broker's resident memory.
