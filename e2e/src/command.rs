@@ -53,6 +53,12 @@ impl Program {
         self
     }
 
+    /// Makes the program the leader of a new process group.
+    pub(crate) fn in_own_group(mut self) -> Self {
+        self.command.process_group(0);
+        self
+    }
+
     /// Sets the time limit, after which the program is killed.
     pub fn deadline(mut self, deadline: Duration) -> Self {
         self.deadline = deadline;

@@ -3,7 +3,7 @@
 //! The first word after the fence is the language, the second tells the test what to do: `sh,local` runs on this
 //! machine, `sh,cluster` on the local Kubernetes where possible, `sh,parsed` is only parsed, and `text,output` is the
 //! expected output of the `local` block before it. The `local` blocks of a page run in order in one shell, and must
-//! stop every program that they start.
+//! stop every program that they start. `sh,walk` is run by [`crate::walk`].
 
 /// A code block.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -28,3 +28,4 @@ pub mod command;
 pub mod documents;
 pub mod progress;
 pub mod wait;
+pub mod walk;

@@ -2,6 +2,7 @@
 
 mod backup;
 mod bans;
+mod choice;
 mod clients;
 mod confirm;
 mod destructive;
@@ -32,6 +33,7 @@ use mqtt_model::message::QoS;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use self::choice::{first_that_answers, one_that_answers};
 use self::table::{Columns, printable, table, time_of_day};
 use super::admin_client::AdminClient;
 use super::mqtt_client::{Brokers, MqttClient};
@@ -100,7 +102,9 @@ fn run(asked: &CtlArguments) -> Result<()> {
         }
         _ => {}
     }
-    let broker = one_that_answers(AdminClient::all(&asked.broker)?)?;
+    // A drained broker is not ready, and a repeated drain must not go on to the next.
+    let choose = if matches!(asked.question, Question::Drain) { first_that_answers } else { one_that_answers };
+    let broker = choose(AdminClient::all(&asked.broker)?)?;
     destructive::ask_first(&asked.question, &broker)?;
     ask_admin_api(asked, &broker)
 }
@@ -147,10 +151,7 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
                 [("client_id", client_id), ("filter", filter)].into_iter().filter_map(named).collect();
             return trace(asked, broker, &wanted.join("&"), Duration::from_secs(*seconds));
         }
-        Question::SupportBundle { file } => {
-            write_bundle(broker, file)?;
-            format!("{} is written; it has names and addresses of clients\n", file.display())
-        }
+        Question::SupportBundle { file } => return write_bundle(broker, file),
         // Answered by `run`.
         Question::Pub { .. }
         | Question::Sub { .. }
@@ -188,21 +189,6 @@ fn answer(asked: &CtlArguments, value: &Value, show: impl Fn(&Value) -> String) 
         Output::Json => format!("{value:#}\n"),
         Output::Table => show(value),
     }
-}
-
-/// The first broker that answers.
-fn one_that_answers(mut brokers: Vec<AdminClient>) -> Result<AdminClient> {
-    if brokers.len() == 1 {
-        return Ok(brokers.remove(0));
-    }
-    let mut errors = Vec::new();
-    for broker in brokers {
-        match broker.ask("GET", "/api/v1/node", &Value::Null) {
-            Ok(_) => return Ok(broker),
-            Err(error) => errors.push(format!("{}: {error:#}", broker.address)),
-        }
-    }
-    bail!("{}", errors.join("; "))
 }
 
 /// Says on standard error what an answer lacks.
@@ -289,15 +275,15 @@ fn write_bundle(broker: &AdminClient, file: &Path) -> Result<()> {
     }
     let metrics = broker.text("GET", "/metrics", &Value::Null);
     bundle.insert("metrics".to_owned(), metrics.unwrap_or_else(|error| format!("{error:#}")).into());
-    let mut to = OpenOptions::new();
-    let mut to = to
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(0o600)
-        .open(file)
-        .with_context(|| file.display().to_string())?;
-    Ok(writeln!(to, "{}", printable_json(&format!("{:#}", Value::Object(bundle))))?)
+    let text = format!("{:#}\n", Value::Object(bundle));
+    if file == Path::new("-") || file == Path::new("/dev/stdout") {
+        return say(&text);
+    }
+    let opened = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(file);
+    let written = opened.and_then(|mut to| to.write_all(printable_json(&text).as_bytes()));
+    written.with_context(|| format!("cannot write {}; name another file, or - for standard output", file.display()))?;
+    note!("{} is written; it has names and addresses of clients", file.display());
+    Ok(())
 }
 
 /// Prints what happens as it happens; in JSON, one line for each event.

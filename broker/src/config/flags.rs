@@ -342,7 +342,7 @@ pub enum Question {
     /// Write everything that helps somebody else to find a fault into a file: state, figures, limits, metrics and last refusals. It has
     /// names and addresses of clients, but no passwords and no payloads
     SupportBundle {
-        /// The file (JSON)
+        /// The file (JSON), or - for standard output
         file: PathBuf,
     },
     /// Disconnect a client; its session continues

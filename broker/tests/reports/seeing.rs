@@ -171,6 +171,10 @@ fn a_message_goes_from_one_command_to_another() {
     let bundle: Value = serde_json::from_str(&std::fs::read_to_string(bundle).unwrap()).unwrap();
     assert_eq!(bundle["cluster"]["initialised"], true);
     assert!(bundle["metrics"].as_str().unwrap().contains("mqtt_broker_serving 1"));
+    for output in ["/dev/stdout", "-"] {
+        let printed = ctl(&["support-bundle", output]).output().unwrap().stdout;
+        assert_eq!(serde_json::from_slice::<Value>(&printed).unwrap()["cluster"]["initialised"], true);
+    }
 }
 
 /// In a container, environment variables complete the configuration file, also for the commands that run there.

@@ -5,12 +5,12 @@
 NEEDED_PACKAGES="
   containerd:containerd runc:runc /usr/lib/cni/bridge:containernetworking-plugins
   ip:iproute2 iptables:iptables conntrack:conntrack modprobe:kmod sysctl:procps nsenter:util-linux
-  openssl:openssl curl:curl buildah:buildah /etc/containers/policy.json:golang-github-containers-common
+  age-keygen:age jq:jq openssl:openssl curl:curl buildah:buildah /etc/containers/policy.json:golang-github-containers-common
   gcc:gcc strip:binutils file:file /usr/include/stdio.h:libc6-dev mosquitto_pub:mosquitto-clients mosquitto:mosquitto
 "
 
 # What the tests of broker processes need: other people's clients and tools, and the databases.
-PROCESS_PACKAGES="mosquitto_pub:mosquitto-clients mosquitto:mosquitto openssl:openssl curl:curl lua5.1:lua5.1 ip:iproute2 pgrep:procps"
+PROCESS_PACKAGES="mosquitto_pub:mosquitto-clients mosquitto:mosquitto openssl:openssl curl:curl lua5.1:lua5.1 ip:iproute2 pgrep:procps jq:jq age:age"
 DATABASE_PACKAGES="psql:postgresql-client /usr/share/doc/postgresql:postgresql setpriv:util-linux redis-server:redis-server pgbouncer:pgbouncer"
 # What the linters and the client libraries of other languages need.
 LANGUAGE_PACKAGES="python3:python3-venv npm:npm go:golang-go"

@@ -132,8 +132,8 @@ static TESTS: &[Test] = &[
     Test("jobs_wait_for_workers_that_follow_the_backlog", CLUSTER, 600, Local, |on| {
         Box::pin(queues::jobs_wait_for_workers_that_follow_the_backlog(&on.cluster))
     }),
-    Test("a_deleted_namespace_is_restored_from_a_scheduled_backup", WALK, 360, Local, |on| {
-        Box::pin(backups::a_deleted_namespace_is_restored(&on.cluster))
+    Test("the_manual_leads_through_three_losses", WALK, 720, Local, |on| {
+        Box::pin(backups::the_manual_leads_through_three_losses(&on.cluster))
     }),
     Test("clients_and_brokers_find_their_way_by_ipv6_alone", CLUSTER, 600, Local, |on| {
         Box::pin(ipv6::clients_and_brokers_find_their_way_by_ipv6_alone(&on.cluster))
@@ -215,6 +215,9 @@ static TESTS: &[Test] = &[
     }),
     Test("a_stopped_cluster_resumes_whole", PLATFORMS, 600, Local, |on| {
         Box::pin(stop::a_stopped_cluster_resumes_whole(&on.cluster))
+    }),
+    Test("a_namespace_with_a_queue_ends", PLATFORMS, 420, Local, |on| {
+        Box::pin(queues::a_namespace_with_a_queue_ends(&on.cluster))
     }),
     Test("keda_scales_workers_by_the_backlog", KEDA, 3600, Local, |on| {
         Box::pin(queues::keda_scales_workers_by_the_backlog(&on.cluster))

@@ -92,7 +92,7 @@ async fn move_to_the_copy(cluster: &Cluster) -> Result<()> {
 }
 
 /// Removes what Velero does not restore.
-pub(crate) fn reset(object: &mut Value) {
+fn reset(object: &mut Value) {
     let retain = |map: &mut Value, is_kept: &dyn Fn(&str) -> bool| {
         map.as_object_mut().into_iter().for_each(|map| map.retain(|key, _| is_kept(key)));
     };

@@ -7,4 +7,5 @@ mod config;
 mod demo;
 mod docs;
 mod ledger;
+mod plugin_files;
 mod release;

@@ -1,4 +1,4 @@
-//! The state of a settled shard as the records of a backup (`docs/src/backup.md`).
+//! The state of a settled shard as the records of a backup (`docs/internals/backups.md`).
 
 use std::iter::once;
 
