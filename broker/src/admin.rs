@@ -10,6 +10,7 @@ mod clients;
 mod cluster;
 mod console;
 mod health;
+mod large_bodies;
 mod members;
 pub(crate) mod message;
 mod message_queues;
@@ -45,6 +46,7 @@ use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post, put};
 use mqtt_auth::AuthHandle;
+use mqtt_cluster::links::net::tls::TlsFiles;
 use mqtt_cluster::node::api::{ClusterHandle, ClusterRequest, FactorError, LeaveError};
 use mqtt_frontend::client_log::ClientLog;
 use mqtt_frontend::listener::ListenerState;
@@ -87,6 +89,8 @@ pub(crate) struct AdminState {
     pub spans: Arc<SpanCounts>,
     /// The counters of the listeners.
     pub listener_states: Vec<Arc<ListenerState>>,
+    /// The certificates for links to other nodes; `None` for a single node.
+    pub peer_files: Option<TlsFiles>,
     /// The tokens for `/api`, which may change.
     pub tokens: Arc<AdminTokens>,
     /// The users and their rules.
@@ -203,7 +207,7 @@ fn router(shared: Arc<Shared>) -> Router {
         .route("/recovery", get(recovery::plan).post(recovery::begin))
         .route("/backup", post(backup::cut))
         .route("/backup/parts", post(backup::part))
-        .route("/restore", post(restore::receive).layer(DefaultBodyLimit::max(limits::RESTORE_BODY_BYTES_MAX as usize)))
+        .route("/restore", large_bodies::allow(post(restore::receive), limits::RESTORE_BODY_BYTES_MAX))
         .route("/drain", post(drain))
         .route("/reload", post(reload).get(last_reload))
         .route("/config/check", post(check_config))
@@ -298,6 +302,7 @@ async fn audit(State(shared): State<Arc<Shared>>, request: Request, next: Next) 
     let (method, path) = (request.method().clone(), format!("/api/v1{}", request.uri().path()));
     // It says how much a change destroys: `discard`, `group`.
     let query = request.uri().query().filter(|query| !reads && !query.is_empty()).map(str::to_owned);
+    let precedes_sign_in = reads && console::precedes_sign_in(request.headers());
     let response = next.run(request).await;
     let status = response.status();
     let is_denied = matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);
@@ -307,7 +312,9 @@ async fn audit(State(shared): State<Arc<Shared>>, request: Request, next: Next) 
     let query = query.as_deref().filter(|_| !is_denied);
     let action = response.extensions().get::<Audited>().map(|action| action.0.as_str());
     let request = monitoring::AdminRequest { address, method: &method, path: &path, query, action, status };
-    shared.node.monitor.audited(&request);
+    if !(precedes_sign_in && status == StatusCode::UNAUTHORIZED) {
+        shared.node.monitor.audited(&request);
+    }
     let is_limited = is_denied || response.extensions().get::<Unproven>().is_some();
     if let Some(left_out) = if is_limited { lock(&shared.denied).admit(Instant::now()) } else { Some(0) } {
         let (address, status) = (address.map(tracing::field::display), status.as_u16());

@@ -141,7 +141,9 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
 
     let listener_states: Vec<Arc<ListenerState>> = listeners.iter().map(|(_, state)| state.clone()).collect();
     for (sockets, state) in listeners {
-        sockets.into_iter().for_each(|socket| accept_clients(socket, state.clone(), &handles, &cluster, &auth));
+        sockets
+            .into_iter()
+            .for_each(|socket| accept_clients(socket, state.clone(), &handles, &cluster, &auth, client_log.clone()));
     }
     if let Some(seconds) = config.sys_interval_seconds {
         tokio::spawn(sys::report(Duration::from_secs(seconds), handles.clone()));
@@ -157,6 +159,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let engine = config.storage.engine();
     let probe_interval = config.probe_interval_seconds.map(Duration::from_secs);
     let monitor = Monitor::new(&config.node_name, clock.clone());
+    let peer_files = config.cluster.as_ref().map(peer_files);
     let absence_seconds_max = Arc::new(AtomicU32::new(config.absence_seconds_max));
     let reloader = Reloader {
         run,
@@ -186,6 +189,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         memory,
         client_log,
         spans: span_counts,
+        peer_files,
         listener_states,
         tokens,
         auth: auth.clone(),
@@ -220,6 +224,7 @@ fn accept_clients(
     workers: &[WorkerHandle],
     cluster: &ClusterHandle,
     auth: &AuthHandle,
+    client_log: Arc<ClientLog>,
 ) {
     let accepted = workers.iter().map(|worker| worker.accepted.clone()).collect();
     let mut status = cluster.status.clone();
@@ -232,7 +237,7 @@ fn accept_clients(
         // Clients that connect during the start wait in the backlog instead of being refused, but not forever: a
         // node without a majority must refuse them (K3).
         let _ = timeout(limits::START_TIMEOUT, started).await;
-        listener::run(socket, state, accepted).await;
+        listener::run_counting(socket, state, accepted, client_log).await;
     });
 }
 

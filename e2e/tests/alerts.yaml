@@ -193,6 +193,56 @@ tests:
           - { labels: '{alertname="MqttDeadLetters", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 2 }
       - { expr: *firing, eval_time: 28m, exp_samples: [] }
 
+  - name: a schedule is hindered for an hour, beside one whose first backup takes ten minutes
+    interval: 1m
+    input_series:
+      - { series: 'mqtt_operator_leading{namespace="operator", pod="o-1"}', values: 1x70 }
+      - { series: 'mqtt_operator_backup_schedule_ready{namespace="operator", exported_namespace="a", name="nightly"}', values: 0x59 1x10 }
+      - { series: 'mqtt_operator_backup_schedule_ready{namespace="b", name="nightly"}', values: 0x9 1x60 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 25m, exp_samples: [] }
+      - { expr: *firing, eval_time: 35m, exp_samples: [{ labels: '{alertname="MqttBackupScheduleNotReady", namespace="a"}', value: 1 }] }
+      - { expr: *firing, eval_time: 68m, exp_samples: [] }
+
+  - name: a certificate of a chain nears its end, expires, and is renewed
+    interval: 1m
+    input_series:
+      - { series: 'mqtt_operator_leading{namespace="operator", pod="o-1"}', values: 1x90 }
+      - { series: 'mqtt_broker_fault_severity{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", kind="certificate_expiring"}', values: 1x69 0x20 }
+      - { series: 'mqtt_broker_fault_severity{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", kind="certificate_expired"}', values: 0x69 2x9 0x10 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 59m, exp_samples: [] }
+      - { expr: *firing, eval_time: 65m, exp_samples: [{ labels: '{alertname="MqttCertificateNotRenewed", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }] }
+      - { expr: *firing, eval_time: 72m, exp_samples: [{ labels: '{alertname="MqttCertificateInvalid", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }] }
+      - { expr: *firing, eval_time: 82m, exp_samples: [] }
+
+  - name: the certificate of a listener has two days left
+    interval: 1m
+    input_series:
+      - { series: 'mqtt_operator_leading{namespace="operator", pod="o-1"}', values: 1x90 }
+      - { series: 'mqtt_broker_certificate_expiry_timestamp_seconds{namespace="a", mqttbroker_dev_broker="mqtt"}', values: 172800x90 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 65m, exp_samples: [{ labels: '{alertname="MqttCertificateExpires", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }] }
+
+  - name: clients are refused for a minute, and later for long, with a gap while they back off
+    interval: 1m
+    input_series:
+      - { series: 'mqtt_operator_leading{namespace="operator", pod="o-1"}', values: 1x90 }
+      - { series: 'mqtt_broker_fault_severity{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", kind="connections_refused"}', values: 2 0x8 2 2 0 1x9 0x9 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 6m, exp_samples: [] }
+      - { expr: *firing, eval_time: 16m, exp_samples: [{ labels: '{alertname="MqttConnectionsRefused", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }] }
+      - { expr: *firing, eval_time: 28m, exp_samples: [] }
+
+  - name: a shard does not answer the probe
+    interval: 1m
+    input_series:
+      - { series: 'mqtt_operator_leading{namespace="operator", pod="o-1"}', values: 1x90 }
+      - { series: 'mqtt_broker_fault_severity{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", kind="probe_unanswered"}', values: 0x4 1x9 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 8m, exp_samples: [] }
+      - { expr: *firing, eval_time: 12m, exp_samples: [{ labels: '{alertname="MqttProbeUnanswered", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }] }
+
   - name: a backup is due after an hour and comes after four, beside a schedule that keeps up
     interval: 1m
     input_series:

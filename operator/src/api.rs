@@ -6,6 +6,7 @@
 mod access;
 mod availability;
 mod backup;
+mod backup_job;
 mod behaviour;
 mod definitions;
 pub(crate) mod deprecated;
@@ -18,6 +19,7 @@ mod network;
 mod queue;
 mod rebalance;
 mod secret_key;
+mod size;
 mod spread;
 mod status;
 mod storage;
@@ -31,6 +33,11 @@ pub use backup::{
     MqttBackupScheduleSpec, MqttBackupScheduleStatus, MqttBackupSpec, MqttBackupStatus, RestoreFrom, S3Storage,
     SCHEDULE_LABEL, VolumeStorage,
 };
+#[doc(hidden)]
+pub use backup::{Encryption, KeptBackup};
+pub(crate) use backup::{IDENTITY_KEY, PRUNE_ANNOTATION};
+#[doc(hidden)]
+pub use backup_job::{JobSettings, KeyRef, NameRef, ValueSource, Variable, VariablesSource};
 #[doc(hidden)]
 pub use behaviour::Sessions;
 pub use behaviour::{
@@ -125,6 +132,18 @@ pub const BEGIN_ANEW_ANNOTATION: &str = "mqttbroker.dev/begin-anew";
         json_path = ".status.clusterVersion"
     ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
+    printcolumn(
+        name = "Status",
+        type_ = "string",
+        description = "the reason of the condition Ready",
+        json_path = ".status.conditions[?(@.type==\"Ready\")].reason"
+    ),
+    printcolumn(
+        name = "Health",
+        type_ = "string",
+        description = "the reason of the condition Degraded",
+        json_path = ".status.conditions[?(@.type==\"Degraded\")].reason"
+    ),
     printcolumn(
         name = "Available",
         type_ = "string",
@@ -240,7 +259,7 @@ pub struct MqttBrokerSpec {
     pub storage: Option<Storage>,
 
     /// A backup that a new cluster restores before it serves anybody; the condition `Restored` says how far it is. A cluster that exists
-    /// ignores it. Removing it afterwards restarts no broker.
+    /// ignores it until it begins anew. Removing it afterwards restarts no broker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore_from: Option<RestoreFrom>,
 
@@ -380,12 +399,12 @@ pub struct Replication {
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Resources {
-    /// Resource requests of the broker container.
+    /// Resource requests of the container.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "amounts")]
     pub requests: BTreeMap<String, Amount>,
 
-    /// Resource limits of the broker container.
+    /// Resource limits of the container.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "amounts")]
     pub limits: BTreeMap<String, Amount>,

@@ -243,6 +243,22 @@ pub struct Node {
     /// The session that has last lost a message to its full queue, if that was lately.
     #[serde(default)]
     pub last_overflow: Option<Overflow>,
+    /// What it has found about its certificates, refused connections and its probe; an older version doesn't say.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub faults: Vec<Fault>,
+}
+
+/// A finding of a broker about itself.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
+#[serde(default)]
+pub struct Fault {
+    pub(crate) kind: String,
+    /// `warning` or `critical`.
+    pub(crate) severity: String,
+    pub(crate) what: String,
+    pub(crate) next_step: String,
 }
 
 /// How full a broker's store is.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::CustomResource;
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +14,7 @@ pub(crate) const CLIENT_USAGE: &str = "client auth";
 /// A certificate that cert-manager makes and renews.
 #[derive(CustomResource, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(group = "cert-manager.io", version = "v1", kind = "Certificate", namespaced, schema = "disabled")]
+#[kube(status = "CertificateStatus")]
 #[serde(rename_all = "camelCase")]
 pub struct CertificateSpec {
     /// The Secret that gets it.
@@ -31,6 +33,15 @@ pub struct CertificateSpec {
     /// Fields that others have set.
     #[serde(flatten)]
     pub further: BTreeMap<String, serde_json::Value>,
+}
+
+/// What cert-manager says of a certificate.
+#[doc(hidden)]
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(default, rename_all = "camelCase")]
+pub struct CertificateStatus {
+    /// The end of the certificate that is in the Secret; absent while there is none.
+    pub(crate) not_after: Option<Time>,
 }
 
 impl CertificateSpec {

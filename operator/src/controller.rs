@@ -176,7 +176,7 @@ async fn run_one(
         async move { caches_filled(&caches).await }.boxed().shared()
     };
 
-    let backups = Box::pin(backups::run(&watches, filled.clone(), context.clone()));
+    let backups = Box::pin(backups::run(&watches, watched, filled.clone(), context.clone()));
 
     let controller = Controller::for_stream(resource_changes, resources)
         .with_config(controller::Config::default().concurrency(CONCURRENCY).debounce(DEBOUNCE))
@@ -188,7 +188,7 @@ async fn run_one(
         .owns_stream(service_account_changes)
         .owns_stream(pod_monitor_changes)
         .reconcile_all_on(pod_monitor_kind.installed())
-        .owns_stream(certificate_changes)
+        .watches_stream(certificate_changes, of_instance)
         .reconcile_all_on(certificate_kind.installed())
         // The StatefulSet owns pods, and claims and a Secret may outlive the resource: their label says whose they are.
         .watches_stream(secret_changes, of_instance)

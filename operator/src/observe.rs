@@ -29,7 +29,7 @@ use serde::de::DeserializeOwned;
 
 use crate::{
     api::{Listener, MqttBroker, MqttQueue, MqttUser, URL_KEY},
-    backups::Verdict,
+    backups::{Verdict, advice::Newest},
     broker_client::{BrokerClient, BrokerError, Cluster, Node, Reload, StorageState},
     certificate::Certificate,
     kind::Kind,
@@ -43,7 +43,7 @@ use crate::{
 
 pub(crate) use self::{
     since::{Memory, Since},
-    warnings::{look_for_warnings, waits_for_containers},
+    warnings::{last_warning, look_for_warnings, waits_for_containers},
 };
 
 /// The caches of one controller.
@@ -147,6 +147,8 @@ pub(crate) struct Observed {
     pub users_wait: bool,
     /// What there is to say of a restore; see `backups::restore`.
     pub restore: Option<Verdict>,
+    /// The newest verified backup; looked for only after a loss and during a restore.
+    pub newest_backup: Newest,
     /// The cluster, or in words why it can't be asked. Brokers that are not ready may say what was true long ago; what has to be
     /// true now is in [`Observed::known_cluster`].
     pub cluster: Result<Cluster, String>,
@@ -181,6 +183,12 @@ impl Observed {
     /// The brokers whose writes wait for their database or volume. They stay ready, and the others may still take them for in sync.
     pub(crate) fn blocked_brokers(&self) -> impl Iterator<Item = (&String, &Node)> {
         self.nodes.iter().filter(|(_, node)| node.storage.state == StorageState::Short)
+    }
+
+    /// The brokers that are ready and could not be asked, each with the error.
+    pub(crate) fn silent_brokers(&self) -> impl Iterator<Item = (&String, &String)> {
+        let ready = self.ready_brokers();
+        self.unanswered.iter().filter(move |(pod, _)| ready.contains_key(*pod))
     }
 
     /// The members that have lost their data, if they are a majority and the others wait for them in vain.
@@ -260,6 +268,7 @@ pub(crate) async fn observe(broker: &MqttBroker, caches: &Caches, client: &Broke
         since: Since::default(),
         users_wait: false,
         restore: None,
+        newest_backup: Ok(None),
         other_release: None,
         cluster: Err("no broker is running".to_owned()),
     };

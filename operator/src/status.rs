@@ -5,6 +5,7 @@
 
 mod conditions;
 mod diagnosis;
+mod faults;
 mod outage;
 mod refusal;
 mod space;

@@ -1,6 +1,7 @@
 //! `GET /metrics`: the text format of Prometheus. Names are stable; each is prefixed `mqtt_broker_`, but for those that every process
 //! has and those of message queues.
 
+mod faults;
 mod message_queues;
 mod outlook;
 mod process;
@@ -37,6 +38,7 @@ pub(super) async fn scrape(State(shared): State<Arc<Shared>>) -> Response {
     let mut registry = Registry::with_prefix("mqtt_broker");
     registry.register_collector(Box::new(Snapshot::of(&shared)));
     registry.register_collector(Box::new(outlook::Metrics::of(&shared)));
+    registry.register_collector(Box::new(faults::Metrics::of(&shared)));
     let mut out = String::new();
     let encoded = text::encode_registry(&mut out, &registry)
         .and_then(|()| text::encode_registry(&mut out, &of_queues))

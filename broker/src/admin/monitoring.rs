@@ -3,13 +3,16 @@
 //! Each node watches itself and remembers in bounded memory; the node that is asked puts the answers of all together. Deliberately
 //! absent: storage. This must work when the majority or the disk is lost.
 
+mod actions;
 mod changes;
+mod copies;
 mod events;
 mod facts;
 mod history;
 mod journal;
 mod limits;
 mod outlook;
+mod service;
 mod trends;
 mod verdict;
 mod watch;
@@ -28,10 +31,11 @@ use serde_json::{Value, json};
 
 pub(super) use self::events::AdminRequest;
 use self::facts::NodeFacts;
-use self::history::{Period, Samples};
+use self::history::{Held, Period, Samples};
 use self::journal::{Happening, Journal, Kind, Severity};
 pub(super) use self::limits::FILL_WARNING_PERCENT;
 pub(super) use self::outlook::StoreOutlook;
+pub(super) use self::service::Fault;
 use self::trends::Trends;
 pub(super) use self::watch::watch;
 use super::Shared;
@@ -65,7 +69,7 @@ impl Monitor {
     pub(crate) fn new(name: &str, clock: Clock) -> Arc<Monitor> {
         let journal = Journal::new(name, clock.wall_ms());
         let memory =
-            Memory { journal, samples: Samples::default(), trends: Trends::default(), reload_errors: Vec::new() };
+            Memory { journal, samples: Samples::new(name), trends: Trends::default(), reload_errors: Vec::new() };
         let monitor = Monitor { name: name.to_owned(), clock, memory: Mutex::new(memory) };
         let what = format!("{name} has started, version {}", env!("CARGO_PKG_VERSION"));
         monitor.record(Happening::new(Kind::NodeStarted, Severity::Info, what));
@@ -109,6 +113,8 @@ pub(super) enum MemberQuestion {
     Events { since_ms: u64, kind: Option<Kind> },
     /// It shall keep these events, which outlive their node that way.
     Keep(Vec<Value>),
+    /// The samples of any node that it has beyond these.
+    Samples(Held),
 }
 
 /// What this node knows, as one item.
@@ -117,6 +123,7 @@ pub(super) async fn answer(shared: &Arc<Shared>, question: MemberQuestion) -> Re
     let answer = match question {
         MemberQuestion::Facts => json!(NodeFacts::of(shared)),
         MemberQuestion::History(period) => json!(monitor.memory().samples.shares(period)),
+        MemberQuestion::Samples(held) => json!(monitor.memory().samples.beyond(&held)),
         MemberQuestion::Events { since_ms, kind } => json!(monitor.memory().journal.since(since_ms, kind)),
         MemberQuestion::Keep(events) => {
             monitor.memory().journal.keep(journal::readable(events));

@@ -10,7 +10,7 @@ use mqtt_storage::{Fill, Health};
 use serde::Serialize;
 
 use super::members::{List, Question, gather, text};
-use super::monitoring::StoreOutlook;
+use super::monitoring::{Fault, StoreOutlook};
 use super::{Shared, health};
 use crate::limits::ADMIN_PAGE_MAX;
 
@@ -38,6 +38,8 @@ pub(super) struct Node {
     storage: Storage,
     #[serde(flatten)]
     shortages: Shortages,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    faults: Vec<Fault>,
 }
 
 /// What the node is short of, or may be soon.
@@ -193,7 +195,7 @@ pub(super) async fn all(State(shared): State<Arc<Shared>>) -> Response {
 }
 
 pub(super) async fn describe(State(shared): State<Arc<Shared>>) -> Json<Node> {
-    let not_ready = health::why_not_ready(&shared);
+    let (not_ready, faults) = (health::why_not_ready(&shared), Fault::all(&shared));
     let status = shared.node.cluster.status.borrow();
     Json(Node {
         name: status.name.clone(),
@@ -207,5 +209,6 @@ pub(super) async fn describe(State(shared): State<Arc<Shared>>) -> Json<Node> {
         engine: shared.node.engine,
         storage: Storage::of(&status.storage),
         shortages: Shortages::of(&shared, &status),
+        faults,
     })
 }

@@ -31,6 +31,8 @@ pub(crate) struct Findings {
     pub unanswered: u64,
     /// Messages that were acknowledged and not there later.
     pub lost: u64,
+    /// Shards that have acknowledged neither of their last two publishes. One may fall into an election.
+    pub failing_shards: usize,
 }
 
 impl Probe {
@@ -48,6 +50,8 @@ impl Probe {
 struct Place {
     topic: String,
     acknowledged: Option<u64>,
+    /// Publishes since then.
+    unanswered: u64,
 }
 
 /// Goes through all shards in each interval, until the cluster thread has ended.
@@ -61,8 +65,9 @@ pub(crate) async fn probe_shards(probe: Arc<Probe>, every: Duration, cluster: Cl
             (if status.serving { status.shards } else { 0 }, status.name.clone())
         };
         if places.len() != usize::from(shards) && shards > 0 {
-            places =
-                (0..shards).map(|shard| Place { topic: topic_in(&name, shard, shards), acknowledged: None }).collect();
+            places = (0..shards)
+                .map(|shard| Place { topic: topic_in(&name, shard, shards), acknowledged: None, unanswered: 0 })
+                .collect();
         }
         for place in places.iter_mut().take(usize::from(shards)) {
             sleep(every / u32::from(shards)).await;
@@ -116,9 +121,12 @@ async fn look(probe: &Probe, cluster: &ClusterHandle, clock: &Clock, place: &mut
     let mut findings = probe.state();
     if let Ok(Ok(true)) = stored {
         findings.acknowledged.note(begun.elapsed());
-        place.acknowledged = Some(number);
+        findings.failing_shards -= usize::from(place.unanswered >= 2);
+        (place.acknowledged, place.unanswered) = (Some(number), 0);
     } else {
         findings.unanswered += 1;
+        place.unanswered += 1;
+        findings.failing_shards += usize::from(place.unanswered == 2);
     }
     Some(())
 }

@@ -94,7 +94,7 @@ fn describe(nodes: &Nodes) -> Json<Value> {
     let rows = rows.map(|((node, count), share)| json!({ "node": node, "connections": count, "share": share }));
     Json(json!({
         "nodes": rows.collect::<Vec<_>>(),
-        "balanced": rounds::is_balanced(counts),
+        "balanced": missing.is_empty() && rounds::is_balanced(counts),
         "surplus": rounds::surplus(counts),
         "obstacle": obstacle,
         "run": run,

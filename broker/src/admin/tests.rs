@@ -235,6 +235,7 @@ fn state(cluster: ClusterHandle, workers: Vec<WorkerHandle>, token: Option<&str>
         engine: "files",
         memory: Arc::default(),
         client_log: Arc::default(),
+        peer_files: None,
         spans: Arc::default(),
         monitor: Monitor::new("mqtt-0", clock.clone()),
         clock,
@@ -426,6 +427,7 @@ async fn no_rebalance_begins_while_a_member_is_silent() {
     for request in ["GET /api/v1/rebalance", "DELETE /api/v1/rebalance"] {
         let (code, body) = ask(address, request, "").await;
         assert!(code == 200 && body.contains("mqtt-2 does not answer"), "{body}");
+        assert!(body.contains(r#""balanced":false"#), "{body}");
     }
     assert_eq!(ask(address, "POST /api/v1/rebalance", "").await.0, 409);
 }

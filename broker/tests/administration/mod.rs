@@ -2,6 +2,7 @@
 
 mod bans;
 mod clients;
+mod faults;
 mod monitoring;
 mod publish;
 mod rebalance;

@@ -10,6 +10,7 @@ use mqtt_test_support::client::Message;
 use mqtt_test_support::wire::*;
 use serde_json::json;
 
+use crate::deployment::limited_broker::{Limit, serve};
 use crate::deployment::old_broker::{Mosquitto, Way, connected, mosquitto_passwd};
 
 /// QoS, properties and payload by topic.
@@ -267,4 +268,33 @@ fn a_request_with_one_invalid_message_stores_none() {
     assert!(has_none(&broker, "a"));
     assert_eq!(store(vec![valid]).0, 204);
     assert!(!has_none(&broker, "a"));
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_source_that_holds_messages_back_fails_the_import_and_one_with_a_rate_is_waited_for() {
+    let (broker, _) = start("");
+    let flat = |count: usize| (0..count).map(|number| format!("plant/{number}"));
+    let nested = (0..60).map(|number| format!("plant/{}/{}", number / 3, number % 3));
+    let counted = || flat(60).chain(["$SYS/brokers/a/stats/retained/count".to_owned()]);
+    let cases = [
+        (serve(flat(1100), Limit::PerFilter(1000)), "", false, "exactly 1000"),
+        (serve(flat(1000), Limit::PerFilter(1000)), " --expect 1000", true, "copied 1000"),
+        (serve(flat(60), Limit::PerFilter(30)), " --expect 60", false, "only 30 of the 60 expected"),
+        (serve(counted(), Limit::PerFilter(9)), "", false, "only 9 of the 60 retained messages that the broker counts"),
+        (serve(nested, Limit::PerFilter(30)), "", false, "retainer.delivery_rate"),
+        (serve(flat(5), Limit::NotByName("plant/3")), "", false, "does not send by name"),
+        (serve(flat(60), Limit::Rate), "", true, "cannot verify"),
+        (serve(counted(), Limit::Rate), " -o json", true, "\"verified\": true"),
+    ];
+    // They mostly wait.
+    std::thread::scope(|scope| {
+        for (address, flags, succeeds, words) in cases {
+            let broker = &broker;
+            scope.spawn(move || {
+                let (is_done, said) = import(broker, &format!("mqtt://{address} --wait 1{flags}"));
+                assert!(is_done == succeeds && said.contains(words), "{words}: {said}");
+            });
+        }
+    });
 }

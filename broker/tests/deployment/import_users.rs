@@ -157,7 +157,10 @@ fn rules_come_along_and_each_line_that_needs_a_look_is_named() {
     std::fs::write(folder.join("old"), &passwords).unwrap();
     std::fs::write(folder.join("acl"), ACL).unwrap();
     let (is_done, yaml, notes) = import(folder, words);
-    assert!(is_done && !yaml.contains("hunter2"), "{notes}");
+    assert!(!is_done && notes.contains("lack 11 of the lines") && !yaml.contains("hunter2"), "{notes}");
+    let words = &format!("{words} --allow-partial");
+    let (is_done, accepted, notes) = import(folder, words);
+    assert!(is_done && accepted == yaml, "{notes}");
     let lines = "old:4 old:5 old:6 old:7 old:8 old:9 acl:1 acl:2 acl:2 acl:3 acl:4 acl:9 acl:10 acl:13 acl:14";
     assert_eq!(noted(&notes, &yaml).join(" "), lines, "{notes}");
     let users = users(&yaml);

@@ -109,6 +109,38 @@ groups:
           summary: "a certificate of {{ $labels.pod }} expires in {{ $value | humanizeDuration }}: {{ $labels.listener }}"
           description: "Clients refuse it then. Renew it in its Secret; brokers read it while they run."
           runbook_url: "$DOCS/operating/monitoring.html#mqttcertificateexpires"
+      - alert: MqttCertificateInvalid
+        expr: max by (namespace, mqttbroker_dev_broker) (mqtt_broker_fault_severity{kind=~"certificate_.+"}) == 2
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "a certificate of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} has expired or is not valid yet"
+          description: "New connections fail. `kubectl mqtt status` names it. Renew it in its Secret."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttcertificateinvalid"
+      - alert: MqttCertificateNotRenewed
+        expr: max by (namespace, mqttbroker_dev_broker) (mqtt_broker_fault_severity{kind=~"certificate_.+"}) == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "a certificate, CA or revocation list of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} is due for renewal"
+          description: "`kubectl mqtt status` names it and its date. Renew it in its Secret."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttcertificatenotrenewed"
+      - alert: MqttConnectionsRefused
+        expr: max by (namespace, mqttbroker_dev_broker) (max_over_time(mqtt_broker_fault_severity{kind="connections_refused"}[2m])) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} refuses most new connections to a listener"
+          description: "`kubectl mqtt status` has the most frequent reason, and `kubectl mqtt refusals` the clients."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttconnectionsrefused"
+      - alert: MqttProbeUnanswered
+        expr: max by (namespace, mqttbroker_dev_broker) (mqtt_broker_fault_severity{kind="probe_unanswered"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "a shard of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} has a leader, but does not store the messages of the probe"
+          description: "Messages of clients may wait or be refused too. Check the brokers' stores and logs."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttprobeunanswered"
       - alert: MqttMemoryScarce
         expr: mqtt_broker_memory_pressure > 0
         for: 5m
@@ -185,6 +217,16 @@ groups:
           summary: "a backup of the schedule {{ $labels.namespace }}/{{ $labels.name }} is overdue by {{ $value | humanizeDuration }}"
           description: "None has been verified since it was due. `kubectl get mqttbackupschedules,mqttbackups -o wide` says why."
           runbook_url: "$DOCS/operating/monitoring.html#mqttbackuptooold"
+      - alert: MqttBackupScheduleNotReady
+        expr: |
+          max by (namespace, name) (label_replace(
+            mqtt_operator_backup_schedule_ready, "namespace", "$1", "exported_namespace", "(.+)")) == 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "the schedule {{ $labels.namespace }}/{{ $labels.name }} cannot take or prune backups"
+          description: "`kubectl get mqttbackupschedules -o wide` says why."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttbackupschedulenotready"
       # The status of a busy MqttQueue follows its backlog.
       - alert: MqttOperatorWritesForEver
         expr: sum by (kind) (rate(mqtt_operator_writes_total{kind!="MqttQueue"}[30m])) > 0.5

@@ -37,7 +37,7 @@ data:
   resource.customizations.health.mqttbroker.dev_MqttUser: |
     -- These pass by themselves, or when the broker or a Secret of the same sync is ready.
     local passing = {
-      Spreading = true, Hashing = true, Restoring = true, NoBrokerReady = true, BrokerMissing = true, PasswordMissing = true,
+      Spreading = true, Hashing = true, Issuing = true, Restoring = true, NoBrokerReady = true, BrokerMissing = true, PasswordMissing = true,
     }
     if obj.status ~= nil and obj.status.observedGeneration == obj.metadata.generation then
       for _, condition in ipairs(obj.status.conditions or {}) do

@@ -28,8 +28,19 @@ pub(crate) async fn kubectl_tells_the_truth(cluster: &Cluster) -> Result<()> {
     let mut rows =
         table.lines().map(|line| line.split("  ").map(str::trim).filter(|one| !one.is_empty()).collect::<Vec<_>>());
     let (head, row) = rows.next().zip(rows.next()).context("kubectl shows no resource")?;
-    let columns =
-        ["NAME", "REPLICAS", "READY", "FAILOVER", "SURVIVES", "CONNECTIONS", "VERSION", "CLUSTER-VERSION", "AGE"];
+    let columns = [
+        "NAME",
+        "REPLICAS",
+        "READY",
+        "FAILOVER",
+        "SURVIVES",
+        "CONNECTIONS",
+        "VERSION",
+        "CLUSTER-VERSION",
+        "AGE",
+        "STATUS",
+        "HEALTH",
+    ];
     ensure!(head == columns, "the columns are {head:?}");
     ensure!(
         row.starts_with(&[BROKER, "3", "3", "True", "1 node, 1 zone"]) && row.len() == columns.len(),

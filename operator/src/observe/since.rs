@@ -23,6 +23,8 @@ pub(crate) struct Since {
     pub silent: Option<Timestamp>,
     /// That has lasted for [`LONG_SILENCE`].
     pub is_long_silent: bool,
+    /// At least one broker is ready, but can't be asked.
+    pub unanswered: Option<Timestamp>,
     /// Most members have no data; for a moment that is also so while they join.
     pub majority_lost: Option<Timestamp>,
     /// Pods are missing that the StatefulSet is to have.
@@ -34,7 +36,7 @@ pub(crate) struct Since {
 impl Since {
     /// Whether something is wrong that usually passes by itself within seconds.
     pub(crate) fn has_fault(&self) -> bool {
-        self.leaderless.or(self.silent).or(self.missing).is_some()
+        self.leaderless.or(self.silent).or(self.unanswered).or(self.missing).is_some()
     }
 }
 
@@ -56,6 +58,7 @@ impl Memory {
             leaderless: since(leaderless, before.leaderless),
             silent,
             is_long_silent: silent.is_some_and(|since| now.duration_since(since) >= LONG_SILENCE),
+            unanswered: since(observed.silent_brokers().next().is_some(), before.unanswered),
             majority_lost: since(observed.lost_majority().is_some(), before.majority_lost),
             missing: since(!observed.missing_pods().is_empty(), before.missing),
             finalizable: since(is_finalizable(observed), before.finalizable),

@@ -171,7 +171,15 @@ fn admin_api(
             async { Json(json!({"cluster_version": 4})) }
         }
     };
+    let bootstrap = {
+        let node = node.clone();
+        move || {
+            node.lock().unwrap()["told_to_found"] = json!(true);
+            async { StatusCode::ACCEPTED }
+        }
+    };
     Router::new()
+        .route("/api/v1/cluster/bootstrap", post(bootstrap))
         .route("/api/v1/cluster/finalize", post(finalize))
         .route("/api/v1/queues", get(told(queues)).put(set))
         .route("/api/v1/cluster", get(told(cluster)))
@@ -325,6 +333,11 @@ async fn a_user_is_ready_when_the_brokers_have_read_of_it_and_gone_when_it_is_de
     for written in ["secrets/ann", "secrets/mqtt-users", "pods/mqtt-0", "mqttusers/ann/status"] {
         assert!(writes.contains(&written.to_owned()), "{written} is not among {writes:?}");
     }
+
+    read(&stage);
+    stage.reload.lock().unwrap()["failed"] = json!(["auth.acl_file: line 3"]);
+    stage.reconcile().await.unwrap();
+    assert_eq!(ready(&stage), ("False".to_owned(), "ReloadFailed".to_owned()));
 
     read(&stage);
     stage.reconcile().await.unwrap();

@@ -9,7 +9,7 @@ use kube::ResourceExt;
 use super::{
     Outcome,
     diagnosis::{self, Diagnosis},
-    outage, refusal, space, survival,
+    faults, outage, refusal, space, survival,
 };
 use crate::{
     api::{Listener, MqttBroker, MqttBrokerStatus, PAUSED_ANNOTATION, REPLICAS_MAX, ServiceType, condition},
@@ -76,14 +76,14 @@ pub(super) fn conditions(
                 condition::PROGRESSING => progressing(observed, outcome, &degraded),
                 condition::DEGRADED => degraded.clone(),
                 condition::FAILOVER_READY => failover_ready(broker, observed, outcome, before(type_), now),
-                condition::CONFIG_APPLIED => config_applied(broker, observed, outcome),
+                condition::CONFIG_APPLIED => config_applied(broker, observed, outcome, before(type_), now),
                 _ => paused(broker),
             };
             (type_, state)
         })
         .collect();
     say_stopped(&mut states, broker, observed);
-    states.insert(0, (condition::READY, ready(&states)));
+    states.insert(0, (condition::READY, ready(&states, faults::critical(observed, now))));
     states.extend(exposed(broker).map(|state| (condition::EXPOSED, state)));
     states.extend(for_kstatus(&states));
     states
@@ -152,11 +152,15 @@ fn unless_it_passes(
 }
 
 /// For tools that know no other condition.
-fn ready(states: &[(&str, ConditionState)]) -> ConditionState {
+fn ready(states: &[(&str, ConditionState)], fault: Option<Diagnosis>) -> ConditionState {
+    if let Some((_, failed)) = states.iter().find(|(_, state)| state.reason == restore::FAILED) {
+        return ConditionState::no(failed.reason, failed.message.clone());
+    }
     let needed = [condition::AVAILABLE, condition::CONFIG_APPLIED];
     let needed = || states.iter().filter(|(type_, _)| needed.contains(type_)).map(|(_, state)| state);
     let lacks = |status: &str| needed().find(|state| state.status == status);
-    match lacks("False").or_else(|| lacks("Unknown")) {
+    let fault = fault.map(|Diagnosis { reason, message }| ConditionState::no(reason, message));
+    match lacks("False").or(fault.as_ref()).or_else(|| lacks("Unknown")) {
         Some(state) => state.clone(),
         None => ConditionState::yes("AsAskedFor", "clients are served, and every broker runs what the resource says"),
     }
@@ -267,8 +271,8 @@ fn degraded(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Ti
         let messages: Vec<&str> = diagnoses.iter().map(|diagnosis| diagnosis.message.as_str()).collect();
         return ConditionState::yes(first.reason, messages.join("; "));
     }
-    if let Some(words) = expired(observed, now) {
-        return ConditionState::yes("CertificateExpired", words);
+    if let Some(Diagnosis { reason, message }) = faults::critical(observed, now) {
+        return ConditionState::yes(reason, message);
     }
     if let Outcome::Applied { failures, .. } = outcome
         && let Some(first) = failures.first()
@@ -280,9 +284,14 @@ fn degraded(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Ti
         return ConditionState::yes("ReloadFailed", words);
     }
     let names = Names { broker: broker.name_any(), namespace: broker.namespace().unwrap_or_default() };
-    let otherwise = match space::shortage(broker, observed, &names) {
-        Some(Diagnosis { reason, message }) => ConditionState::yes(reason, message),
-        None => ConditionState::no("AsExpected", space::unknown_size(broker, observed)),
+    let lasts = observed.since.unanswered.is_some_and(|since| now.duration_since(since) >= PASSING);
+    let silent =
+        faults::unknown(observed).filter(|_| lasts).map(|message| Diagnosis { reason: "BrokersSilent", message });
+    let fault = space::shortage(broker, observed, &names).or_else(|| faults::present(observed)).or(silent);
+    let otherwise = match (fault, faults::expiring(observed)) {
+        (Some(Diagnosis { reason, message }), _) => ConditionState::yes(reason, message),
+        (None, Some(Diagnosis { reason, message })) => ConditionState::no(reason, message),
+        (None, None) => ConditionState::no("AsExpected", space::unknown_size(broker, observed)),
     };
     match observed.known_cluster() {
         Err(reason) if observed.since.silent.is_some_and(|since| now.duration_since(since) >= PASSING) => {
@@ -296,17 +305,6 @@ fn degraded(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Ti
             None => otherwise,
         },
     }
-}
-
-/// The certificates for clients that are no longer valid.
-fn expired(observed: &Observed, now: Timestamp) -> Option<String> {
-    let expired = observed.certificates.iter().filter(|(_, end)| **end <= now);
-    let words: Vec<String> = expired
-        .map(|(secret, end)| {
-            format!("the certificate in Secret {secret} has expired ({end}), clients refuse it: renew it")
-        })
-        .collect();
-    (!words.is_empty()).then(|| words.join("; "))
 }
 
 /// What is wrong with volumes and pods.
@@ -435,7 +433,13 @@ fn wanted_brokers(broker: &MqttBroker) -> usize {
     usize::try_from(broker.spec.replicas.min(REPLICAS_MAX)).unwrap_or(0)
 }
 
-fn config_applied(broker: &MqttBroker, observed: &Observed, outcome: &Outcome) -> ConditionState {
+fn config_applied(
+    broker: &MqttBroker,
+    observed: &Observed,
+    outcome: &Outcome,
+    before: Option<&Condition>,
+    now: Timestamp,
+) -> ConditionState {
     let (plan, config_sha256) = match outcome {
         Outcome::Applied { plan, config_sha256, .. } => (plan, config_sha256),
         Outcome::Paused => return ConditionState::unknown("Paused", "not looked at while paused"),
@@ -467,10 +471,19 @@ fn config_applied(broker: &MqttBroker, observed: &Observed, outcome: &Outcome) -
         );
         return ConditionState::no(RELOADING, message);
     }
-    if current >= wanted {
-        return ConditionState::yes("AllCurrent", "all brokers run what the resource says");
+    if current < wanted {
+        return ConditionState::no("Outstanding", format!("{current} of {wanted} brokers run what the resource says"));
     }
-    ConditionState::no("Outstanding", format!("{current} of {wanted} brokers run what the resource says"))
+    if let Some(words) = not_reloaded(observed) {
+        return ConditionState::no("ReloadFailed", words);
+    }
+    match faults::unknown(observed) {
+        Some(words) => {
+            let state = ConditionState::unknown("BrokersSilent", words);
+            unless_it_passes(observed.since.unanswered, (before, "AllCurrent"), now, state)
+        }
+        None => ConditionState::yes("AllCurrent", "all brokers run what the resource says"),
+    }
 }
 
 fn paused(broker: &MqttBroker) -> ConditionState {

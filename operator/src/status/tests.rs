@@ -172,7 +172,7 @@ fn each_situation_has_its_conditions() {
         ("a Secret is missing", rest().waiting("SecretMissing").missing("Secret s is missing"), "RAPDFCh"),
         ("all have read their settings", rest().reloads([CONFIG; 3], &[]), "RApdFCh"),
         ("one has not read them yet", rest().reloads([CONFIG, CONFIG, "old"], &[]), "rApdFch"),
-        ("a new password file makes no sense", rest().reloads([CONFIG; 3], &["line 3"]), "RApDFCh"),
+        ("a new password file makes no sense", rest().reloads([CONFIG; 3], &["line 3"]), "rApDFch"),
         ("a volume is full", rest().storage("mqtt-1", StorageState::Full, ""), "RApDFCh"),
         (
             "its broker is not ready for it",
@@ -363,10 +363,38 @@ listeners:
 fn an_expired_certificate_is_told() {
     let mut situation = Situation::at_rest();
     situation.observed.certificates.insert("a".to_owned(), now());
-    assert_eq!(situation.letters(), "RApDFCh");
+    assert_eq!(situation.letters(), "rApDFCh");
     let status = situation.status();
     let degraded = status.condition(condition::DEGRADED).unwrap();
     assert!(degraded.reason == "CertificateExpired" && degraded.message.contains("Secret a"), "{}", degraded.message);
+}
+
+#[test]
+fn what_a_ready_broker_finds_is_told_and_leaves_it_available() {
+    for (kind, severity, letters, degraded) in [
+        ("certificate_not_yet_valid", "critical", "rApDFCh", "True CertificateNotYetValid"),
+        ("certificate_expired", "warning", "RApDFCh", "True CertificateExpired"),
+        ("certificate_expiring", "warning", "RApdFCh", "False CertificateExpiring"),
+        ("connections_refused", "critical", "rApDFCh", "True ConnectionsRefused"),
+        ("probe_unanswered", "warning", "RApDFCh", "True ProbeUnanswered"),
+    ] {
+        let mut situation = Situation::at_rest();
+        let faults = format!("[{{kind: {kind}, severity: {severity}, what: Broken., next_step: Mend it.}}]");
+        situation.observed.nodes.entry("mqtt-1".to_owned()).or_default().faults =
+            serde_yaml::from_str(&faults).unwrap();
+        assert_eq!(situation.letters(), letters, "{kind}");
+        assert_eq!(situation.condition(condition::DEGRADED), (degraded.to_owned(), "Broken. Mend it.".to_owned()));
+    }
+}
+
+#[test]
+fn one_ready_broker_that_stays_silent_makes_ready_unknown() {
+    let silent = || {
+        let mut situation = Situation::at_rest();
+        situation.observed.unanswered.insert("mqtt-1".to_owned(), "it did not answer".to_owned());
+        situation
+    };
+    assert_eq!([silent().at_first().letters(), silent().lasting().letters()], ["RApdFCh", "?ApDF?h"]);
 }
 
 #[test]

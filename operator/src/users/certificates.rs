@@ -55,3 +55,16 @@ pub(super) async fn ask_for(
         written => written.map_err(|error| Refusal::not_issued(&error.to_string())),
     }
 }
+
+/// Why a user who has asked for a certificate has no valid one. The brokers know such a user all the same.
+pub(super) fn lack(user: &MqttUser, context: &Context) -> Option<Refusal> {
+    user.spec.certificate.as_ref()?.issuer_ref.as_ref()?;
+    let (name, namespace) = (user.name_any(), user.namespace().unwrap_or_default());
+    let certificate = context.caches.certificates.get(&ObjectRef::new(&name).within(&namespace));
+    let (reason, what) = match certificate.and_then(|certificate| certificate.status.as_ref()?.not_after.clone()) {
+        Some(end) if end.0 > (context.now)() => return None,
+        Some(end) => ("CertificateExpired", format!("the certificate has expired ({})", end.0)),
+        None => ("Issuing", "cert-manager has not issued the certificate yet".to_owned()),
+    };
+    Some(Refusal { reason, message: format!("{what}: `kubectl describe certificate {name}` says why") })
+}

@@ -11,7 +11,7 @@ use kube::{
 };
 use serde_json::json;
 
-use super::{Account, CONCURRENCY, Refusal, Verdicts, WRITES_MAX};
+use super::{Account, CONCURRENCY, Refusal, Verdicts, WRITES_MAX, certificates};
 use crate::{
     api::{Binding, MqttUser, MqttUserStatus, condition},
     api_error,
@@ -35,7 +35,7 @@ pub(crate) async fn tell(verdicts: &Verdicts, observed: &Observed, users_sha256:
             (Ok(account), _) if account.is_provisional => Err(Refusal::hashing()),
             // The brokers know this one, and wait for another.
             (Ok(_), Some(waits)) if !is_known(user) => Err(waits.clone()),
-            (Ok(_), _) => Ok(()),
+            (Ok(_), _) => certificates::lack(user, context).map_or(Ok(()), Err),
         };
         let binding = verdict.as_ref().is_ok_and(|account| account.is_made).then(|| user.name_any());
         (user.clone(), state, binding)
@@ -82,6 +82,18 @@ pub(crate) async fn tell_orphans(broker: &Names, context: &Context) {
 fn waiting(observed: &Observed, users_sha256: &str) -> Option<Refusal> {
     if observed.reloads.is_empty() {
         return Some(Refusal { reason: "NoBrokerReady", message: "no broker is ready to take the user".to_owned() });
+    }
+    // A broker tells the hash of the file that it has read, also if it has refused it.
+    let is_of_users =
+        |error: &&String| ["auth.password_file", "auth.acl_file"].iter().any(|key| error.starts_with(key));
+    if let Some(error) = observed.reloads.values().flat_map(|reload| &reload.failed).find(is_of_users) {
+        return Some(Refusal {
+            reason: "ReloadFailed",
+            message: format!("a broker keeps its previous users: {error}"),
+        });
+    }
+    if let Some((pod, _)) = observed.silent_brokers().next() {
+        return Some(Refusal { reason: "Spreading", message: format!("{pod} does not say whether it knows the user") });
     }
     // Brokers of an older version don't say what they have read.
     let behind = |reload: &&Reload| reload.users_sha256.as_ref().is_some_and(|read| read != users_sha256);

@@ -3,6 +3,7 @@
 //! Clients cause all of this, so lines and memory are limited: per client, per address and in all. The locks are taken
 //! when a client comes, goes or is refused something, and never for a message that is allowed.
 
+mod attempts;
 mod disconnects;
 mod refusals;
 mod trace;
@@ -20,6 +21,9 @@ use serde::Serialize;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
+use self::attempts::Attempts;
+pub use self::attempts::Tally;
+pub(crate) use self::attempts::{Cause, LOGIN_SERVER_SILENT};
 pub(crate) use self::disconnects::Disconnect;
 use self::disconnects::Disconnects;
 pub use self::disconnects::LastDisconnect;
@@ -199,6 +203,7 @@ pub struct ClientLog {
 #[derive(Debug)]
 struct State {
     refusals: Refusals,
+    attempts: Attempts,
     /// The allowances of clients, by hash.
     of_clients: Vec<LogRate>,
     /// The allowance of all clients for each kind of event.
@@ -209,6 +214,7 @@ impl Default for State {
     fn default() -> State {
         State {
             refusals: Refusals::default(),
+            attempts: Attempts::default(),
             of_clients: vec![LogRate::new(CLIENT_LINES_OF_ONE_BURST, CLIENT_LINES_OF_ONE_INTERVAL); ALLOWANCES],
             of_all: std::array::from_fn(|_| LogRate::new(CLIENT_LINES_BURST, CLIENT_LINES_INTERVAL)),
         }
@@ -253,6 +259,17 @@ impl ClientLog {
         self.state().refusals.newest(client_id, address, count)
     }
 
+    /// What has become of the recent attempts to connect to the listener with this URL.
+    #[doc(hidden)]
+    pub fn tally(&self, listener: &str) -> Tally {
+        self.state().attempts.tally(listener, Instant::now())
+    }
+
+    /// Counts a client that was refused before its CONNECT.
+    pub(crate) fn count_stranger(&self, listener: &str, address: Option<ClientAddress>, cause: Cause, why: String) {
+        self.state().attempts.note_stranger(listener, address.map(ClientAddress::ip), (cause, why), Instant::now());
+    }
+
     /// Remembers how a client's connection has ended.
     pub(crate) fn record_disconnect(&self, client_id: &ClientId, end: Disconnect) {
         let forgotten = lock(&self.disconnects).put(client_id, end);
@@ -283,6 +300,7 @@ impl ClientLog {
 
 impl State {
     fn admit(&mut self, event: &ClientEvent<'_>, client: usize, now: Instant) -> Option<u64> {
+        self.attempts.note(event, now);
         if event.happened.is_refusal() {
             self.refusals.put(event);
         }

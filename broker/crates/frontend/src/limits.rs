@@ -257,6 +257,12 @@ pub const REFUSALS_MAX: usize = 4_096;
 pub const REFUSALS_PER_ADDRESS_MAX: usize = 1_024;
 /// Remembered refusals of one client at one address. At the limit, the oldest of its most frequent kind is forgotten.
 pub const REFUSALS_PER_CLIENT_MAX: usize = 8;
+/// Attempts to connect by which the health of a listener is judged. At the limit, the oldest is forgotten.
+pub(crate) const ATTEMPTS_MAX: usize = 1_024;
+/// For so long an attempt counts.
+pub(crate) const ATTEMPTS_WINDOW: Duration = Duration::from_secs(60);
+/// After so many admissions in a row, the refusals before them no longer count.
+pub(crate) const ADMISSIONS_IN_A_ROW: usize = 5;
 /// Bytes of one generation of last disconnects. Two are kept of clients that sent DISCONNECT, and two of the others.
 pub const DISCONNECTS_BYTES_MAX: usize = 2 << 20;
 /// Milliseconds between two readings of a busy connection's counts. Its rates are of one to two such periods.

@@ -26,6 +26,7 @@ use mqtt_model::flow::RateLimiter;
 use mqtt_runtime::limits::ACCEPT_RETRY_MS;
 use mqtt_runtime::log_rate::LogRate;
 use mqtt_runtime::rate::{SendRate, Sent};
+use mqtt_runtime::x509::validity::Validity;
 use socket2::{Domain, Protocol, Socket, Type};
 pub use steps::StepScheduler;
 use tokio::net::{TcpListener, TcpStream};
@@ -35,6 +36,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 #[doc(hidden)]
 pub use steps::StepScheduler as TurnTaking;
 
+use crate::client_log::{Cause, ClientLog};
 use crate::limits::LISTEN_BACKLOG;
 use crate::listener::settings::{Listen, ListenTls, Network, UserFrom};
 use crate::transport::{ClientAddress, Duplex, Stream};
@@ -101,6 +103,12 @@ impl Certificates {
     /// When the first of them expires, in seconds since 1970.
     pub fn expires_at(&self) -> i64 {
         self.loaded.load().expires_at
+    }
+
+    /// The dates of the chains, of the authorities of clients and of the revocation lists.
+    #[doc(hidden)]
+    pub fn validities(&self) -> Vec<Validity> {
+        self.loaded.load().validities.clone()
     }
 }
 
@@ -340,6 +348,17 @@ pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 
 /// Accepts connections until all workers have ended. A failed accept does not stop it.
 pub async fn run(listener: TcpListener, listener_state: Arc<ListenerState>, workers: Vec<mpsc::Sender<Accepted>>) {
+    run_counting(listener, listener_state, workers, Arc::default()).await;
+}
+
+/// Like [`run`]; `client_log` counts the connections that are closed at a limit.
+#[doc(hidden)]
+pub async fn run_counting(
+    listener: TcpListener,
+    listener_state: Arc<ListenerState>,
+    workers: Vec<mpsc::Sender<Accepted>>,
+    client_log: Arc<ClientLog>,
+) {
     let mut next = 0;
     let mut pace = Pace::new(listener_state.connections_per_second);
     let mut log_rate = LogRate::default();
@@ -361,9 +380,9 @@ pub async fn run(listener: TcpListener, listener_state: Arc<ListenerState>, work
         let accepted = match accepted {
             Ok(Some(accepted)) => accepted,
             Ok(None) => {
+                let why = "there are as many connections as the listener, or the descriptors of this process, allow";
+                client_log.count_stranger(&listener_state.url, Some(peer.into()), Cause::Limit, why.to_owned());
                 if let Some(left_out) = log_rate.admit(Instant::now()) {
-                    let why =
-                        "there are as many connections as the listener, or the descriptors of this process, allow";
                     tracing::warn!(listener = listener_state.url, %peer, left_out, "refused a connection: {why}");
                 }
                 continue;

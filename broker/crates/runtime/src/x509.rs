@@ -4,6 +4,7 @@
 pub(crate) mod der;
 pub mod refusals;
 pub mod revocation;
+pub mod validity;
 pub mod version_1;
 
 use x509_parser::asn1_rs::Tag;

@@ -14,7 +14,7 @@ use super::journal::shortened;
 use super::limits::{NAMED_MAX, PROBE_LOSS_SHOWN_MS, QUEUE_FULL_SHOWN_MS};
 use super::outlook::StoreOutlook;
 use super::verdict::{Verdict, judge};
-use super::{MemberQuestion, ask_all, watch};
+use super::{Fault, MemberQuestion, ask_all, watch};
 use crate::admin::Shared;
 use crate::admin::health::why_not_ready;
 
@@ -65,6 +65,7 @@ pub(super) struct NodeFacts {
     pub growing_queues: Vec<String>,
     /// Client ids that are taken over again and again.
     pub fights: Vec<String>,
+    pub faults: Vec<Fault>,
 }
 
 /// See [`Health`].
@@ -124,6 +125,13 @@ impl NodeFacts {
         let (status, steady_ms) = (node.cluster.status.borrow().clone(), node.clock.steady_ms());
         let overflow = status.overflows.last.as_ref();
         let overflow = overflow.filter(|last| node.clock.wall_ms() < last.at_ms + QUEUE_FULL_SHOWN_MS);
+        let faults = Fault::all(shared);
+        // Links read their files when they are made, not with the other settings.
+        let of_peers = node
+            .peer_files
+            .as_ref()
+            .and_then(|files| files.load().err())
+            .map(|error| format!("cluster.tls: {error:#}"));
         let memory = node.monitor.memory();
         let trends = &memory.trends;
         let leaderless_ms = trends.leaderless_since_ms.map_or(0, |since_ms| steady_ms.saturating_sub(since_ms));
@@ -137,7 +145,13 @@ impl NodeFacts {
             sessions: status.totals.persistent_sessions as u64,
             queued_messages: levels.queued_messages,
             retained_messages: status.totals.retained_items as u64,
-            reload_errors: memory.reload_errors.iter().take(NAMED_MAX).map(|error| shortened(error)).collect(),
+            reload_errors: memory
+                .reload_errors
+                .iter()
+                .chain(&of_peers)
+                .take(NAMED_MAX)
+                .map(|error| shortened(error))
+                .collect(),
             store: match &status.storage {
                 Health::Healthy => Store::Healthy,
                 Health::Full => Store::Full,
@@ -155,6 +169,7 @@ impl NodeFacts {
             full_queues: trends.full_queues(steady_ms),
             growing_queues: trends.growing_queues(),
             fights: trends.fights(&takeovers),
+            faults,
         }
     }
 }

@@ -25,6 +25,10 @@ pub(super) const SAMPLE_MS: u64 = 10_000;
 pub(super) const SAMPLE_DELAY_MS: u64 = 1_000;
 /// How far the history goes back.
 pub(super) const HISTORY_SECONDS_MAX: u64 = 86_400;
+/// Nodes of which a node keeps samples. At the limit, it copies none of a further node until those of another have aged out.
+pub(super) const HISTORY_NODES_MAX: usize = 32;
+/// Samples that are copied with one answer.
+pub(super) const COPIED_SAMPLES_MAX: usize = 2_000;
 /// Points of one answer; a longer time has longer steps.
 pub(super) const HISTORY_POINTS_MAX: u64 = 360;
 
@@ -52,3 +56,17 @@ pub(super) const FIGHT_REFUSALS_MAX: usize = 200;
 pub(super) const NAMED_MAX: usize = 5;
 /// From so many clients that wait to connect on, there is a finding. A few wait for a moment in any burst.
 pub(super) const CLIENTS_WAITING_MIN: u64 = 50;
+/// A certificate expires soon in the last of so many parts of its life. cert-manager and ACME clients renew it with a third left.
+pub(super) const CERTIFICATE_LIFE_PARTS: i64 = 4;
+/// The warning comes at least so long before the end, as the chart's alert does.
+pub(super) const CERTIFICATE_WARNING_SECONDS_MIN: i64 = 3 * 86_400;
+/// The warning comes at most so long before the end.
+pub(super) const CERTIFICATE_WARNING_SECONDS_MAX: i64 = 14 * 86_400;
+/// Fewer recent refusals of a listener are no finding.
+pub(super) const REFUSALS_MIN: usize = 10;
+/// The same for refusals because a login server does not answer.
+pub(super) const UNCHECKED_REFUSALS_MIN: usize = 5;
+/// Fewer clients are single devices, not a fleet.
+pub(super) const FLEET_CLIENTS_MIN: usize = 3;
+/// More refused clients are a finding however many others are still connected.
+pub(super) const REFUSED_CLIENTS_MAX: usize = 100;

@@ -70,7 +70,7 @@ enum State {
 
 #[derive(Debug, Serialize)]
 struct Finding {
-    kind: &'static str,
+    kind: String,
     severity: Severity,
     what: String,
     next_step: String,
@@ -80,8 +80,16 @@ struct Finding {
 }
 
 impl Finding {
-    fn new(kind: &'static str, severity: Severity, what: String, next_step: impl Into<String>) -> Finding {
-        Finding { kind, severity, what, next_step: next_step.into(), node: None, client_id: None, queue: None }
+    fn new(kind: &str, severity: Severity, what: String, next_step: impl Into<String>) -> Finding {
+        Finding {
+            kind: kind.to_owned(),
+            severity,
+            what,
+            next_step: next_step.into(),
+            node: None,
+            client_id: None,
+            queue: None,
+        }
     }
 
     fn on(self, node: &str) -> Finding {
@@ -99,6 +107,7 @@ pub(super) fn judge(facts: &Facts) -> Verdict {
         None => without_majority(facts),
     };
     findings.extend(facts.nodes.iter().flat_map(|(name, node)| of_node::findings(name, node)));
+    of_store::escalate(&mut findings, nodes.len());
     findings.extend(growing_backlog(facts, &totals));
     findings.extend(waiting_clients(facts));
     // Several nodes may name the same queue or client id.

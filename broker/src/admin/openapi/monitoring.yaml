@@ -71,7 +71,8 @@ components:
         kind:
           enum: [no_majority, not_ready, restoring, node_unreachable, node_silent, node_draining, node_catching_up, node_not_ready, shards_without_leader,
             under_replicated, reload_failed, storage_filling, storage_full, storage_unavailable, storage_failed, replica_damaged, memory_scarce,
-            probe_lost, backlog_growing, queue_full, client_id_fight, storage_size_unknown, clients_waiting]
+            probe_lost, backlog_growing, queue_full, client_id_fight, storage_size_unknown, clients_waiting,
+            certificate_expired, certificate_not_yet_valid, certificate_expiring, connections_refused, probe_unanswered]
         severity: { enum: [warning, critical] }
         what: { type: string }
         next_step: { type: string }
@@ -156,6 +157,16 @@ components:
         outlook: { $ref: '#/components/schemas/Outlook' }
         memory_scarce: { type: boolean, description: Present if memory was scarce within the last minute. }
         last_overflow: { $ref: '#/components/schemas/Overflow' }
+        faults:
+          type: array
+          description: Its findings about certificates, refused connections and its probe. Left out if there are none.
+          items:
+            type: object
+            properties:
+              kind: { enum: [certificate_expired, certificate_not_yet_valid, certificate_expiring, connections_refused, probe_unanswered] }
+              severity: { enum: [warning, critical] }
+              what: { type: string }
+              next_step: { type: string }
     Figures:
       type: object
       required: [node, at_ms, version, ready, not_ready, storage, listeners, clients, messages_received, messages_sent, messages_dropped, bytes_received, bytes_sent, connects_refused, queued_messages, retained_messages, memory_bytes, memory_limit_bytes]

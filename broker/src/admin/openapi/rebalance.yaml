@@ -34,7 +34,7 @@ components:
       type: object
       properties:
         nodes: { type: array, items: { type: object, properties: { node: { type: string }, connections: { type: integer }, share: { type: integer } } } }
-        balanced: { type: boolean, description: 'Each node is within 5 % of its share, or within one connection.' }
+        balanced: { type: boolean, description: 'Each node has answered, and is within 5 % of its share, or within one connection.' }
         surplus: { type: integer, description: The connections above the shares. }
         obstacle: { type: [string, 'null'], description: Why no client may be moved now. }
         run: { anyOf: [{ $ref: '#/components/schemas/RebalanceRun' }, { type: 'null' }] }

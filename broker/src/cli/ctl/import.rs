@@ -1,6 +1,7 @@
 //! `mqtt-broker ctl import`: moving in from another broker. `retained` copies what a running one sends to `source`; `mosquitto`
 //! turns files into resources. Deliberately absent: sessions and their queues, which MQTT shows to nobody but their clients.
 
+mod completeness;
 mod listing;
 mod mosquitto;
 mod retained;

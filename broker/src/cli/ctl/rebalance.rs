@@ -29,7 +29,7 @@ pub(super) fn run(asked: &CtlArguments, broker: &AdminClient, wanted: &Rebalance
         tell_missing(&balance);
         return say(&answer(asked, &balance, |balance| outlook(balance, rate)));
     }
-    let (action, has_surplus) = (action(&balance, rate), balance["balanced"] == false);
+    let (action, has_surplus) = (action(&balance, rate), balance["balanced"] == false && balance["obstacle"].is_null());
     if has_surplus && stdin().is_terminal() {
         confirm(&action, yes)?;
     }

@@ -36,7 +36,9 @@ fn judge(cluster: &Value) -> Result<()> {
         Some("critical") => bail!("the cluster is in a critical state"),
         Some("unknown") => bail!("the state of the cluster is unknown: no node that answers is ready"),
         None if cluster["by_majority"] == false => bail!("the state of the cluster is unknown: this node is not ready"),
-        _ => Ok(()),
+        None if cluster["shards"]["without_leader"].as_u64() > Some(0) => bail!("some shards have no leader"),
+        None | Some("ok" | "warning") => Ok(()),
+        Some(other) => bail!("the state of the cluster is {other:?}, which this release does not know"),
     }
 }
 
@@ -203,6 +205,7 @@ mod tests {
         assert_eq!([true, false].map(|by_majority| passes(by_majority, Value::Null)), [true, false]);
         let verdicts = ["ok", "warning", "critical", "unknown"].map(|status| passes(true, json!({"status": status})));
         assert_eq!(verdicts, [true, true, false, false]);
+        assert!(judge(&json!({"by_majority": true, "shards": {"without_leader": 1}})).is_err());
         assert_eq!(findings(&Value::Null), "");
     }
 }

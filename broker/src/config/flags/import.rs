@@ -48,6 +48,9 @@ pub struct ImportSource {
     /// MQTT does not mark the last retained message: it has come when the broker answers pings for so long and sends no other
     #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=3600))]
     pub wait: u32,
+    /// Fail if fewer messages are copied. Exactly so many count as all, whatever the other broker's own count says
+    #[arg(long, value_name = "N")]
+    pub expect: Option<usize>,
 }
 
 /// The files that `mqtt-broker ctl import` can read.
@@ -75,6 +78,9 @@ pub struct MosquittoFiles {
     /// Its namespace, which the resources get too [default: none; kubectl chooses]
     #[arg(long, value_parser = label)]
     pub namespace: Option<String>,
+    /// Succeed even if users or rules are left out
+    #[arg(long)]
+    pub allow_partial: bool,
 }
 
 fn label(text: &str) -> Result<String, String> {

@@ -324,3 +324,31 @@ async fn the_restored_certificate_of_a_user_is_adopted_and_not_deleted() {
     assert_eq!(stage.reason("ann"), "NoBrokerReady");
     assert_eq!(stage.server.get(CERTIFICATE).unwrap()["metadata"]["ownerReferences"][0]["kind"], "MqttUser");
 }
+
+#[tokio::test]
+async fn a_user_is_ready_only_while_its_certificate_is_issued_and_valid() {
+    const CERTIFICATE: &str = "/apis/cert-manager.io/v1/namespaces/ns/certificates/ann";
+    let tls = "{secretName: a, clientCA: {secretName: b}, userFrom: CommonName}";
+    let mut stage = Stage::new(&format!("{{image: i, listeners: [{{name: a, type: mqtts, tls: {tls}}}]}}")).await;
+    for name in ["a", "b"] {
+        let data = json!({"tls.crt": "eA==", "tls.key": "eA==", "ca.crt": "eA=="});
+        let secret =
+            json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name, "namespace": "ns"}, "data": data});
+        stage.server.insert(&format!("{SECRETS}/{name}"), secret);
+    }
+    stage.reconcile().await.unwrap();
+    stage.start_brokers(3);
+    stage.context.caches.certificate_kind.note(true);
+    *stage.reload.lock().unwrap() = json!({"failed": []});
+    stage.add_user("ann", "{certificate: {issuerRef: {name: ours}}}");
+    stage.reconcile().await.unwrap();
+    assert_eq!(stage.reason("ann"), "Issuing");
+    for (end, reason) in [("2999-01-01T00:00:00Z", "Known"), ("2001-01-01T00:00:00Z", "CertificateExpired")] {
+        let mut certificate = stage.server.get(CERTIFICATE).unwrap();
+        certificate["status"] = json!({"notAfter": end});
+        stage.server.insert(CERTIFICATE, certificate);
+        stage.writers.sync(&stage.server);
+        stage.reconcile().await.unwrap();
+        assert_eq!(stage.reason("ann"), reason);
+    }
+}

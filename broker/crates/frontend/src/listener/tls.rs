@@ -9,6 +9,7 @@ use std::sync::Arc;
 use anyhow::{Result, ensure};
 use mqtt_runtime::pem;
 use mqtt_runtime::x509::common_name;
+use mqtt_runtime::x509::validity::{Role, Validity};
 use rustls::ServerConfig;
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::CertificateDer;
@@ -27,6 +28,7 @@ pub struct Loaded {
     pub config: Arc<ServerConfig>,
     /// When the first of the certificates expires, in seconds since 1970.
     pub expires_at: i64,
+    pub(super) validities: Vec<Validity>,
     verifier: Option<Arc<ClientVerifier>>,
     keys: Vec<Arc<CertifiedKey>>,
 }
@@ -95,13 +97,11 @@ fn assemble(tls: &ListenTls, verifier: Option<Arc<ClientVerifier>>, keys: Vec<Ar
         None => config.with_no_client_auth(),
     };
     let config = config.with_cert_resolver(Arc::new(Selection::new(&keys)));
-    let expires_at = keys.iter().filter_map(|key| expires_at(key.cert.first()?)).min().unwrap_or_default();
-    Ok(Loaded { config: Arc::new(config), expires_at, verifier, keys })
-}
-
-fn expires_at(certificate: &[u8]) -> Option<i64> {
-    let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
-    Some(certificate.validity().not_after.timestamp())
+    let mut validities: Vec<_> = keys.iter().flat_map(|key| Validity::of_chain(&key.cert)).collect();
+    validities.extend(verifier.iter().flat_map(|verifier| verifier.validities()));
+    let leaves = validities.iter().filter(|validity| validity.role == Role::Leaf);
+    let expires_at = leaves.map(|leaf| leaf.not_after).min().unwrap_or_default();
+    Ok(Loaded { config: Arc::new(config), expires_at, validities, verifier, keys })
 }
 
 /// The user name in a client's certificate, which was already verified.

@@ -11,6 +11,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{Worker, connection_task};
+use crate::client_log::Cause;
 use crate::limits::{ADMISSION_TIMEOUT_MS, HANDSHAKE_CLOSE_POLL};
 use crate::listener::{HandshakeError, PendingConnection};
 use crate::transport::Stream;
@@ -30,6 +31,10 @@ pub(super) async fn run(worker: Rc<Worker>, mut pending: PendingConnection, conn
             if !error.is_silence() {
                 let observers = &worker.core.borrow().observers;
                 observers.log_stranger(&listener_state, peer, ReasonCode::UNSPECIFIED_ERROR, format_args!("{error}"));
+                // An HTTP request that is no upgrade is how load balancers check a WebSocket listener.
+                if !matches!(error, HandshakeError::Upgrade(_)) {
+                    observers.client_log.count_stranger(&listener_state.url, peer, Cause::Client, error.to_string());
+                }
             }
         }
     }

@@ -32,7 +32,7 @@ use crate::connection::ConnectionKey;
 
 /// The receivers of a worker's events.
 pub(crate) struct Observers {
-    client_log: Arc<ClientLog>,
+    pub(super) client_log: Arc<ClientLog>,
     /// The traces that administrators are reading.
     traces: Vec<FollowedTrace>,
     /// Set if spans are sent to OpenTelemetry.

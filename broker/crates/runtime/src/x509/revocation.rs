@@ -7,6 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 use x509_parser::prelude::{ASN1Time, FromDer as _, X509Name};
 
 use super::der::{self, Element};
+use super::validity::{Role, Validity};
 use super::{Certificate, Signed};
 
 /// The extension of an entry that names another issuer.
@@ -19,6 +20,8 @@ const REMOVE_FROM_CRL: &[u8] = b"\x06\x03\x55\x1d\x15\x04\x03\x0a\x01\x08";
 pub struct RevocationList {
     issuer: Vec<u8>,
     serials: HashSet<Box<[u8]>>,
+    /// It ends when the next list is due.
+    pub validity: Validity,
 }
 
 impl RevocationList {
@@ -72,7 +75,9 @@ impl RevocationList {
             warnings
                 .push(format!("{list} expired on {expiry}; it is obeyed, but may lack newer revocations: renew it"));
         }
-        Ok((RevocationList { issuer: issuer.encoded.to_vec(), serials }, warnings))
+        let not_after = next_update.map_or(i64::MAX, |time| time.timestamp());
+        let validity = Validity { role: Role::RevocationList, name: name.to_string(), not_before: 0, not_after };
+        Ok((RevocationList { issuer: issuer.encoded.to_vec(), serials, validity }, warnings))
     }
 
     /// The name of its issuer and its serial number identify a certificate (section 4.1.2.2).

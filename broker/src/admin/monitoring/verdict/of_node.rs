@@ -8,7 +8,9 @@ use crate::admin::monitoring::journal::shortened;
 pub(super) fn findings(name: &str, node: &NodeFacts) -> Vec<Finding> {
     let own =
         [of_store::state(name, node), damage(name, node), probe(name, node), reload(name, node), memory(name, node)];
-    let own = own.into_iter().flatten().map(|finding| finding.on(name));
+    let faults =
+        node.faults.iter().map(|fault| Finding::new(&fault.kind, fault.severity, fault.what.clone(), &fault.next_step));
+    let own = own.into_iter().flatten().chain(faults).map(|finding| finding.on(name));
     own.chain(queues(node)).chain(fights(node)).chain(of_store::unknown_size(node)).collect()
 }
 

@@ -9,6 +9,8 @@ use crate::admin::monitoring::journal::Severity::{self, Critical, Warning};
 use crate::admin::monitoring::limits::FILL_WARNING_PERCENT;
 use crate::admin::monitoring::outlook::{NamedQueue, QueueKind, StoreOutlook};
 
+const UNAVAILABLE: &str = "storage_unavailable";
+
 pub(super) fn state(name: &str, node: &NodeFacts) -> Option<Finding> {
     let said = |state: &str| format!("The store of {name} {state}.");
     Some(match &node.store {
@@ -18,12 +20,7 @@ pub(super) fn state(name: &str, node: &NodeFacts) -> Option<Finding> {
         }
         Store::Short(reason) => {
             let next_step = "Check its disk or database; the node tries again by itself.";
-            Finding::new(
-                "storage_unavailable",
-                Warning,
-                said(&format!("accepts no writes for now: {reason}")),
-                next_step,
-            )
+            Finding::new(UNAVAILABLE, Warning, said(&format!("accepts no writes for now: {reason}")), next_step)
         }
         Store::Full => {
             shortage("storage_full", Critical, &said("is full: what would be stored is refused"), &node.outlook)
@@ -33,6 +30,14 @@ pub(super) fn state(name: &str, node: &NodeFacts) -> Option<Finding> {
         }
         Store::Healthy => return None,
     })
+}
+
+/// Stores that accept no writes are critical if the others are no majority, as when the database of all nodes is away.
+pub(super) fn escalate(findings: &mut [Finding], members: usize) {
+    let unavailable: Vec<_> = findings.iter_mut().filter(|finding| finding.kind == UNAVAILABLE).collect();
+    if unavailable.len() * 2 >= members {
+        unavailable.into_iter().for_each(|finding| finding.severity = Critical);
+    }
 }
 
 /// It names no node, so that the nodes of one database tell it once.

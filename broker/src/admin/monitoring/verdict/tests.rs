@@ -32,9 +32,9 @@ fn evict(cluster: &mut ClusterFacts, member: usize) {
     (cluster.under_replicated, cluster.survives) = (3, 0);
 }
 
-fn kinds(verdict: &Verdict) -> (Status, Vec<&'static str>) {
+fn kinds(verdict: &Verdict) -> (Status, Vec<&str>) {
     assert!(verdict.findings.iter().all(|finding| !finding.next_step.is_empty()));
-    (verdict.status, verdict.findings.iter().map(|finding| finding.kind).collect())
+    (verdict.status, verdict.findings.iter().map(|finding| finding.kind.as_str()).collect())
 }
 
 fn states(verdict: &Verdict) -> Vec<State> {
@@ -138,4 +138,11 @@ fn the_worst_finding_comes_first_and_what_several_nodes_say_comes_once() {
     let verdict = judge(&facts);
     assert_eq!(kinds(&verdict), (Status::Critical, vec!["storage_full", "client_id_fight"]));
     assert!(verdict.summary.starts_with("The store of c is full") && verdict.summary.ends_with("(and 1 more)"));
+}
+
+#[test]
+fn it_is_critical_if_most_stores_accept_no_writes() {
+    let mut facts = healthy("abc", |_| ());
+    facts.nodes.values_mut().skip(1).for_each(|node| node.store = Store::Short("away".into()));
+    assert_eq!(kinds(&judge(&facts)), (Status::Critical, vec!["storage_unavailable"; 2]));
 }

@@ -3,19 +3,31 @@
 //! The subscription has QoS 0, which passes by the queue that brokers keep for each client. Mosquitto still drops all the rest, without
 //! a word, once more than `max_queued_messages` packets wait for the socket. So the same SUBSCRIBE asks for a known topic behind the
 //! filter: if that marker comes a second time ([MQTT-3.8.4-5]), nothing before it was dropped.
+//!
+//! Other brokers end each filter after some number of messages, and still send the marker. Narrower filters show that, if they bring a
+//! topic that the wide one keeps lacking.
 
 use std::ops::ControlFlow;
 
 use anyhow::{Result, bail, ensure};
 use mqtt_model::message::QoS;
+use mqtt_model::protocol::Publish;
 
 use super::source::{Arrival, Source};
 use crate::limits::IMPORT_TOPICS_BYTES_MAX;
 
 /// How often a filter is listed before the import gives up.
-const ATTEMPTS: usize = 3;
+const ATTEMPTS: u32 = 3;
+/// A shorter listing is not compared with narrower filters.
+const CROSS_CHECK_TOPICS_MIN: usize = 10;
+/// The most narrower filters of one listing.
+const NARROWER_FILTERS_MAX: usize = 8;
 /// The most messages that are named as unfit.
 const UNFIT_NAMED_MAX: usize = 20;
+
+/// What makes a broker send all its retained messages.
+pub(super) const REMEDY: &str = "for EMQX, set `retainer.delivery_rate = infinity`; for Mosquitto, set `max_queued_messages 0` and send \
+                                 it SIGHUP; or give narrower filters with --filter";
 
 /// The topics of retained messages.
 pub(super) struct Listing {
@@ -27,6 +39,8 @@ pub(super) struct Listing {
     pub unfit: Vec<String>,
     /// How many there are; one that several filters match counts for each.
     pub unfit_count: usize,
+    /// How many messages each filter has brought.
+    pub counts: Vec<usize>,
 }
 
 impl Listing {
@@ -45,37 +59,78 @@ impl Listing {
     }
 
     fn within(room_bytes: usize) -> Listing {
-        Listing { topics: String::new(), room_bytes, unfit: Vec::new(), unfit_count: 0 }
+        Listing { topics: String::new(), room_bytes, unfit: Vec::new(), unfit_count: 0, counts: Vec::new() }
     }
 
     fn add_filter(&mut self, source: &mut Source<'_>, filter: &str) -> Result<()> {
-        for _ in 0..ATTEMPTS {
+        let mut unlisted: Option<String> = None;
+        for attempt in 0..ATTEMPTS {
             let mut part = Listing::within(self.room_bytes);
-            if part.list(source, filter)? {
-                self.topics.push_str(&part.topics);
-                self.room_bytes = part.room_bytes;
-                self.unfit.extend(part.unfit.into_iter().take(UNFIT_NAMED_MAX - self.unfit.len()));
-                self.unfit_count += part.unfit_count;
-                return Ok(());
+            if !part.list(source, filter, attempt)? {
+                continue;
             }
+            let topics = part.topics();
+            unlisted = match unlisted {
+                // If it is listed now, it was only new.
+                Some(topic) => Some(topic).filter(|topic| topics.binary_search(&topic.as_str()).is_err()),
+                None => part.cross_check(source, filter, &topics)?,
+            };
+            // A broker whose allowance others have spent sends nothing at all.
+            if unlisted.is_some() || (topics.is_empty() && attempt == 0) {
+                continue;
+            }
+            self.counts.push(topics.len() + part.unfit_count);
+            self.topics.push_str(&part.topics);
+            self.room_bytes = part.room_bytes;
+            self.unfit.extend(part.unfit.into_iter().take(UNFIT_NAMED_MAX - self.unfit.len()));
+            self.unfit_count += part.unfit_count;
+            return Ok(());
         }
+        let example = unlisted.map(|topic| format!(", such as {topic:?},")).unwrap_or_default();
         bail!(
-            "the broker has dropped retained messages of {filter:?} in {ATTEMPTS} attempts, so nothing is copied; for Mosquitto, set \
-             `max_queued_messages 0` and send it SIGHUP, or give narrower filters with --filter"
+            "the broker has dropped retained messages of {filter:?}{example} in {ATTEMPTS} attempts, so nothing is copied; {REMEDY}"
         )
     }
 
-    /// Lists the topics of a filter; returns whether they are complete.
-    fn list(&mut self, source: &mut Source<'_>, filter: &str) -> Result<bool> {
+    /// A topic that narrower filters bring, and that is not among the ordered `topics` of this listing.
+    fn cross_check(&self, source: &mut Source<'_>, filter: &str, topics: &[&str]) -> Result<Option<String>> {
+        // A listing is cut at its end, where the marker follows.
+        let last = self.topics.split_terminator('\0').rev().take(2);
+        let mut filters: Vec<String> = last.flat_map(|topic| narrower(filter, topic, topics)).collect();
+        filters.sort();
+        filters.dedup();
+        if topics.len() < CROSS_CHECK_TOPICS_MIN || filters.is_empty() {
+            return Ok(None);
+        }
+        let (filters, mut unlisted) = (filters.iter().map(String::as_str).collect::<Vec<_>>(), None);
+        let checked = source.connect()?.retained(&filters, QoS::AtMostOnce, |arrival| {
+            if let Arrival::Message(message) = arrival
+                && is_listed(&message)
+                && topics.binary_search(&message.topic).is_err()
+            {
+                unlisted = Some(message.topic.to_owned());
+            }
+            Ok(ControlFlow::Continue(()))
+        });
+        // A rule may allow the very filter and no other.
+        if let Err(error) = checked {
+            note!("{filter:?} is not compared with narrower filters: {error:#}");
+        }
+        Ok(unlisted)
+    }
+
+    /// Lists the topics of a filter; returns whether the marker has come. Each attempt makes longer pauses.
+    fn list(&mut self, source: &mut Source<'_>, filter: &str, attempt: u32) -> Result<bool> {
         let mut marker = None;
         source.connect()?.retained(&[filter], QoS::AtMostOnce, |arrival| {
             match arrival {
-                Arrival::Message(message) if is_wanted(message.topic) => marker = Some(message.topic.to_owned()),
+                Arrival::Message(message) if is_listed(&message) => marker = Some(message.topic.to_owned()),
                 other => self.add(other)?,
             }
             Ok(if marker.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
         })?;
         let Some(marker) = marker else { return Ok(true) };
+        source.pause(1);
         *self = Listing::within(self.room_bytes);
         // Some brokers send a message once for all filters of a packet.
         let mut copies = 0;
@@ -83,6 +138,7 @@ impl Listing {
             copies += 1;
             Ok(if copies == 2 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
         })?;
+        source.pause(attempt);
         let mut markers = 0;
         source.connect()?.retained(&[filter, &marker], QoS::AtMostOnce, |arrival| {
             markers += usize::from(matches!(&arrival, Arrival::Message(message) if message.topic == marker));
@@ -94,7 +150,7 @@ impl Listing {
 
     fn add(&mut self, arrival: Arrival<'_>) -> Result<()> {
         match arrival {
-            Arrival::Message(message) if is_wanted(message.topic) => self.add_topic(message.topic)?,
+            Arrival::Message(message) if is_listed(&message) => self.add_topic(message.topic)?,
             Arrival::Message(_) => {}
             Arrival::Unfit { topic, why } => {
                 self.unfit_count += 1;
@@ -119,6 +175,25 @@ impl Listing {
     }
 }
 
+/// Filters within `filter` that each have one more level of `topic`, in which not all `topics` agree.
+fn narrower(filter: &str, topic: &str, topics: &[&str]) -> Vec<String> {
+    let differs =
+        |&(index, level): &(usize, &str)| topics.iter().any(|other| other.split('/').nth(index) != Some(level));
+    let with_level = |(index, level): (usize, &str)| {
+        let mut levels: Vec<&str> = filter.split('/').filter(|level| *level != "#").collect();
+        levels.resize(levels.len().max(index + 1), "+");
+        levels[index] = level;
+        levels.extend(filter.ends_with('#').then_some("#"));
+        levels.join("/")
+    };
+    let filters = topic.split('/').enumerate().filter(differs).map(with_level);
+    filters.filter(|filter| filter.len() <= usize::from(u16::MAX)).take(NARROWER_FILTERS_MAX / 2).collect()
+}
+
+fn is_listed(message: &Publish<'_>) -> bool {
+    is_wanted(message.topic) && !message.payload.is_empty()
+}
+
 /// Whether a topic or a filter is outside of `$SYS`, where each broker describes itself.
 pub(super) fn is_wanted(topic: &str) -> bool {
     !topic.is_empty() && topic.split('/').next() != Some("$SYS")
@@ -127,6 +202,13 @@ pub(super) fn is_wanted(topic: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn narrower_filters_stay_within_the_filter() {
+        let topics = ["a/1/x", "a/2/y"];
+        assert_eq!(narrower("#", "a/2/y", &topics), ["+/2/#", "+/+/y/#"]);
+        assert_eq!(narrower("a/+/+", "a/2/y", &topics), ["a/2/+", "a/+/y"]);
+    }
 
     #[test]
     fn topics_are_listed_once_and_up_to_the_limit() {

@@ -5,7 +5,7 @@ mod resources;
 mod rules;
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
@@ -40,11 +40,15 @@ struct User<'t> {
 
 /// What needs a look in one file, by line.
 #[derive(Default)]
-struct Notes(BTreeMap<usize, Vec<String>>);
+struct Notes {
+    by_line: BTreeMap<usize, Vec<String>>,
+    /// The lines that do not come along, or not for every user.
+    left_out: BTreeSet<usize>,
+}
 
 impl Notes {
     fn add(&mut self, line: usize, what: impl Into<String>) {
-        let (notes, what) = (self.0.entry(line).or_default(), what.into());
+        let (notes, what) = (self.by_line.entry(line).or_default(), what.into());
         match notes.len().cmp(&LINE_NOTES_MAX) {
             Ordering::Less => notes.push(what),
             Ordering::Equal => notes.push("the same holds for further users".to_owned()),
@@ -52,8 +56,13 @@ impl Notes {
         }
     }
 
+    fn leave_out(&mut self, line: usize, what: String) {
+        self.left_out.insert(line);
+        self.add(line, what);
+    }
+
     fn lines(&self, file: &Path) -> Vec<String> {
-        let notes = self.0.iter().flat_map(|(line, notes)| notes.iter().map(move |what| (line, what)));
+        let notes = self.by_line.iter().flat_map(|(line, notes)| notes.iter().map(move |what| (line, what)));
         notes.map(|(line, what)| escaped(&format!("{}:{line}: {what}", file.display()))).collect()
     }
 }
@@ -67,6 +76,7 @@ pub(super) fn print(files: &MosquittoFiles, output: Output) -> Result<()> {
     let users = users(&passwords, &files.broker, &mut of_passwords)
         .with_context(|| files.password_file.display().to_string())?;
     let mut notes = of_passwords.lines(&files.password_file);
+    let mut left_out = of_passwords.left_out.len();
     let rights: Vec<Rights> = match &acl {
         Some((file, text)) => {
             let mut of_acl = Notes::default();
@@ -74,6 +84,7 @@ pub(super) fn print(files: &MosquittoFiles, output: Output) -> Result<()> {
                 .with_context(|| file.display().to_string())?;
             let rights = users.keys().map(|name| rules.rights_of(name, &mut of_acl)).collect();
             notes.extend(of_acl.lines(file));
+            left_out += of_acl.left_out.len();
             rights
         }
         None => {
@@ -92,7 +103,7 @@ pub(super) fn print(files: &MosquittoFiles, output: Output) -> Result<()> {
         yaml.push_str(&resources::of_user(name, user.hash, rights, files));
     }
     note!("users: {}, notes that need a look: {}", users.len(), notes.len());
-    match output {
+    let said = match output {
         // In YAML, an escape means something only between double quotes.
         Output::Table => say_unchanged(yaml.as_bytes()),
         Output::Json => {
@@ -100,7 +111,12 @@ pub(super) fn print(files: &MosquittoFiles, output: Output) -> Result<()> {
                 serde_yaml::Deserializer::from_str(&yaml).map(Value::deserialize).collect::<Result<Vec<_>, _>>()?;
             say(&format!("{:#}\n", json!({ "apiVersion": "v1", "kind": "List", "items": items })))
         }
-    }
+    };
+    ensure!(
+        left_out == 0 || files.allow_partial,
+        "the printed resources lack {left_out} of the lines; correct those as the notes say, or accept that with --allow-partial"
+    );
+    said
 }
 
 /// The users of a password file, by name.
@@ -135,7 +151,7 @@ fn users<'t>(text: &'t str, broker: &str, notes: &mut Notes) -> Result<BTreeMap<
                 continue;
             }
         };
-        notes.add(line, format!("left out: {why}"));
+        notes.leave_out(line, format!("left out: {why}"));
     }
     Ok(users)
 }

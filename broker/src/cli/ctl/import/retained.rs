@@ -16,6 +16,7 @@ use mqtt_model::protocol::{PropertyId, Publish, Version, parse_filter};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use super::completeness;
 use super::listing::{Listing, is_wanted};
 use super::source::{Arrival, Source, Subscriber};
 use crate::cli::admin_client::{AdminClient, Refusal};
@@ -61,23 +62,17 @@ pub(super) fn copy(asked: &CtlArguments, flags: &ImportSource) -> Result<()> {
     })?;
     listing.unfit.iter().for_each(|line| note!("{line}"));
     let (copied, protocol) = (target.copied, if source.version == Version::V5 { "5.0" } else { "3.1.1" });
-    let result = json!({ "copied": copied, "gone": gone.len(), "unfit": listing.unfit_count, "protocol": protocol });
-    if let Some(first) = gone.first() {
-        note!(
-            "{} were listed but not sent again, such as {first:?}: they have expired or were deleted meanwhile",
-            gone.len()
-        );
-    }
+    let verdict = completeness::check(&mut source, flags, &listing, copied, &gone);
+    let verified = matches!(verdict, Ok(true));
+    let result = json!({
+        "copied": copied, "gone": gone.len(), "unfit": listing.unfit_count, "protocol": protocol, "verified": verified,
+    });
     if listed == 0 {
         note!("the broker has sent none; if it has some, check that the user may read them, or raise --wait");
     }
-    say(&answer(asked, &result, |_| format!("copied {copied} retained messages from {url} (MQTT {protocol})\n")))?;
-    ensure!(
-        listing.unfit_count == 0,
-        "{} retained messages are not copied, because no broker here could hold them",
-        listing.unfit_count
-    );
-    Ok(())
+    let said =
+        say(&answer(asked, &result, |_| format!("copied {copied} retained messages from {url} (MQTT {protocol})\n")));
+    verdict.and(said)
 }
 
 /// Asks for the topics until the source sends none of those that are missing, and returns these.

@@ -118,6 +118,12 @@ impl<'a> Source<'a> {
         }
     }
 
+    /// Waits so many times `--wait`, in which a broker that limits the rate of retained messages regains its allowance.
+    #[expect(clippy::disallowed_methods, reason = "this process has nothing else to do")]
+    pub(super) fn pause(&self, times: u32) {
+        std::thread::sleep(Duration::from_secs(self.flags.wait.into()) * times);
+    }
+
     /// Opens a connection to the first address of the host that takes one.
     fn dial(&self) -> Result<Subscriber> {
         let (scheme, host) = self.url.split_once("://").context("write mqtt://HOST:PORT, or `import mosquitto`")?;

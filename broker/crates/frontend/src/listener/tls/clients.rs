@@ -8,6 +8,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use mqtt_runtime::pem::{self, Purpose};
 use mqtt_runtime::x509::revocation::RevocationList;
+use mqtt_runtime::x509::validity::Validity;
 use mqtt_runtime::x509::{Certificate, RSA_BITS_MIN, Signed, version_1};
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::server::WebPkiClientVerifier;
@@ -101,6 +102,12 @@ impl ClientVerifier {
         self.all_lists().next().is_some()
             && (is_revoked(own).unwrap_or(true)
                 || intermediates.iter().any(|der| is_revoked(der) == Some(true) && !is_authority(der)))
+    }
+
+    /// The dates of the authorities and of the revocation lists.
+    pub(super) fn validities(&self) -> impl Iterator<Item = Validity> {
+        let lists = self.all_lists().map(|list| list.validity.clone());
+        Validity::of_authorities(&self.authorities.certificates).into_iter().chain(lists)
     }
 
     fn revokes(&self, certificate: &Certificate<'_>) -> bool {

@@ -9,7 +9,7 @@ use mqtt_model::protocol::{
 };
 use tokio::time::Instant;
 
-use crate::client_log::Happened;
+use crate::client_log::{Happened, LOGIN_SERVER_SILENT};
 use crate::connection::{Authentication, Connection, ConnectionKey, Pause, Proof, ProofStep, Renewal, State, Token};
 use crate::limits::HELD_BYTES_MIN;
 use crate::session::request;
@@ -129,8 +129,7 @@ impl Core {
             (ProofStep::Scram(_), _) => return,
             (ProofStep::ScramDelay { exchange, last, .. }, _) => return self.judge(key, *exchange, &last),
             (_, Verdict::Unavailable) => {
-                let words = "the login server or the token issuer's key server does not answer; try again in a moment";
-                return self.refuse_unproven(key, ReasonCode::SERVER_UNAVAILABLE.with_reason(words));
+                return self.refuse_unproven(key, ReasonCode::SERVER_UNAVAILABLE.with_reason(LOGIN_SERVER_SILENT));
             }
             (ProofStep::Password { user, .. }, Verdict::Right) => Ok(Proven::Password(user)),
             (_, Verdict::Login(login)) => Ok(Proven::Token(login)),

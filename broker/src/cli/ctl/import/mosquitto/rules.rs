@@ -56,7 +56,10 @@ impl<'t> Rules<'t> {
         let checked = Acl::parse(text)?;
         let (mut rules, mut heading) = (Rules::default(), Heading::Anonymous);
         for (line, entry) in entries(text) {
-            let mut note = |what: &str| notes.add(line, format!("`{entry}` {what}"));
+            let mut note = |what: &str| match what.starts_with("is left out") {
+                true => notes.leave_out(line, format!("`{entry}` {what}")),
+                false => notes.add(line, format!("`{entry}` {what}")),
+            };
             let (word, rest) =
                 entry.split_once(char::is_whitespace).map_or((entry, ""), |(word, rest)| (word, rest.trim()));
             let rule = Rule::parse(line, rest);
@@ -112,7 +115,7 @@ impl<'t> Rules<'t> {
             }
         }
         for warning in checked.warnings() {
-            notes.0.entry(warning.line).or_insert_with(|| vec![warning.what.clone()]);
+            notes.by_line.entry(warning.line).or_insert_with(|| vec![warning.what.clone()]);
         }
         Ok(rules)
     }
@@ -126,12 +129,12 @@ impl<'t> Rules<'t> {
             match rule.access {
                 None if rights.deny.contains(&filter) => {}
                 None if rights.deny.len() == RULES_MAX => {
-                    notes.add(rule.line, format!("{user:?} gets no rights at all: an MqttUser has at most {RULES_MAX} filters in `deny`"));
+                    notes.leave_out(rule.line, format!("{user:?} gets no rights at all: an MqttUser has at most {RULES_MAX} filters in `deny`"));
                     return Rights::default();
                 }
                 None => rights.deny.push(filter),
                 Some(access) if rights.allow.iter().any(|allowed| allowed.0 == filter && allowed.1 == access) => {}
-                Some(_) if rights.allow.len() == RULES_MAX || filter.len() > FILTER_BYTES_MAX => notes.add(
+                Some(_) if rights.allow.len() == RULES_MAX || filter.len() > FILTER_BYTES_MAX => notes.leave_out(
                     rule.line,
                     format!("is left out for {user:?}: `allow` has at most {RULES_MAX} filters of {FILTER_BYTES_MAX} bytes; use wildcards"),
                 ),
@@ -146,7 +149,7 @@ impl<'t> Rules<'t> {
         // In Mosquitto, a user's own rules decide first, so `pattern deny` only takes from what other patterns allow.
         let Some(first) = self.patterns.iter().find(|pattern| pattern.access.is_some()) else { return Vec::new() };
         if user.contains(['+', '#', '/']) {
-            notes.add(first.line, format!("{user:?} gets no pattern: its name has /, + or #"));
+            notes.leave_out(first.line, format!("{user:?} gets no pattern: its name has /, + or #"));
             return Vec::new();
         }
         let full = own.iter().filter(|rule| rule.access == Some("All"));
