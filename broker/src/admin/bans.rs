@@ -1,5 +1,7 @@
 //! `/api/v1/bans`: the client ids, users and addresses that may not connect to any node.
 
+pub(super) mod count;
+
 use std::sync::Arc;
 
 use axum::body::Bytes;
@@ -12,7 +14,7 @@ use axum::{Extension, Json, Router};
 use mqtt_cluster::node::api::ClusterRequest;
 use mqtt_cluster::node::bans::{BanFailure, BanRequest};
 use mqtt_shard::ban::{Ban, BanError, BanKind};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use tokio::sync::oneshot;
 
@@ -22,7 +24,7 @@ use super::{Audited, Shared, refuse};
 use crate::limits::ADMIN_PAGE_MAX;
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
-    Router::new().route("/bans", get(list).post(add).delete(remove))
+    Router::new().route("/bans", get(list).post(add).delete(remove)).route("/ban-count", get(count::of_cluster))
 }
 
 /// The query of `GET`.
@@ -44,9 +46,9 @@ struct NewBan {
     seconds: Option<u32>,
 }
 
-/// The query of `DELETE`.
-#[derive(Deserialize)]
-struct Named {
+/// The query that names a ban.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Named {
     kind: BanKind,
     value: String,
 }
@@ -80,16 +82,15 @@ async fn add(State(shared): State<Arc<Shared>>, body: Bytes) -> Response {
 }
 
 async fn remove(State(shared): State<Arc<Shared>>, named: Result<Query<Named>, QueryRejection>) -> Response {
-    let Ok(Query(Named { kind, value })) = named else {
-        return refuse(
-            StatusCode::BAD_REQUEST,
-            "write ?kind=KIND&value=VALUE, with the kind client_id, user or address",
-        );
-    };
+    let Ok(Query(Named { kind, value })) = named else { return unnamed() };
     // What cannot be banned is not banned.
     let Ok(value) = kind.canonical(&value) else { return refusal(BanError::Unknown.into()) };
     let removed = ask(&shared, |answer| BanRequest::Remove(kind, value, answer)).await;
     removed.map(|()| StatusCode::NO_CONTENT).into_response()
+}
+
+fn unnamed() -> Response {
+    refuse(StatusCode::BAD_REQUEST, "write ?kind=KIND&value=VALUE, with the kind client_id, user or address")
 }
 
 /// The ban that a body asks for, without its times, and for how many seconds.

@@ -44,6 +44,8 @@ const SCRIPTS: &[(&str, &str)] = files![
     "pages/queues.js",
     "pages/refusals.js",
     "pages/retained.js",
+    "pages/topic_history.js",
+    "pages/topic_tree.js",
     "pages/topics.js",
     "pages/trace.js",
     "pages/try.js",
@@ -58,6 +60,12 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
         // A path that a release has served stays.
         .route("/message_queues.js", script("export * from \"./pages/message_queues.js\";\n"));
     SCRIPTS.iter().fold(router, |router, (path, text)| router.route(path, script(text)))
+}
+
+/// Whether the console finds out with this request if it must ask for a token. It tries none, so its denial is no event.
+pub(super) fn precedes_sign_in(headers: &HeaderMap) -> bool {
+    headers.get("x-requested-with").is_some_and(|sender| sender == "console")
+        && !headers.contains_key(header::AUTHORIZATION)
 }
 
 fn respond(headers: &HeaderMap, kind: &'static str, text: &'static str) -> Response {

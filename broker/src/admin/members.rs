@@ -22,7 +22,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
 use super::{
-    Shared, ask, clients, ending, monitoring, no_answer, node, proofs, rebalance, refusals, refuse, sessions, topics,
+    Shared, ask, bans, clients, ending, monitoring, no_answer, node, proofs, rebalance, refusals, refuse, sessions,
+    topics,
 };
 use crate::limits::{ADMIN_REQUEST_WAIT, MEMBER_ANSWER_BYTES_MAX, MEMBER_QUESTIONS_MAX, TRACE_EVENTS_MAX, TRACES_MAX};
 
@@ -60,6 +61,8 @@ pub(super) enum Question {
     Rebalance(rebalance::MemberQuestion),
     /// See [`proofs::MemberQuestion`].
     Proofs(proofs::MemberQuestion),
+    /// How many of its clients this ban would disconnect.
+    BanCount(bans::Named),
 }
 
 /// The answer of one node.
@@ -254,6 +257,7 @@ async fn answer(shared: &Arc<Shared>, question: Question) -> Result<Part, Respon
         Question::Topics(question) => topics::answer(shared, question).await,
         Question::Proofs(question) => Ok(proofs::answer(shared, question).await),
         Question::Rebalance(question) => rebalance::answer(shared, question).await,
+        Question::BanCount(ban) => bans::count::of_node(shared, ban).await,
         Question::Node => Ok(Part::of(vec![node::Figures::of(shared)], 1)),
         Question::Clients(wanted) => clients::own_by_id(shared, wanted).await,
         Question::Users { after, limit } => {

@@ -6,7 +6,7 @@ pub(super) mod store;
 use std::sync::Arc;
 
 use axum::extract::rejection::{PathRejection, QueryRejection};
-use axum::extract::{DefaultBodyLimit, Path, Query, State};
+use axum::extract::{Path, Query, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
@@ -16,14 +16,15 @@ use mqtt_model::message::Message;
 use mqtt_model::protocol::{parse_filter, valid_topic_name};
 use serde::{Deserialize, Serialize};
 
+pub(super) use self::matching::Search;
 use super::members::ask_cluster;
-use super::{Shared, refuse};
+use super::{Shared, large_bodies, refuse};
 use crate::limits::{ADMIN_PAGE_MAX, RETAINED_BODY_BYTES_MAX};
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
-    let body_limit = DefaultBodyLimit::max(RETAINED_BODY_BYTES_MAX as usize);
+    let all = get(list).post(store::store).delete(matching::end);
     Router::new()
-        .route("/retained", get(list).post(store::store).delete(matching::end).layer(body_limit))
+        .route("/retained", large_bodies::allow(all, RETAINED_BODY_BYTES_MAX))
         .route("/retained-count", get(matching::count))
         .route("/retained/{topic}", get(payload).delete(end))
 }

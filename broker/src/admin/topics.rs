@@ -4,15 +4,19 @@
 //! the latest of each topic. So every node answers for its shards and its workers, and the node that is asked joins the answers.
 
 mod busiest;
+mod counts;
+mod scan;
+mod search;
 mod tree;
 mod value;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::get;
+use axum::{Extension, Router};
 use mqtt_cluster::node::api::ClusterRequest;
 use mqtt_cluster::node::retained::{RetainedRequest, RetainedSearch};
 use mqtt_frontend::worker::TopicOrder;
@@ -26,7 +30,10 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new()
         .route("/topics", get(tree::list))
         .route("/topics/busiest", get(busiest::list))
+        .route("/topics/counts", get(counts::list))
+        .route("/topics/search", get(search::list))
         .route("/topic", get(value::describe))
+        .route_layer(Extension(Arc::new(scan::Scanner::new())))
 }
 
 /// A question that every node answers about itself.
@@ -41,6 +48,8 @@ pub(super) enum MemberQuestion {
     Busiest(TopicOrder),
     /// Go on with this search in the shards that it leads.
     Retained(RetainedSearch),
+    /// The topics of its workers below a prefix, after the one that is given for its name.
+    Names { prefix: String, after: BTreeMap<String, String> },
 }
 
 /// The whole answer of a node, as the only item of its list.
@@ -58,6 +67,7 @@ pub(super) async fn answer(shared: &Arc<Shared>, question: MemberQuestion) -> Re
         MemberQuestion::Levels { prefix, after, count } => part(tree::of_node(shared, prefix, after, count).await?),
         MemberQuestion::Topic(topic) => part(value::of_node(shared, &topic).await?),
         MemberQuestion::Busiest(order) => part(busiest::of_node(shared, order).await?),
+        MemberQuestion::Names { prefix, after } => part(scan::of_node(shared, prefix, after).await?),
         MemberQuestion::Retained(search) => {
             let ask = |answer| ClusterRequest::LedRetained(RetainedRequest::Search(search, answer));
             part(ask_cluster(shared, ask).await?)

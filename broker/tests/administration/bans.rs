@@ -51,6 +51,16 @@ fn a_banned_client_is_thrown_out_without_its_will_and_finds_its_session_after_th
 
     let asked = ctl(&broker, &["ban", "--client-id", "pump"]).unwrap_err();
     assert!(asked.contains("disconnect 1 client;") && asked.contains("--yes"), "{asked}");
+    for (kind, value, count) in
+        [("client_id", "pump", 1), ("user", "pump", 0), ("address", "127.0.0.0/8", 2), ("address", "::/0", 0)]
+    {
+        let counted = broker.call(&format!("GET /api/v1/ban-count?kind={kind}&value={value}"), "").1;
+        assert_eq!(
+            counted,
+            json!({ "count": count, "connected": 2, "invalid": null, "missing": [] }),
+            "{kind} {value}"
+        );
+    }
     pump.nothing();
     ctl(&broker, &["ban", "--client-id", "pump", "--reason", "floods", "--for", "1h30m", "--yes"]).unwrap();
     pump.ended(ADMINISTRATIVE_ACTION);

@@ -93,7 +93,8 @@ fn a_failed_reload_is_a_finding_until_it_is_mended_and_stays_an_event() {
     let rest = get(&broker, &format!("events?after={}", first["next"].as_str().unwrap()));
     assert_eq!([items(&first["events"]), items(&rest["events"])].concat(), items(&all["events"]));
     let followed = ctl(&broker, &["events", "--kind", "admin_action", "--follow", "--for", "1"]).unwrap();
-    assert!(followed.lines().count() == 1 && followed.contains("127.0.0.1 sent DELETE /api/v1/retained/lamp"));
+    assert!(followed.contains("127.0.0.1 deleted the retained message of \"lamp\""), "{followed}");
+    assert_eq!(followed.lines().count(), 1);
     assert!(ctl(&broker, &["events", "--kind", "lost"]).unwrap_err().contains("node_lost"));
     for wrong in ["events?limit=0", "events?seconds=0", "history?seconds=86401", "history?seconds=x"] {
         assert_eq!(broker.call(&format!("GET /api/v1/{wrong}"), "").0, 400, "{wrong}");
@@ -141,15 +142,22 @@ fn a_drain_a_lost_node_and_a_lost_majority_are_told_truly_and_remembered() {
         });
     }
     first.until("the drain is an event", || items(&get(first, "events?kind=drain")["events"]).len() == 1);
-    first.until("the request is an event", || !events(first, "admin_action", "/drain").is_empty());
-    until_copied(first, &events(first, "admin_action", "/drain")[0]);
+    first.until("the request is an event", || !events(first, "admin_action", "began a drain").is_empty());
+    until_copied(first, &events(first, "admin_action", "began a drain")[0]);
+
+    // An earlier point than the last, whose samples may be on their way.
+    let points = |broker: &Broker| items(&get(broker, "history")["points"]).to_vec();
+    let past = || points(first).into_iter().rev().skip(1).find(|point| point["complete"] == true);
+    first.until("all nodes have a past", || past().is_some());
+    let past = past().unwrap();
 
     let _third = cluster.brokers.remove(2).kill();
     let first = &cluster.brokers[0];
     until_status_says(first, "node-2 does not answer. The others serve the clients");
     first.until("the loss is an event", || !events(first, "node_lost", "node-2").is_empty());
-    assert_eq!(events(first, "admin_action", "/drain")[0]["node"], "node-2", "it outlives its node");
+    assert_eq!(events(first, "admin_action", "began a drain")[0]["node"], "node-2", "it outlives its node");
     assert_eq!(get(first, "history")["missing"], json!(["node-2"]));
+    assert!(points(first).contains(&past), "{past} is not among {:?}", points(first));
 
     let second = cluster.brokers.remove(1).kill();
     let first = &cluster.brokers[0];
@@ -167,5 +175,6 @@ fn a_drain_a_lost_node_and_a_lost_majority_are_told_truly_and_remembered() {
     let second = cluster.spawn(1, second);
     first.until("the return is an event", || !events(first, "node_back", "node-1").is_empty());
     second.until("it serves", || second.ask("GET /readyz").contains(" 200 "));
+    second.until("it has the past of all three", || points(&second).contains(&past));
     second.until("it knows of the outage", || !events(&second, "majority_back", "node-0").is_empty());
 }

@@ -158,6 +158,8 @@ fn a_user_obeys_its_rules_and_an_administrator_needs_none() {
     }
     let refusals = broker.ask("GET /api/v1/refusals?address=127.0.0.1");
     assert!(refusals.contains("Bad User Name or Password") && refusals.contains("office/lamp"), "{refusals}");
+    let denied = broker.call("GET /api/v1/refusals?search=office/lamp", "").1["refusals"].take();
+    assert!(denied[0]["times"] == 3 && denied[0]["client_id"] == "" && denied[1].is_null(), "{denied}");
 
     // No rule allows these, and yet they are not withheld. Each has a connection with another epoch.
     for payload in ["1", "2", "3", "4"] {

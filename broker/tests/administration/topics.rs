@@ -239,3 +239,43 @@ fn any_node_answers_for_all_also_with_one_down_and_none_guesses_without_a_majori
         assert!(status == 503 && body["error"].as_str().unwrap().contains("ctl status"), "{request}: {body}");
     }
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn searches_and_counts_have_each_topic_once_and_a_deleted_message_is_nowhere() {
+    let (broker, address) = start();
+    retain(&broker, (0..2_500).map(|number| format!("fleet/{number:04}/state")));
+    let mut clients = ["one", "other"].map(|client_id| connect(address, client_id));
+    // More than a node tells in one answer.
+    let long = "x".repeat(1_000);
+    for client in &mut clients {
+        client.send(
+            &(0..600).flat_map(|number| at_qos_0(&format!("live/{number}/{long}"), &[], "1")).collect::<Vec<_>>(),
+        );
+        client.publishes(QOS_1, "fleet/0007/state", &[], "also live");
+        client.publishes(QOS_1, "fleet/0007/Heat", &[], "21");
+    }
+    for topic in ["fleet", "$app/heat", "gone/heat"] {
+        clients[0].publishes(RETAINED, topic, &[], "private");
+    }
+    ctl(&broker, &["retained", "gone/#", "--delete", "-y"]).unwrap();
+    assert_eq!(get(&broker, "topic?topic=gone/heat")["latest"], Value::Null);
+
+    let counts = |query: &str| {
+        let all = get(&broker, &format!("topics/counts?{query}"));
+        assert_eq!(all["complete"], true);
+        let branch = |one: &Value| json!([one["name"], one["below"]["topics"], one["below"]["retained"]]);
+        json!([all["total"]["topics"], all["branches"].as_array().unwrap().iter().map(branch).collect::<Value>()])
+    };
+    assert_eq!(counts(""), json!([3_103, [["$app", 1, 1], ["fleet", 2_501, 2_500], ["live", 600, 0]]]));
+    assert_eq!(counts("prefix=fleet/&after=0006&limit=2"), json!([2_501, [["0007", 2, 1], ["0008", 1, 1]]]));
+
+    let heat = json!([{ "topic": "$app/heat", "retained": true }, { "topic": "fleet/0007/Heat", "retained": false }]);
+    assert_eq!(get(&broker, "topics/search?text=HEAT")["topics"], heat);
+    let page = get(&broker, "topics/search?text=fleet/%2B/state&after=fleet/0006/state&limit=1");
+    assert_eq!(page["topics"], json!([{ "topic": "fleet/0007/state", "retained": true }]));
+    assert_eq!((&page["count"], &page["next"]), (&json!(2_500), &json!("fleet/0007/state")));
+    for wrong in ["topics/search?limit=0", "topics/counts?prefix=a"] {
+        assert_eq!(broker.call(&format!("GET /api/v1/{wrong}"), "").0, 400, "{wrong}");
+    }
+}

@@ -41,6 +41,34 @@ async function readTopics({ operator, round }) {
   await operator.looks(`${round}-topic-binary`);
 }
 
+async function findAndPlotAValue({ operator, plant, round }) {
+  const { page } = operator;
+  const [root, topic] = [`yard-${round}`, `yard-${round}/truck-320/Load`];
+  const retained = Array.from({ length: 250 }, (_, number) => ({ topic: `${root}/truck-${100 + number}/state`, payload: btoa("parked") }));
+  await plant.api("POST", "retained", { retained });
+  await plant.service.publishAsync(topic, "-2.5", { qos: 1 });
+  await operator.visit("topics");
+  await page.getByLabel("Search topics").fill(`${root}/+/state`);
+  await operator.sees("Topic tree", "250 topics found");
+  await operator.press("Next");
+  await operator.sees("Topic tree", "truck-200/state");
+  await operator.looks(`${round}-topic-search`);
+  await page.getByLabel("Search topics").fill(`${round}/truck-320/load`);
+  await operator.follow(topic);
+  await operator.sees("Value history", "Value -2.5");
+  await page.getByLabel("Search topics").fill("");
+  await operator.sees("Topic tree", new RegExp(`${root} (at least )?251 topics`), /truck-320 (at least )?2 topics/, "Load -2.5", "From truck-320");
+  for (const tons of [7.25, -1, 4]) {
+    await plant.service.publishAsync(topic, JSON.stringify({ axles: 3, rear: { tons } }), { qos: 1 });
+    await page.getByLabel("Field to plot").selectOption("rear.tons");
+    await operator.sees("Value history", `rear.tons ${tons}`);
+  }
+  await operator.sees("Value history", "4 values");
+  assert.match(await operator.card("Value history").locator(".line").getAttribute("d"), /^M\S+ 8.33L\S+ 100.00L100.00 44.44h0$/);
+  await operator.looks(`${round}-topic-plot`);
+  await plant.api("DELETE", `retained?filter=${root}/%23`);
+}
+
 async function findTheGrowingQueue({ operator, round }) {
   await operator.visit("queues");
   await operator.sees(operator.rows("Persistent sessions").first(), "warehouse", "Client offline", /Expires in 23 h \d+ min/, /\+[\d.]+\/s/);
@@ -84,7 +112,16 @@ async function keepOneOut({ operator, plant, round }) {
   await operator.sees("Connection", "node-1");
   await operator.press("Ban");
   await operator.page.getByLabel("Reason").fill("Sends <b>nonsense</b>");
+  // Both in one step, so that no count can arrive in between.
+  await operator.page.getByLabel("Ban by").evaluate((menu) => {
+    menu.value = "address";
+    menu.dispatchEvent(new Event("change"));
+    menu.form.requestSubmit();
+  });
+  await operator.sees(operator.dialog, /disconnects (at least )?(\d\d) of \2 connected clients/, "all of them", "Nobody is banned yet");
   await operator.looks(`${round}-ban`);
+  await operator.page.getByLabel("Ban by").selectOption("client_id");
+  await operator.sees(operator.dialog, /disconnects (at least )?1 of/);
   await operator.agrees("Ban", `Banned ${id}`);
   await until("the banned client is disconnected", () => !intruder.connected);
   await until("the banned client is refused", () => plant.dial(id).catch((error) => error).then((result) => result.code === 0x8a));
@@ -168,7 +205,7 @@ async function publish({ operator, plant, round }) {
 
 async function seeWhatHappened({ operator, round }) {
   await operator.visit("events");
-  await operator.sees("Events", `intruder-${round}`, /purge/i);
+  await operator.sees("Events", `banned the client id "intruder-${round}"`, 'lifted the ban of the address "192.0.2.0/24"', `purged the queue of "stuck/${round}?"`);
   await operator.looks(`${round}-events`);
   await operator.visit("overview");
   const chart = operator.page.getByRole("img", { name: /^Messages per second at .*: In \d/ });
@@ -183,6 +220,6 @@ async function seeWhatHappened({ operator, round }) {
 }
 
 module.exports = [
-  findTheFlooder, readTopics, findTheGrowingQueue, emptyAQueue, keepOneOut, removeRetainedMessages, removeAbandonedSessions,
-  learnWhyItWasRefused, publish, seeWhatHappened,
+  findTheFlooder, readTopics, findAndPlotAValue, findTheGrowingQueue, emptyAQueue, keepOneOut, removeRetainedMessages,
+  removeAbandonedSessions, learnWhyItWasRefused, publish, seeWhatHappened,
 ];

@@ -8,8 +8,11 @@ const { ACL, HOSTILE_ID, LONG_ID, PASSWORD, Plant, TOKENS, until } = require("./
 
 async function aReadingTokenChangesNothing({ operator, plant }) {
   await operator.looks("sign-in");
+  const denials = async () => (await plant.api("GET", "events?kind=admin_denied")).events.map(({ times }) => times);
+  assert.deepEqual(await denials(), []);
   await operator.signIn("wrong");
   await operator.sees(operator.dialog, "does not know this token");
+  assert.deepEqual(await denials(), [1]);
   await operator.signIn(TOKENS.read);
   await operator.sees(operator.page.getByRole("banner"), "Answered by node-0");
   await operator.visit("client", { id: "scada" });

@@ -42,6 +42,7 @@
  * @typedef {{ group: string, connected: number, away: number, queued_messages: number, members: string[] }} SharedGroup
  * @typedef {{ node: string, number: number, at_ms: number, client_id: string, way: string, packet: string, topic: string,
  *   what: string }} Traced
+ * @typedef {{ count: number, connected: number, invalid: string | null, missing: string[] }} BanCount
  * @typedef {{ kind: string, value: string, reason: string | null, created_at_ms: number, expires_at_ms: Figure }} Ban
  *
  * @typedef {{ payload_format_indicator?: number, content_type?: string, response_topic?: string,
@@ -52,6 +53,10 @@
  * @typedef {{ name: string, topic: string, has_children: boolean, retained: boolean, message: Message | null,
  *   messages_per_second: Figure }} Branch
  * @typedef {{ topics: Branch[], next: string | null, missing: string[], complete: boolean }} Level
+ * @typedef {{ topics: number, retained: number, messages_per_second: number }} TopicCount
+ * @typedef {{ branches: { name: string, below: TopicCount }[], total: TopicCount, complete: boolean }} Counts
+ * @typedef {{ topics: { topic: string, retained: boolean }[], count: number, next: string | null, missing: string[],
+ *   complete: boolean }} Found
  * @typedef {{ topic: string, latest: Message | null, retained: Message | null, messages_per_second: Figure,
  *   missing: string[] }} Topic
  */

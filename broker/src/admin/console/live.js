@@ -11,6 +11,8 @@ const INTERVAL_SECONDS = 3;
 /** With more clients and sessions than this, lists that search all of them are read less often. */
 const MANY = 20_000;
 const INTERVAL_OF_MANY_SECONDS = 20;
+/** What reads all topics waits so many times as long as it took. */
+const REST_FACTOR = 20;
 
 let page = new AbortController();
 /** @type {(() => unknown)[]} */
@@ -44,11 +46,17 @@ export function notePopulation(clientsAndSessions) {
 export const read = (path, query = {}) => ask("GET", path, query, { signal: page.signal });
 
 /**
+ * How long to wait before a request for all topics is repeated.
+ * @param {number} begunMs When it began, by `performance.now`.
+ */
+export const restMs = (begunMs) => Math.max(INTERVAL_SECONDS * 1000, REST_FACTOR * (performance.now() - begunMs));
+
+/**
  * An element that draws what `load` returns, again and again. After a failure it says why, and shows no old values.
  * @template Data
  * @param {() => Promise<Data>} load
  * @param {(data: Data) => Child} draw
- * @param {{ seconds?: number, costly?: boolean }} options `costly`: every node searches all of its clients or sessions.
+ * @param {{ seconds?: number | ((begunMs: number) => number), costly?: boolean }} options `costly`: every node searches all of its clients or sessions.
  */
 export function live(load, draw, { seconds = INTERVAL_SECONDS, costly = false } = {}) {
   const element = h("div", { class: "live" }, h("p", { class: "empty", "aria-busy": "true" }, "Loading …"));
@@ -57,7 +65,7 @@ export function live(load, draw, { seconds = INTERVAL_SECONDS, costly = false } 
   let drawLast = () => /** @type {Child} */ (null);
   const redraw = () => show(element, drawLast());
   const refresh = async () => {
-    const mine = ++turn;
+    const [mine, begunMs] = [++turn, performance.now()];
     const isLatest = () => mine === turn && !signal.aborted;
     try {
       const data = await load();
@@ -69,7 +77,8 @@ export function live(load, draw, { seconds = INTERVAL_SECONDS, costly = false } 
       drawLast = () => failed(error);
       redraw();
     }
-    const interval = costly && population > MANY ? INTERVAL_OF_MANY_SECONDS : seconds;
+    const usual = typeof seconds === "number" ? seconds : seconds(begunMs);
+    const interval = costly && population > MANY ? INTERVAL_OF_MANY_SECONDS : usual;
     setTimeout(() => isLatest() && !document.hidden && refresh(), interval * 1000);
   };
   refreshers.push(refresh);

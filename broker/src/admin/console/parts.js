@@ -6,7 +6,7 @@ import { h, svg } from "./dom.js";
 /** @import { Attributes, Child } from "./dom.js" */
 /** @typedef {"ok" | "info" | "warning" | "critical" | "unknown"} Tone */
 
-const TYPING_PAUSE_MS = 250;
+export const TYPING_PAUSE_MS = 250;
 const MISSING_NAMED_MAX = 4;
 
 /**

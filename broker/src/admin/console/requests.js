@@ -8,6 +8,11 @@ import { byId } from "./dom.js";
 /** The broker ends an exchange after ten seconds. */
 const PATIENCE_MS = 15_000;
 
+/** @type {string | null | undefined} The token that the broker has taken; null if it needs none. */
+let accepted;
+/** @type {Promise<void> | undefined} All requests wait for it. */
+let trial;
+
 /** A request has failed. The status is 0 if there was no answer. */
 export class Failure extends Error {
   /**
@@ -42,16 +47,36 @@ export function explain(error) {
  * @returns {Promise<Answer>}
  */
 export async function ask(method, path, query = {}, options = {}) {
-  for (;;) {
+  for (let isRepeated = false; ;) {
+    while (trial) await trial;
     const token = sessionStorage.getItem("token");
+    if (accepted !== token) {
+      trial = findToken().finally(() => {
+        trial = undefined;
+      });
+      continue;
+    }
     const { status, answer } = await exchange(method, `api/v1/${path}${encode(query)}`, token, options);
     if (status < 300) return answer;
-    if (status !== 401) {
+    if (status !== 401 || isRepeated) {
       const failure = new Failure(status, answer?.error ?? `The broker answers with status ${status}.`);
       if (isReadOnly(failure)) byId("read-only").hidden = false;
       throw failure;
     }
-    if (token === sessionStorage.getItem("token")) await signIn(token ? "The broker does not know this token." : "");
+    isRepeated = true;
+    if (accepted === token) accepted = undefined;
+  }
+}
+
+/** Asks the person until the broker accepts the token. One request tries each, since every denial counts in an event. */
+async function findToken() {
+  for (;;) {
+    const token = sessionStorage.getItem("token");
+    if ((await exchange("GET", "api/v1/node", token, {})).status !== 401) {
+      accepted = token;
+      return;
+    }
+    await signIn(token ? "The broker does not know this token." : "");
   }
 }
 
@@ -68,6 +93,7 @@ export function signOut() {
  */
 async function exchange(method, url, token, { body, signal }) {
   const headers = new Headers(body && { "content-type": "application/json" });
+  headers.set("x-requested-with", "console");
   if (token) headers.set("authorization", `Bearer ${token}`);
   const patience = new AbortController();
   const giveUp = () => patience.abort();
@@ -86,17 +112,14 @@ async function exchange(method, url, token, { body, signal }) {
   }
 }
 
-/** @type {Promise<void> | undefined} */
-let signingIn;
-
 /**
- * Opens one dialog, however many requests wait for it.
  * @param {string} error
+ * @returns {Promise<void>}
  */
 function signIn(error) {
   const dialog = /** @type {HTMLDialogElement} */ (byId("login"));
   const field = /** @type {HTMLInputElement} */ (byId("token"));
-  signingIn ??= new Promise((done) => {
+  return new Promise((done) => {
     byId("login-error").textContent = error;
     dialog.showModal();
     dialog.oncancel = (event) => event.preventDefault();
@@ -104,9 +127,7 @@ function signIn(error) {
       if (field.value && field.validity.valid) sessionStorage.setItem("token", field.value.trim());
       field.value = "";
       byId("read-only").hidden = true;
-      signingIn = undefined;
       done();
     };
   });
-  return signingIn;
 }

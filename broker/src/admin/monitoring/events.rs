@@ -11,6 +11,7 @@ use axum::response::{IntoResponse as _, Response};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::actions::Action;
 use super::journal::{self, Event, Happening, Kind, Severity};
 use super::limits::SAME_EVENT_MS;
 use super::{MemberQuestion, ask_all};
@@ -77,33 +78,28 @@ impl AdminRequest<'_> {
         let from = self.address.map_or_else(|| "an unknown address".to_owned(), |address| address.to_string());
         if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
             // Without the path: anybody can send these, and would make each one a new event.
-            let what = format!("An admin request from {from} was denied: {status}");
+            let why = match status {
+                StatusCode::UNAUTHORIZED => "its token or password is missing or wrong",
+                _ => "its sender may not do that",
+            };
+            let what = format!("An admin request from {from} was denied: {why}");
             return Some(Happening::new(Kind::AdminDenied, Severity::Warning, what));
         }
         if status.is_client_error() || ROUTINE.contains(&path) {
             return None;
         }
-        let target = decoded(&self.query.map_or_else(|| path.to_owned(), |query| format!("{path}?{query}")));
-        let action = self.action.map(|action| format!(": {action}")).unwrap_or_default();
-        let (severity, outcome) = match status.is_success() {
-            true => (Severity::Info, String::new()),
-            false => (Severity::Warning, format!(" without a confirmation ({})", status.as_u16())),
+        let words = Action { method, path, query: self.query.unwrap_or_default() }.words(self.action);
+        let what = match words {
+            Some((verb, object)) if status.is_success() => format!("{from} {} {object}", verb.past),
+            Some((verb, object)) => format!("{from} got no confirmation when it tried to {} {object}", verb.infinitive),
+            None => format!("{from} sent {method} {path}"),
         };
-        Some(Happening::new(Kind::AdminAction, severity, format!("{from} sent{outcome} {method} {target}{action}")))
+        Some(Happening::new(
+            Kind::AdminAction,
+            if status.is_success() { Severity::Info } else { Severity::Warning },
+            what,
+        ))
     }
-}
-
-/// A part of a URL as people read it.
-fn decoded(text: &str) -> String {
-    let mut parts = text.split('%');
-    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
-    for part in parts {
-        let digits = part.get(..2).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()));
-        let byte = digits.and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        bytes.push(byte.unwrap_or(b'%'));
-        bytes.extend(&part.as_bytes()[if byte.is_some() { 2 } else { 0 }..]);
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 pub(super) fn of_reload(report: &Report) -> Happening {
@@ -125,22 +121,33 @@ mod tests {
     use super::*;
 
     #[test]
+    fn every_request_that_becomes_an_event_has_words() {
+        for (path, method, _) in crate::admin::openapi::tests::operations() {
+            let reads = method == "GET" || path == crate::admin::backup::PARTS;
+            let path = format!("/api/v1{path}");
+            let words = Action { method: &method.parse().unwrap(), path: &path, query: "" }.words(None);
+            assert!(reads || ROUTINE.contains(&path.as_str()) || words.is_some(), "{method} {path}");
+        }
+    }
+
+    #[test]
     fn an_action_is_told_with_its_address_and_target_and_routine_is_not() {
         let told = |path: &str, status: u16| {
             let request = AdminRequest {
                 address: Some([10, 0, 0, 7].into()),
                 method: &Method::DELETE,
                 path,
-                query: Some("filter=a%2F%23%zz%"),
+                query: Some("filter=a+%2B%2F%23%zz%"),
                 action: Some("3 deleted"),
                 status: StatusCode::from_u16(status).unwrap(),
             };
             request.happening().map(|happening| happening.what)
         };
         let path = "/api/v1/retained";
-        assert_eq!(told(path, 200).unwrap(), "10.0.0.7 sent DELETE /api/v1/retained?filter=a/#%zz%: 3 deleted");
-        assert!(told(path, 503).unwrap().contains("without a confirmation (503)"));
-        assert_eq!(told(path, 401).unwrap(), "An admin request from 10.0.0.7 was denied: 401 Unauthorized");
+        assert_eq!(told(path, 200).unwrap(), "10.0.0.7 cleared the retained messages of \"a +/#%zz%\": 3 deleted");
+        assert!(told(path, 503).unwrap().contains("no confirmation when it tried to clear the"));
+        let denied = "An admin request from 10.0.0.7 was denied: its token or password is missing or wrong";
+        assert_eq!(told(path, 401).unwrap(), denied);
         assert_eq!([told(path, 404), told(ROUTINE[0], 204), told(ROUTINE[1], 200)], [None, None, None]);
     }
 }

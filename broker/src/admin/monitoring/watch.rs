@@ -12,6 +12,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::changes::{Changes, Look, QUEUE_FULL};
+use super::copies::copy_samples;
 use super::history::Levels;
 use super::journal::Kind;
 use super::limits::{FIGHT_REFUSALS_MAX, LOOK_INTERVAL, SAMPLE_MS};
@@ -23,7 +24,13 @@ use crate::admin::members::{List, Question, ask_cluster, gather, text};
 
 /// Runs until the process ends. Each part may wait for a silent member without delaying the others.
 pub(in crate::admin) async fn watch(shared: Arc<Shared>) {
-    tokio::join!(look_for_events(&shared), exchange_events(&shared), take_samples(&shared), follow_trends(&shared));
+    tokio::join!(
+        look_for_events(&shared),
+        exchange_events(&shared),
+        take_samples(&shared),
+        copy_samples(&shared),
+        follow_trends(&shared)
+    );
 }
 
 async fn look_for_events(shared: &Arc<Shared>) {

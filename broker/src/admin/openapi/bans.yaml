@@ -46,6 +46,26 @@ paths:
         - { name: kind, in: query, required: true, schema: { type: string, enum: [client_id, user, address] } }
         - { name: value, in: query, required: true, schema: { type: string } }
       responses: { '204': { description: it is lifted }, default: { $ref: '#/components/responses/Error' } }
+  /ban-count:
+    get:
+      operationId: countBannedClients
+      summary: how many connected clients a ban would disconnect
+      parameters:
+        - { name: kind, in: query, required: true, schema: { type: string, enum: [client_id, user, address] } }
+        - { name: value, in: query, required: true, schema: { type: string } }
+      responses:
+        '200':
+          description: of the nodes that have answered
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  count: { type: integer }
+                  connected: { type: integer, description: All connected clients. }
+                  invalid: { type: [string, 'null'], description: 'Why the value cannot be banned, if so.' }
+                  missing: { $ref: '#/components/schemas/Missing' }
+        default: { $ref: '#/components/responses/Error' }
 
 components:
   schemas:

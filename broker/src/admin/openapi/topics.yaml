@@ -48,6 +48,51 @@ paths:
                         bytes_per_second: { type: number, description: Of the payloads. }
                   missing: { $ref: '#/components/schemas/Missing' }
         default: { $ref: '#/components/responses/Error' }
+  /topics/counts:
+    get:
+      operationId: countTopics
+      summary: the number and the rate of the topics below a prefix, and below each of its branches
+      parameters:
+        - { name: prefix, in: query, description: Empty for the root; otherwise it ends with `/`., schema: { type: string, default: '', pattern: '^([^+#/]*/){0,127}$' } }
+        - { $ref: '#/components/parameters/After' }
+        - { $ref: '#/components/parameters/Limit' }
+      responses:
+        '200':
+          description: a page, ordered by name
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  branches: { type: array, items: { type: object, properties: { name: { type: string }, below: { $ref: '#/components/schemas/TopicCount' } } } }
+                  total: { $ref: '#/components/schemas/TopicCount' }
+                  next: { $ref: '#/components/schemas/Next' }
+                  missing: { $ref: '#/components/schemas/Missing' }
+                  complete: { type: boolean, description: 'False if topics may be lacking, as in the tree, or because not all were read in time.' }
+        default: { $ref: '#/components/responses/Error' }
+  /topics/search:
+    get:
+      operationId: searchTopics
+      summary: the topics whose name contains the text, in upper or lower case
+      description: A filter with wildcards finds the matching topics below the levels that precede its first wildcard, and reads only these.
+      parameters:
+        - { name: text, in: query, schema: { type: string, default: '' } }
+        - { $ref: '#/components/parameters/After' }
+        - { $ref: '#/components/parameters/Limit' }
+      responses:
+        '200':
+          description: a page, ordered by name
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  topics: { type: array, items: { type: object, properties: { topic: { type: string }, retained: { type: boolean } } } }
+                  count: { type: integer, description: Of all pages. }
+                  next: { $ref: '#/components/schemas/Next' }
+                  missing: { $ref: '#/components/schemas/Missing' }
+                  complete: { type: boolean, description: 'False if topics may be lacking, as in the tree, or because not all were read in time.' }
+        default: { $ref: '#/components/responses/Error' }
   /topic:
     get:
       operationId: getTopic
@@ -145,6 +190,12 @@ components:
       description: A topic filter, but not that of a shared subscription.
       minLength: 1
       pattern: '^(?!\$share(/|$))((\+|[^+#/]*)/){0,127}(\+|#|[^+#/]*)$'
+    TopicCount:
+      type: object
+      properties:
+        topics: { type: integer }
+        retained: { type: integer, description: Those of them with a retained message. }
+        messages_per_second: { type: number }
     TopicLevel:
       type: object
       properties:

@@ -50,7 +50,7 @@ pub(super) async fn count(State(shared): State<Arc<Shared>>, wanted: Asked) -> R
         let mut count = 0;
         loop {
             count += search.advance().await?.iter().map(|searched| searched.count).sum::<u64>();
-            if search.places.is_empty() {
+            if search.has_ended() {
                 return Ok(count);
             }
         }
@@ -104,7 +104,7 @@ async fn delete_some(search: &mut Search<'_>, deleted: &mut usize) -> Result<boo
                 return Ok(true);
             }
         }
-        if search.places.is_empty() {
+        if search.has_ended() {
             return Ok(false);
         }
     }
@@ -115,7 +115,7 @@ async fn delete(shared: &Shared, topic: &str) -> bool {
 }
 
 /// One pass through all shards.
-struct Search<'s> {
+pub(in crate::admin) struct Search<'s> {
     shared: &'s Arc<Shared>,
     filter: String,
     wants_topics: bool,
@@ -125,13 +125,17 @@ struct Search<'s> {
 }
 
 impl Search<'_> {
-    fn new(shared: &Arc<Shared>, filter: String, wants_topics: bool) -> Search<'_> {
+    pub(in crate::admin) fn new(shared: &Arc<Shared>, filter: String, wants_topics: bool) -> Search<'_> {
         let places = (0..shared.node.cluster.status.borrow().shards).map(|shard| (ShardId(shard), None)).collect();
         Search { shared, filter, wants_topics, places, begun: Instant::now() }
     }
 
+    pub(in crate::admin) fn has_ended(&self) -> bool {
+        self.places.is_empty()
+    }
+
     /// Has all nodes search for a moment; waits for a leader if need be. The error says why there is no answer.
-    async fn advance(&mut self) -> Result<Vec<Searched>, String> {
+    pub(in crate::admin) async fn advance(&mut self) -> Result<Vec<Searched>, String> {
         let seconds = RETAINED_SEARCH_WAIT.as_secs();
         if self.begun.elapsed() >= RETAINED_SEARCH_WAIT {
             return Err(format!("the search has not ended within {seconds} s; try again, or give a narrower filter"));

@@ -24,13 +24,16 @@ use tokio::time::Instant;
 
 use super::value::{Published, join_workers};
 use super::{MemberQuestion, ask_nodes, rounded};
-use crate::admin::members::{ask_cluster, ask_workers};
+use crate::admin::members::{ask_cluster, ask_workers, text};
 use crate::admin::message::ShownMessage;
 use crate::admin::retained::page_max;
 use crate::admin::{Shared, refuse};
 use crate::limits::{
     ADMIN_PAGE_MAX, MEMBER_ANSWER_BYTES_MAX, MEMBER_ANSWER_WAIT, SEEN_PAYLOAD_BYTES_MAX, TREE_PAYLOAD_BYTES_MAX,
 };
+
+/// First levels with `$` whose retained messages are searched and counted.
+const DOLLAR_ROOTS_MAX: usize = 100;
 
 /// The answer of one node.
 #[derive(Serialize, Deserialize)]
@@ -143,18 +146,45 @@ pub(super) async fn of_node(
 #[derive(Deserialize)]
 pub(super) struct Wanted {
     #[serde(default)]
-    prefix: String,
+    pub prefix: String,
     #[serde(default)]
     after: String,
     #[serde(default = "page_max")]
-    limit: usize,
+    pub limit: usize,
+}
+
+impl Wanted {
+    #[expect(clippy::result_large_err, reason = "the error is the answer")]
+    pub(super) fn checked(wanted: Result<Query<Wanted>, QueryRejection>) -> Result<Wanted, Response> {
+        let is_valid = |Wanted { prefix, limit, .. }: &Wanted| {
+            (1..=ADMIN_PAGE_MAX).contains(limit)
+                && (prefix.is_empty() || prefix.ends_with('/') && valid_topic_name(prefix))
+        };
+        let Some(wanted) = wanted.ok().map(|Query(wanted)| wanted).filter(is_valid) else {
+            let what = format!(
+                "write ?prefix=PREFIX&after=NEXT&limit=N, with a prefix that is empty or ends with / and has no wildcards, and a \
+                 limit from 1 to {ADMIN_PAGE_MAX}"
+            );
+            return Err(refuse(StatusCode::BAD_REQUEST, &what));
+        };
+        Ok(wanted)
+    }
+
+    /// The level after which the page begins.
+    pub(super) fn after_level(&self) -> Option<&str> {
+        (!self.after.is_empty()).then(|| split_level(&self.after).0)
+    }
+}
+
+/// The name of the last level, if more follow. An empty `after` asks for the first page, so the empty name is written as `/`.
+pub(super) fn next_page<T>(LevelList { levels, end }: &LevelList<T>) -> Option<String> {
+    end.as_ref().and(levels.last()).map(|(name, _)| if name.is_empty() { "/".to_owned() } else { name.clone() })
 }
 
 /// The answer to a request.
 #[derive(Serialize)]
 struct Tree {
     topics: Vec<Value>,
-    /// The name of the last level. An empty `after` asks for the first page, so the empty name is written as `/`.
     next: Option<String>,
     missing: Vec<String>,
     complete: bool,
@@ -164,16 +194,7 @@ pub(super) async fn list(
     State(shared): State<Arc<Shared>>,
     wanted: Result<Query<Wanted>, QueryRejection>,
 ) -> Result<Response, Response> {
-    let is_valid = |Wanted { prefix, limit, .. }: &Wanted| {
-        (1..=ADMIN_PAGE_MAX).contains(limit) && (prefix.is_empty() || prefix.ends_with('/') && valid_topic_name(prefix))
-    };
-    let Some(mut wanted) = wanted.ok().map(|Query(wanted)| wanted).filter(is_valid) else {
-        let what = format!(
-            "write ?prefix=PREFIX&after=NEXT&limit=N, with a prefix that is empty or ends with / and has no wildcards, and a \
-             limit from 1 to {ADMIN_PAGE_MAX}"
-        );
-        return Err(refuse(StatusCode::BAD_REQUEST, &what));
-    };
+    let mut wanted = Wanted::checked(wanted)?;
     let begun = Instant::now();
     loop {
         let tree = read(&shared, &wanted).await?;
@@ -185,8 +206,16 @@ pub(super) async fn list(
     }
 }
 
-async fn read(shared: &Arc<Shared>, Wanted { prefix, after, limit }: &Wanted) -> Result<Tree, Response> {
-    let after = (!after.is_empty()).then(|| split_level(after).0);
+/// The first levels that begin with `$`, and whether these are all.
+pub(super) async fn dollar_roots(shared: &Arc<Shared>) -> Result<(Vec<String>, bool), Response> {
+    // `$` follows `#`, with which no topic begins.
+    let tree = read(shared, &Wanted { prefix: String::new(), after: "#".to_owned(), limit: DOLLAR_ROOTS_MAX }).await?;
+    let names = tree.topics.iter().map(|level| text(level, "name")).filter(|name| name.starts_with('$')).collect();
+    Ok((names, tree.next.is_none_or(|next| !next.starts_with('$'))))
+}
+
+async fn read(shared: &Arc<Shared>, wanted: &Wanted) -> Result<Tree, Response> {
+    let (Wanted { prefix, limit, .. }, after) = (wanted, wanted.after_level());
     let question = MemberQuestion::Levels { prefix: prefix.clone(), after: after.map(str::to_owned), count: *limit };
     let (answers, mut missing) = ask_nodes::<NodeLevels>(shared, question).await?;
     let mut silent: BTreeSet<ShardId> = (0..shared.node.cluster.status.borrow().shards).map(ShardId).collect();
@@ -197,8 +226,8 @@ async fn read(shared: &Arc<Shared>, Wanted { prefix, after, limit }: &Wanted) ->
         complete &= is_complete;
     }
     missing.extend(silent.iter().map(|shard| format!("shard {}", shard.0)));
-    let LevelList { levels, end } = page.into_list(|level| level);
-    let next = end.and(levels.last()).map(|(name, _)| if name.is_empty() { "/".to_owned() } else { name.clone() });
-    let topics = levels.into_iter().filter_map(|(name, level)| level.into_item(prefix, &name)).collect();
+    let list = page.into_list(|level| level);
+    let next = next_page(&list);
+    let topics = list.levels.into_iter().filter_map(|(name, level)| level.into_item(prefix, &name)).collect();
     Ok(Tree { topics, next, complete: complete && missing.is_empty(), missing })
 }

@@ -102,7 +102,7 @@ pub(super) async fn describe(
     let latest = latest.or_else(|| retained(SEEN_PAYLOAD_BYTES_MAX));
     Ok(Json(json!({
         "topic": topic,
-        "latest": latest.or_else(|| published.as_ref().map(|published| published.message.clone())),
+        "latest": latest,
         "retained": retained(usize::MAX),
         "messages_per_second": rounded(published.as_ref().map_or(0.0, |published| published.messages_per_second)),
         "missing": missing,

@@ -61,7 +61,7 @@ impl RetainedDeletion {
         let delete = "Delete them, after showing their number; the filter must be given. Subscribers are not told";
         [
             flag("delete").requires("filter").conflicts_with("limit").help(delete),
-            flag("yes").requires("delete").help("Do not ask before deleting"),
+            flag("yes").short('y').requires("delete").help("Do not ask before deleting"),
         ]
     }
 

@@ -1,14 +1,14 @@
 // Who is kept out.
 
 import { clientLink } from "../address.js";
-import { ask } from "../requests.js";
+import { ask, explain } from "../requests.js";
 import { confirm } from "../dialog.js";
-import { plain, text } from "../dom.js";
-import { ago, until } from "../format.js";
-import { button, card, field, heading, input, select } from "../parts.js";
+import { h, plain, prose, show, text } from "../dom.js";
+import { ago, count, number, until } from "../format.js";
+import { button, card, field, heading, input, missing, note, select, TYPING_PAUSE_MS } from "../parts.js";
 import { from, list } from "../table.js";
 
-/** @import { Ban } from "../answers.js" */
+/** @import { Ban, BanCount } from "../answers.js" */
 
 /** @type {Record<string, string>} */
 const KINDS = { client_id: "Client id", user: "User", address: "Address" };
@@ -44,17 +44,60 @@ export function openBan(suspect) {
   const value = input({ required: true, placeholder: "sensor-7, or a network such as 10.1.0.0/16" });
   const reason = input();
   const seconds = select(DURATIONS, "3600");
+  const named = () => ({ kind: kind.value, value: suspect?.[kind.value] ?? value.value });
+  const reach = h("div", { class: "whole", role: "status" });
+  /** The ban whose count is shown. */
+  let counted = "";
+  const recount = async () => {
+    const ban = named();
+    /** @type {BanCount | Error | null} */
+    const found = ban.value ? await ask("GET", "ban-count", ban).catch((error) => error) : null;
+    if (JSON.stringify(ban) === JSON.stringify(named())) {
+      show(reach, found && describeReach(found));
+      counted = JSON.stringify(ban);
+    }
+    return found;
+  };
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  let pause;
+  const changed = () => {
+    counted = "";
+    show(reach, named().value && note("info", "Counting its clients …"));
+    clearTimeout(pause);
+    pause = setTimeout(recount, TYPING_PAUSE_MS);
+  };
+  kind.onchange = changed;
+  value.oninput = changed;
+  changed();
   confirm({
     title: "Add a ban",
     consequence: "All clients that it names are disconnected, and refused by every node.",
-    fields: [field("Ban by", kind, "wide"), field("Duration", seconds), !suspect && field("Client id, user or address", value, "whole"), field("Reason", reason, "whole")],
+    fields: [field("Ban by", kind, "wide"), field("Duration", seconds), !suspect && field("Client id, user or address", value, "whole"), field("Reason", reason, "whole"), reach],
     action: "Ban",
-    act: async () => {
-      const body = { kind: kind.value, value: suspect?.[kind.value] ?? value.value, reason: reason.value || undefined, seconds: Number(seconds.value) || undefined };
+    act: async (_, isWanted) => {
+      const body = { ...named(), reason: reason.value || undefined, seconds: Number(seconds.value) || undefined };
+      // A quick hand must not ban many before their number is shown.
+      if (!counted && body.kind !== "client_id") {
+        const found = await recount();
+        const isFew = found && "count" in found && found.count <= 1;
+        if (!isFew || !isWanted()) throw new Error("Nobody is banned yet. Check the number of clients, then press Ban again.");
+      }
       await ask("POST", "bans", {}, { body });
       return ["Banned ", text(body.value), "."];
     },
   });
+}
+
+/** @param {BanCount | Error} found */
+function describeReach(found) {
+  if (found instanceof Error) return note("warning", "How many clients this disconnects is unknown: ", prose(explain(found)));
+  if (found.invalid) return note("info", "Not valid: ", prose(found.invalid));
+  const isAll = found.count > 1 && found.count === found.connected;
+  const share = `${found.missing.length ? "at least " : ""}${number(found.count)} of ${count(found.connected, "connected client")}`;
+  return [
+    note(found.count > 1 ? "critical" : "info", "This disconnects ", h("strong", {}, share), ".", isAll && " That is all of them: they may share one user, or the address of a proxy."),
+    missing(found),
+  ];
 }
 
 /** @param {Ban} ban */

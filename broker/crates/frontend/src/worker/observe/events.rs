@@ -45,13 +45,15 @@ impl Core {
     /// Logs what has happened to the client at `slot`, with the topic or filter that it is about.
     pub(crate) fn log(&self, slot: u32, happened: Happened, who: Who<'_>, why: Explained, topic: &str) {
         let Some(connection) = self.connections.at(slot) else { return };
+        let is_request = connection.listener_state.is_of_requests();
         // The audit of the admin API has a line for each request.
-        if matches!(happened, Happened::Connected | Happened::Left) && connection.listener_state.is_of_requests() {
+        if matches!(happened, Happened::Connected | Happened::Left) && is_request {
             return;
         }
         self.observers.client_log.record(&ClientEvent {
             happened,
-            client_id: who.client_id,
+            // Each request is assigned another, which would keep its repetitions from counting as one refusal.
+            client_id: if is_request { "" } else { who.client_id },
             user: if who.user.is_empty() { connection.user.as_deref().unwrap_or_default() } else { who.user },
             address: connection.peer,
             listener: &connection.listener_state.url,

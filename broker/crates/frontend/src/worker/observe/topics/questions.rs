@@ -37,7 +37,20 @@ pub enum TopicsRequest {
         /// Receives the topics.
         answer: oneshot::Sender<Vec<(Arc<str>, TopicRate)>>,
     },
+    /// Lists the topics that have a rate, or a latest message without RETAIN, in no order.
+    #[doc(hidden)]
+    Names {
+        /// With which they begin.
+        prefix: String,
+        /// List only topics after this one.
+        after: String,
+        /// Receives the topics, and whether the worker still knows every topic that it has had.
+        answer: oneshot::Sender<(Names, bool)>,
+    },
 }
+
+/// Topics, each with whether its latest message had RETAIN, and its messages per second.
+type Names = Vec<(Arc<str>, bool, f64)>;
 
 /// A level in the tree of a worker's topics.
 #[derive(Debug)]
@@ -106,9 +119,9 @@ impl TopicOrder {
 impl TopicRecorder {
     /// Answers a question. The requester may have gone.
     pub(crate) fn answer(&self, request: TopicsRequest) {
+        let is_complete = !self.table.has_forgotten() && !self.sampler.has_skipped();
         match request {
             TopicsRequest::Levels { prefix, after, count, answer } => {
-                let is_complete = !self.table.has_forgotten() && !self.sampler.has_skipped();
                 let _ = answer.send((self.levels(&prefix, after.as_deref(), count), is_complete));
             }
             TopicsRequest::One(topic, answer) => {
@@ -117,7 +130,22 @@ impl TopicRecorder {
                     answer.send(found.and_then(|(topic, record)| self.table.describe(topic, record, Instant::now())));
             }
             TopicsRequest::Busiest { order, count, answer } => drop(answer.send(self.busiest(order, count))),
+            TopicsRequest::Names { prefix, after, answer } => {
+                let _ = answer.send((self.names(&prefix, &after), is_complete));
+            }
         }
+    }
+
+    fn names(&self, prefix: &str, after: &str) -> Names {
+        let (now, mut names) = (Instant::now(), Names::new());
+        for (topic, record) in self.table.records().filter(|(topic, _)| topic.starts_with(prefix) && ***topic > *after)
+        {
+            let (is_retained, rate) = (record.is_retained(), self.table.rate(record, now).messages_per_second);
+            if !is_retained || rate > 0.0 {
+                names.push((topic.clone(), is_retained, rate));
+            }
+        }
+        names
     }
 
     fn levels(&self, prefix: &str, after: Option<&str>, count: usize) -> LevelList<SeenLevel> {
