@@ -38,6 +38,10 @@ watchNamespaces: []
 # that watchNamespaces lists is always served.
 serveOwnNamespace: false
 
+# Before `helm uninstall`, a Job removes the finalizers of MqttQueues, so that none holds up a deletion when the operator is gone.
+# Unset: only as a dependency of an umbrella chart.
+uninstallHook: null
+
 # Lets podTemplate change everything about the brokers' pods. Whoever may write an MqttBroker can then run privileged pods, and pods
 # with any ServiceAccount of the namespace.
 unrestrictedPodTemplate: false

@@ -135,6 +135,20 @@ impl Candidate {
         }
     }
 
+    /// Takes the lease from its holder, and waits until that has had time to notice. Nobody else leads until it expires.
+    pub(crate) async fn seize(&self) -> Result<(), String> {
+        let lease = in_time(self.api.get_opt(&self.name)).await?;
+        let was_foreign = lease.as_ref().and_then(holder).is_some_and(|holder| holder != self.identity);
+        let step = if lease.is_some() { Step::Take } else { Step::Create };
+        if !in_time(self.write(step, &mut Sight { lease, ..Sight::default() })).await? {
+            return Err("the lease has changed meanwhile".to_owned());
+        }
+        if was_foreign {
+            sleep(RENEW_INTERVAL + RENEW_RETRY_INTERVAL).await;
+        }
+        Ok(())
+    }
+
     fn renewed(&self) -> MutexGuard<'_, Instant> {
         lock(&self.renewed)
     }

@@ -53,6 +53,9 @@ mod rival;
 pub mod telemetry;
 mod zones;
 
+#[doc(hidden)]
+pub use message_queues::release_queues;
+
 #[cfg(test)]
 mod fixtures;
 #[cfg(test)]

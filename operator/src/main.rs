@@ -96,6 +96,12 @@ enum Command {
         /// Only the one with this plural name, such as mqttusers
         plural: Option<String>,
     },
+    /// Remove the finalizers of MqttQueues; the chart runs this before it is uninstalled
+    #[command(hide = true)]
+    ReleaseQueues {
+        /// The Helm release, as NAMESPACE/NAME
+        helm_release: String,
+    },
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -116,7 +122,7 @@ async fn main() -> anyhow::Result<()> {
     let client = connect(config.clone())?;
     let lease_namespace = arguments.namespace.as_deref().unwrap_or_else(|| client.default_namespace()).to_owned();
     let release = format!("{lease_namespace}/{}", arguments.lease);
-    let candidate = Candidate::new(client, &lease_namespace, arguments.lease, arguments.identity.clone());
+    let candidate = Candidate::new(client.clone(), &lease_namespace, arguments.lease, arguments.identity.clone());
     let metrics = Metrics::default();
     let stop = stop_on_signal()?;
     let names = |list: Vec<String>| -> Vec<String> { list.into_iter().filter(|name| !name.is_empty()).collect() };
@@ -136,10 +142,14 @@ async fn main() -> anyhow::Result<()> {
         metrics_from: names(arguments.metrics_from),
         listen_on,
     };
+    let scope = if namespaces.is_empty() { Scope::All } else { Scope::Namespaces(namespaces) };
+    if let Some(Command::ReleaseQueues { helm_release }) = arguments.command {
+        mqtt_operator::release_queues(&client, &candidate, &scope, &helm_release).await;
+        return Ok(());
+    }
     for warning in settings.warnings() {
         tracing::warn!("{warning}");
     }
-    let scope = if namespaces.is_empty() { Scope::All } else { Scope::Namespaces(namespaces) };
 
     let (identity, cluster_domain) = (arguments.identity, &settings.cluster_domain);
     tracing::info!(identity, ?scope, cluster_domain, "waiting for the lease");

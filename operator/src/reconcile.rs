@@ -22,7 +22,7 @@ use crate::{
     api::{MqttBroker, MqttBrokerStatus, condition},
     api_error,
     apply::{AppliedVersions, Applier, ApplyError, Owned, OwnerRefusals},
-    backups,
+    backups::{self, advice::Advice},
     broker_client::{BrokerClient, Engine, Node},
     build::{
         BuildInput, Prepared, Resources, build, config_sha256, config_text, names_in_database, nodes_in_database,
@@ -182,12 +182,13 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
         Arc::make_mut(&mut broker).spec.auth.allow_anonymous = Some(true);
     }
     let now = (context.now)();
-    let status = status::status_of(&broker, &observed, &outcome, &context.settings, now);
+    let mut status = status::status_of(&broker, &observed, &outcome, &context.settings, now);
+    status.conditions.extend(message_queues::condition(&broker, &context));
     publish(&broker, &status, status::course(&broker, &observed, now), &context).await?;
     if let Some(event) = status::overflow(&observed) {
         context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, now).await;
     }
-    let queues_due = message_queues::look_after(&broker, &observed, &outcome, &context).await;
+    let queues_due = message_queues::look_after(&broker, &observed, &outcome, &status, &context).await;
     let is_rebalancing = rebalance::look_after(&broker, &observed, &outcome, &status, &context).await;
     let wait = match failure {
         Some(error) => return Err(error),
@@ -265,7 +266,7 @@ async fn carry_out(
     let salt_key = record.and_then(|record| record.salt_key).map_or_else(new_token, Ok)?;
     let (record, founding) = foundation(valid, observed, context).await?;
     let unlimited_queues = queue_limits::unset_is_unlimited(&valid.spec.queues, &record, observed);
-    let restore = backups::restore::stage(valid.spec.restore_from.is_some(), &record, observed);
+    let restore = backups::restore::stage(valid.spec.restore_from.is_some(), &record, &founding, observed);
     let legacy_pods = record.legacy_pods.or_else(|| LegacyPods::find(valid, observed));
     let pod_ids =
         pod_ids::find(valid, observed, &context.client).await.map_err(|error| Error::Observe(Box::new(error)))?;
@@ -326,7 +327,7 @@ async fn carry_out(
         context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
     }
 
-    observed.restore = backups::restore::look_after(broker, plan.record.restore, observed, context).await;
+    observed.restore = backups::restore::look_after(broker, &plan, observed, context).await;
     let step_failure = take_step(&plan, valid, broker, observed, &credentials, context).await.err();
     let queues_failure =
         queue_limits::keep(broker, &plan.record, observed, &credentials.admin_token, context).await.err();
@@ -353,6 +354,9 @@ async fn foundation(
         observed.claims =
             present_claims(&valid.names, &context.client).await.map_err(|error| Error::Observe(Box::new(error)))?;
     }
+    if backups::restore::may_be_needed(observed) {
+        observed.newest_backup = backups::advice::find_newest(&valid.names, &context.client).await;
+    }
     let is_going = |metadata: &ObjectMeta| metadata.deletion_timestamp.is_some();
     let in_database = Places::find(valid, observed, record.as_ref()).in_database;
     let on_volumes = observed.claims.iter().filter(|(ordinal, claim)| {
@@ -375,6 +379,7 @@ async fn foundation(
         nodes: &nodes,
         cluster: observed.cluster.as_ref().ok().filter(|cluster| cluster.initialised),
         begin_anew: valid.begin_anew.as_deref(),
+        advice: Advice { named: valid.spec.restore_from.as_ref(), newest: &observed.newest_backup },
     };
     Ok(founding::decide(record, &view, new_token)?)
 }

@@ -5,7 +5,9 @@
 
 mod brokers;
 mod by_watches;
+mod deletions;
 mod manual;
+mod queues;
 mod world;
 
 use std::ops::Range;

@@ -181,7 +181,7 @@ pub(crate) fn broker_of(
     is_ours.then(|| ObjectRef::new(&broker).within(&namespace))
 }
 
-fn named_broker(resource: &impl Dependent) -> Names {
+pub(crate) fn named_broker(resource: &impl Dependent) -> Names {
     let named = resource.broker_ref();
     Names {
         broker: named.name.clone(),

@@ -118,6 +118,7 @@ annotations:
   resources: ["networkpolicies"]
   verbs: ["get", "list", "watch", "create", "patch", "delete"]
 # On OpenShift, the namespace names the user and group ids that its pods may have. A Role grants this for its own namespace.
+# The queues of a namespace that is being deleted stop storing.
 - apiGroups: [""]
   resources: ["namespaces"]
   verbs: ["get"]

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use mqtt_e2e::backlog;
 use mqtt_e2e::cluster::Cluster;
 use mqtt_e2e::command::Program;
-use mqtt_e2e::installation::{BROKER, Installation, chart, root};
+use mqtt_e2e::installation::{BROKER, Installation, NAMESPACE, chart, root};
 use mqtt_e2e::resource::Resource;
 use mqtt_e2e::service::Endpoint;
 use mqtt_e2e::wait::{self, seen};
@@ -54,6 +54,41 @@ pub(crate) async fn keda_scales_workers_by_the_backlog(cluster: &Cluster) -> Res
     ensure!(objects.contains(&stage.backlog_url), "the example does not have the URL {}", stage.backlog_url);
     cluster.kubectl(["apply", "-n", SIDE, "-f", "-"]).input(objects).output().await?;
     stage.work_through_a_kill(async || Ok(())).await?;
+    side::delete(cluster).await
+}
+
+/// A team's queue is on the example's broker. Its namespace is deleted once beside the operator, and once after that is uninstalled.
+pub(crate) async fn a_namespace_with_a_queue_ends(cluster: &Cluster) -> Result<()> {
+    let installation = Installation::on(cluster);
+    let (broker, endpoint) = (installation.resource(), cluster.endpoint(NAMESPACE, BROKER).await?);
+    broker.patch(&json!({ "auth": { "allowedNamespaces": [SIDE] } })).await?;
+    let make_queue = async |backlog: usize| -> Result<()> {
+        side::make(cluster).await?;
+        let queue = json!({
+            "apiVersion": "mqttbroker.dev/v1alpha1", "kind": "MqttQueue", "metadata": { "name": QUEUE },
+            "spec": {
+                "brokerRef": { "name": BROKER, "namespace": NAMESPACE }, "filters": [format!("{QUEUE}/#")], "bytesMax": "1Gi",
+                "groups": [{ "name": "workers" }],
+            },
+        });
+        cluster.kubectl(["apply", "-n", SIDE, "-f", "-"]).input(queue.to_string()).output().await?;
+        wait::until(&format!("the queue is ready with {backlog} messages"), TRAFFIC_DEADLINE, async || {
+            let columns = "jsonpath={.status.conditions[0].reason} {.status.backlog}";
+            let said = cluster.kubectl(["get", "mqq", QUEUE, "-n", SIDE, "-o", columns]).output().await?;
+            Ok(seen(said.trim() == format!("Storing {backlog}"), || said.clone()))
+        })
+        .await
+    };
+    make_queue(0).await?;
+    backlog::publish(&endpoint, QUEUE, 3).await?;
+    side::delete(cluster).await?;
+    let report = broker.says("OrphanedQueues", "True", "ResourceMissing", TRAFFIC_DEADLINE).await?;
+    ensure!(report.contains(&format!("{SIDE}.{QUEUE} (stores nothing new)")), "{report}");
+    backlog::publish(&endpoint, QUEUE, 5).await?;
+    make_queue(3).await.context("the queue keeps its messages, and has stored no others")?;
+
+    installation.install_operator_with(&["uninstallHook=true"]).await?;
+    installation.uninstall_operator().await?;
     side::delete(cluster).await
 }
 

@@ -197,7 +197,7 @@ fn every_variable_of_the_tests_is_explained() {
 }
 
 /// Capitalized words in the operator's sources that are not reasons.
-const NO_REASONS: [&str; 31] = [
+const NO_REASONS: [&str; 32] = [
     "Always",
     "ClusterIP",
     "ConfigMap",
@@ -212,6 +212,7 @@ const NO_REASONS: [&str; 31] = [
     "ImagePullBackOff",
     "InvalidImageName",
     "MqttBroker",
+    "MqttQueue",
     "Namespace",
     "Never",
     "Node",
@@ -234,11 +235,12 @@ const NO_REASONS: [&str; 31] = [
 /// Every reason of a condition or an Event in the operator's sources.
 fn reasons() -> BTreeSet<String> {
     let mut reasons = BTreeSet::new();
-    let mut files: Vec<PathBuf> = ["plan.rs", "reconcile.rs", "apply.rs", "queue_limits.rs", "backups/restore.rs"]
-        .into_iter()
-        .map(|name| root().join("operator/src").join(name))
-        .collect();
-    for folder in ["status", "plan", "apply"] {
+    let mut files: Vec<PathBuf> =
+        ["message_queues.rs", "plan.rs", "reconcile.rs", "apply.rs", "queue_limits.rs", "backups/restore.rs"]
+            .into_iter()
+            .map(|name| root().join("operator/src").join(name))
+            .collect();
+    for folder in ["status", "plan", "apply", "message_queues"] {
         let entries = fs::read_dir(root().join("operator/src").join(folder)).unwrap();
         let paths = entries.map(|entry| entry.unwrap().path());
         files.extend(paths.filter(|path| path.file_stem().is_some_and(|stem| stem != "tests")));
@@ -328,9 +330,9 @@ fn the_reference_of_each_resource_is_generated_from_its_definition() {
         "[Security](../security.md#users-as-resources) has an example. The API server enforces every rule below.\n";
     let of_queue = "`charts/mqtt-operator/examples/queue.yaml` is an example. The API server enforces every rule below.\n\n\
         In the namespace of its broker, the annotation `mqttbroker.dev/owner` makes the resource manage an existing queue with that\n\
-        owner, as after a restore into another namespace. An empty value stands for a queue without an owner.\n";
+        owner. An empty value stands for a queue without an owner.\n";
     let of_backup =
-        "[Backups on Kubernetes](../operating/backups.md) has an example. The API server enforces every rule below.\n";
+        "[Back up and restore](../operating/backups.md) has an example. The API server enforces every rule below.\n";
     let pages = [
         ("mqttbrokers", "resource", of_broker),
         ("mqttusers", "user", of_user),

@@ -112,8 +112,8 @@ pub struct Queues {
 
     /// Size of those messages together, with topics, properties and 64 bytes for each. Unset: the disk is the limit. Before cluster
     /// version 4, it defaults to 64 MiB, and more than 128 MiB count as that.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = UNLIMITED))]
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "super::size::read")]
+    #[schemars(schema_with = "super::size::positive")]
     pub bytes_max: Option<i64>,
 
     /// Memory of each broker for queued messages; beyond it, the oldest are in files of its volume. Defaults to a quarter of
@@ -172,8 +172,8 @@ pub struct QueueClass {
     pub messages_max: Option<i64>,
 
     /// Size of those messages together. Defaults to `queues.bytesMax`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = UNLIMITED))]
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "super::size::read")]
+    #[schemars(schema_with = "super::size::positive")]
     pub bytes_max: Option<i64>,
 }
 

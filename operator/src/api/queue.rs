@@ -89,9 +89,9 @@ pub struct MqttQueueSpec {
     #[schemars(range(min = 1, max = UNLIMITED))]
     pub messages_max: Option<i64>,
 
-    /// The same in bytes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = UNLIMITED))]
+    /// The same in bytes: a number, or a quantity such as `1Gi`.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "super::size::read")]
+    #[schemars(schema_with = "super::size::positive")]
     pub bytes_max: Option<i64>,
 
     /// What happens at a limit: `Refuse`, which refuses the publish (0x97) whatever other queues do, `DropOldest` or `DropNewest`.
@@ -110,7 +110,7 @@ pub struct MqttQueueSpec {
 
     /// What deleting this resource does. `WhenEmpty` waits until the queue holds no messages, not even for replay. `Discard` deletes it
     /// with its messages, and also allows removing a group that has a backlog. `Retain` leaves the queue in the broker, where it goes on
-    /// storing.
+    /// storing. If the namespace is deleted, the resource goes at once, and a queue that remains stores nothing new.
     #[serde(default)]
     pub deletion_policy: QueueDeletionPolicy,
 }
@@ -123,9 +123,9 @@ pub struct Keep {
     #[schemars(range(min = 0, max = 4_294_967_295_i64))]
     pub seconds: Option<i64>,
 
-    /// How many bytes of them stay.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 0, max = UNLIMITED))]
+    /// How many bytes of them stay: a number, or a quantity such as `1Gi`.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "super::size::read")]
+    #[schemars(schema_with = "super::size::or_zero")]
     pub bytes: Option<i64>,
 }
 

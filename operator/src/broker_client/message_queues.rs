@@ -62,6 +62,7 @@ pub struct HeldQueue {
     pub(crate) reason: Option<String>,
     /// Some partition has no room; an older version doesn't say.
     pub(crate) full: Option<bool>,
+    pub(crate) refused: Option<u64>,
     pub(crate) backlog: Option<i64>,
     pub(crate) oldest_age_seconds: Option<f64>,
     pub(crate) members: Option<i64>,

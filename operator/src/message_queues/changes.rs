@@ -1,30 +1,28 @@
-//! The changes of a round: declarations, deletions, and the finalizer, which a resource has from before its queue is declared until
-//! after it is deleted.
+//! The changes of a round in the brokers: queues are declared, suspended and deleted.
 
-use std::{net::IpAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, net::IpAddr, sync::Arc, time::Duration};
 
 use hyper::StatusCode;
-use kube::{
-    Api, ResourceExt,
-    api::{Patch, PatchParams},
-};
-use serde_json::json;
+use kube::ResourceExt;
 use tokio::time::Instant;
 
 use super::{
-    Held, is_deleted,
-    judge::{Host, Verdict},
+    Held,
+    deletions::{self, Deletion},
+    finalizer, is_deleted,
+    judge::{Host, Verdict, stores, suspension},
+    leave_queue,
+    namespaces::{Namespaces, Phase},
+    orphans,
     tell::Told,
 };
 use crate::{
     api::{MqttQueue, QueueDeletionPolicy},
-    api_error,
     broker_client::{BrokerError, Declaration, HeldQueue},
-    names::OPERATOR,
+    observe::Observed,
     reconcile::Context,
 };
 
-const FINALIZER: &str = "mqttbroker.dev/queue";
 /// After this time a round begins no further change: the broker's own next step waits for it.
 const CHANGES_TIME: Duration = Duration::from_secs(5);
 
@@ -37,6 +35,7 @@ pub(super) struct Round<'a> {
     held: Held,
     /// Why nothing may change.
     frozen: Option<Verdict>,
+    namespaces: Namespaces,
     began: Instant,
     context: &'a Context,
 }
@@ -50,18 +49,92 @@ impl<'a> Round<'a> {
         frozen: Option<Verdict>,
         context: &'a Context,
     ) -> Self {
-        Self { host, address, token, held, frozen, began: Instant::now(), context }
+        let namespaces = Namespaces::new(&host.names, &context.client);
+        Self { host, address, token, held, frozen, namespaces, began: Instant::now(), context }
     }
 
-    /// Stops the queues whose authors may not read any more.
+    /// Stops the queues whose authors may not read any more, or are being deleted. Kubernetes deletes the resources of a namespace only
+    /// after its pods, which can take any time.
     pub(super) async fn suspend_those_without_right(&mut self) {
-        let due = self.held.values().filter_map(|held| Some((held.name.clone(), self.host.suspension(held)?)));
-        for (name, declaration) in due.collect::<Vec<_>>() {
-            let broker = &self.host.names.broker;
-            match self.declare(&name, &declaration, false).await {
-                Ok(_) => tracing::info!(broker, queue = name, "a queue stops storing: its namespace is not allowed"),
-                Err(why) => tracing::warn!(broker, queue = name, why = why.message, "a queue can't be stopped yet"),
+        let storing = self.held.values().filter(|held| stores(held));
+        let storing: Vec<_> = storing.map(|held| (held.name.clone(), self.host.author(held).to_owned())).collect();
+        for (name, author) in storing {
+            if self.host.admit(&author).is_err() {
+                self.suspend(&name, "its namespace is not allowed").await;
+            } else if self.namespaces.phase(&author).await == Phase::Terminating {
+                self.suspend(&name, "its namespace is being deleted").await;
             }
+        }
+    }
+
+    /// Carries out the recorded deletions. Returns the queues that remain without a resource, in words, unless they are unknown.
+    pub(super) async fn look_after_orphans(
+        &mut self,
+        queues: &[Arc<MqttQueue>],
+        observed: &Observed,
+    ) -> Option<Vec<String>> {
+        let pending = match self.pending_deletions(queues, observed).await {
+            Ok(pending) => pending,
+            // No queue may be declared while an outdated `Discard` could remain on record for it.
+            Err(verdict) => {
+                self.frozen.get_or_insert(verdict);
+                return None;
+            }
+        };
+        let orphans = orphans::find(self.host, &self.held, queues, &self.context.client).await?;
+        for deletion in &pending {
+            let name = self.host.queue_of(&deletion.resource, &self.held).map(|held| held.name.clone());
+            if let Some(name) = name.filter(|name| orphans.contains(name)) {
+                self.carry_out(&name, deletion).await;
+            }
+        }
+        Some(orphans.iter().filter_map(|name| self.held.get(name)).map(orphans::describe).collect())
+    }
+
+    /// A deletion is forgotten when its queue is gone, or has a resource again.
+    async fn pending_deletions(
+        &self,
+        queues: &[Arc<MqttQueue>],
+        observed: &Observed,
+    ) -> Result<Vec<Deletion>, Verdict> {
+        // The cache may not show a deletion yet that a new resource takes back.
+        let is_any_new = queues.iter().any(|queue| !finalizer::is_on(queue));
+        if !is_any_new && observed.cluster_record.as_deref().is_none_or(|secret| deletions::of(secret).is_empty()) {
+            return Ok(Vec::new());
+        }
+        let cluster = observed.known_cluster().map_err(Verdict::unknown)?;
+        let wanted: BTreeSet<&String> = queues
+            .iter()
+            .filter(|queue| !is_deleted(queue))
+            .filter_map(|queue| Some(&self.host.own(queue, &self.held)?.name))
+            .collect();
+        let is_pending = |deletion: &Deletion| {
+            let held = self.host.queue_of(&deletion.resource, &self.held);
+            deletion.cluster_id == cluster.cluster_id && held.is_some_and(|held| !wanted.contains(&held.name))
+        };
+        deletions::retain(&self.host.names, &self.context.client, is_pending).await
+    }
+
+    async fn carry_out(&mut self, name: &str, Deletion { resource, policy, .. }: &Deletion) {
+        let is_to_stop = match policy {
+            QueueDeletionPolicy::Retain => self.namespaces.phase(&resource.namespace).await.is_deleted(),
+            // Asking in vain for many such queues would leave no time for the changes of the others.
+            QueueDeletionPolicy::WhenEmpty if self.held[name].backlog != Some(0) => true,
+            QueueDeletionPolicy::WhenEmpty => self.delete_queue(name, false).await.is_err(),
+            QueueDeletionPolicy::Discard => self.delete_queue(name, true).await.is_err(),
+        };
+        if is_to_stop {
+            self.suspend(name, "its resource is deleted").await;
+        }
+    }
+
+    /// Stops a queue from storing. If that fails, the next round has the same cause to try it.
+    async fn suspend(&mut self, name: &str, cause: &str) {
+        let Some(declaration) = self.held.get(name).and_then(suspension) else { return };
+        let broker = &self.host.names.broker;
+        match self.declare(name, &declaration, false).await {
+            Ok(_) => tracing::info!(broker, queue = name, cause, "a queue stops storing"),
+            Err(why) => tracing::warn!(broker, queue = name, cause, why = why.message, "a queue can't be stopped yet"),
         }
     }
 
@@ -76,13 +149,28 @@ impl<'a> Round<'a> {
 
     async fn keep(&mut self, queue: &MqttQueue) -> Result<Verdict, Verdict> {
         let wanted = self.host.judge(queue, &self.held)?;
-        if !has_finalizer(queue) {
+        let namespace = queue.namespace().unwrap_or_default();
+        let is_declared = self.host.own(queue, &self.held).is_some_and(|held| held.declaration == wanted);
+        match self.namespaces.phase(&namespace).await {
+            Phase::Terminating => {
+                let message = format!("namespace {namespace} is being deleted, so the queue stores no new messages");
+                return Err(Verdict::no("NamespaceTerminating", message));
+            }
+            Phase::Gone | Phase::Unknown if !is_declared => {
+                let message = format!("the operator can't read namespace {namespace}: check its rights if this lasts");
+                return Err(Verdict::not_yet("Pending", message));
+            }
+            Phase::Active | Phase::Gone | Phase::Unknown => {}
+        }
+        if !finalizer::is_on(queue) {
             self.may_change()?;
-            let finalizers = queue.finalizers().iter().map(String::as_str).chain([FINALIZER]);
-            set_finalizers(queue, finalizers.collect(), self.context).await?;
+            finalizer::add(queue, self.context).await?;
+        } else if !finalizer::is_explained(queue) && self.may_change().is_ok() {
+            // The queue works without the annotation, and the next round tries again.
+            let _ = finalizer::add(queue, self.context).await;
         }
         match self.host.own(queue, &self.held) {
-            Some(held) if held.declaration == wanted => Ok(Verdict::of(held)),
+            Some(held) if is_declared => Ok(Verdict::of(held)),
             _ => self.declare(&self.host.name_of(queue), &wanted, discards(queue)).await.map(Verdict::of),
         }
     }
@@ -110,21 +198,37 @@ impl<'a> Round<'a> {
         }
     }
 
+    /// A namespace does not wait for its queues: its workers are gone, and its admin has lost the right to set another policy.
     async fn delete(&mut self, queue: &MqttQueue) -> Result<(), Verdict> {
-        if self.host.own(queue, &self.held).is_some() && queue.spec.deletion_policy != QueueDeletionPolicy::Retain {
-            self.may_change()?;
-            let name = self.host.name_of(queue);
-            let deleted = self.context.brokers.delete_queue(self.address, &self.token, &name, discards(queue)).await;
-            deleted.map_err(|error| {
-                let remedy = match discards(queue) {
-                    true => "to leave the queue in the broker, set deletionPolicy to Retain",
-                    false => "set deletionPolicy to Discard to delete it with its messages, or to Retain to leave it in the broker",
-                };
-                Verdict::no("DeletionWaits", format!("the queue is not deleted yet: {}; {remedy}", error.words()))
-            })?;
-            self.held.remove(&name);
+        let Some(name) = self.host.own(queue, &self.held).map(|held| held.name.clone()) else {
+            return finalizer::release(queue, self.context).await;
+        };
+        let ends = self.namespaces.phase(&queue.namespace().unwrap_or_default()).await.is_deleted();
+        if queue.spec.deletion_policy != QueueDeletionPolicy::Retain {
+            match self.delete_queue(&name, discards(queue)).await {
+                Ok(()) => return finalizer::release(queue, self.context).await,
+                Err(verdict) if !ends => return Err(verdict),
+                Err(_) => {}
+            }
         }
-        release(queue, self.context).await
+        if ends {
+            self.suspend(&name, "its namespace is being deleted").await;
+        }
+        leave_queue(queue, self.context).await
+    }
+
+    async fn delete_queue(&mut self, name: &str, discard: bool) -> Result<(), Verdict> {
+        self.may_change()?;
+        self.context.brokers.delete_queue(self.address, &self.token, name, discard).await.map_err(|error| {
+            let remedy = match discard {
+                true => "to leave the queue in the broker, set deletionPolicy to Retain",
+                false => "set deletionPolicy to Discard to delete it with its messages, or to Retain to leave it in the broker",
+            };
+            Verdict::no("DeletionWaits", format!("the queue is not deleted yet: {}; {remedy}", error.words()))
+        })?;
+        tracing::info!(broker = self.host.names.broker, queue = name, discard, "a queue is deleted");
+        self.held.remove(name);
+        Ok(())
     }
 
     fn may_change(&self) -> Result<(), Verdict> {
@@ -132,36 +236,6 @@ impl<'a> Round<'a> {
             Some(frozen) => Err(frozen.clone()),
             None if self.began.elapsed() < CHANGES_TIME => Ok(()),
             None => Err(Verdict::not_yet("Pending", "other queues of the broker are changed first")),
-        }
-    }
-}
-
-pub(super) fn has_finalizer(queue: &MqttQueue) -> bool {
-    queue.finalizers().iter().any(|one| one == FINALIZER)
-}
-
-/// Lets a resource go.
-pub(super) async fn release(queue: &MqttQueue, context: &Context) -> Result<(), Verdict> {
-    let others = queue.finalizers().iter().map(String::as_str).filter(|one| *one != FINALIZER);
-    set_finalizers(queue, others.collect(), context).await
-}
-
-/// Fails if the resource has changed since it was read.
-async fn set_finalizers(queue: &MqttQueue, finalizers: Vec<&str>, context: &Context) -> Result<(), Verdict> {
-    let api: Api<MqttQueue> = Api::namespaced(context.client.clone(), &queue.namespace().unwrap_or_default());
-    let patch = json!({ "metadata": { "resourceVersion": queue.resource_version(), "finalizers": finalizers } });
-    let parameters = PatchParams { field_manager: Some(OPERATOR.to_owned()), ..PatchParams::default() };
-    match api.patch(&queue.name_any(), &parameters, &Patch::Merge(&patch)).await {
-        Ok(_) => {
-            context.metrics.wrote("MqttQueue");
-            Ok(())
-        }
-        Err(kube::Error::Api(status)) if status.code == 404 || status.code == 409 => {
-            Err(Verdict::not_yet("Pending", "the resource has changed meanwhile, and is read again"))
-        }
-        Err(error) => {
-            let message = format!("the finalizer {FINALIZER} can't be written: {}", api_error::in_words(&error));
-            Err(Verdict::no("FinalizerNotWritten", message))
         }
     }
 }

@@ -1,6 +1,7 @@
 //! What the brokers are to have for an `MqttQueue`, or why not. Pure: everybody who may write one anywhere can name any broker.
 
 use kube::ResourceExt;
+use serde::{Deserialize, Serialize};
 
 use super::Held;
 use crate::{
@@ -10,7 +11,7 @@ use crate::{
     users::{self, Refusal},
 };
 
-/// The only filter of a queue whose author may not read any more. A queue needs one, and keeps its messages when they change.
+/// The only filter of a queue that is to store nothing new. A queue needs one, and keeps its messages when they change.
 const SUSPENDED_FILTER: &str = "$suspended";
 
 /// The cluster version from which a prefetch that is left out follows the pace of each member.
@@ -26,6 +27,25 @@ pub(super) struct Host<'a> {
     pub names: Names,
     pub auth: &'a Auth,
     pub cluster_version: Option<u32>,
+}
+
+/// The parts of a resource that say which queue is its own.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Identity {
+    pub namespace: String,
+    pub name: String,
+    /// The owner in its annotation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    owner: Option<String>,
+}
+
+impl Identity {
+    /// Only the broker's own namespace may manage a queue of another owner.
+    pub(super) fn of(queue: &MqttQueue, broker: &Names) -> Self {
+        let namespace = queue.namespace().unwrap_or_default();
+        let owner = queue.annotations().get(OWNER_ANNOTATION).filter(|_| namespace == broker.namespace).cloned();
+        Self { namespace, name: queue.name_any(), owner }
+    }
 }
 
 /// The condition `Ready` of a queue.
@@ -91,36 +111,39 @@ impl Host<'_> {
         self.queue_name(&queue.namespace().unwrap_or_default(), &queue.name_any())
     }
 
-    /// Only the broker's own namespace may manage a queue of another owner.
-    fn owner_of(&self, queue: &MqttQueue) -> Option<String> {
-        let namespace = queue.namespace().unwrap_or_default();
-        match queue.annotations().get(OWNER_ANNOTATION).filter(|_| namespace == self.names.namespace) {
-            Some(owner) => Some(owner.clone()).filter(|owner| !owner.is_empty()),
-            None => Some(format!("{namespace}/{}", queue.name_any())),
+    /// The owner of a queue can't change, so one that has moved to another namespace with its broker keeps it. Only a resource beside
+    /// the broker has the same name as its queue, so no other namespace takes a queue in this way, or loses one.
+    fn owner_of(&self, Identity { namespace, name, owner }: &Identity, held: &Held) -> Option<String> {
+        if let Some(owner) = owner {
+            return Some(owner.clone()).filter(|owner| !owner.is_empty());
         }
+        let present = held.get(name).filter(|_| *namespace == self.names.namespace);
+        let present = present.and_then(|held| held.declaration.owner.clone());
+        let moved = present.filter(|owner| owner.split_once('/').is_some_and(|(_, resource)| resource == name));
+        moved.or_else(|| Some(format!("{namespace}/{name}")))
     }
 
     /// The queue of a resource, if the brokers have it.
     pub(super) fn own<'a>(&self, queue: &MqttQueue, held: &'a Held) -> Option<&'a HeldQueue> {
-        held.get(&self.name_of(queue)).filter(|held| held.declaration.owner == self.owner_of(queue))
+        self.queue_of(&Identity::of(queue, &self.names), held)
+    }
+
+    /// The same for a resource that may be gone.
+    pub(super) fn queue_of<'a>(&self, resource: &Identity, held: &'a Held) -> Option<&'a HeldQueue> {
+        let named = held.get(&self.queue_name(&resource.namespace, &resource.name));
+        named.filter(|named| named.declaration.owner == self.owner_of(resource, held))
     }
 
     /// The namespace whose resource has declared a queue. All other queues count as the broker's own.
-    fn author<'a>(&'a self, held: &'a HeldQueue) -> &'a str {
+    pub(super) fn author<'a>(&'a self, held: &'a HeldQueue) -> &'a str {
         let owner = held.declaration.owner.as_deref().and_then(|owner| owner.split_once('/'));
         let of_resource = owner.filter(|(namespace, name)| held.name == format!("{namespace}.{name}"));
         of_resource.map_or(&self.names.namespace, |(namespace, _)| namespace)
     }
 
     /// Another namespace may read by a queue exactly when it may by a user. The broker's own also has its files of users.
-    fn admit(&self, namespace: &str) -> Result<(), Refusal> {
+    pub(super) fn admit(&self, namespace: &str) -> Result<(), Refusal> {
         if namespace == self.names.namespace { Ok(()) } else { users::admit(&self.names, self.auth, namespace) }
-    }
-
-    /// The declaration that stops a queue from storing, if it stores although its author may not read. Its resource may be gone.
-    pub(super) fn suspension(&self, held: &HeldQueue) -> Option<Declaration> {
-        (stores(held) && self.admit(self.author(held)).is_err())
-            .then(|| Declaration { filters: vec![SUSPENDED_FILTER.to_owned()], ..held.declaration.clone() })
     }
 
     /// What the brokers are to have for a resource.
@@ -146,7 +169,7 @@ impl Host<'_> {
         for (index, group) in queue.spec.groups.iter().enumerate() {
             self.check_group(index, group, &namespace, own, held)?;
         }
-        Ok(self.declaration(queue, &namespace))
+        Ok(self.declaration(queue, &namespace, held))
     }
 
     fn name_taken(&self, namespace: &str, other: &HeldQueue) -> Verdict {
@@ -192,7 +215,7 @@ impl Host<'_> {
         }
     }
 
-    fn declaration(&self, queue: &MqttQueue, namespace: &str) -> Declaration {
+    fn declaration(&self, queue: &MqttQueue, namespace: &str, held: &Held) -> Declaration {
         // No `..`: a field that does not reach the brokers does not compile.
         let MqttQueueSpec {
             broker_ref: _,
@@ -226,7 +249,7 @@ impl Host<'_> {
                 }
             };
         Declaration {
-            owner: self.owner_of(queue),
+            owner: self.owner_of(&Identity::of(queue, &self.names), held),
             filters,
             dead_letters,
             partitions,
@@ -240,7 +263,12 @@ impl Host<'_> {
     }
 }
 
+/// The declaration that stops a queue from storing, if it stores.
+pub(super) fn suspension(held: &HeldQueue) -> Option<Declaration> {
+    stores(held).then(|| Declaration { filters: vec![SUSPENDED_FILTER.to_owned()], ..held.declaration.clone() })
+}
+
 /// Whether a queue takes messages from publishers.
-fn stores(held: &HeldQueue) -> bool {
+pub(super) fn stores(held: &HeldQueue) -> bool {
     held.declaration.filters.iter().any(|filter| filter != SUSPENDED_FILTER)
 }

@@ -14,6 +14,8 @@ use axum::{
 };
 use serde_json::{Value, json};
 
+use super::queues::{self, Catalog};
+
 pub(super) type Shared = Arc<Mutex<Brokers>>;
 
 /// The brokers, as one.
@@ -32,6 +34,9 @@ pub(super) struct Brokers {
     /// Steps until every shard has its full set again.
     pub(super) out_of_sync: u32,
     factor: Option<u32>,
+    /// Whether their cluster version is new enough.
+    pub(super) has_message_queues: bool,
+    pub(super) catalog: Catalog,
 }
 
 #[derive(Clone, Debug)]
@@ -106,6 +111,7 @@ impl Brokers {
         }
         assert!(self.volumes.is_empty(), "K11: {name} founds a cluster beside the data of another: {self:?}");
         self.cluster += 1;
+        self.catalog.queues.clear();
         self.members = vec![Member { name: name.to_owned(), volume: volume.clone(), leaving: None }];
         self.volumes.insert(volume, self.cluster);
         Ok(())
@@ -145,6 +151,7 @@ pub(super) fn admin_api(brokers: Shared) -> Router {
         .route("/api/v1/cluster/bootstrap", post(bootstrap))
         .route("/api/v1/replication", put(set_factor))
         .route("/api/v1/cluster/members/{name}/leave", post(leave).delete(cancel))
+        .merge(queues::admin_api())
         .with_state(brokers)
 }
 
@@ -180,7 +187,7 @@ async fn cluster(State(brokers): State<Shared>, headers: HeaderMap) -> Response 
         "cluster_id": brokers.cluster.to_string(), "initialised": !brokers.is_empty(&name), "version": "1",
         "failover_ready": in_sync && members.len() > 2, "failover_reason": "catching up",
         "replication_factor": if members.len() < 3 { 1 } else { wanted }, "replication_factor_wanted": wanted,
-        "members": members, "connections": 0, "sessions": 0,
+        "members": members, "connections": 0, "sessions": 0, "cluster_version": if brokers.has_message_queues { 4 } else { 2 },
         "shards": {"total": 16, "under_replicated": if in_sync { 0 } else { 4 }, "without_leader": 0},
     }))
     .into_response()

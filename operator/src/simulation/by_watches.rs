@@ -105,7 +105,7 @@ fn course(seed: u64) -> Vec<String> {
 }
 
 /// Runs a world in a runtime of its own, so that nothing is left of another.
-fn in_a_runtime<T>(seed: u64, world: impl Future<Output = T>) -> T {
+pub(super) fn in_a_runtime<T>(seed: u64, world: impl Future<Output = T>) -> T {
     fastrand::seed(seed);
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
@@ -114,6 +114,20 @@ fn in_a_runtime<T>(seed: u64, world: impl Future<Output = T>) -> T {
         .build()
         .unwrap();
     runtime.block_on(world)
+}
+
+/// Returns what stops it, and its task.
+pub(super) fn start_controller(world: &World) -> (watch::Sender<bool>, JoinHandle<()>) {
+    let (stop, stopping) = watch::channel(false);
+    let dependencies = Dependencies {
+        client: world.client.clone(),
+        brokers: world.door.clone(),
+        settings: settings(),
+        instance: "test".to_owned(),
+        metrics: Metrics::default(),
+        now,
+    };
+    (stop, tokio::spawn(run(dependencies, Scope::All, stopping)))
 }
 
 struct Operator {
@@ -128,16 +142,7 @@ impl Operator {
         let mut world = World::new(seed);
         world.start_failing();
         world.start_dropping_watches();
-        let (stop, stopping) = watch::channel(false);
-        let dependencies = Dependencies {
-            client: world.client.clone(),
-            brokers: world.door.clone(),
-            settings: settings(),
-            instance: "test".to_owned(),
-            metrics: Metrics::default(),
-            now,
-        };
-        let running = tokio::spawn(run(dependencies, Scope::All, stopping));
+        let (stop, running) = start_controller(&world);
         Self { seed, world, stop, running }
     }
 

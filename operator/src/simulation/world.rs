@@ -45,7 +45,7 @@ pub(super) struct World {
     pub(super) client: Client,
     /// The operator's client of the brokers.
     pub(super) door: BrokerClient,
-    brokers: Shared,
+    pub(super) brokers: Shared,
     pub(super) failing: bool,
     secrets: Option<Vec<Value>>,
     /// How often the resource was deleted and made again.
@@ -327,6 +327,10 @@ impl World {
     /// Lets all other participants act.
     pub(super) fn everybody_elses_turn(&mut self) {
         self.a_person_reads_the_status();
+        self.kubernetes_and_brokers_act();
+    }
+
+    pub(super) fn kubernetes_and_brokers_act(&mut self) {
         self.garbage_is_collected();
         self.what_was_deleted_ends();
         self.follow_the_stop();
@@ -601,7 +605,7 @@ impl World {
         self.pods().into_iter().filter(ready).collect()
     }
 
-    fn is_ending(&self, path: &str) -> bool {
+    pub(super) fn is_ending(&self, path: &str) -> bool {
         self.server.get(path).is_some_and(|object| !object["metadata"]["deletionTimestamp"].is_null())
     }
 

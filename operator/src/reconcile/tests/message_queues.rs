@@ -1,5 +1,7 @@
 //! `MqttQueue`s, with brokers that keep a catalog.
 
+mod deletions;
+
 use std::collections::BTreeMap;
 
 use axum::{
@@ -20,6 +22,7 @@ pub(super) struct Catalog {
     backlog: Option<i64>,
     oldest_age_seconds: i64,
     is_full: bool,
+    refused: u64,
     /// The answer to every declaration.
     refusal: Option<StatusCode>,
     requests: Vec<String>,
@@ -33,7 +36,7 @@ impl Catalog {
         let groups = declaration["groups"].as_array().unwrap().iter();
         let groups = groups.map(|group| json!({"name": group["name"], "backlog": self.backlog, "members": members}));
         json!({
-            "name": name, "declaration": declaration, "ready": self.backlog.is_some(), "full": self.is_full,
+            "name": name, "declaration": declaration, "ready": self.backlog.is_some(), "full": self.is_full, "refused": self.refused,
             "reason": self.backlog.is_none().then_some("partition 1 has no leader"), "backlog": self.backlog, "members": members,
             "oldest_age_seconds": self.backlog.map(|_| self.oldest_age_seconds), "groups": groups.collect::<Vec<_>>(),
         })
@@ -140,7 +143,7 @@ impl Stage {
 async fn every_field_reaches_the_brokers_and_a_dead_letter_queue_comes_first() {
     let mut stage = Stage::with_catalog().await;
     let group = "{name: g, order: None, ackTimeoutSeconds: 7, prefetch: 8, deliveriesMax: 9, deadLetterQueue: failed}";
-    let limits = "messagesMax: 3, bytesMax: 4, overflow: DropNewest, keep: {seconds: 5, bytes: 6}";
+    let limits = "messagesMax: 3, bytesMax: 4Ki, overflow: DropNewest, keep: {seconds: 5, bytes: 6}";
     stage.queue(
         "team/jobs",
         &format!("{{filters: [a, b], partitions: 2, storeQos0: false, {limits}, groups: [{group}]}}"),
@@ -154,7 +157,7 @@ async fn every_field_reaches_the_brokers_and_a_dead_letter_queue_comes_first() {
     });
     let declared = json!({
         "owner": "team/jobs", "filters": ["a", "b"], "dead_letters": false, "partitions": 2, "store_qos0": false, "messages_max": 3,
-        "bytes_max": 4, "overflow": "drop_newest", "keep": {"seconds": 5, "bytes": 6}, "groups": [group],
+        "bytes_max": 4096, "overflow": "drop_newest", "keep": {"seconds": 5, "bytes": 6}, "groups": [group],
     });
     assert_eq!(stage.declared("team.jobs"), declared);
     stage.says("team/jobs", "True", "Storing", "");
@@ -381,15 +384,46 @@ async fn nobody_takes_over_the_queue_or_the_group_of_another() {
     assert_eq!(stage.round().await, [""; 0]);
     assert!(!stage.is_held_back("team/jobs"));
 
-    // The broker was restored into another namespace.
-    stage.catalog.lock().unwrap().declarations.get_mut("team.jobs").unwrap()["owner"] = json!("old/team.jobs");
+    // Nor does the broker's namespace take the queue of a team, unless it asks for that.
+    stage.catalog.lock().unwrap().declarations.get_mut("team.jobs").unwrap()["owner"] = json!("team/jobs");
     stage.round().await;
-    stage.says("ns/team.jobs", "False", "NameTaken", "mqttbroker.dev/owner to \"old/team.jobs\"");
+    stage.says("ns/team.jobs", "False", "NameTaken", "mqttbroker.dev/owner to \"team/jobs\"");
     stage.server.change(&path("ns/team.jobs"), |queue| {
-        queue["metadata"]["annotations"] = json!({"mqttbroker.dev/owner": "old/team.jobs"});
+        queue["metadata"]["annotations"] = json!({"mqttbroker.dev/owner": "team/jobs"});
     });
+    stage.server.remove(&path("team/same-group"));
     assert_eq!(stage.round().await, [""; 0]);
     stage.says("ns/team.jobs", "True", "Storing", "");
+}
+
+#[tokio::test]
+async fn a_queue_that_was_restored_into_another_namespace_goes_with_its_broker() {
+    let mut stage = Stage::with_catalog().await;
+    stage.queue("ns/jobs", JOBS);
+    stage.round().await;
+    stage.catalog.lock().unwrap().declarations.get_mut("jobs").unwrap()["owner"] = json!("team/jobs");
+    stage.queue("ns/jobs", "{filters: [other]}");
+    stage.queue("team/jobs", "{filters: [a]}");
+    let mut requests = stage.round().await;
+    requests.sort();
+    assert_eq!(requests, ["put jobs", "put team.jobs"], "the former namespace gets a queue of its own");
+    stage.says("ns/jobs", "True", "Storing", "");
+    assert_eq!(stage.declared("jobs")["owner"], "team/jobs", "the brokers refuse another owner");
+}
+
+#[tokio::test]
+async fn a_queue_is_not_ready_while_its_messages_are_refused() {
+    let mut stage = Stage::with_catalog().await;
+    stage.queue("ns/jobs", JOBS);
+    stage.round().await;
+    stage.catalog.lock().unwrap().refused = 3;
+    stage.round().await;
+    stage.says("ns/jobs", "False", "Full", "new messages are refused");
+    stage.round().await;
+    stage.says("ns/jobs", "True", "Storing", "");
+    stage.node.lock().unwrap()["memory_scarce"] = json!(true);
+    stage.round().await;
+    stage.says("ns/jobs", "False", "BrokerNotStoring", "MemoryScarce");
 }
 
 #[tokio::test]
