@@ -4,11 +4,16 @@
 //! A restore is part of its broker's reconcile. Jobs have no cache: one is asked for while somebody waits for it. Deliberately absent:
 //! finalizers, so that deleting a resource or a namespace never deletes a file.
 
+pub(crate) mod advice;
 mod backup;
 mod cron;
 mod job;
+mod job_state;
+mod needs;
 mod pod;
+mod prune;
 pub(crate) mod restore;
+mod retention;
 mod schedule;
 mod verdict;
 
@@ -50,8 +55,13 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// Number of resources of each kind that are reconciled at the same time.
 const CONCURRENCY: u16 = 4;
 
-/// Runs both controllers for ever. `filled` ends when the caches of `context` are complete.
-pub(crate) async fn run(watches: &Watches, filled: Shared<BoxFuture<'static, bool>>, context: Arc<Context>) {
+/// Runs both controllers for ever. `watched` are all namespaces of the operator. `filled` ends when the caches of `context` are complete.
+pub(crate) async fn run(
+    watches: &Watches,
+    watched: &[Option<String>],
+    filled: Shared<BoxFuture<'static, bool>>,
+    context: Arc<Context>,
+) {
     let watch_backups = |config| Kind::optional("MqttBackup").watch(watches.api::<MqttBackup>(), config);
     let (backups, backup_changes) = reflect(watch_backups(watcher::Config::default()));
     let watch_schedules = Kind::optional("MqttBackupSchedule");
@@ -65,12 +75,17 @@ pub(crate) async fn run(watches: &Watches, filled: Shared<BoxFuture<'static, boo
         .with_config(config.clone())
         .run(|one, context| async move { backup::reconcile(&one, &context).await }, error_policy, context.clone())
         .for_each(|_| ready(()));
+    let watched = watched.to_vec();
+    let look_after = move |one: Arc<MqttBackupSchedule>, context: Arc<Context>| {
+        let watched = watched.clone();
+        async move { schedule::reconcile(&one, &watched, &context).await }
+    };
     let of_schedules = Controller::for_stream(schedule_changes, schedules)
         .with_config(config)
         .watches_stream(changes_in_cache(watch_backups(watcher::Config::default())), |backup: MqttBackup| {
             Some(ObjectRef::new(backup.labels().get(SCHEDULE_LABEL)?).within(&backup.namespace()?))
         })
-        .run(|one, context| async move { schedule::reconcile(&one, &context).await }, error_policy, context)
+        .run(look_after, error_policy, context)
         .for_each(|_| ready(()));
     join(of_backups, of_schedules).await;
 }

@@ -18,6 +18,8 @@ pub(crate) struct ClusterRecord {
     pub salt_key: Option<String>,
     /// The uid of the MqttBroker that the record was last used for.
     pub resource: String,
+    /// That resource has taken the record over from an earlier one, and has yet to see any data of the cluster.
+    pub inherited: bool,
     /// The uid of the volume claim whose broker was told to found the cluster; in a database, the name of that broker. Stored before the
     /// broker is told.
     pub founder: Option<String>,
@@ -48,6 +50,7 @@ pub(crate) struct ClusterRecord {
 const TOKEN: &str = "token";
 const SALT_KEY: &str = "salt-key";
 const RESOURCE: &str = "resource";
+const INHERITED: &str = "inherited";
 const FOUNDER: &str = "founder";
 const CLUSTER_ID: &str = "cluster-id";
 const IN_DATABASE: &str = "in-database";
@@ -72,6 +75,7 @@ impl ClusterRecord {
             token: text(TOKEN)?,
             salt_key: text(SALT_KEY),
             resource: text(RESOURCE).unwrap_or_default(),
+            inherited: text(INHERITED).is_some(),
             founder: text(FOUNDER),
             cluster_id: text(CLUSTER_ID),
             in_database: text(IN_DATABASE)
@@ -91,10 +95,17 @@ impl ClusterRecord {
         })
     }
 
-    /// What is applied to the `present` Secret. If that is a saved copy of another resource's record, its keys belong to another field
-    /// manager and would outlast an apply without them, so they are emptied.
+    /// What pods are annotated with if this cluster begins with a backup.
+    pub(crate) fn restore_mark(&self) -> Option<&String> {
+        self.restore.map(|_| &self.token)
+    }
+
+    /// What is applied to the `present` Secret. The record of another resource or an earlier cluster may come from a saved copy, whose keys
+    /// belong to another field manager and would outlast an apply without them, so they are emptied.
     pub(crate) fn data_over(&self, present: Option<&Secret>) -> BTreeMap<String, ByteString> {
-        let is_foreign = |secret: &&Secret| Self::read(secret).is_some_and(|record| record.resource != self.resource);
+        let is_foreign = |secret: &&Secret| {
+            Self::read(secret).is_some_and(|record| record.resource != self.resource || record.token != self.token)
+        };
         let keys =
             present.filter(is_foreign).and_then(|secret| secret.data.as_ref()).into_iter().flat_map(BTreeMap::keys);
         keys.map(|key| (key.clone(), ByteString::default())).chain(self.data()).collect()
@@ -107,6 +118,7 @@ impl ClusterRecord {
             token,
             salt_key,
             resource,
+            inherited,
             founder,
             cluster_id,
             in_database,
@@ -125,6 +137,7 @@ impl ClusterRecord {
             (TOKEN, Some(token.clone())),
             (SALT_KEY, salt_key.clone()),
             (RESOURCE, Some(resource.clone())),
+            (INHERITED, inherited.then(|| "true".to_owned())),
             (FOUNDER, founder.clone()),
             (CLUSTER_ID, cluster_id.clone()),
             (IN_DATABASE, Some(ordinals.join(",")).filter(|ordinals| !ordinals.is_empty())),
@@ -159,6 +172,7 @@ mod tests {
             default_resources: true,
             unlimited_queues: true,
             stays_open: true,
+            inherited: true,
             salt_key: Some("k".to_owned()),
             ..told.clone()
         };
@@ -172,11 +186,14 @@ mod tests {
     #[test]
     fn a_new_record_keeps_nothing_of_a_saved_copy() {
         let new = ClusterRecord { token: "t".to_owned(), resource: "new".to_owned(), ..ClusterRecord::default() };
-        let saved = ClusterRecord { resource: "old".to_owned(), cluster_id: Some("0a".to_owned()), ..new.clone() };
-        let mut secret = Secret { data: Some(saved.data()), ..Secret::default() };
-        let applied = new.data_over(Some(&secret));
-        secret.data.get_or_insert_default().extend(applied);
-        assert_eq!(new.data_over(Some(&secret)), new.data());
-        assert_eq!(ClusterRecord::read(&secret), Some(new));
+        let founded = ClusterRecord { cluster_id: Some("0a".to_owned()), ..new.clone() };
+        let given_up = ClusterRecord { token: "old".to_owned(), ..founded.clone() };
+        for saved in [ClusterRecord { resource: "old".to_owned(), ..founded }, given_up] {
+            let mut secret = Secret { data: Some(saved.data()), ..Secret::default() };
+            let applied = new.data_over(Some(&secret));
+            secret.data.get_or_insert_default().extend(applied);
+            assert_eq!(new.data_over(Some(&secret)), new.data());
+            assert_eq!(ClusterRecord::read(&secret).as_ref(), Some(&new));
+        }
     }
 }

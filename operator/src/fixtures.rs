@@ -136,6 +136,7 @@ pub(crate) fn nothing() -> Observed {
         since: Since::default(),
         users_wait: false,
         restore: None,
+        newest_backup: Ok(None),
         other_release: None,
         pods: Vec::new(),
         taken: Vec::new(),

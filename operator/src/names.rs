@@ -53,6 +53,9 @@ pub const FILES_ANNOTATION: &str = "mqttbroker.dev/files";
 /// On a pod: the zone of its node, or `-` if that is unknown.
 pub const ZONE_ANNOTATION: &str = "mqttbroker.dev/zone";
 
+/// On a pod that was made for a restore: the token of the cluster's record.
+pub(crate) const RESTORE_ANNOTATION: &str = "mqttbroker.dev/restore";
+
 /// The label that names the zone of a node.
 pub(crate) const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
 

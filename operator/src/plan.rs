@@ -37,7 +37,7 @@ use crate::{
     cluster_record::ClusterRecord,
     content_hash, image,
     legacy::LegacyPods,
-    names::{CLUSTER_ID_ANNOTATION, RESTART_HASH_ANNOTATION},
+    names::{CLUSTER_ID_ANNOTATION, RESTART_HASH_ANNOTATION, RESTORE_ANNOTATION},
     observe::{Observed, is_ready},
     settings::Settings,
     validate::ValidBroker,
@@ -223,6 +223,7 @@ pub(crate) fn plan(
     }
     let (step, waiting) = replicate(broker, cluster.ok().filter(|_| !stops), step, waiting);
     let (step, waiting) = if stops { (step, waiting) } else { found(founding, step, waiting) };
+    let step = restart_founder(observed, &record, template_seen, step);
     let waiting = waiting.map(|waiting| with_moves(broker, &places, replicas, waiting));
     let step = begin_anew(broker, observed, &mut record, step);
     let claim_patches = claim_patches(broker, observed, &record);
@@ -343,6 +344,22 @@ fn found(founding: FoundingStep, step: Step, waiting: Option<Waiting>) -> (Step,
         FoundingStep::Wait { message } => (step, Some(Waiting { reason: "Founding", message })),
         FoundingStep::Lost { message } => (step, Some(Waiting { reason: VOLUMES_LOST, message })),
     }
+}
+
+/// A broker reads only at its start whether the cluster that it founds awaits a backup. So a founder whose pod was made before that was
+/// decided is replaced first; it has no data.
+fn restart_founder(observed: &Observed, record: &ClusterRecord, template_seen: bool, step: Step) -> Step {
+    let Step::Found { pod: name, .. } = &step else { return step };
+    let Some((_, pod)) = observed.pods.iter().find(|(_, pod)| pod.name_any() == *name) else { return Step::None };
+    if pod.annotations().get(RESTORE_ANNOTATION) == record.restore_mark() {
+        return step;
+    }
+    let template = observed.stateful_set.as_ref().and_then(|set| set.spec.as_ref()?.template.metadata.as_ref());
+    let next = template.and_then(|metadata| metadata.annotations.as_ref()?.get(RESTORE_ANNOTATION));
+    if !template_seen || next != record.restore_mark() {
+        return Step::None;
+    }
+    Step::ReplacePod { pod: name.clone(), version: pod.resource_version().unwrap_or_default(), moves: false }
 }
 
 fn claim_patches(broker: &ValidBroker, observed: &Observed, record: &ClusterRecord) -> Vec<ClaimPatch> {

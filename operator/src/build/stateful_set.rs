@@ -28,7 +28,7 @@ use crate::{
     image,
     names::{
         ADMIN_PORT, BROKER_CONTAINER, CLAIM_SIZE_ANNOTATION, IMAGE_ANNOTATION, OPERATOR_ANNOTATION, PEER_PORT,
-        PROBE_PORT, RESTART_HASH_ANNOTATION, ZONE_LABEL,
+        PROBE_PORT, RESTART_HASH_ANNOTATION, RESTORE_ANNOTATION, ZONE_LABEL,
     },
     pod_ids::PodIds,
 };
@@ -110,6 +110,8 @@ fn template(input: &BuildInput<'_>) -> PodTemplateSpec {
     metadata.labels.get_or_insert_default().extend(input.broker.names.labels());
     let restart_hash = annotation(RESTART_HASH_ANNOTATION, input.plan.restart_hash.clone());
     metadata.annotations.get_or_insert_default().extend(restart_hash.unwrap_or_default());
+    let restore = input.plan.record.restore_mark().map(|mark| (RESTORE_ANNOTATION.to_owned(), mark.clone()));
+    metadata.annotations.get_or_insert_default().extend(restore);
     template
 }
 

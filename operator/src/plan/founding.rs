@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 
 use crate::{
-    api::BEGIN_ANEW_ANNOTATION,
+    backups::advice::Advice,
     broker_client::{Cluster, Node},
     cluster_record::ClusterRecord,
     names::{CLUSTER_ID_ANNOTATION, LINEAGE_ANNOTATION, Names},
@@ -87,6 +87,8 @@ pub(crate) struct FoundingView<'a> {
     pub cluster: Option<&'a Cluster>,
     /// The token of the cluster that a person gives up.
     pub begin_anew: Option<&'a str>,
+    /// The backups that a new cluster could begin with.
+    pub advice: Advice<'a>,
 }
 
 /// What to do now.
@@ -120,11 +122,18 @@ pub(crate) fn decide<E>(
     draw: impl FnOnce() -> Result<String, E>,
 ) -> Result<(ClusterRecord, FoundingStep), E> {
     let given_up = |record: &ClusterRecord| {
-        view.begin_anew == Some(record.token.as_str()) && matches!(step(record, view), FoundingStep::Lost { .. })
+        let is_annotated = view.begin_anew.is_some_and(|value| view.advice.gives_up(value, &record.token));
+        // A resource that is made to restore a backup does so on empty volumes as it does on none.
+        let is_made_to_restore = record.inherited && view.advice.names_newest();
+        (is_annotated || is_made_to_restore) && matches!(step(record, view), FoundingStep::Lost { .. })
     };
     // Made again where no volume is left, it has nothing to come back to.
     let is_over = |record: &ClusterRecord| record.resource != view.resource && view.homes.is_empty();
     let is_new = view.nodes.is_empty() && view.homes.iter().all(|home| home.claim.is_none());
+    let kept = kept.map(|record| ClusterRecord {
+        inherited: (record.inherited || record.resource != view.resource) && view.cluster.is_none(),
+        ..record
+    });
     let mut record = match kept {
         Some(record) if !is_over(&record) && !given_up(&record) => record,
         Some(before) => {
@@ -214,10 +223,7 @@ fn lost(record: &ClusterRecord, view: &FoundingView<'_>) -> String {
             "the database has no data of cluster {cluster}. Correct the URL in its Secret, or restore the database"
         ),
     };
-    format!(
-        "{lost}, or give up all sessions and messages and begin anew: kubectl annotate mqb/{} --overwrite {BEGIN_ANEW_ANNOTATION}={}",
-        view.names.broker, record.token
-    )
+    format!("{lost}, or begin anew.\n{}", view.advice.after_total_loss(view.names, &record.token))
 }
 
 /// The cluster whose data is on volumes, as their claims say: the record may be lost while they are not.
@@ -280,6 +286,7 @@ mod tests {
             nodes: &nodes,
             cluster: case.founded.then_some(&cluster),
             begin_anew: case.begin_anew,
+            advice: Advice { named: None, newest: &Ok(None) },
         };
         decide::<Infallible>(case.record.clone(), &view, || Ok("new".to_owned())).unwrap()
     }

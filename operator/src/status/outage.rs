@@ -5,6 +5,7 @@ use kube::ResourceExt;
 use super::diagnosis::{Diagnosis, is_in_database, one_line};
 use crate::{
     api::MqttBroker,
+    backups::advice::Advice,
     build::{CONFIG_DIR, CONFIG_FILE},
     observe::Observed,
 };
@@ -31,12 +32,15 @@ pub(super) fn spare_copies(observed: &Observed) -> usize {
 /// Says how to go on with the data that is left when most members have lost theirs.
 pub(super) fn of_lost_majority(broker: &MqttBroker, observed: &Observed) -> Option<Diagnosis> {
     let empty = observed.lost_majority()?.join(", ");
-    let (survivor, _) = observed.nodes.iter().find(|(_, node)| node.empty == Some(false) && !node.left)?;
+    let (survivor, node) = observed.nodes.iter().find(|(_, node)| node.empty == Some(false) && !node.left)?;
     let namespace = broker.namespace().unwrap_or_default();
+    let advice = Advice { named: broker.spec.restore_from.as_ref(), newest: &observed.newest_backup };
+    let backup = advice.after_partial_loss(is_in_database(broker, node));
+    let backup = backup.map(|words| format!("; {words}")).unwrap_or_default();
     let message = format!(
         "{empty} have lost their data, and with them the majority is gone: put their data back, or go on with that of {survivor}: \
          `kubectl exec -n {namespace} {survivor} -- mqtt-broker recover --config {CONFIG_DIR}/{CONFIG_FILE}` says what is lost, and \
-         which members to name in --give-up"
+         which members to name in --give-up{backup}"
     );
     Some(Diagnosis { reason: "MajorityLost", message })
 }
