@@ -45,6 +45,7 @@ pub struct Metrics {
     resources: Arc<Mutex<Vec<Store<Stored>>>>,
     last_backups: Family<ScheduleLabels, Gauge>,
     due_backups: Family<ScheduleLabels, Gauge>,
+    ready_schedules: Family<ScheduleLabels, Gauge>,
     /// The same of the `MqttBackupSchedule`s.
     schedules: Arc<Mutex<Vec<Store<MqttBackupSchedule>>>>,
 }
@@ -99,6 +100,9 @@ impl Default for Metrics {
         let help = "Time of the last verified backup of a schedule";
         registry.register("backup_last_success_timestamp_seconds", help, last_backups.clone());
         registry.register("backup_due_timestamp_seconds", "When the backup after it is due", due_backups.clone());
+        let ready_schedules = Family::default();
+        let help = "1 while a schedule that is not suspended is Ready, else 0";
+        registry.register("backup_schedule_ready", help, ready_schedules.clone());
         let (registry, resources, schedules) = (Arc::new(registry), Arc::default(), Arc::default());
         Self {
             registry,
@@ -111,6 +115,7 @@ impl Default for Metrics {
             resources,
             last_backups,
             due_backups,
+            ready_schedules,
             schedules,
         }
     }
@@ -172,10 +177,15 @@ impl Metrics {
     fn set_backup_gauges(&self) {
         self.last_backups.clear();
         self.due_backups.clear();
+        self.ready_schedules.clear();
         for schedule in lock(&self.schedules).iter().flat_map(Store::state) {
             let Some(status) = &schedule.status else { continue };
             let labels =
                 ScheduleLabels { namespace: schedule.namespace().unwrap_or_default(), name: schedule.name_any() };
+            if !schedule.spec.suspend {
+                let is_ready = status.conditions.first().is_some_and(|ready| ready.status == "True");
+                self.ready_schedules.get_or_create(&labels).set(i64::from(is_ready));
+            }
             for (gauges, time) in
                 [(&self.last_backups, &status.last_backup_time), (&self.due_backups, &status.due_time)]
             {
@@ -300,6 +310,7 @@ mod tests {
             let line = format!("_backup_{gauge}_timestamp_seconds{{namespace=\"ns\",name=\"nightly\"}} {value}\n");
             assert!(metrics.text().contains(&line), "{line}");
         }
+        assert!(metrics.text().contains("_backup_schedule_ready{namespace=\"ns\",name=\"nightly\"} 0\n"));
         cache.apply_watcher_event(&Event::Delete(schedule));
         assert!(!metrics.text().contains("nightly"));
     }

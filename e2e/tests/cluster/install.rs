@@ -67,6 +67,7 @@ pub(crate) async fn dashboard_and_alerts_name_metrics_that_exist(cluster: &Clust
     );
     // These metrics appear only after the first event, or where there are certificates or schedules.
     exist.insert("mqtt_operator_backup_due_timestamp_seconds".to_owned());
+    exist.insert("mqtt_operator_backup_schedule_ready".to_owned());
     exist.insert("mqtt_operator_reconcile_failures_total".to_owned());
     exist.insert("mqtt_broker_certificate_expiry_timestamp_seconds".to_owned());
     let mut named = BTreeSet::new();

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    SecretKey,
+    JobSettings, SecretKey,
     status::{conditions, time},
 };
 
@@ -17,8 +17,14 @@ pub const FILE_ANNOTATION: &str = "mqttbroker.dev/file";
 /// On an `MqttBackup`: the schedule that has made it, and will delete it.
 pub const SCHEDULE_LABEL: &str = "mqttbroker.dev/schedule";
 
-/// `"true"` on a ServiceAccount or a volume claim that backups and restores may use. Without it, whoever may write these resources could
-/// run an image of their choice with any identity or volume of the namespace.
+/// `"true"` on an `MqttBackup` of an earlier or unknown cluster: its schedule may delete it.
+pub(crate) const PRUNE_ANNOTATION: &str = "mqttbroker.dev/prune";
+
+/// Key of an age identity in its Secret, unless the resource names another.
+pub(crate) const IDENTITY_KEY: &str = "identity";
+
+/// `"true"` on a ServiceAccount, a volume claim or a Secret with variables that backups and restores may use. Without it, whoever may
+/// write these resources could run an image of their choice with any identity or volume of the namespace, or send any Secret away.
 pub const CONSENT_LABEL: &str = "mqttbroker.dev/backups";
 
 /// One backup of an MQTT broker.
@@ -60,6 +66,14 @@ pub struct MqttBackupSpec {
     #[serde(default = "default_timeout_seconds")]
     #[schemars(range(min = 1, max = 604800))]
     pub timeout_seconds: i32,
+
+    /// Encrypts with age, to `recipients`, to `identity`, or to both. With brokers before release 0.4, no backup is written.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub encryption: Option<Encryption>,
+
+    /// Variables and resources of the Jobs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub job: Option<JobSettings>,
 }
 
 /// Backups of an MQTT broker at regular times.
@@ -105,7 +119,7 @@ pub struct MqttBackupScheduleSpec {
     pub destination: BackupStorage,
 
     /// When, in cron format, such as `0 3 * * *` or `@hourly`. Of six fields, the first is the second. No backup begins while another
-    /// is unfinished, and one makes up for all times that were missed.
+    /// is unfinished, and one makes up for all times that were missed. The first is taken at once, also for a new destination.
     #[schemars(length(min = 1, max = 256))]
     pub schedule: String,
 
@@ -114,7 +128,8 @@ pub struct MqttBackupScheduleSpec {
     #[schemars(length(min = 1, max = 64))]
     pub time_zone: Option<String>,
 
-    /// How many verified backups are kept. Older ones are deleted with their files. Of failed ones, the newest three are kept.
+    /// How many verified backups of each cluster are kept. Older ones are deleted with their files, unless a `restoreFrom` names them.
+    /// Of failed ones, the newest three are kept until as many as this are verified after them.
     #[serde(default = "default_keep")]
     #[schemars(range(min = 1, max = 1000))]
     pub keep: i32,
@@ -127,6 +142,14 @@ pub struct MqttBackupScheduleSpec {
     #[serde(default = "default_timeout_seconds")]
     #[schemars(range(min = 1, max = 604800))]
     pub timeout_seconds: i32,
+
+    /// Encrypts with age, to `recipients`, to `identity`, or to both. With brokers before release 0.4, no backup is written.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub encryption: Option<Encryption>,
+
+    /// Variables and resources of the Jobs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub job: Option<JobSettings>,
 }
 
 /// Names a broker in the same namespace.
@@ -146,6 +169,28 @@ pub struct RestoreFrom {
     /// Name of its file there, as in `status.file` of its `MqttBackup`.
     #[schemars(length(max = 255), regex(pattern = r"^[A-Za-z0-9_][A-Za-z0-9_.:-]*$"))]
     pub file: String,
+
+    /// Secret with the age identity that opens an encrypted backup. The key defaults to `identity`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<SecretKey>,
+
+    /// Variables and resources of the Job.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub job: Option<JobSettings>,
+}
+
+/// Who can open a backup.
+#[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, PartialEq)]
+#[schemars(extend("minProperties" = 1))]
+pub struct Encryption {
+    /// Public keys, as `age-keygen` prints them. The identity of any of them opens the backup.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 16), inner(length(min = 62, max = 2048), regex(pattern = r"^age1[a-z0-9]+$")))]
+    pub recipients: Vec<String>,
+
+    /// Secret with an identity, as `age-keygen` writes it. The key defaults to `identity`. Keep a copy outside of Kubernetes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<SecretKey>,
 }
 
 /// Where backups are kept.
@@ -251,9 +296,17 @@ pub struct MqttBackupStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<String>,
 
-    /// Whether the file was read back and found whole.
+    /// Whether the file was read back and found whole. False again once a schedule has begun to delete it.
     #[serde(default)]
     pub verified: bool,
+
+    /// Id of the cluster whose state the backup holds, or `unknown`. A cluster that is restored or begins anew has another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<String>,
+
+    /// How many Jobs were made to take it. One that is deleted before its result is known is made again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub jobs: Option<i32>,
 }
 
 /// How far a backup is.
@@ -283,7 +336,7 @@ impl BackupPhase {
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct MqttBackupScheduleStatus {
-    /// The condition `Ready`: the schedule is valid, its last backup has not failed, and old ones can be deleted.
+    /// The condition `Ready`: the last backup is verified, the next is neither hindered nor overdue, and old ones can be deleted.
     #[serde(default)]
     #[schemars(schema_with = "conditions")]
     pub conditions: Vec<Condition>,
@@ -292,7 +345,7 @@ pub struct MqttBackupScheduleStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
 
-    /// The last scheduled time for which an `MqttBackup` was made.
+    /// The last time for which an `MqttBackup` was made, other than to repeat a failed one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "time")]
     pub last_schedule_time: Option<Time>,
@@ -306,6 +359,23 @@ pub struct MqttBackupScheduleStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "time")]
     pub due_time: Option<Time>,
+
+    /// The backups that stay beyond `keep`, and why; at most the newest 100.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept: Vec<KeptBackup>,
+}
+
+/// A backup that its schedule does not delete.
+#[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, PartialEq)]
+pub struct KeptBackup {
+    /// Name of the `MqttBackup`.
+    pub name: String,
+
+    /// `RestoreSource`, `EarlierCluster`, `ClusterUnknown` or `Copied`.
+    pub reason: String,
+
+    /// The same in words, with the way to delete it.
+    pub message: String,
 }
 
 fn default_timeout_seconds() -> i32 {

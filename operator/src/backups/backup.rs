@@ -1,26 +1,29 @@
-//! An `MqttBackup`: one Job, at most once, to a file of its own.
+//! An `MqttBackup`: one Job at a time, to a file of its own, and none once the result is known.
 //!
 //! The name of the file follows from the resource's uid, so no resource writes or deletes that of another. It is put into an annotation
 //! before the Job is made, by which a saved copy of the resource is known.
 
 use jiff::Timestamp;
-use k8s_openapi::{api::batch::v1::Job, apimachinery::pkg::apis::meta::v1::Time};
+use k8s_openapi::{
+    api::batch::v1::Job,
+    apimachinery::pkg::apis::meta::v1::{Condition, Time},
+};
 use kube::{
     Resource, ResourceExt,
-    api::{Patch, PatchParams},
+    api::{DeleteParams, Patch, PatchParams, Preconditions},
     runtime::controller::Action,
 };
 use serde::Deserialize;
 use serde_json::json;
 
 use super::{
-    JOB_INTERVAL, RETRY_INTERVAL, Verdict, beside,
+    JOB_INTERVAL, RETRY_INTERVAL, Verdict, beside, count_write,
     job::{self, State},
     pod::{Task, Verb, location},
-    write_status,
+    prune, write_status,
 };
 use crate::{
-    api::{BackupPhase, FILE_ANNOTATION, MqttBackup, MqttBackupStatus, condition},
+    api::{BackupPhase, FILE_ANNOTATION, MqttBackup, MqttBackupSpec, MqttBackupStatus, condition},
     content_hash,
     event::Event,
     names::Names,
@@ -30,10 +33,15 @@ use crate::{
 
 /// So much of a resource's name is in that of its file, which file systems limit.
 const NAME_CHARS_MAX: usize = 128;
+/// How many Jobs are made for one backup, if something keeps deleting them or their pods.
+const JOBS_MAX: i32 = 5;
+/// The reason of an unfinished backup with which nothing is wrong.
+const RUNNING: &str = "Running";
 
-/// What `ctl backup --verify --summary` writes.
+/// What `ctl backup --summary` writes.
 #[derive(Deserialize)]
-struct Summary {
+pub(super) struct Summary {
+    pub cluster: Option<String>,
     time: Timestamp,
     bytes: i64,
     #[serde(default)]
@@ -55,6 +63,9 @@ impl Progress {
 
 pub(crate) async fn reconcile(cached: &MqttBackup, context: &Context) -> Result<Action, kube::Error> {
     let is_over = |backup: &MqttBackup| phase(backup).is_final() || backup.metadata.deletion_timestamp.is_some();
+    if prune::has_begun(cached) {
+        return prune::finish(cached, context).await;
+    }
     if is_over(cached) {
         return Ok(Action::await_change());
     }
@@ -63,7 +74,8 @@ pub(crate) async fn reconcile(cached: &MqttBackup, context: &Context) -> Result<
     let Some(mut backup) = present.filter(|backup| !is_over(backup)) else { return Ok(Action::await_change()) };
     let job = job::find(&backup, Verb::Backup, context).await?;
     let progress = advance(&mut backup, job.as_ref(), context).await?;
-    let status = status(&backup, &progress, (context.now)());
+    let has_new_job = job.is_none() && progress.phase == BackupPhase::Running;
+    let status = status(&backup, &progress, jobs(&backup) + i32::from(has_new_job), (context.now)());
     if backup.status.as_ref() != Some(&status) {
         write_status(&backup, &status, context).await?;
     }
@@ -89,6 +101,20 @@ pub(super) fn phase(backup: &MqttBackup) -> BackupPhase {
     backup.status.as_ref().map(|status| status.phase).unwrap_or_default()
 }
 
+/// Its only condition.
+pub(super) fn ready(backup: &MqttBackup) -> Option<&Condition> {
+    backup.status.as_ref()?.conditions.first()
+}
+
+pub(super) fn is_verified(backup: &MqttBackup) -> bool {
+    backup.status.as_ref().is_some_and(|status| status.verified)
+}
+
+/// Whether it is unfinished, and waits for something or has had an error.
+pub(super) fn is_hindered(backup: &MqttBackup) -> bool {
+    !phase(backup).is_final() && ready(backup).is_some_and(|ready| ready.reason != RUNNING)
+}
+
 /// The name of the file that this resource writes.
 pub(super) fn file(backup: &MqttBackup) -> String {
     let name: String = backup.name_any().chars().take(NAME_CHARS_MAX).collect();
@@ -97,6 +123,31 @@ pub(super) fn file(backup: &MqttBackup) -> String {
 
 pub(super) fn broker(backup: &MqttBackup) -> Names {
     Names { broker: backup.spec.broker_ref.name.clone(), namespace: backup.namespace().unwrap_or_default() }
+}
+
+pub(super) fn task<'a>(spec: &'a MqttBackupSpec, broker: &'a Names, file: &'a str) -> Task<'a> {
+    let encryption = spec.encryption.as_ref();
+    Task {
+        verb: Verb::Backup,
+        broker,
+        storage: &spec.destination,
+        file,
+        recipients: encryption.map(|encryption| encryption.recipients.as_slice()).unwrap_or_default(),
+        identity: encryption.and_then(|encryption| encryption.identity.as_ref()),
+        job: spec.job.as_ref(),
+    }
+}
+
+/// Deletes the resource, and with it its Jobs, if it is as it was read.
+pub(super) async fn delete(backup: &MqttBackup, context: &Context) -> Result<(), kube::Error> {
+    let same = Preconditions { uid: backup.uid(), resource_version: backup.resource_version() };
+    let parameters = DeleteParams::background().preconditions(same);
+    let deleted = beside::<MqttBackup>(backup, context).delete(&backup.name_any(), &parameters).await;
+    count_write("MqttBackup", deleted, context)
+}
+
+fn jobs(backup: &MqttBackup) -> i32 {
+    backup.status.as_ref().and_then(|status| status.jobs).unwrap_or(0)
 }
 
 async fn advance(backup: &mut MqttBackup, job: Option<&Job>, context: &Context) -> Result<Progress, kube::Error> {
@@ -108,14 +159,26 @@ async fn advance(backup: &mut MqttBackup, job: Option<&Job>, context: &Context) 
         return Ok(Progress::new(BackupPhase::Copied, "Copied", message));
     }
     let Some(job) = job else {
-        if phase(backup) == BackupPhase::Running {
-            let message = "its Job was deleted before the result was known: make a new MqttBackup";
+        if jobs(backup) >= JOBS_MAX {
+            let message = format!(
+                "{JOBS_MAX} Jobs or their pods were deleted before the result was known: stop what deletes them, and make a new MqttBackup"
+            );
             return Ok(Progress::new(BackupPhase::Failed, "JobLost", message));
         }
         return begin(backup, context).await;
     };
+    let failures = job.status.as_ref().and_then(|status| status.failed).unwrap_or(0);
     Ok(match job::state(job, context).await? {
-        State::Running(message) => Progress::new(BackupPhase::Running, "Running", message),
+        State::Running(how) if failures > 0 => {
+            let message = format!("{how}, after {failures} of its pods failed; their logs say why");
+            Progress::new(BackupPhase::Running, "Retrying", message)
+        }
+        State::Running(message) => Progress::new(BackupPhase::Running, RUNNING, message),
+        State::Hindered(message) => Progress::new(BackupPhase::Running, "JobHindered", message),
+        State::Succeeded(said) if said.is_empty() => {
+            job::delete(job, context).await?;
+            Progress::new(BackupPhase::Running, "Retrying", "the result is gone with its pod, so it is taken again")
+        }
         State::Failed(message) => Progress::new(BackupPhase::Failed, "JobFailed", message),
         State::Succeeded(said) => match serde_json::from_str::<Summary>(&said) {
             Ok(summary) if summary.verified => {
@@ -136,7 +199,10 @@ async fn advance(backup: &mut MqttBackup, job: Option<&Job>, context: &Context) 
 async fn begin(backup: &mut MqttBackup, context: &Context) -> Result<Progress, kube::Error> {
     let waiting = |message: String| Progress::new(BackupPhase::Pending, "Waiting", message);
     let (broker, file) = (broker(backup), file(backup));
-    let task = Task { verb: Verb::Backup, broker: &broker, storage: &backup.spec.destination, file: &file };
+    let task = task(&backup.spec, &broker, &file);
+    if backup.spec.encryption.is_some() && task.recipients.is_empty() && task.identity.is_none() {
+        return Ok(waiting("spec.encryption names no key: set recipients or identity".to_owned()));
+    }
     let job = match job::prepare(&*backup, task, Some(backup.spec.timeout_seconds), context).await {
         Ok(job) => job,
         Err(message) => return Ok(waiting(message)),
@@ -149,12 +215,17 @@ async fn begin(backup: &mut MqttBackup, context: &Context) -> Result<Progress, k
         context.metrics.wrote("MqttBackup");
     }
     Ok(match job::start(&job, &broker, context).await {
-        Ok(()) => Progress::new(BackupPhase::Running, "Running", format!("Job {} runs", job.name_any())),
+        Ok(()) => Progress::new(BackupPhase::Running, RUNNING, format!("Job {} starts", job.name_any())),
         Err(message) => waiting(message),
     })
 }
 
-fn status(backup: &MqttBackup, Progress { phase, verdict, summary }: &Progress, now: Timestamp) -> MqttBackupStatus {
+fn status(
+    backup: &MqttBackup,
+    Progress { phase, verdict, summary }: &Progress,
+    jobs: i32,
+    now: Timestamp,
+) -> MqttBackupStatus {
     let before = backup.status.as_ref().map_or(&[][..], |status| &status.conditions);
     let file = backup.annotations().get(FILE_ANNOTATION).cloned();
     MqttBackupStatus {
@@ -167,6 +238,8 @@ fn status(backup: &MqttBackup, Progress { phase, verdict, summary }: &Progress, 
         bytes: summary.as_ref().map(|summary| summary.bytes),
         size: summary.as_ref().map(|summary| size(summary.bytes)),
         verified: summary.is_some(),
+        cluster: summary.as_ref().and_then(|summary| summary.cluster.clone()),
+        jobs: (jobs > 0).then_some(jobs),
     }
 }
 

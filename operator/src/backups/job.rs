@@ -1,36 +1,36 @@
-//! Starts the Job of a task, and finds out what has become of it.
+//! Makes and deletes the Job of a task.
 
-use k8s_openapi::api::{
-    batch::v1::Job,
-    core::v1::{ContainerState, PersistentVolumeClaim, Pod, Secret, ServiceAccount},
-    networking::v1::NetworkPolicy,
-};
+use k8s_openapi::api::{batch::v1::Job, networking::v1::NetworkPolicy};
 use kube::{
-    Api, Resource, ResourceExt,
-    api::{DeleteParams, ListParams, PostParams},
+    ResourceExt,
+    api::{DeleteParams, PostParams},
     runtime::reflector::ObjectRef,
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+pub(super) use super::job_state::{State, state};
 use super::{
-    beside, count_write,
-    pod::{self, CONTAINER, S3_KEYS, Task, Verb},
+    beside, count_write, needs,
+    pod::{self, CONTAINER, Task, USAGE_EXIT_CODE, Verb},
 };
 use crate::{
-    api::{CA_KEY, CONSENT_LABEL},
     api_error, content_hash,
     controller::Child,
     names::{ADMIN_PORT, BROKER_CONTAINER, Names},
     reconcile::Context,
 };
 
-/// On a Job: the hash of its storage and file.
+/// On a Job: the hash of its storage, file and settings.
 const TASK_ANNOTATION: &str = "mqttbroker.dev/task";
-/// A finished restore or deletion is removed after this time, so that one that has failed is tried again.
+/// A finished Job, other than that of a backup, is removed after this time, so that one that has failed is tried again.
 const REPEAT_SECONDS: i32 = 600;
-/// How often a restore is resumed within one Job.
-const RESTORE_RETRIES: i32 = 2;
+/// How often a failed pod of a backup is repeated. Kubernetes pauses for 10 seconds, and then twice as long each time.
+const BACKUP_RETRIES: i32 = 3;
+/// How often a failed pod of another Job is repeated. A restore resumes.
+const RETRIES: i32 = 2;
+/// How long reading a file for its cluster may take.
+const INSPECT_SECONDS: i32 = 6 * 3600;
 /// How long deleting a file may take.
 const DELETE_SECONDS: i32 = 600;
 /// Where Istio's ambient mode sends all traffic of a pod.
@@ -38,23 +38,13 @@ const AMBIENT_PORT: i32 = 15008;
 /// So much of its owner's name is in that of a Job, which has at most 63 characters.
 const OWNER_CHARS_MAX: usize = 36;
 
-/// What has become of a Job.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum State {
-    /// With a sentence that says whether it runs or waits.
-    Running(String),
-    /// With the summary that it has written.
-    Succeeded(String),
-    /// With the error.
-    Failed(String),
-}
-
 /// The name of the only Job with this verb that a resource has. Another resource of the same name gets another.
 pub(super) fn name(owner: &impl ResourceExt, verb: Verb) -> String {
     let start: String = owner.name_any().replace('.', "-").chars().take(OWNER_CHARS_MAX).collect();
     let verb = match verb {
         Verb::Backup => "backup",
         Verb::Delete => "delete",
+        Verb::Inspect => "inspect",
         Verb::Restore => "restore",
     };
     format!("{start}-{verb}-{}", content_hash::of(&json!(owner.uid())))
@@ -64,13 +54,15 @@ pub(super) async fn find(owner: &impl ResourceExt, verb: Verb, context: &Context
     beside::<Job>(owner, context).get_opt(&name(owner, verb)).await
 }
 
-/// Whether a Job works on the file of this task.
+/// Whether a Job works on the file of this task, with its settings.
 pub(super) fn is_for(job: &Job, task: Task<'_>) -> bool {
     job.annotations().get(TASK_ANNOTATION) == Some(&task_hash(task))
 }
 
 fn task_hash(task: Task<'_>) -> String {
-    content_hash::of(&json!([task.storage, task.file]))
+    // Unset fields leave no trace, so that an upgrade of the operator ends no Job.
+    let parts = [json!(task.storage), json!(task.file), json!(task.identity), json!(task.job)];
+    content_hash::of(&Value::Array(parts.into_iter().filter(|part| !part.is_null()).collect()))
 }
 
 /// Deletes a Job. Its name stays taken until its pods have ended.
@@ -94,13 +86,19 @@ pub(super) async fn prepare(
     if task.verb == Verb::Backup && ready == 0 {
         return Err(format!("no broker of {broker} is ready: see its status"));
     }
-    check_storage(owner, task, context).await?;
-    // A backup is taken once, and its Job stays until its result is in the status.
+    needs::check(owner, task, context).await?;
+    // The Job of a backup stays until its result is in the status.
     let (retries, timeout_seconds, repeat_seconds) = match task.verb {
-        Verb::Backup => (0, timeout_seconds, None),
-        Verb::Delete => (0, Some(DELETE_SECONDS), Some(REPEAT_SECONDS)),
-        Verb::Restore => (RESTORE_RETRIES, None, Some(REPEAT_SECONDS)),
+        Verb::Backup => (BACKUP_RETRIES, timeout_seconds, None),
+        Verb::Delete => (RETRIES, Some(DELETE_SECONDS), Some(REPEAT_SECONDS)),
+        Verb::Inspect => (RETRIES, Some(INSPECT_SECONDS), Some(REPEAT_SECONDS)),
+        Verb::Restore => (RETRIES, None, Some(REPEAT_SECONDS)),
     };
+    // An eviction costs no retry, and arguments that the image does not know get none.
+    let failure_rules = json!([
+        { "action": "Ignore", "onPodConditions": [{ "type": "DisruptionTarget", "status": "True" }] },
+        { "action": "FailJob", "onExitCodes": { "containerName": CONTAINER, "operator": "In", "values": [USAGE_EXIT_CODE] } },
+    ]);
     from_json(json!({
         "metadata": {
             "name": name(owner, task.verb), "namespace": namespace, "labels": pod::labels(task.broker),
@@ -108,7 +106,7 @@ pub(super) async fn prepare(
         },
         "spec": {
             "backoffLimit": retries, "activeDeadlineSeconds": timeout_seconds, "ttlSecondsAfterFinished": repeat_seconds,
-            "podReplacementPolicy": "Failed",
+            "podReplacementPolicy": "Failed", "podFailurePolicy": { "rules": failure_rules },
             "template": pod::template(task, brokers, container, &context.settings.cluster_domain),
         },
     }))
@@ -153,86 +151,4 @@ fn reference<K: Child>(owner: &K) -> Value {
 
 fn from_json<K: DeserializeOwned>(object: Value) -> Result<K, String> {
     serde_json::from_value(object).map_err(|error| format!("the operator has built an invalid object: {error}"))
-}
-
-/// Whether what the storage names is there and may be used. A pod would wait for it without a word.
-async fn check_storage(owner: &impl Resource, task: Task<'_>, context: &Context) -> Result<(), String> {
-    let unreadable = |error| format!("what the storage names can't be read: {}", api_error::in_words(&error));
-    let consent = format!("{CONSENT_LABEL}=true");
-    let lacks = |kind: &str, name: &str| {
-        format!(
-            "{kind} {name} is missing or not meant for backups: make it, and run `kubectl label {kind} {name} {consent}`"
-        )
-    };
-    let s3 = match (&task.storage.s3, &task.storage.volume) {
-        (Some(s3), None) => s3,
-        (None, Some(volume)) => {
-            let claims = beside::<PersistentVolumeClaim>(owner, context);
-            let claims = claims.list(&ListParams::default().labels(&consent)).await.map_err(unreadable)?;
-            let is_there = claims.iter().any(|claim| claim.name_any() == volume.claim_name);
-            return if is_there { Ok(()) } else { Err(lacks("pvc", &volume.claim_name)) };
-        }
-        _ => return Err("the storage must have exactly one of s3 and volume".to_owned()),
-    };
-    if let Some(name) = &s3.service_account_name {
-        let account = beside::<ServiceAccount>(owner, context).get_opt(name).await.map_err(unreadable)?;
-        if account.is_none_or(|account| account.labels().get(CONSENT_LABEL).is_none_or(|value| value != "true")) {
-            return Err(lacks("serviceaccount", name));
-        }
-    }
-    let keys = s3.secret_name.iter().flat_map(|name| S3_KEYS.map(|key| (name.as_str(), key)));
-    let keys: Vec<(&str, &str)> = keys.chain(s3.ca_secret.as_ref().map(|ca| ca.or(CA_KEY))).collect();
-    for (name, key) in keys {
-        let secret = beside::<Secret>(owner, context).get_opt(name).await.map_err(unreadable)?;
-        if !secret.and_then(|secret| secret.data).is_some_and(|data| data.contains_key(key)) {
-            return Err(format!("Secret {name} is missing or has no key {key}: add it"));
-        }
-    }
-    Ok(())
-}
-
-/// Reads the state of a Job, and the words of its last pod.
-pub(super) async fn state(job: &Job, context: &Context) -> Result<State, kube::Error> {
-    let selector = format!("batch.kubernetes.io/controller-uid={}", job.uid().unwrap_or_default());
-    let pods: Api<Pod> = beside(job, context);
-    let pods = pods.list(&ListParams::default().labels(&selector)).await?;
-    Ok(judge(job, pods.iter().max_by_key(|pod| pod.creation_timestamp().map(|time| time.0))))
-}
-
-fn judge(job: &Job, pod: Option<&Pod>) -> State {
-    let name = job.name_any();
-    let status = pod.and_then(|pod| pod.status.as_ref());
-    let container =
-        status.and_then(|status| status.container_statuses.as_ref()?.iter().find(|one| one.name == CONTAINER));
-    let ContainerState { running, terminated, waiting } =
-        container.and_then(|one| one.state.clone()).unwrap_or_default();
-    let said = terminated.as_ref().and_then(|end| end.message.as_deref()).unwrap_or_default().trim();
-    let conditions = job.status.iter().flat_map(|status| status.conditions.iter().flatten());
-    let end = conditions.filter(|one| one.status == "True").find(|one| ["Complete", "Failed"].contains(&&*one.type_));
-    match end {
-        Some(end) if end.type_ == "Complete" => State::Succeeded(said.to_owned()),
-        Some(_) if !said.is_empty() => State::Failed(format!("Job {name} has failed: {said}")),
-        Some(end) => {
-            let words = [terminated.and_then(|end| end.reason), end.message.clone()];
-            State::Failed(format!(
-                "Job {name} has failed: {}",
-                words.into_iter().flatten().collect::<Vec<_>>().join("; ")
-            ))
-        }
-        None if terminated.as_ref().is_some_and(|end| end.exit_code != 0) => {
-            State::Running(format!("a pod of Job {name} has failed: {said}"))
-        }
-        None if pod.is_none() => {
-            State::Running(format!("Job {name} has no pod yet; if that lasts, its Events say why"))
-        }
-        None => {
-            let unscheduled = || {
-                let mut conditions = status?.conditions.iter().flatten();
-                conditions.find(|one| one.type_ == "PodScheduled" && one.status == "False")?.message.clone()
-            };
-            let hindrance =
-                waiting.and_then(|waiting| waiting.message).or_else(unscheduled).filter(|_| running.is_none());
-            State::Running(hindrance.map_or(format!("Job {name} runs"), |why| format!("Job {name} waits: {why}")))
-        }
-    }
 }

@@ -7,16 +7,25 @@ use k8s_openapi::api::core::v1::{Container, PodSpec};
 use serde_json::{Value, json};
 
 use crate::{
-    api::{BackupStorage, CA_KEY, S3Storage, TOKEN_KEY},
+    api::{Amount, BackupStorage, CA_KEY, IDENTITY_KEY, JobSettings, S3Storage, SecretKey, TOKEN_KEY, Variable},
     names::{ADMIN_PORT, Names},
+    quantity,
 };
 
 /// Keys of the Secret for S3, and names of their variables.
 pub(super) const S3_KEYS: [&str; 2] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
 pub(super) const CONTAINER: &str = "backup";
+/// How the program ends when it does not know an argument.
+pub(super) const USAGE_EXIT_CODE: i32 = 2;
+
+/// Taking and restoring hold messages in memory, and a pod far above its request is the first to be evicted.
+const REQUESTS: [(&str, &str); 2] = [("cpu", "100m"), ("memory", "256Mi")];
+/// For deleting and inspecting.
+const SMALL_REQUESTS: [(&str, &str); 2] = [("cpu", "10m"), ("memory", "32Mi")];
 
 const ADMIN_DIR: &str = "/etc/mqtt-broker/admin";
 const CA_DIR: &str = "/etc/mqtt-broker/s3";
+const IDENTITY_DIR: &str = "/etc/mqtt-broker/age";
 const VOLUME_DIR: &str = "/backups";
 
 /// What is done with a file.
@@ -24,7 +33,14 @@ const VOLUME_DIR: &str = "/backups";
 pub(super) enum Verb {
     Backup,
     Delete,
+    Inspect,
     Restore,
+}
+
+impl Verb {
+    fn needs_brokers(self) -> bool {
+        matches!(self, Self::Backup | Self::Restore)
+    }
 }
 
 /// The work of one Job.
@@ -34,6 +50,9 @@ pub(super) struct Task<'a> {
     pub broker: &'a Names,
     pub storage: &'a BackupStorage,
     pub file: &'a str,
+    pub recipients: &'a [String],
+    pub identity: Option<&'a SecretKey>,
+    pub job: Option<&'a JobSettings>,
 }
 
 /// Where a file is, for people.
@@ -83,36 +102,65 @@ pub(super) fn template(task: Task<'_>, pod: &PodSpec, container: &Container, clu
                 "image": container.image,
                 "imagePullPolicy": container.image_pull_policy,
                 "args": arguments(task, cluster_domain),
-                "env": s3.map(variables),
+                "env": variables(task),
+                "envFrom": task.job.map(|job| &job.env_from),
                 "volumeMounts": mounts,
                 "securityContext": container.security_context,
-                "resources": resources(container),
+                "resources": resources(task, container),
                 "terminationMessagePolicy": "FallbackToLogsOnError",
             }],
         },
     })
 }
 
-/// The limits of a broker, which a quota may demand. Little is requested, so that the pod fits beside the brokers.
-fn resources(container: &Container) -> Value {
-    let limits = container.resources.as_ref().and_then(|resources| resources.limits.as_ref());
-    json!({ "requests": { "cpu": "10m", "memory": "32Mi" }, "limits": limits })
+/// What the task sets, over default requests and the limits of a broker, which a quota may demand. Where a request would exceed its
+/// limit, the default gives way.
+fn resources(task: Task<'_>, container: &Container) -> Value {
+    let written = task.job.map(|job| job.resources.clone()).unwrap_or_default();
+    let (mut requests, mut limits) = (written.requests, written.limits);
+    let milli = |amount: &Amount| quantity::milli(&amount.to_string());
+    for (name, limit) in container.resources.iter().flat_map(|resources| resources.limits.iter().flatten()) {
+        let limit = Amount::Text(limit.0.clone());
+        let larger = requests.get(name).filter(|request| milli(request) > milli(&limit)).cloned();
+        limits.entry(name.clone()).or_insert(larger.unwrap_or(limit));
+    }
+    for (name, request) in if task.verb.needs_brokers() { REQUESTS } else { SMALL_REQUESTS } {
+        let request = Amount::Text(request.to_owned());
+        let smaller = limits.get(name).filter(|limit| milli(limit) < milli(&request)).cloned();
+        requests.entry(name.to_owned()).or_insert(smaller.unwrap_or(request));
+    }
+    let [requests, limits] = [requests, limits]
+        .map(|all| all.into_iter().map(|(name, amount)| (name, amount.to_string())).collect::<BTreeMap<_, _>>());
+    json!({ "requests": requests, "limits": limits })
 }
 
-fn arguments(Task { verb, broker, storage, file }: Task<'_>, cluster_domain: &str) -> Vec<String> {
+fn arguments(task: Task<'_>, cluster_domain: &str) -> Vec<String> {
+    let Task { verb, broker, storage, file, .. } = task;
     let place = if storage.s3.is_some() { location(storage, file) } else { format!("{VOLUME_DIR}/{file}") };
-    // The headless Service also leads to brokers that are not ready, as during a restore.
+    // The headless Service also leads to brokers that are not ready, as during a restore. For a backup, `ctl` chooses a ready one.
     let admin = format!("--admin={}.{}.svc.{cluster_domain}:{ADMIN_PORT}", broker.peers_service(), broker.namespace);
     let token = format!("--token-file={ADMIN_DIR}/{TOKEN_KEY}");
     let words: &[&str] = match verb {
         Verb::Backup => &["ctl", &admin, &token, "backup", &place, "--verify"],
         Verb::Delete => &["ctl", "backup", "delete", &place],
+        Verb::Inspect => &["ctl", "backup", "inspect", &place],
         Verb::Restore => &["ctl", &admin, &token, "backup", "restore", &place],
     };
-    words.iter().chain(&["--summary", "/dev/termination-log"]).map(|word| literal(word)).collect()
+    // An image without encryption refuses these flags. Variables it would ignore, and write plain text.
+    let mut keys: Vec<String> = task.recipients.iter().map(|key| format!("--recipient={key}")).collect();
+    keys.extend(task.identity.map(|_| format!("--identity={IDENTITY_DIR}/{IDENTITY_KEY}")));
+    let words = words.iter().copied().chain(keys.iter().map(String::as_str));
+    words.chain(["--summary", "/dev/termination-log"]).map(literal).collect()
 }
 
-fn variables(s3: &S3Storage) -> Vec<Value> {
+/// Those of the storage come last, and so hold.
+fn variables(task: Task<'_>) -> Vec<Value> {
+    let written = task.job.iter().flat_map(|job| &job.env);
+    let written = written.map(|one| json!(Variable { value: one.value.as_deref().map(literal), ..one.clone() }));
+    written.chain(task.storage.s3.iter().flat_map(s3_variables)).collect()
+}
+
+fn s3_variables(s3: &S3Storage) -> Vec<Value> {
     let ca_file = s3.ca_secret.as_ref().map(|_| format!("{CA_DIR}/{CA_KEY}"));
     let plain = [("AWS_ENDPOINT_URL", &s3.endpoint), ("AWS_REGION", &s3.region), ("AWS_CA_BUNDLE", &ca_file)];
     let plain =
@@ -129,20 +177,23 @@ fn literal(text: &str) -> String {
 }
 
 /// Each volume with its mount.
-fn volumes(Task { verb, broker, storage, .. }: Task<'_>) -> Vec<(Value, Value)> {
+fn volumes(Task { verb, broker, storage, identity, .. }: Task<'_>) -> Vec<(Value, Value)> {
     let secret = |volume: &str, (secret, key): (&str, &str), folder: &str, file: &str| {
         let source = json!({ "secretName": secret, "defaultMode": 0o440, "items": [{ "key": key, "path": file }] });
         (json!({ "name": volume, "secret": source }), json!({ "name": volume, "mountPath": folder, "readOnly": true }))
     };
     let mut volumes = vec![(json!({ "name": "tmp", "emptyDir": {} }), json!({ "name": "tmp", "mountPath": "/tmp" }))];
-    if verb != Verb::Delete {
+    if verb.needs_brokers() {
         volumes.push(secret("admin", (&broker.admin_token_secret(), TOKEN_KEY), ADMIN_DIR, TOKEN_KEY));
+    }
+    if let Some(identity) = identity {
+        volumes.push(secret("identity", identity.or(IDENTITY_KEY), IDENTITY_DIR, IDENTITY_KEY));
     }
     if let Some(ca) = storage.s3.as_ref().and_then(|s3| s3.ca_secret.as_ref()) {
         volumes.push(secret("ca", ca.or(CA_KEY), CA_DIR, CA_KEY));
     }
     if let Some(volume) = &storage.volume {
-        let (folder, only_reads) = (folder_of(&volume.folder), verb == Verb::Restore);
+        let (folder, only_reads) = (folder_of(&volume.folder), matches!(verb, Verb::Inspect | Verb::Restore));
         volumes.push((
             json!({ "name": "backups", "persistentVolumeClaim": { "claimName": volume.claim_name } }),
             json!({ "name": "backups", "mountPath": VOLUME_DIR, "subPath": folder, "readOnly": only_reads }),

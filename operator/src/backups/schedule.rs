@@ -1,6 +1,8 @@
-//! An `MqttBackupSchedule`: makes an `MqttBackup` when one is due, and deletes old ones with their files.
+//! An `MqttBackupSchedule`: makes an `MqttBackup` when one is due, has old ones pruned, and says whether that works.
 //!
-//! Its backups carry a label instead of an owner, so they stay listed without it, and one that is made again finds them.
+//! Only a verified backup shows that it works. So the first is taken at once, and whoever waits for `Ready` learns of a wrong key in
+//! minutes instead of the next morning. Its backups carry a label instead of an owner, so they stay listed without it, and one that is
+//! made again finds them.
 
 use std::time::Duration;
 
@@ -8,109 +10,125 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::{
     ResourceExt,
-    api::{DeleteParams, ListParams, PostParams, Preconditions},
+    api::{ListParams, PostParams},
     runtime::controller::Action,
 };
 
 use super::{
     JOB_INTERVAL, RETRY_INTERVAL, Verdict,
-    backup::{self, phase},
+    backup::{self, is_hindered, is_verified, phase},
     beside, count_write,
     cron::Times,
-    job::{self, State},
-    pod::{Task, Verb},
+    job,
+    prune::{self, Pruning},
     write_status,
 };
 use crate::{
     api::{
-        BackupPhase, MqttBackup, MqttBackupSchedule, MqttBackupScheduleStatus, MqttBackupSpec, SCHEDULE_LABEL,
-        condition,
+        BackupPhase, JobSettings, MqttBackup, MqttBackupSchedule, MqttBackupScheduleStatus, MqttBackupSpec,
+        SCHEDULE_LABEL, condition,
     },
     api_error,
+    names::Names,
     reconcile::Context,
+    status::whole_seconds,
 };
 
-/// How many failed backups stay, for their errors.
-const FAILED_MAX: usize = 3;
-/// How many old backups are deleted at the same time.
-const DELETIONS_MAX: usize = 4;
-/// The clock is read again after this time, since it may be set.
-const WAIT_MAX: Duration = Duration::from_secs(600);
+/// After this time a schedule looks again at the clock, and at what its next Job will need. No watch reports on either.
+const WAIT_MAX: Duration = Duration::from_secs(60);
 /// By so much the brokers' clocks may be behind, so that a backup seems older than its scheduled time.
 const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_secs(30);
+/// The least time from the beginning of a failed backup to that of its repetition.
+const REPEAT_PAUSE_MIN: SignedDuration = SignedDuration::from_mins(1);
+/// A backup is overdue when the one after it is due, but no sooner than this after its own time.
+const GRACE_MIN: SignedDuration = SignedDuration::from_mins(5);
+/// A backup is overdue at the latest so long after its time, as for the alert `MqttBackupTooOld`.
+const GRACE_MAX: SignedDuration = SignedDuration::from_hours(2);
+/// How many kept backups the status lists.
+const KEPT_LISTED_MAX: usize = 100;
 
-pub(crate) async fn reconcile(schedule: &MqttBackupSchedule, context: &Context) -> Result<Action, kube::Error> {
+/// A backup that is to begin.
+enum Occasion {
+    /// The first attempt for this time.
+    New(Timestamp),
+    /// Another attempt after a failure.
+    Repetition,
+}
+
+/// `watched` are the operator's namespaces, where `None` stands for all.
+pub(crate) async fn reconcile(
+    schedule: &MqttBackupSchedule,
+    watched: &[Option<String>],
+    context: &Context,
+) -> Result<Action, kube::Error> {
     if schedule.metadata.deletion_timestamp.is_some() {
         return Ok(Action::await_change());
     }
     let (spec, now) = (&schedule.spec, (context.now)());
     let mut status = schedule.status.clone().unwrap_or_default();
     let times = Times::parse(&spec.schedule, spec.time_zone.as_deref(), now);
-    let backups = backups(schedule, context).await?;
+    let running = times.as_ref().ok().filter(|_| !spec.suspend);
+    let backups = backups(schedule, now, context).await?;
 
     let mut trouble = times.as_ref().err().map(|message| Verdict::no("Invalid", message.clone()));
-    let is_busy = backups.iter().any(|backup| !phase(backup).is_final());
-    let since = status.last_schedule_time.clone().or(schedule.creation_timestamp()).map(|time| time.0);
-    let running = times.as_ref().ok().filter(|_| !spec.suspend);
-    if let Some(time) = running.and_then(|times| times.up_to(now)).filter(|time| Some(*time) > since && !is_busy) {
-        match make(schedule, time, context).await {
-            Ok(()) => status.last_schedule_time = Some(Time(time)),
-            Err(error) => {
-                let message = format!("an MqttBackup can't be made: {}", api_error::in_words(&error));
-                trouble = Some(Verdict::no("BackupRefused", message));
-            }
+    if let Some(occasion) = running.and_then(|times| occasion(schedule, times, &backups, now)) {
+        trouble = make(schedule, occasion, &mut status, context).await.err();
+    }
+    let pruning = prune::advance(schedule, &backups, watched, context).await;
+    let Pruning { mut kept, is_busy, trouble: of_pruning } = match pruning {
+        Err(error) if !super::is_outdated(&error) => {
+            let message = format!("old backups can't be deleted: {}", api_error::in_words(&error));
+            Pruning { kept: status.kept.clone(), is_busy: false, trouble: Some(Verdict::no("PruningFailed", message)) }
         }
-    }
-    let next = running.and_then(|times| Duration::try_from(times.after(now)?.duration_since(now)).ok());
-    let mut wait = next.unwrap_or(WAIT_MAX).min(WAIT_MAX);
+        other => other?,
+    };
 
-    for (backup, with_file) in surplus(&backups, spec.keep).into_iter().take(DELETIONS_MAX) {
-        match prune(backup, with_file, context).await? {
-            Ok(()) => wait = wait.min(JOB_INTERVAL),
-            Err(why) => {
-                let message = format!("the file of {} can't be deleted: {why}", backup.name_any());
-                trouble = trouble.or(Some(Verdict::no("PruningFailed", message)));
-            }
-        }
+    let verified = backups.iter().filter(|one| is_verified(one)).filter_map(|one| one.status.as_ref()?.time.clone());
+    status.last_backup_time = verified.chain(status.last_backup_time.clone()).max_by_key(|time| time.0);
+    let due = due(schedule, times.as_ref().ok(), status.last_backup_time.as_ref());
+    trouble = trouble.or_else(|| failure(&backups));
+    if trouble.is_none() && running.is_some() {
+        trouble = lack(schedule, context).await;
     }
-    if trouble.is_some() && times.is_ok() {
-        wait = wait.min(RETRY_INTERVAL);
-    }
-
-    let good =
-        backups.iter().filter(|backup| is_good(backup)).filter_map(|backup| backup.status.as_ref()?.time.clone());
-    let last_backup_time = good.chain(status.last_backup_time.clone()).max_by_key(|time| time.0);
-    let verdict = trouble.unwrap_or_else(|| verdict(schedule, &backups));
+    let trouble = trouble.or_else(|| overdue(due?, running?, now)).or(of_pruning);
+    let interval = match (is_busy, &trouble) {
+        (true, _) => JOB_INTERVAL,
+        (false, Some(_)) if times.is_ok() => RETRY_INTERVAL,
+        (false, _) => WAIT_MAX,
+    };
+    let verdict = trouble.unwrap_or_else(|| proof(schedule, &backups, kept.len()));
+    kept.truncate(KEPT_LISTED_MAX);
     let status = MqttBackupScheduleStatus {
         conditions: vec![verdict.condition(condition::READY, &status.conditions, schedule.metadata.generation, now)],
         observed_generation: schedule.metadata.generation,
-        due_time: due(schedule, times.as_ref().ok(), last_backup_time.as_ref()).map(Time),
-        last_backup_time,
+        due_time: due.map(Time),
+        kept,
         ..status
     };
     if schedule.status.as_ref() != Some(&status) {
         write_status(schedule, &status, context).await?;
     }
-    Ok(Action::requeue(wait))
+    let next = running.and_then(|times| Duration::try_from(times.after(now)?.duration_since(now)).ok());
+    Ok(Action::requeue(next.unwrap_or(interval).min(interval)))
 }
 
-/// The backups of a schedule, the newest first. They are read past the cache, since what follows can't be taken back. One that waits
-/// with settings that the schedule has no more is deleted: it might wait for ever.
-async fn backups(schedule: &MqttBackupSchedule, context: &Context) -> Result<Vec<MqttBackup>, kube::Error> {
+/// The backups of a schedule, the newest first. They are read past the cache, since what follows can't be taken back.
+async fn backups(
+    schedule: &MqttBackupSchedule,
+    now: Timestamp,
+    context: &Context,
+) -> Result<Vec<MqttBackup>, kube::Error> {
     let selector = ListParams::default().labels(&format!("{SCHEDULE_LABEL}={}", schedule.name_any()));
-    let mut backups = Vec::new();
-    for backup in beside::<MqttBackup>(schedule, context).list(&selector).await? {
-        if backup.spec.broker_ref != schedule.spec.broker_ref || backup.metadata.deletion_timestamp.is_some() {
-            continue;
-        }
-        let waits = backup.status.as_ref().is_some_and(|status| !status.conditions.is_empty());
-        if waits && phase(&backup) == BackupPhase::Pending && backup.spec != backup_spec(schedule) {
-            delete(&backup, context).await?;
-        }
-        backups.push(backup);
-    }
-    backups.sort_by_cached_key(|backup| (backup.creation_timestamp().map(|time| time.0), backup.name_any()));
+    let mut backups = beside::<MqttBackup>(schedule, context).list(&selector).await?.items;
+    backups.retain(|one| one.spec.broker_ref == schedule.spec.broker_ref && one.metadata.deletion_timestamp.is_none());
+    backups.sort_by_cached_key(|one| (one.creation_timestamp().map_or(now, |time| time.0), one.name_any()));
     backups.reverse();
+    for one in &backups {
+        // With settings that the schedule has no more, it might wait for ever.
+        if is_hindered(one) && one.spec != backup_spec(schedule) {
+            backup::delete(one, context).await?;
+        }
+    }
     Ok(backups)
 }
 
@@ -120,91 +138,120 @@ fn backup_spec(schedule: &MqttBackupSchedule) -> MqttBackupSpec {
         broker_ref: spec.broker_ref.clone(),
         destination: spec.destination.clone(),
         timeout_seconds: spec.timeout_seconds,
+        encryption: spec.encryption.clone(),
+        job: spec.job.clone(),
     }
+}
+
+/// Whether a backup shows that the schedule works as it is now. Other resources or another timeout are not worth a backup of their own,
+/// which would displace an older one.
+fn proves(backup: &MqttBackup, schedule: &MqttBackupSchedule) -> bool {
+    let variables = |job: &Option<JobSettings>| job.clone().map(|job| (job.env, job.env_from)).unwrap_or_default();
+    is_verified(backup)
+        && backup.spec.destination == schedule.spec.destination
+        && backup.spec.encryption == schedule.spec.encryption
+        && variables(&backup.spec.job) == variables(&schedule.spec.job)
+}
+
+fn last_finished(newest_first: &[MqttBackup]) -> Option<&MqttBackup> {
+    newest_first.iter().find(|one| matches!(phase(one), BackupPhase::Completed | BackupPhase::Failed))
+}
+
+fn occasion(
+    schedule: &MqttBackupSchedule,
+    times: &Times,
+    newest_first: &[MqttBackup],
+    now: Timestamp,
+) -> Option<Occasion> {
+    if newest_first.iter().any(|one| !phase(one).is_final()) {
+        return None;
+    }
+    let last_time = schedule.status.as_ref().and_then(|status| status.last_schedule_time.clone());
+    let since = last_time.clone().or(schedule.creation_timestamp()).map(|time| time.0);
+    if let Some(time) = times.up_to(now).filter(|time| Some(*time) > since) {
+        return Some(Occasion::New(time));
+    }
+    let at_once = Occasion::New(whole_seconds(now));
+    let Some(last) = last_finished(newest_first) else { return Some(at_once) };
+    let began = last.creation_timestamp().map_or(now, |time| time.0);
+    if phase(last) == BackupPhase::Failed && last.spec == backup_spec(schedule) {
+        // The pauses grow with the time since the first attempt, so a lasting fault costs few Jobs.
+        let pause = began.duration_since(since.unwrap_or(began)).saturating_mul(2).max(REPEAT_PAUSE_MIN);
+        return (now.duration_since(began) >= pause).then_some(Occasion::Repetition);
+    }
+    // The backup for the last time may have been deleted unfinished, as when it gave way to a correction.
+    let verified = schedule.status.as_ref().and_then(|status| status.last_backup_time.as_ref());
+    let is_missing = last_time.is_some_and(|time| {
+        last.name_any() < name(schedule, time.0) && verified.is_none_or(|verified| verified.0 < time.0)
+    });
+    if proves(last, schedule) { is_missing.then_some(Occasion::Repetition) } else { Some(at_once) }
 }
 
 /// The name follows from the scheduled time, so that trying again makes no second one.
-async fn make(schedule: &MqttBackupSchedule, time: Timestamp, context: &Context) -> Result<(), kube::Error> {
-    let name = format!("{}-{}", schedule.name_any(), time.strftime("%Y%m%d-%H%M%S"));
-    let mut backup = MqttBackup::new(&name, backup_spec(schedule));
+fn name(schedule: &MqttBackupSchedule, time: Timestamp) -> String {
+    format!("{}-{}", schedule.name_any(), time.strftime("%Y%m%d-%H%M%S"))
+}
+
+async fn make(
+    schedule: &MqttBackupSchedule,
+    occasion: Occasion,
+    status: &mut MqttBackupScheduleStatus,
+    context: &Context,
+) -> Result<(), Verdict> {
+    let (time, last_schedule_time) = match occasion {
+        Occasion::New(time) => (time, Some(Time(time))),
+        Occasion::Repetition => ((context.now)(), status.last_schedule_time.clone()),
+    };
+    let mut backup = MqttBackup::new(&name(schedule, time), backup_spec(schedule));
     backup.metadata.namespace = schedule.namespace();
     backup.labels_mut().insert(SCHEDULE_LABEL.to_owned(), schedule.name_any());
     let made = beside::<MqttBackup>(schedule, context).create(&PostParams::default(), &backup).await;
-    count_write("MqttBackup", made, context)
+    count_write("MqttBackup", made, context).map_err(|error| {
+        Verdict::no("BackupRefused", format!("an MqttBackup can't be made: {}", api_error::in_words(&error)))
+    })?;
+    status.last_schedule_time = last_schedule_time;
+    Ok(())
 }
 
-fn is_good(backup: &MqttBackup) -> bool {
-    phase(backup) == BackupPhase::Completed
+/// What hinders the backup that is being taken, or else why the last one has failed.
+fn failure(newest_first: &[MqttBackup]) -> Option<Verdict> {
+    let hindered = newest_first.iter().find(|one| is_hindered(one)).map(|one| ("BackupWaits", one));
+    let failed = last_finished(newest_first).filter(|one| phase(one) == BackupPhase::Failed);
+    let (reason, one) = hindered.or(failed.map(|one| ("BackupFailed", one)))?;
+    Some(Verdict::no(reason, format!("{}: {}", one.name_any(), backup::ready(one)?.message)))
 }
 
-/// Those that are to go, each with whether its file goes too. No file goes before a newer one is verified.
-fn surplus(newest_first: &[MqttBackup], keep: i32) -> Vec<(&MqttBackup, bool)> {
-    let keep = usize::try_from(keep).unwrap_or(0).max(1);
-    let (mut good, mut failed, mut surplus) = (0, 0, Vec::new());
-    for backup in newest_first {
-        if is_good(backup) {
-            good += 1;
-            surplus.extend((good > keep).then_some((backup, true)));
-        } else if phase(backup) == BackupPhase::Failed {
-            failed += 1;
-            surplus.extend((failed > FAILED_MAX).then_some((backup, good > 0)));
-        }
-    }
-    // Good ones whose files can't be deleted must not hold up the others.
-    surplus.sort_by_key(|(backup, _)| is_good(backup));
-    surplus
+/// What the next backup would wait for, such as a Secret that was deleted since the last.
+async fn lack(schedule: &MqttBackupSchedule, context: &Context) -> Option<Verdict> {
+    let spec = backup_spec(schedule);
+    let broker = Names { broker: spec.broker_ref.name.clone(), namespace: schedule.namespace().unwrap_or_default() };
+    let why = job::prepare(schedule, backup::task(&spec, &broker, ""), None, context).await.err()?;
+    Some(Verdict::no("BackupWaits", format!("the next backup can't begin: {why}")))
 }
 
-/// Takes the next step of deleting a backup. A good one stays listed as long as its file can't be deleted, and the inner error says why.
-async fn prune(old: &MqttBackup, with_file: bool, context: &Context) -> Result<Result<(), String>, kube::Error> {
-    let (broker, file) = (backup::broker(old), backup::file(old));
-    let task = Task { verb: Verb::Delete, broker: &broker, storage: &old.spec.destination, file: &file };
-    let state = match job::find(old, Verb::Delete, context).await? {
-        Some(job) => job::state(&job, context).await?,
-        None if with_file => {
-            let started = match job::prepare(old, task, None, context).await {
-                Ok(job) => job::start(&job, &broker, context).await,
-                Err(why) => Err(why),
-            };
-            started.map_or_else(State::Failed, |()| State::Running(String::new()))
-        }
-        None => State::Succeeded(String::new()),
+fn overdue(due: Timestamp, times: &Times, now: Timestamp) -> Option<Verdict> {
+    let grace = times.after(due).map_or(GRACE_MAX, |next| next.duration_since(due).clamp(GRACE_MIN, GRACE_MAX));
+    let message =
+        format!("the backup that was due at {due} is not verified yet: see `kubectl get mqttbackups -o wide`");
+    (now.duration_since(due) > grace).then(|| Verdict::no("BackupOverdue", message))
+}
+
+/// The verdict where nothing is known to be wrong.
+fn proof(schedule: &MqttBackupSchedule, newest_first: &[MqttBackup], kept: usize) -> Verdict {
+    let last = last_finished(newest_first).filter(|one| proves(one, schedule));
+    let mut message = match last {
+        Some(last) => format!("the last verified backup is {}", last.name_any()),
+        None => "no backup with these settings is verified yet".to_owned(),
     };
-    match state {
-        State::Running(_) => {}
-        State::Failed(why) if is_good(old) => return Ok(Err(why)),
-        State::Failed(_) | State::Succeeded(_) => delete(old, context).await?,
+    if kept > 0 {
+        message += &format!("; {kept} kept beyond spec.keep, and status.kept says why");
     }
-    Ok(Ok(()))
-}
-
-/// Deletes the resource, and with it its Jobs, if it is as it was read.
-async fn delete(backup: &MqttBackup, context: &Context) -> Result<(), kube::Error> {
-    let same = Preconditions { uid: backup.uid(), resource_version: backup.resource_version() };
-    let parameters = DeleteParams::background().preconditions(same);
-    count_write(
-        "MqttBackup",
-        beside::<MqttBackup>(backup, context).delete(&backup.name_any(), &parameters).await,
-        context,
-    )
-}
-
-/// What the last backup that has something to say means for the schedule.
-fn verdict(schedule: &MqttBackupSchedule, newest_first: &[MqttBackup]) -> Verdict {
-    let said = newest_first.iter().find_map(|backup| {
-        let message = &backup.status.as_ref()?.conditions.first()?.message;
-        let message = format!("{}: {message}", backup.name_any());
-        match phase(backup) {
-            BackupPhase::Pending => Some(Some(Verdict::no("BackupWaits", message))),
-            BackupPhase::Failed => Some(Some(Verdict::no("BackupFailed", message))),
-            BackupPhase::Completed => Some(None),
-            BackupPhase::Running | BackupPhase::Copied => None,
-        }
-    });
-    said.flatten().unwrap_or_else(|| match schedule.spec.suspend {
-        true => Verdict::yes("Suspended", "no backup begins while spec.suspend is true"),
-        false => Verdict::yes("Scheduled", "backups are taken as scheduled"),
-    })
+    let (reason, message) = match (schedule.spec.suspend, last) {
+        (true, _) => ("Suspended", format!("no backup begins while spec.suspend is true; {message}")),
+        (false, Some(_)) => ("Scheduled", message),
+        (false, None) => ("FirstBackup", format!("a backup is being taken; {message}")),
+    };
+    Verdict { is_true: last.is_some(), reason, message }
 }
 
 /// When the first backup after the last good one is due. With a wrong schedule, it is at once.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Event, Pod};
-use kube::{Api, Client, ResourceExt, api::ListParams};
+use kube::{Api, Client, ResourceExt, api::{ListParams, ObjectMeta}};
 
 use super::Observed;
 use crate::names::Names;
@@ -21,20 +21,13 @@ pub(crate) async fn look_for_warnings(
     now: Timestamp,
 ) -> Result<(), kube::Error> {
     let api: Api<Event> = Api::namespaced(client.clone(), &names.namespace);
-    let of = async |uid: Option<String>| -> Result<Vec<Event>, kube::Error> {
-        let Some(uid) = uid else { return Ok(Vec::new()) };
-        let about = ListParams::default().fields(&format!("involvedObject.uid={uid}")).limit(EVENTS_MAX);
-        let mut events = api.list(&about).await?.items;
-        events.sort_by_key(time);
-        Ok(events)
-    };
     let mut warnings = BTreeMap::new();
     let missing = observed.missing_pods();
     // At the first look a pod is missing because it is being made.
     if observed.since.missing.is_some_and(|since| since < now)
         && let Some(set) = &observed.stateful_set
     {
-        let events = of(set.uid()).await?;
+        let events = events_of(set.uid(), &api).await?;
         for pod in missing {
             let pod = names.pod(pod);
             let of_pod = format!("Pod {pod} in StatefulSet");
@@ -46,12 +39,27 @@ pub(crate) async fn look_for_warnings(
         }
     }
     for (_, pod) in observed.pods.iter().filter(|(_, pod)| waits_for_containers(pod)) {
-        let events = of(pod.uid()).await?;
+        let events = events_of(pod.uid(), &api).await?;
         let last = events.into_iter().rev().find(is_warning).and_then(|event| event.message);
         warnings.extend(last.map(|said| (pod.name_any(), said)));
     }
     observed.warnings = warnings;
     Ok(())
+}
+
+/// What the latest Event of an object says, if that is a warning and can be read.
+pub(crate) async fn last_warning(object: &ObjectMeta, client: &Client) -> Option<String> {
+    let api = Api::namespaced(client.clone(), object.namespace.as_deref()?);
+    events_of(object.uid.clone(), &api).await.ok()?.pop().filter(is_warning)?.message
+}
+
+/// The oldest first.
+async fn events_of(uid: Option<String>, api: &Api<Event>) -> Result<Vec<Event>, kube::Error> {
+    let Some(uid) = uid else { return Ok(Vec::new()) };
+    let about = ListParams::default().fields(&format!("involvedObject.uid={uid}")).limit(EVENTS_MAX);
+    let mut events = api.list(&about).await?.items;
+    events.sort_by_key(time);
+    Ok(events)
 }
 
 /// Whether a node has taken the pod, but has not created its containers.

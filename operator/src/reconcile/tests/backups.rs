@@ -1,5 +1,9 @@
 //! Backups, schedules and restores. The tests play Kubernetes' part in Jobs.
 
+mod pruning;
+mod restore;
+mod taking;
+
 use super::*;
 use crate::{
     api::{MqttBackup, MqttBackupSchedule},
@@ -10,7 +14,7 @@ use crate::{
 const BACKUPS: &str = "/apis/mqttbroker.dev/v1alpha1/namespaces/ns/mqttbackups";
 const SCHEDULE: &str = "/apis/mqttbroker.dev/v1alpha1/namespaces/ns/mqttbackupschedules/nightly";
 const JOBS: &str = "/apis/batch/v1/namespaces/ns/jobs";
-const GOOD: &str = r#"{"time":"2026-03-01T03:00:01Z","bytes":1572864,"verified":true}"#;
+const GOOD: &str = r#"{"time":"2026-03-01T03:00:01Z","cluster":"c1","bytes":1572864,"verified":true}"#;
 const FROM: &str = "{source: {s3: {bucket: b, prefix: p/}}, file: one.backup}";
 
 impl Stage {
@@ -51,7 +55,7 @@ impl Stage {
 
     /// Reconciles a backup, and returns its status.
     async fn backup(&self, name: &str) -> Value {
-        let stored = || self.server.get(&format!("{BACKUPS}/{name}")).unwrap();
+        let stored = || self.server.get(&format!("{BACKUPS}/{name}")).unwrap_or_default();
         reconcile_backup(&serde_json::from_value::<MqttBackup>(stored()).unwrap(), &self.context).await.unwrap();
         stored()["status"].take()
     }
@@ -59,7 +63,8 @@ impl Stage {
     /// Reconciles the schedule, and returns its status.
     async fn schedule(&self) -> Value {
         let schedule: MqttBackupSchedule = serde_json::from_value(self.server.get(SCHEDULE).unwrap()).unwrap();
-        reconcile_schedule(&schedule, &self.context).await.unwrap();
+        let watched = ["ns", "other"].map(|namespace| Some(namespace.to_owned()));
+        reconcile_schedule(&schedule, &watched, &self.context).await.unwrap();
         self.server.get(SCHEDULE).unwrap()["status"].take()
     }
 
@@ -69,7 +74,9 @@ impl Stage {
         self.add(&path, "MqttBackup", json!({"destination": {"s3": {"bucket": "b"}}}));
         self.server.change(&path, |backup| {
             backup["metadata"]["labels"] = json!({"mqttbroker.dev/schedule": "nightly"});
-            backup["status"] = json!({"phase": phase, "time": format!("2026-02-0{day}T03:00:00Z")});
+            backup["status"] = json!({
+                "phase": phase, "verified": phase == "Completed", "cluster": "c1", "time": format!("2026-02-0{day}T03:00:00Z"),
+            });
         });
     }
 
@@ -147,15 +154,14 @@ async fn a_backup_is_taken_once_whatever_is_deleted_or_applied_again() {
 
 #[tokio::test]
 async fn a_backup_without_word_of_its_verification_fails_for_good() {
-    for (end, words) in [
-        (Some(("Failed", "the bucket b does not exist\n")), "has failed: the bucket b does not exist"),
-        (Some(("Complete", &*GOOD.replace("true", "false"))), "NotVerified"),
-        (None, "JobLost"),
+    for (how, summary, words) in [
+        ("Failed", "the bucket b does not exist\n", "has failed: the bucket b does not exist"),
+        ("Complete", &*GOOD.replace("true", "false"), "NotVerified"),
     ] {
         let stage = Stage::with_ready_brokers().await;
         stage.add_backup(json!({"s3": {"bucket": "b"}}));
         stage.backup("once").await;
-        end.map_or_else(|| stage.remove_jobs(), |(how, said)| stage.end_jobs(how, said));
+        stage.end_jobs(how, summary);
         let status = stage.backup("once").await;
         assert!(
             status["phase"] == "Failed" && status["verified"] == false && said(&status).contains(words),
@@ -238,6 +244,8 @@ async fn a_schedule_makes_up_for_missed_times_once_and_never_overlaps() {
     assert_eq!(stage.backup_names(), [name, "old-1"]);
 
     stage.server.remove(&format!("{BACKUPS}/{name}"));
+    stage.schedule().await;
+    assert_eq!(stage.backup_names(), ["old-1"]);
     stage.server.take_requests();
     stage.schedule().await;
     assert_eq!(stage.server.take_writes(), [""; 0]);
