@@ -44,6 +44,8 @@ pub(crate) fn fuzz(name: &str, corpus: &[Vec<u8>], target: impl Fn(&[u8]) + 'sta
         format!("-max_total_time={}", variable("FUZZ_SECONDS")),
         format!("-artifact_prefix={}-failed-", found.display()),
         "-timeout=10".to_string(),
+        // It also covers what Zstandard allocates.
+        "-rss_limit_mb=1024".to_string(),
         "-max_len=4096".to_string(),
         "-print_final_stats=1".to_string(),
         found.display().to_string(),

@@ -19,13 +19,13 @@ const IDENTITY: u64 = 0x1dea;
 const GROUPS: u16 = 3;
 const ENTRIES: u64 = 6;
 
-fn simulate<T>(future: impl Future<Output = T>) -> T {
+pub(crate) fn simulate<T>(future: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     let bounded = async { tokio::time::timeout(Duration::from_secs(3600), future).await };
     tokio::task::LocalSet::new().block_on(&runtime, bounded).expect("nothing happens any more")
 }
 
-async fn open(disk: &SimulatedDisk) -> std::io::Result<(Log, Recovered)> {
+pub(crate) async fn open(disk: &SimulatedDisk) -> std::io::Result<(Log, Recovered)> {
     let limits = Limits { segment_bytes_max: 1024, batch_bytes_max: 256, cache_bytes_max: 128, ..Limits::default() };
     Log::open(Rc::new(disk.clone()), Options { identity: IDENTITY, limits }).await
 }

@@ -9,6 +9,12 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::test_runner::{Config, TestCaseError, TestError, TestRunner};
 
+use crate::memory::within;
+
+/// The most memory that one input may take.
+pub(crate) const MEMORY_BYTES_MAX: usize = 16 << 20;
+/// Stands between the parts of an input. Unlike a length, it stays right when a mutation inserts or removes bytes.
+const SEPARATOR: &[u8] = b"<|>";
 /// The longest that one input may take.
 const INPUT_TIME_MAX: Duration = Duration::from_secs(30);
 /// Mutated inputs for each target. `PROPTEST_RNG_SEED` chooses them.
@@ -112,8 +118,30 @@ fn kept(name: &str) -> Vec<Vec<u8>> {
     files.iter().map(|file| std::fs::read(file).unwrap()).collect()
 }
 
+/// An input of several parts.
+pub(crate) fn joined<'p>(parts: impl IntoIterator<Item = &'p [u8]>) -> Vec<u8> {
+    parts.into_iter().collect::<Vec<_>>().join(SEPARATOR)
+}
+
+/// The parts of such an input.
+pub(crate) fn parts(mut input: &[u8]) -> Vec<&[u8]> {
+    let mut parts = Vec::new();
+    while let Some(at) = input.windows(SEPARATOR.len()).position(|bytes| bytes == SEPARATOR) {
+        parts.push(&input[..at]);
+        input = &input[at + SEPARATOR.len()..];
+    }
+    parts.push(input);
+    parts
+}
+
 /// Runs `target` with the corpus `name` and the inputs `grown`: first unchanged, then mutated.
 pub(crate) fn fuzz(name: &str, grown: Vec<Vec<u8>>, target: impl Fn(&[u8]) + 'static) {
+    fuzz_within(MEMORY_BYTES_MAX, name, grown, target);
+}
+
+/// The same for a decoder with a cap on memory of its own.
+pub(crate) fn fuzz_within(bytes_max: usize, name: &str, grown: Vec<Vec<u8>>, target: impl Fn(&[u8]) + 'static) {
+    let target = move |input: &[u8]| within(bytes_max, || target(input));
     let corpus = [kept(name), grown].concat();
     assert!(!corpus.is_empty(), "no corpus for {name}");
     for input in &corpus {

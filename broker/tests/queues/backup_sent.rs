@@ -167,6 +167,37 @@ fn requests_out_of_turn_and_invalid_records_are_refused() {
 
 #[test]
 #[ignore = "e2e/test processes"]
+fn k9_large_bodies_take_little_memory_even_if_many_come_at_once() {
+    let (scene, (awaiting, _)) = (Scene::start(), awaiting(tempfile::tempdir().unwrap(), ""));
+    awaiting.until("it takes requests", || post(&awaiting, &RestoreRequest::Restored) == 200);
+    // Records of one byte each, and a text that an error would quote at six times its size.
+    let records = [vec![1, 0, 0, 0, 0x80, 0x80, 0x80, 4], vec![7; 1 << 23]].concat();
+    let text = |bytes| format!("\"{}\"", "\x7f".repeat(bytes)).into_bytes();
+    for (broker, route, body, count, status, mib_max) in [
+        (&scene.broker, "restore", records.clone(), 1, 409, 6),
+        (&scene.broker, "publish", text(6 << 20), 1, 400, 40),
+        (&scene.broker, "retained", text(20 << 20), 1, 422, 100),
+        (&awaiting, "restore", records, 1, 400, 60),
+        (&awaiting, "restore", vec![0xff; 12 << 20], 20, 400, 150),
+    ] {
+        let peak_mib = || {
+            let status = fs::read_to_string(format!("/proc/{}/status", broker.process_id())).unwrap();
+            status.split_once("VmHWM:").unwrap().1.split_whitespace().next().unwrap().parse::<u64>().unwrap() >> 10
+        };
+        let (before, admin) = (peak_mib(), broker.admin);
+        let send = || Request::new(&format!("POST /api/v1/{route}")).body(&body).send(admin).unwrap().status;
+        let statuses: Vec<u16> = std::thread::scope(|scope| {
+            let senders: Vec<_> = (0..count).map(|_| scope.spawn(send)).collect();
+            senders.into_iter().map(|sender| sender.join().unwrap()).collect()
+        });
+        // On a slow machine, the last ones wait too long for their turn.
+        assert!(statuses.contains(&status) && statuses.iter().all(|one| [status, 503].contains(one)), "{statuses:?}");
+        assert!(peak_mib() <= before + mib_max, "{route}: from {before} to {} MiB", peak_mib());
+    }
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
 fn a_configuration_names_one_way_to_restore() {
     for (config, words) in [
         ("restore_from: s3://bucket/key", "awaits_restore: true"),

@@ -12,7 +12,8 @@
 use std::io::{self, Read, Write};
 
 use anyhow::{Context as _, Result, bail, ensure};
-use zstd::bulk::Compressor;
+use zstd::bulk::{Compressor, decompress};
+use zstd::zstd_safe::get_frame_content_size;
 
 const MAGIC: &[u8; 15] = b"\x5b\x2a\x4d\x18\x10\0\0\0MQTTBAK";
 /// The formats that this release reads.
@@ -22,6 +23,8 @@ const CHECKSUM_AT: usize = 20;
 const LEVEL: i32 = 1;
 /// The most that a block has, compressed or not. It holds the largest message.
 pub(crate) const BLOCK_BYTES_MAX: usize = 64 << 20;
+/// The most that is reserved for a frame before its bytes have arrived.
+const RESERVED_BYTES_MAX: usize = 2 << 20;
 
 /// A place in a file: after so many blocks and bytes, with this checksum of them.
 #[derive(Clone, Copy, Debug, Default)]
@@ -108,7 +111,7 @@ impl<R: Read> BlockReader<R> {
 
     /// So many bytes, or the rest of the input.
     fn take(&mut self, length: usize) -> Result<Vec<u8>> {
-        let mut bytes = Vec::with_capacity(length);
+        let mut bytes = Vec::with_capacity(length.min(RESERVED_BYTES_MAX));
         let read = (&mut self.input).take(length as u64).read_to_end(&mut bytes);
         read.with_context(|| format!("it cannot be read after byte {}", self.place.bytes))?;
         Ok(bytes)
@@ -116,11 +119,13 @@ impl<R: Read> BlockReader<R> {
 }
 
 impl Block {
-    pub(crate) fn content(&self) -> Result<Vec<u8>> {
-        let mut content = Vec::new();
-        zstd::Decoder::with_buffer(&self.0[..])?.take(BLOCK_BYTES_MAX as u64 + 1).read_to_end(&mut content)?;
-        ensure!(content.len() <= BLOCK_BYTES_MAX, "a block has more than {BLOCK_BYTES_MAX} bytes");
-        Ok(content)
+    /// Decompresses in one step, which needs no window beside the content, whatever the frame asks for.
+    pub(crate) fn content(self) -> Result<Vec<u8>> {
+        let announced = get_frame_content_size(&self.0).ok().context("a block is no Zstandard frame")?;
+        let bytes = announced.unwrap_or(BLOCK_BYTES_MAX as u64);
+        ensure!(bytes <= BLOCK_BYTES_MAX as u64, "a block has more than {BLOCK_BYTES_MAX} bytes");
+        decompress(&self.0, bytes as usize)
+            .with_context(|| format!("a block has more than {bytes} bytes, or is damaged"))
     }
 }
 

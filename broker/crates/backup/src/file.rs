@@ -6,6 +6,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use mqtt_shard::QueuePolicy;
 use mqtt_shard::backup::{PartitionRecord, Record};
 use mqtt_shard::ban::{Ban, BanChange, Bans};
+use mqtt_shard::limits::MESSAGE_QUEUES_MAX;
 use mqtt_shard::message_queue::{Catalog, Declaration};
 use serde::{Deserialize, Serialize};
 
@@ -172,10 +173,14 @@ struct Records {
 
 impl Records {
     fn after(line: &[u8]) -> Result<Records> {
-        let Line::Header(mut header) = serde_json::from_slice(line)? else { bail!("it is no header") };
+        let Line::Header(mut header) = Line::decode(line)? else { bail!("it is no header") };
         let format = header.format.unwrap_or(1);
         ensure!(FORMATS.contains(&format), "format {format} is not 1 or 2; use the release that wrote it");
         header.queues.as_ref().map(QueuePolicy::check).transpose()?;
+        ensure!(
+            header.message_queues.len() <= MESSAGE_QUEUES_MAX,
+            "it has more than {MESSAGE_QUEUES_MAX} message queues"
+        );
         let mut catalog = Catalog::default();
         let (dead_letters, others) = header.message_queues.iter().partition::<Vec<_>, _>(|queue| queue.dead_letters);
         for queue in dead_letters.into_iter().chain(others) {
@@ -188,7 +193,7 @@ impl Records {
 
     /// The record of a line; `None` for the end.
     fn next(&mut self, line: &[u8]) -> Result<Option<Record>> {
-        match serde_json::from_slice(line)? {
+        match Line::decode(line)? {
             Line::End { records, counts } => {
                 let found = self.counts.records();
                 ensure!(records == found, "the end counts {records} records, and there are {found}");
@@ -240,6 +245,8 @@ impl<R: Read> Reader<R> {
             return Ok(None);
         }
         while self.lines.1 >= self.lines.0.len() {
+            // Only one block is in memory at a time.
+            self.lines = Default::default();
             let block = self.blocks.next()?.with_context(|| cut_short(self.blocks.place.bytes))?;
             self.lines =
                 (block.content().with_context(|| format!("block {} is invalid", self.blocks.place.blocks))?, 0);
@@ -280,7 +287,7 @@ pub fn scan(input: impl Read, mut progress: impl FnMut(u64)) -> Result<Summary> 
         last = Some(block);
         progress(blocks.place.bytes);
     }
-    let end = last.and_then(|block| serde_json::from_slice(&block.content().ok()?).ok());
+    let end = last.and_then(|block| Line::decode(&block.content().ok()?).ok());
     let Some(Line::End { counts: Some(counts), .. }) = end else { bail!(cut_short(blocks.place.bytes)) };
     Ok(Summary::of(records.header, counts, blocks.place))
 }

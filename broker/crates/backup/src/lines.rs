@@ -11,6 +11,7 @@ use base64::Engine as _;
 use base64::display::Base64Display;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
+use mqtt_model::decoding::Bounds;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::{Message, MessageFields, QoS, Subscription, SubscriptionOptions};
 use mqtt_model::protocol::{Properties, parse_filter, valid_topic_name};
@@ -26,6 +27,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::file::{Counts, Header};
 use crate::grouping::{RECEIVERS_BYTES_MAX, receiver_bytes};
 
+/// The bounds of a line, and of a request with records. The longest lists are the receivers of a broadcast, and no text is longer than
+/// MQTT allows.
+pub(crate) const BOUNDS: Bounds = Bounds { memory_bytes: 4 * RECEIVERS_BYTES_MAX, text_bytes: u16::MAX as usize };
 /// The largest message that a shard takes, with its names.
 const MESSAGE_BYTES_MAX: usize = 17 << 20;
 /// Subscription identifiers (section 3.8.2.1.2).
@@ -166,6 +170,13 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 impl Line {
+    pub(crate) fn decode(text: &[u8]) -> Result<Line> {
+        let mut format = serde_json::Deserializer::from_slice(text);
+        let line = BOUNDS.decode(&mut format)?;
+        format.end()?;
+        Ok(line)
+    }
+
     /// The line of a record; `None` for one that no backup has.
     pub(crate) fn of(record: Record) -> Option<Line> {
         Some(match record {
@@ -362,6 +373,7 @@ impl Content {
             publisher,
             author,
         } = self;
+        ensure!(topic.len() <= BOUNDS.text_bytes, "a text of {} bytes is no topic name", topic.len());
         ensure!(valid_topic_name(&topic) && is_mqtt_text(&topic), "{topic:?} is no topic name");
         ensure!(Properties::are_of_message(&properties), "the properties are not those of an MQTT 5 message");
         let (qos, publisher, recipient, serial) = (qos_of(qos)?, publisher.unwrap_or_default(), None, 0);
@@ -395,8 +407,10 @@ fn qos_of(bits: u8) -> Result<QoS> {
 }
 
 fn check_identifiers(identifiers: &[u32]) -> Result<()> {
-    ensure!(identifiers.iter().all(|one| IDENTIFIERS.contains(one)), "{identifiers:?} are no subscription identifiers");
-    Ok(())
+    match identifiers.iter().find(|one| !IDENTIFIERS.contains(*one)) {
+        Some(wrong) => bail!("{wrong} is no subscription identifier"),
+        None => Ok(()),
+    }
 }
 
 fn checked_origin((id, stored_at_ms): (String, u64)) -> Result<Origin> {
@@ -436,6 +450,10 @@ impl Visitor<'_> for Base64 {
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Base64, E> {
+        let bytes = text.len() / 4 * 3;
+        if bytes > MESSAGE_BYTES_MAX.next_multiple_of(3) {
+            return Err(E::custom(format!("a message of {bytes} bytes is over the limit of {MESSAGE_BYTES_MAX}")));
+        }
         BASE64_STANDARD
             .decode(text)
             .map(|bytes| Base64(bytes.into()))

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use futures_util::future::join;
-use mqtt_model::encoding::encoded;
+use mqtt_model::encoding::encoded_bytes;
 use mqtt_model::identity::ShardId;
 use mqtt_shard::backup::{
     BroadcastRecord, Failure, GROUPED_FIRST, Obstacle, Record, RestoreAnswer, RestoreBatch, RestoreRequest,
@@ -20,7 +20,9 @@ use crate::grouping::Grouping;
 
 /// A batch ends at so many bytes or records.
 const BATCH_BYTES: usize = 512 << 10;
-const BATCH_RECORDS: usize = 2048;
+pub(crate) const BATCH_RECORDS: usize = 2048;
+/// An item in a list of a record counts for so many further bytes: it takes far more in memory than in a request.
+const LIST_ITEM_BYTES: usize = 32;
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// Interval of the warnings while a restore stands still.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
@@ -139,17 +141,18 @@ impl<R: Read> Batches<R> {
         }
     }
 
-    /// A record for each shard of a broadcast; before cluster version 5, for each session.
+    /// A record for each shard of a broadcast. A session whose shard stores a copy for it gets a record of its own, so that the shard
+    /// looks for room each time: a member of a shared subscription, and before cluster version 5 every session.
     fn divide(&self, BroadcastRecord { message, receivers }: BroadcastRecord) -> VecDeque<Record> {
-        if !self.is_grouped {
-            return receivers.into_iter().map(|receiver| Record::Queued(receiver.with(message.clone()))).collect();
-        }
+        let (receivers, apart): (Vec<_>, Vec<_>) =
+            receivers.into_iter().partition(|receiver| self.is_grouped && receiver.shared.is_none());
+        let copies = apart.into_iter().map(|receiver| Record::Queued(receiver.with(message.clone())));
         let mut shards = BTreeMap::<_, Vec<_>>::new();
         for receiver in receivers {
             shards.entry(ShardId::of_client(&receiver.client_id, self.shards.len() as u16)).or_default().push(receiver);
         }
         let record = |receivers| Record::Broadcast(BroadcastRecord { message: message.clone(), receivers });
-        shards.into_values().map(record).collect()
+        shards.into_values().map(record).chain(copies).collect()
     }
 
     fn shard_of(&self, record: &Record) -> Option<ShardId> {
@@ -173,7 +176,7 @@ impl<R: Read> Batches<R> {
         let pending = &mut self.shards[usize::from(shard.0)];
         pending.read += 1;
         if pending.read > pending.restored {
-            pending.bytes += encoded(&record).len();
+            pending.bytes += encoded_bytes(&record) + LIST_ITEM_BYTES * list_items(&record);
             pending.records.push(record);
         }
         pending.bytes >= BATCH_BYTES || pending.records.len() >= BATCH_RECORDS
@@ -184,6 +187,15 @@ impl<R: Read> Batches<R> {
         let records = std::mem::take(&mut pending.records);
         pending.bytes = 0;
         RestoreBatch { catalog_revision: self.catalog.revision, first: pending.read - records.len() as u64, records }
+    }
+}
+
+fn list_items(record: &Record) -> usize {
+    match record {
+        Record::Broadcast(broadcast) => broadcast.receivers.len(),
+        Record::Partition(partition) => partition.filters.len() + partition.histories.len(),
+        Record::Stored(stored) => stored.finished_by.len() + stored.begun_by.len(),
+        _ => 0,
     }
 }
 

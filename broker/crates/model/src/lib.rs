@@ -3,6 +3,8 @@
 //! Deliberately absent: I/O, clocks, threads.
 
 pub mod cluster_version;
+#[doc(hidden)]
+pub mod decoding;
 pub mod encoding;
 pub mod faults;
 pub mod flow;

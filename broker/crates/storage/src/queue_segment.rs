@@ -161,18 +161,18 @@ impl SegmentFiles {
         let at_byte = |Damaged(offset)| damaged(file, &format!("is damaged at byte {offset}"));
         let table = self.read_places(file, std::iter::once(0..table_bytes(id) as u64)).await?.concat();
         let table = Table::decode(id, &table).map_err(at_byte)?;
-        // Ranges that may share a block are read as one.
-        let are_close =
-            |one: &Range<u32>, next: &Range<u32>| (one.end..one.end + blocks::BLOCK_BYTES as u32).contains(&next.start);
-        let span = |close: &[Range<u32>]| close[0].start..close[close.len() - 1].end;
-        let read = self.read_places(file, ranges.chunk_by(are_close).map(|close| table.place_of(&span(close)))).await?;
-        let (mut decompressor, mut parts) = (Decompressor::new()?, Vec::with_capacity(ranges.len()));
-        for (close, bytes) in ranges.chunk_by(are_close).zip(read) {
-            let content = table.content(&span(close), &bytes, &mut decompressor).map_err(at_byte)?;
-            let within = |position: u32| (position - close[0].start) as usize;
-            parts.extend(close.iter().map(|range| content.slice(within(range.start)..within(range.end))));
+        let spans = spans_of(ranges);
+        let read = self.read_places(file, spans.iter().map(|span| table.place_of(span))).await?;
+        let (mut decompressor, mut contents) = (Decompressor::new()?, Vec::with_capacity(spans.len()));
+        for (span, bytes) in spans.iter().zip(read) {
+            contents.push(table.content(span, &bytes, &mut decompressor).map_err(at_byte)?);
         }
-        Ok(parts)
+        let part = |range: &Range<u32>| {
+            let index = spans.partition_point(|span| span.start <= range.start) - 1;
+            let within = |position: u32| (position - spans[index].start) as usize;
+            contents[index].slice(within(range.start)..within(range.end))
+        };
+        Ok(ranges.iter().map(part).collect())
     }
 
     async fn read_places(&self, file: FileName, places: impl Iterator<Item = Range<u64>>) -> io::Result<Vec<Bytes>> {
@@ -259,6 +259,20 @@ impl Drop for Partial<'_> {
             drop(self.disk.remove(self.file));
         }
     }
+}
+
+/// Joins the ranges that may share a block, in ascending order. So no block is read twice, however many ranges name it.
+fn spans_of(ranges: &[Range<u32>]) -> Vec<Range<u32>> {
+    let mut spans = ranges.to_vec();
+    spans.sort_unstable_by_key(|span| span.start);
+    spans.dedup_by(|next, span| {
+        let is_close = next.start < span.end.saturating_add(BLOCK_BYTES as u32);
+        if is_close {
+            span.end = span.end.max(next.end);
+        }
+        is_close
+    });
+    spans
 }
 
 /// The buffers of a segment's file.

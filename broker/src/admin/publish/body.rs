@@ -11,6 +11,7 @@ use serde::de::{MapAccess, Visitor};
 
 use super::Failure;
 use super::client::encoded;
+use crate::admin::large_bodies;
 use crate::limits::TOPIC_LEVELS_MAX;
 
 /// A message that is to be published.
@@ -62,7 +63,7 @@ impl Publication {
     }
 
     fn read(body: &[u8]) -> Result<Publication, String> {
-        let Object::<Given>(given) = serde_json::from_slice(body).map_err(|error| {
+        let Object::<Given>(given) = large_bodies::json(body).map_err(|error| {
             // It may quote a whole payload.
             let error: String = error.to_string().chars().take(300).collect();
             format!(r#"the body is no message: {error}; send {{"topic": "a/b", "payload": "TEXT", "qos": 1, "retain": false}}"#)

@@ -15,7 +15,7 @@ use mqtt_model::protocol::{Packet, Properties, Publish, Version, decode, valid_t
 use serde::Deserialize;
 
 use crate::admin::members::ask_cluster;
-use crate::admin::{Shared, refuse};
+use crate::admin::{Shared, large_bodies, refuse};
 use crate::limits::{ADMIN_PAGE_MAX, LARGEST_PACKET_BYTES};
 
 #[derive(Deserialize)]
@@ -63,7 +63,7 @@ pub(in crate::admin) async fn store(State(shared): State<Arc<Shared>>, body: Byt
 
 /// The messages of a body, if all are valid.
 fn messages(body: &[u8], now_ms: u64) -> Result<Vec<Message>, String> {
-    let Batch { retained } = serde_json::from_slice(body).map_err(|error| {
+    let Batch { retained } = large_bodies::json(body).map_err(|error| {
         format!(r#"the body is no list of messages: {error}; send {{"retained": [{{"topic": "a", "payload": "BASE64", "qos": 1}}]}}"#)
     })?;
     if retained.len() > ADMIN_PAGE_MAX {

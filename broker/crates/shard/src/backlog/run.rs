@@ -239,7 +239,8 @@ impl Run {
     /// The messages that are left; `None` if `parts` are not the bytes of its ranges.
     pub(crate) fn items(&self, parts: &[Bytes]) -> Option<Vec<Item>> {
         let ((slots, parts), extents) = (parts.split_last()?, self.extents());
-        let (mut slots, mut items) = (&slots[..], Vec::with_capacity(self.count as usize));
+        let mut items = Vec::with_capacity((self.count as usize).min(slots.len() / SLOT_BYTES_MIN));
+        let (mut slots, mut uncopied) = (&slots[..], parts.iter().map(Bytes::len).sum::<usize>());
         let (mut end, mut at_ms) = (0, self.first_at_ms);
         for index in 0..=self.slot_of(self.count.checked_sub(1)?) {
             let (Slot { gap, length, qos, retain, identifiers, delay_ms }, rest) =
@@ -253,8 +254,12 @@ impl Run {
             }
             let extent = extents.partition_point(|extent| extent.start <= start).checked_sub(1)?;
             let bytes = parts.get(extent)?.get((start - extents[extent].start) as usize..)?.get(..length as usize)?;
-            // A copy: one message that stays in flight must not keep the whole run in memory.
-            let message = EncodedMessage::from_bytes(Bytes::copy_from_slice(bytes));
+            // A copy: one message that stays in flight must not keep the whole run in memory. Slots may name the same bytes again and
+            // again, so no more is copied than was read.
+            let copies = bytes.len() <= uncopied;
+            uncopied = uncopied.saturating_sub(bytes.len());
+            let bytes = if copies { Bytes::copy_from_slice(bytes) } else { parts[extent].slice_ref(bytes) };
+            let message = EncodedMessage::from_bytes(bytes);
             let offset = self.first + u64::from(index - self.dropped);
             items.push(Item { offset, at_ms, place, message, qos, retain, identifiers });
         }

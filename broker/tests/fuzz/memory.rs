@@ -1,0 +1,63 @@
+//! Measures the memory that a piece of work allocates on its thread. What libraries in C allocate is not seen.
+
+use std::alloc::{GlobalAlloc, Layout, System};
+use std::cell::Cell;
+
+/// Beyond this an allocation fails, which ends the tests before a runaway decoder takes the machine.
+const THREAD_BYTES_MAX: isize = 1 << 30;
+
+#[global_allocator]
+static ALLOCATOR: Counting = Counting;
+
+thread_local! {
+    static IN_USE: Cell<isize> = const { Cell::new(0) };
+    static PEAK: Cell<isize> = const { Cell::new(0) };
+}
+
+/// Does some work, and fails if it ever has more than so many bytes allocated.
+#[track_caller]
+pub(crate) fn within<T>(bytes_max: usize, work: impl FnOnce() -> T) -> T {
+    let before = IN_USE.get();
+    PEAK.set(before);
+    let result = work();
+    let peak = (PEAK.get() - before) as usize;
+    assert!(peak <= bytes_max, "took {peak} bytes of memory, more than {bytes_max}");
+    result
+}
+
+struct Counting;
+
+/// Counts a change of the bytes in use, if there is room for it.
+fn admits(change: isize) -> bool {
+    let in_use = IN_USE.get().saturating_add(change);
+    PEAK.set(PEAK.get().max(in_use));
+    if in_use <= THREAD_BYTES_MAX {
+        IN_USE.set(in_use);
+    }
+    in_use <= THREAD_BYTES_MAX
+}
+
+// SAFETY: every request goes to the system's allocator unchanged, or fails.
+unsafe impl GlobalAlloc for Counting {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        if !admits(layout.size() as isize) {
+            return std::ptr::null_mut();
+        }
+        // SAFETY: the caller promises the same.
+        unsafe { System.alloc(layout) }
+    }
+
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        if !admits(size as isize - layout.size() as isize) {
+            return std::ptr::null_mut();
+        }
+        // SAFETY: the caller promises the same.
+        unsafe { System.realloc(block, layout, size) }
+    }
+
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        admits(-(layout.size() as isize));
+        // SAFETY: the caller promises the same.
+        unsafe { System.dealloc(block, layout) }
+    }
+}
