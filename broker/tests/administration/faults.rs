@@ -70,7 +70,7 @@ fn knock(address: SocketAddr, bytes: &[u8]) {
 #[test]
 #[ignore = "e2e/test processes"]
 fn invalid_certificates_and_failed_handshakes_are_found() {
-    let tls = "tls: { cert_file: FOLDER/own.crt, key_file: FOLDER/own.key, client_ca_file: FOLDER/ca.crt }";
+    let tls = "tls: { certificates: [{ cert_file: FOLDER/own.crt, key_file: FOLDER/own.key }], client_ca_file: FOLDER/ca.crt }";
     let (broker, address) = start("mqtts", tls, "");
     knock(address, b"");
     for (name, years, expected) in [
