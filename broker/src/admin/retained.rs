@@ -22,9 +22,11 @@ use super::{Shared, large_bodies, refuse};
 use crate::limits::{ADMIN_PAGE_MAX, RETAINED_BODY_BYTES_MAX};
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
-    let all = get(list).post(store::store).delete(matching::end);
     Router::new()
-        .route("/retained", large_bodies::allow(all, RETAINED_BODY_BYTES_MAX))
+        .route(
+            "/retained",
+            large_bodies::allow(get(list).post(store::store).delete(matching::end), RETAINED_BODY_BYTES_MAX),
+        )
         .route("/retained-count", get(matching::count))
         .route("/retained/{topic}", get(payload).delete(end))
 }

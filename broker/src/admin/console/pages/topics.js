@@ -36,7 +36,7 @@ export function topicsPage() {
     results.element.hidden = !tree.element.hidden;
     if (topic && !tree.element.hidden) tree.reveal(topic);
   };
-  const searchField = search("search", "Search topics", "Search: a text, or plant/+/state", () => {
+  const searchField = search("search", "Search topics", "Search: text or filter", () => {
     arrange();
     results.restart();
   });
