@@ -13,6 +13,7 @@
 pub mod terminal;
 
 mod admin;
+mod backup_keys;
 pub mod certificates;
 pub mod cli;
 pub mod config;

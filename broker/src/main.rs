@@ -76,7 +76,7 @@ fn listen_to_signals() -> Result<(Runtime, StopSignals)> {
 
 /// Unsets variables that are empty: compose files write `NAME=${OTHER}` and mean an unset variable.
 fn forget_empty_variables() {
-    let is_read = |name: &str| name.starts_with("MQTT_BROKER_") || name.starts_with("OTEL_");
+    let is_read = |name: &str| ["MQTT_BROKER_", "MQTT_BACKUP_", "OTEL_"].iter().any(|start| name.starts_with(start));
     let empty = std::env::vars_os().filter(|(name, value)| value.is_empty() && name.to_str().is_some_and(is_read));
     for (name, _) in empty.collect::<Vec<_>>() {
         // SAFETY: this is the only thread, and nothing has read the environment yet.

@@ -31,6 +31,7 @@ pub(super) struct Refusal {
 }
 
 /// Where to ask.
+#[derive(Clone)]
 pub(crate) struct AdminClient {
     pub address: SocketAddr,
     token_file: Option<PathBuf>,
@@ -110,6 +111,7 @@ impl AdminClient {
         let mut stream = TcpStream::connect_timeout(&address, PATIENCE)
             .with_context(|| format!("no broker answers at {address}"))?;
         stream.set_read_timeout(Some(PATIENCE))?;
+        stream.set_write_timeout(Some(PATIENCE))?;
         let length = body.len();
         let head = format!(
             "{method} {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\ncontent-length: {length}\r\n{authorization}\r\n"

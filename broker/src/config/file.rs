@@ -37,6 +37,7 @@ pub struct File {
     /// Where durable state is stored, if not in `data_dir`.
     pub storage: Option<Storage>,
     /// A backup that this node restores if it bootstraps the cluster, which serves nobody until then. A cluster that exists ignores it.
+    /// If it is encrypted, the variable `MQTT_BACKUP_IDENTITY_FILE` names the file with its key.
     /// Default: none.
     pub restore_from: Option<PathBuf>,
     /// A cluster that this node bootstraps serves nobody until `mqtt-broker ctl backup restore` has sent it a backup. A cluster that

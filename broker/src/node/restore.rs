@@ -1,7 +1,6 @@
 //! The thread that restores the backup of `restore_from`, if the cluster waits for this node to do so.
 
 use std::fs::File;
-use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, anyhow};
@@ -14,6 +13,7 @@ use mqtt_shard::backup::Failure;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use crate::backup_keys::{self, IDENTITY_VARIABLE};
 use crate::config::Config;
 
 /// Starts the thread. The result gets the error if the restore fails.
@@ -49,7 +49,8 @@ async fn run(file: Option<PathBuf>, limits: Limits, cluster: &mut ClusterHandle)
 }
 
 async fn restore(file: &Path, limits: Limits, cluster: &ClusterHandle) -> Result<()> {
-    let summary = mqtt_backup::scan(BufReader::new(File::open(file)?), drop)?;
+    let keys = backup_keys::read(std::env::var_os(IDENTITY_VARIABLE).as_deref().map(Path::new))?;
+    let summary = mqtt_backup::scan(keys.open(File::open(file)?)?.content, drop)?;
     let (sessions, records) = (summary.counts.sessions, summary.counts.records());
     tracing::info!(file = %file.display(), sessions, records, "restoring a backup");
     let ask = async |request| {
@@ -64,7 +65,7 @@ async fn restore(file: &Path, limits: Limits, cluster: &ClusterHandle) -> Result
             tracing::info!("restores a backup: {how_far}");
         }
     };
-    mqtt_backup::restore(&ask, BufReader::new(File::open(file)?), &summary, limits, tell).await?;
+    mqtt_backup::restore(&ask, keys.open(File::open(file)?)?.content, &summary, limits, tell).await?;
     tracing::info!(file = %file.display(), sessions, records, "restored the backup");
     Ok(())
 }

@@ -29,6 +29,11 @@ impl Ctl {
         Ctl { process: command.spawn().unwrap(), folder }
     }
 
+    pub(crate) fn signal(&self, signal: libc::c_int) {
+        // SAFETY: `kill` takes no pointer, and the id is that of a child that has not been waited for.
+        assert_eq!(unsafe { libc::kill(self.process.id() as libc::pid_t, signal) }, 0);
+    }
+
     fn errors(&self) -> String {
         self.text("errors")
     }

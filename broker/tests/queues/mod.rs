@@ -4,17 +4,20 @@
 //! - [`long`]: queues of sessions in segments, and their limits. [`settings`]: classes and the limits of a shard.
 //! - [`groups`] and [`administration`]: message queues, in the [`scene`] that they share.
 //! - [`backup`]: all of it in a backup, and restored. [`backup_s3`]: in S3. [`backup_sent`]: restored by `ctl`. These two run
-//!   [`backup_ctl`] through a [`relay`].
+//!   [`backup_ctl`] through a [`relay`]. [`backup_faults`] and [`backup_files`] also use the [`s3_model`].
 
 mod administration;
 mod backup;
 mod backup_ctl;
+mod backup_faults;
+mod backup_files;
 mod backup_s3;
 mod backup_sent;
 mod groups;
 mod long;
 mod members;
 mod relay;
+mod s3_model;
 mod scene;
 mod settings;
 

@@ -3,9 +3,12 @@
 //! A file is compressed `blocks` of JSON `lines`. Deliberately absent: the way to a node, which the caller provides as a function.
 
 mod blocks;
+mod encryption;
 mod file;
 mod grouping;
 mod lines;
+mod request;
+mod probe;
 mod restore;
 mod segment_cache;
 mod shared_queues;
@@ -16,7 +19,12 @@ mod take;
 mod tests;
 
 pub use blocks::begins_like_backup;
+pub use encryption::{Keys, Opened};
 pub use file::{Counts, Header, Reader, Summary, Writer, pack, scan, verify};
 pub use lines::checked;
+#[doc(hidden)]
+pub use request::decode_request;
+pub use probe::{FileState, PROBE_BYTES, Probe};
 pub use restore::{Limits, insist, restore};
+pub use spool::Spool;
 pub use take::take;

@@ -37,8 +37,6 @@ use crate::spool::Spool;
 /// For how long a request is repeated.
 const OUTAGE_MAX: Duration = Duration::from_secs(20);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// Interval at which the nodes are told that their captures are still needed.
-const KEEP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A captured replica.
 struct Source {
@@ -56,16 +54,16 @@ struct Backup<'b, A> {
     folder: &'b Path,
     /// By shard.
     sources: Vec<Source>,
-    /// Whether the logs are fetched, and the number of shards that are exported.
-    released: Cell<(bool, u16)>,
-    released_at: Cell<Instant>,
+    /// The number of shards whose captures are released.
+    released: Cell<u16>,
 }
 
 /// Writes a backup of the cluster whose nodes answer `ask`. `number` is random; `folder` takes temporary files; `progress` is told the
-/// records that are written, and about how many there are.
+/// records that are written, and about how many there are. Captures expire without requests, so a caller whose output may block renews them.
 ///
 /// # Errors
 /// If the cluster does not answer for a while, a node with captures restarts, or the output refuses. The output is no backup then.
+/// After a [`Failure`], another attempt may succeed.
 pub async fn take<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>>(
     ask: &A,
     number: u64,
@@ -73,19 +71,18 @@ pub async fn take<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>>(
     output: impl Write,
     progress: impl FnMut(u64, u64),
 ) -> Result<Summary> {
-    let (released, released_at) = (Cell::default(), Cell::new(Instant::now()));
-    let mut backup = Backup { ask, number, folder, sources: Vec::new(), released, released_at };
+    let mut backup = Backup { ask, number, folder, sources: Vec::new(), released: Cell::default() };
     let taken = backup.write(output, progress).await;
-    backup.release(true, u16::MAX).await;
+    backup.release(u16::MAX).await;
     taken
 }
 
 impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
     async fn write(&mut self, output: impl Write, progress: impl FnMut(u64, u64)) -> Result<Summary> {
         let BackupAnswer::Positions(here, positions) = self.insist(BackupRequest::Positions).await? else { bail!(ODD) };
-        sleep(FOLLOWER_LAG).await;
+        let caught_up_at = Instant::now() + FOLLOWER_LAG;
         for (shard, position) in (0..).map(ShardId).zip(&positions) {
-            let source = self.capture(shard, here, position).await?;
+            let source = self.capture(shard, here, position, caught_up_at).await?;
             self.sources.push(source);
         }
         let (cut, bans) = match self.insist(BackupRequest::Cut).await? {
@@ -129,7 +126,6 @@ impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
                 tell(&writer);
             }
             for queue in shared {
-                self.keep_captures().await;
                 queues.add(shard, queue);
             }
             if !queues.is_empty() {
@@ -139,7 +135,7 @@ impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
             if queues.is_empty() || queues.is_full() || shard.0 + 1 == shards {
                 let write = |record| writer.write(record).map(|()| tell(&writer));
                 self.export_shared(std::mem::take(&mut queues), std::mem::take(&mut cache), write).await?;
-                self.release(true, shard.0 + 1).await;
+                self.release(shard.0 + 1).await;
             }
         }
         writer.finish()
@@ -154,7 +150,6 @@ impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
     ) -> Result<()> {
         let (mut grouping, mut parts) = (Grouping::default(), queues.into_parts().peekable());
         loop {
-            self.keep_captures().await;
             if let Some(broadcast) = if parts.peek().is_some() { grouping.pop_excess() } else { grouping.pop() } {
                 write(Record::Broadcast(broadcast))?;
                 continue;
@@ -177,11 +172,20 @@ impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
     }
 
     /// Captures the replica on the node that is asked, which spares the links; or else the leader's.
-    async fn capture(&self, shard: ShardId, here: NodeId, position: &ShardPosition) -> Result<Source> {
+    async fn capture(
+        &self,
+        shard: ShardId,
+        here: NodeId,
+        position: &ShardPosition,
+        caught_up_at: Instant,
+    ) -> Result<Source> {
         let begin = |node| self.addressed(node, CaptureRequest::Begin(shard, position.next_index));
-        let (node, answer) = match (self.ask)(begin(here)).await {
-            Ok(answer) => (here, answer),
-            Err(_) => (position.leader, self.insist(begin(position.leader)).await?),
+        let (node, answer) = loop {
+            match (self.ask)(begin(here)).await {
+                Ok(answer) => break (here, answer),
+                Err(Failure::Temporary(_)) if Instant::now() < caught_up_at => sleep(FOLLOWER_LAG / 20).await,
+                Err(_) => break (position.leader, self.insist(begin(position.leader)).await?),
+            }
         };
         let BackupAnswer::Capture(CaptureAnswer::Begun { snapshot_bytes, next_index }) = answer else { bail!(ODD) };
         Ok(Source { node, snapshot_bytes, next_index, log: Bytes::new() })
@@ -191,13 +195,13 @@ impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
         let (mut spool, mut places) = (Spool::new(self.folder)?, Vec::new());
         for (shard, position) in (0..).map(ShardId).zip(&cut.shards) {
             let (start, first) = (spool.bytes(), self.source(shard).next_index);
-            ensure!(first <= position.next_index, "shard {} was recovered during the backup; take it again", shard.0);
+            ensure!(first <= position.next_index, lost(shard, "was recovered meanwhile"));
             self.fetch_log(shard, first..position.next_index, &mut spool).await?;
             places.push(start..spool.bytes());
         }
         let logs = spool.finish()?;
         self.sources.iter_mut().zip(places).for_each(|(source, place)| source.log = logs.slice(place));
-        self.release(true, 0).await;
+        self.release(0).await;
         Ok(())
     }
 
@@ -213,11 +217,7 @@ impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
                 progress_at = Instant::now();
                 continue;
             }
-            ensure!(
-                progress_at.elapsed() < OUTAGE_MAX,
-                "the replica of shard {} does not catch up; take the backup again",
-                shard.0
-            );
+            ensure!(progress_at.elapsed() < OUTAGE_MAX, lost(shard, "does not catch up"));
             sleep(RETRY_PAUSE).await;
         }
         Ok(())
@@ -268,7 +268,6 @@ impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
     }
 
     async fn apply(&self, shard: ShardId, state: &mut Shard, entry: &[u8], effects: &mut Vec<Effect>) -> Result<()> {
-        self.keep_captures().await;
         state.apply(0, entry, effects).with_context(|| unreadable(shard))?;
         while state.is_applying() {
             if let Some(read) = state.awaited_read() {
@@ -282,7 +281,6 @@ impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
     }
 
     async fn read(&self, shard: ShardId, read: Option<&SegmentRead>) -> Result<Vec<Bytes>> {
-        self.keep_captures().await;
         let Some(read) = read else { return Ok(Vec::new()) };
         match read.in_memory() {
             Some(parts) => Ok(parts),
@@ -296,26 +294,17 @@ impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
     }
 
     async fn ask_source(&self, shard: ShardId, request: CaptureRequest) -> Result<CaptureAnswer> {
-        self.keep_captures().await;
         let answer = self.insist(self.addressed(self.source(shard).node, request)).await?;
         let BackupAnswer::Capture(answer) = answer else { bail!(ODD) };
         Ok(answer)
     }
 
-    async fn keep_captures(&self) {
-        if self.released_at.get().elapsed() >= KEEP_INTERVAL {
-            let (logs, shards_below) = self.released.get();
-            self.release(logs, shards_below).await;
-        }
-    }
-
-    /// Tells the nodes what they need not keep. One that misses it gives its captures up by itself later.
-    async fn release(&self, logs: bool, shards_below: u16) {
-        let (_, before) = self.released.replace((logs, shards_below));
+    /// Tells the nodes that they need not keep the logs and these shards. One that misses it gives its captures up by itself later.
+    async fn release(&self, shards_below: u16) {
+        let before = self.released.replace(shards_below);
         for node in self.sources.iter().skip(before.into()).map(|source| source.node).collect::<BTreeSet<_>>() {
-            let _ = (self.ask)(self.addressed(node, CaptureRequest::Release { logs, shards_below })).await;
+            let _ = (self.ask)(self.addressed(node, CaptureRequest::Release { logs: true, shards_below })).await;
         }
-        self.released_at.set(Instant::now());
     }
 
     async fn insist(&self, request: BackupRequest) -> Result<BackupAnswer> {
@@ -340,6 +329,10 @@ impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
 /// Within this time a healthy follower applies what its leader has. The backup reads a slower one's shard from the leader.
 const FOLLOWER_LAG: Duration = Duration::from_millis(200);
 const ODD: &str = "the answer of the broker does not fit the request; ask the nodes of one cluster, with the program of their release";
+
+fn lost(shard: ShardId, how: &str) -> Failure {
+    Failure::Final(format!("the replica of shard {} {how}; take the backup again", shard.0))
+}
 
 fn unreadable(shard: ShardId) -> String {
     format!("shard {} cannot be read; use the program of the brokers' release", shard.0)

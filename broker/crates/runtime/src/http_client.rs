@@ -72,11 +72,30 @@ impl HttpClient {
     /// # Errors
     /// If there is no complete answer within `timeout` and `bytes_max`.
     pub async fn send(&self, request: Request<Bytes>, bytes_max: usize, timeout: Duration) -> Result<Response<Bytes>> {
+        self.send_long(request, bytes_max, timeout, timeout).await
+    }
+
+    /// The same for an answer that may take long while bytes of it arrive.
+    ///
+    /// # Errors
+    /// Also if nothing arrives for `silence_max`.
+    pub async fn send_long(
+        &self,
+        request: Request<Bytes>,
+        bytes_max: usize,
+        silence_max: Duration,
+        timeout: Duration,
+    ) -> Result<Response<Bytes>> {
+        let (soon, silent) = (|| Instant::now() + silence_max, || format!("no answer within {silence_max:?}"));
         let sent = async {
-            let mut answer = self.0.request(request.map(Full::new)).await.map_err(crate::x509::refusals::of_server)?;
-            let mut whole = Response::new(());
-            (*whole.status_mut(), *whole.headers_mut()) = (answer.status(), std::mem::take(answer.headers_mut()));
-            body(answer, bytes_max).await.map(|body| whole.map(|()| body))
+            let answer = timeout_at(soon(), self.0.request(request.map(Full::new))).await.with_context(silent)?;
+            let (head, body) = answer.map_err(crate::x509::refusals::of_server)?.into_parts();
+            let (mut body, mut bytes) = (Limited::new(body, bytes_max), Vec::new());
+            while let Some(frame) = timeout_at(soon(), body.frame()).await.with_context(silent)? {
+                let frame = frame.map_err(|error| incomplete(&*error, bytes_max))?;
+                bytes.extend_from_slice(&frame.into_data().unwrap_or_default());
+            }
+            Ok(Response::from_parts(head, Bytes::from(bytes)))
         };
         timeout_at(Instant::now() + timeout, sent).await.with_context(|| format!("no answer within {timeout:?}"))?
     }
@@ -107,10 +126,15 @@ impl HttpClient {
 async fn body(answer: Response<Incoming>, bytes_max: usize) -> Result<Bytes> {
     match Limited::new(answer.into_body(), bytes_max).collect().await {
         Ok(body) => Ok(body.to_bytes()),
-        Err(error) if error.is::<LengthLimitError>() => {
-            bail!("the answer is larger than the limit of {bytes_max} bytes; check the address, or make it smaller")
-        }
-        Err(error) => Err(anyhow!("the answer is cut short: {error}")),
+        Err(error) => Err(incomplete(&*error, bytes_max)),
+    }
+}
+
+fn incomplete(error: &(dyn std::error::Error + Send + Sync + 'static), bytes_max: usize) -> anyhow::Error {
+    if error.is::<LengthLimitError>() {
+        anyhow!("the answer is larger than the limit of {bytes_max} bytes; check the address, or make it smaller")
+    } else {
+        anyhow!("the answer is cut short: {error}")
     }
 }
 

@@ -31,9 +31,18 @@ impl StopSignals {
 
     /// Restores the default: both signals end the process at once.
     pub fn give_back(self) {
+        extern "C" fn exit(signal: libc::c_int) {
+            // SAFETY: `_exit` may be called in a handler.
+            unsafe { libc::_exit(128 + signal) }
+        }
+        // For the first process of a container, the default is to ignore them.
+        let handler = match std::process::id() {
+            1 => exit as extern "C" fn(libc::c_int) as libc::sighandler_t,
+            _ => libc::SIG_DFL,
+        };
         for number in [libc::SIGTERM, libc::SIGINT] {
-            // SAFETY: `signal` takes no pointer here, and `SIG_DFL` runs no code of this process.
-            unsafe { libc::signal(number, libc::SIG_DFL) };
+            // SAFETY: either handler only ends the process.
+            unsafe { libc::signal(number, handler) };
         }
     }
 }

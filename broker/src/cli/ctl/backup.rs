@@ -1,24 +1,32 @@
-//! `mqtt-broker ctl backup`: takes a backup through the admin API, reads one, restores one, or removes one.
+//! `mqtt-broker ctl backup`: takes a backup through the admin API, or reads, restores, lists or removes backups.
 
 mod bar;
 mod brokers;
+mod captures;
+mod interruption;
+mod list;
+mod partial;
+mod pipe;
 mod place;
 mod report;
+mod restore;
 mod s3;
+mod take;
 
-use std::io::{self, Write};
+use std::io::{self, Write as _};
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
-use mqtt_backup::Summary;
+use mqtt_backup::Keys;
 
-use self::place::Place;
+use self::place::{Place, Stored};
 use self::report::Report;
 use super::{answer, say};
+use crate::backup_keys;
 use crate::cli::{BackupAction, BackupArguments, CtlArguments};
 
 pub(super) fn run(asked: &CtlArguments, arguments: &BackupArguments) -> Result<()> {
-    let done = act(asked, arguments);
+    let done = interruption::during(arguments.summary.clone(), || act(asked, arguments));
     let saved = arguments.summary.as_ref().map_or(Ok(()), |file| report::save(file, &done));
     let report = done?;
     let text = answer(asked, &report.json, |_| report.text.clone());
@@ -29,37 +37,49 @@ pub(super) fn run(asked: &CtlArguments, arguments: &BackupArguments) -> Result<(
 fn act(asked: &CtlArguments, arguments: &BackupArguments) -> Result<Report> {
     let writes = matches!(arguments.action, None | Some(BackupAction::Pack { .. }));
     ensure!(writes || !arguments.verify, "--verify is for a backup that is being written; use `backup verify`");
+    let keys = backup_keys::read(arguments.identity.as_deref())?;
     match &arguments.action {
         None => {
-            let place = Place::parse(arguments.file.as_ref().context("name a file for the backup")?)?;
-            write(&place, arguments.verify, |output, folder| brokers::take(&asked.broker, output, folder))
+            let file = arguments.file.as_ref().context("name a file for the backup")?;
+            write(file, arguments, keys, |place, keys| take::run(&asked.broker, place, keys))
         }
-        Some(BackupAction::Pack { file }) => {
-            write(&Place::parse(file)?, arguments.verify, |output, _| mqtt_backup::pack(io::stdin().lock(), output))
-        }
-        Some(BackupAction::Inspect { file }) => {
-            Ok(Report::of(&Place::parse(file)?.read(|input, progress| mqtt_backup::scan(input, progress))?))
-        }
-        Some(BackupAction::Verify { file }) => Ok(Report::of(&Place::parse(file)?.verify()?)),
-        Some(BackupAction::Restore { file }) => brokers::restore(&asked.broker, &Place::parse(file)?),
+        Some(BackupAction::Pack { file }) => write(file, arguments, keys, |place, keys| {
+            place.write(keys, |output| mqtt_backup::pack(io::stdin().lock(), output))
+        }),
+        Some(BackupAction::Inspect { file }) => Ok(Report::of(&Place::parse(file)?.scan(&keys)?)),
+        Some(BackupAction::Verify { file }) => Ok(Report::of(&Place::parse(file)?.verify(&keys)?)),
+        Some(BackupAction::Restore { file }) => restore::run(&asked.broker, &Place::parse(file)?.lasting()?, &keys),
         Some(BackupAction::Delete { file }) => {
             let place = Place::parse(file)?;
-            Ok(Report::of_deletion(&place.to_string(), place.delete()?))
+            Ok(Report::of_deletion(&place.to_string(), place.delete(&keys)?))
         }
+        Some(BackupAction::List { place }) => list::run(place, &keys),
     }
 }
 
-fn write(place: &Place, verify: bool, fill: impl FnOnce(&mut dyn Write, &Path) -> Result<Summary>) -> Result<Report> {
+fn write(
+    file: &Path,
+    arguments: &BackupArguments,
+    mut keys: Keys,
+    fill: impl FnOnce(&Place, &Keys) -> Result<Stored>,
+) -> Result<Report> {
+    let place = Place::parse(file)?;
     let is_beside_backup = matches!(place, Place::Standard);
-    ensure!(!(verify && is_beside_backup), "--verify cannot read standard output again; name a file");
-    let written = place.write(fill)?;
+    ensure!(!(arguments.verify && is_beside_backup), "--verify cannot read standard output again; name a file");
+    for (number, recipient) in (1..).zip(&arguments.recipient) {
+        keys.add_recipient(recipient).with_context(|| format!("recipient {number}"))?;
+    }
+    if arguments.verify {
+        keys.add_own_identity();
+    }
+    let written = fill(&place, &keys)?;
     let report = Report { is_beside_backup, ..Report::of(&written) };
-    if !verify {
+    if !arguments.verify {
         return Ok(report);
     }
-    let read = place.verify().context("the backup is written, but not verified")?;
+    let read = place.verify(&keys).context("the backup is written, but not verified")?;
     ensure!(
-        read.fingerprint == written.fingerprint,
+        read.summary.fingerprint == written.summary.fingerprint,
         "{place} has been replaced meanwhile; give each backup its own name"
     );
     Ok(report.with("verified", "it was read again and verified"))

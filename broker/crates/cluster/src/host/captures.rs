@@ -73,7 +73,8 @@ impl Captures {
     fn begin(&mut self, replicas: &Replicas, number: u64, shard: ShardId, next_index: u64) -> Answer {
         self.tick();
         if self.0.len() >= BACKUPS_MAX && !self.0.contains_key(&number) {
-            return Err(Failure::Final(format!("{BACKUPS_MAX} backups are being taken; wait until one has ended")));
+            // Those of a killed program expire soon.
+            return Err(Failure::Temporary(format!("{BACKUPS_MAX} backups are being taken; wait until one has ended")));
         }
         let group = replicas.group(shard).filter(|group| {
             // A snapshot from the leader would replace the captured log.

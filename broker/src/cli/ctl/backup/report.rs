@@ -7,6 +7,7 @@ use mqtt_backup::Summary;
 use mqtt_runtime::progress::size;
 use serde_json::{Value, json};
 
+use super::place::Stored;
 use crate::cli::ctl::table::printable;
 
 /// As much as Kubernetes keeps of a termination message.
@@ -20,10 +21,8 @@ pub(super) struct Report {
 }
 
 impl Report {
-    pub(super) fn of(Summary { header, counts, bytes, .. }: &Summary) -> Report {
-        let time = jiff::Timestamp::from_second((header.time_ms / 1000) as i64)
-            .map(|time| time.to_string())
-            .unwrap_or_default();
+    pub(super) fn of(Stored { summary: Summary { header, counts, .. }, bytes, is_encrypted }: &Stored) -> Report {
+        let time = time(header.time_ms);
         let queues: Vec<&str> = header.message_queues.iter().map(|queue| &*queue.name).collect();
         let json = json!({
             "time": time, "release": header.release, "cluster": header.cluster, "shards": header.shards, "bytes": bytes,
@@ -44,7 +43,8 @@ impl Report {
             queues.len(),
             counts.stored_messages,
         );
-        Report { json, text, is_beside_backup: false }
+        let report = Report { json, text, is_beside_backup: false };
+        if *is_encrypted { report.with("encrypted", "it is encrypted") } else { report }
     }
 
     pub(super) fn of_deletion(place: &str, existed: bool) -> Report {
@@ -58,6 +58,11 @@ impl Report {
         self.text += &format!("{line}\n");
         self
     }
+}
+
+/// A time in RFC 3339, to the second.
+pub(super) fn time(time_ms: u64) -> String {
+    jiff::Timestamp::from_second((time_ms / 1000) as i64).map(|time| time.to_string()).unwrap_or_default()
 }
 
 /// Writes the file of `--summary`, in place: it may be a mounted file.
@@ -80,6 +85,11 @@ fn summary(done: &Result<Report>) -> String {
 
 /// Leaves out what has no bound, as far as necessary, so that the rest stays JSON.
 fn fitting(mut json: Value) -> String {
+    while json.to_string().len() > SUMMARY_BYTES_MAX
+        && let Some(backups) = json.get_mut("backups").and_then(Value::as_array_mut).filter(|all| !all.is_empty())
+    {
+        backups.truncate(backups.len() * 3 / 4);
+    }
     for key in ["message_queues", "cluster", "release"] {
         if json.to_string().len() > SUMMARY_BYTES_MAX
             && let Some(object) = json.as_object_mut()

@@ -1,6 +1,6 @@
 //! Reads an object piece by piece, one piece ahead. No connection has to outlast a slow reader or an outage.
 
-use std::io::{self, Read};
+use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 
 use anyhow::{Context as _, Result, ensure};
@@ -13,7 +13,7 @@ use super::{Object, Pending, element};
 
 pub(super) const PIECE_BYTES: u64 = 8 << 20;
 /// The first piece is small, since some readers want only the beginning.
-const FIRST_PIECE_BYTES: u64 = 64 << 10;
+const FIRST_PIECE_BYTES: u64 = mqtt_backup::PROBE_BYTES;
 
 type Piece = (ObjectMeta, Bytes);
 
@@ -21,6 +21,8 @@ pub(in crate::cli::ctl::backup) struct Download<'o> {
     object: &'o Object,
     size: u64,
     e_tag: Option<String>,
+    /// The last piece, and the rest of it.
+    piece: Bytes,
     unread: Bytes,
     /// Where `unread` ends.
     offset: u64,
@@ -47,6 +49,7 @@ impl Download<'_> {
             size,
             e_tag,
             offset: unread.len() as u64,
+            piece: unread.clone(),
             unread,
             ahead: None,
         };
@@ -63,7 +66,7 @@ impl Download<'_> {
         ensure!(meta.size == self.size && meta.e_tag == self.e_tag, "it was replaced while it was read; try again");
         ensure!(!bytes.is_empty(), "the server sends no data; try again");
         self.offset += bytes.len() as u64;
-        (self.unread, self.ahead) = (bytes, self.request());
+        (self.piece, self.unread, self.ahead) = (bytes.clone(), bytes, self.request());
         Ok(())
     }
 
@@ -82,7 +85,24 @@ impl Read for Download<'_> {
     }
 }
 
-async fn get(store: AmazonS3, key: Path, range: Range<u64>) -> object_store::Result<Piece> {
+impl Seek for Download<'_> {
+    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+        let target = match to {
+            SeekFrom::Start(offset) => Some(offset),
+            SeekFrom::End(distance) => self.size.checked_add_signed(distance),
+            SeekFrom::Current(distance) => (self.offset - self.unread.len() as u64).checked_add_signed(distance),
+        };
+        let (target, start) = (target.ok_or(io::ErrorKind::InvalidInput)?, self.offset - self.piece.len() as u64);
+        if (start..=self.offset).contains(&target) {
+            self.unread = self.piece.slice((target - start) as usize..);
+        } else {
+            (self.piece, self.unread, self.offset, self.ahead) = (Bytes::new(), Bytes::new(), target, None);
+        }
+        Ok(target)
+    }
+}
+
+pub(super) async fn get(store: AmazonS3, key: Path, range: Range<u64>) -> object_store::Result<Piece> {
     let found = store.get_opts(&key, GetOptions { range: Some(range.into()), ..GetOptions::default() }).await?;
     Ok((found.meta.clone(), found.bytes().await?))
 }

@@ -69,7 +69,7 @@ impl Settings {
         named.map_or_else(|| format!("https://s3.{region}.amazonaws.com"), str::to_owned)
     }
 
-    pub(super) fn store(&self, bucket: &str) -> Result<AmazonS3> {
+    pub(super) fn store(&self, bucket: &str) -> Result<(AmazonS3, Transport)> {
         let mut builder = AmazonS3Builder::new();
         for (name, value) in &self.0 {
             if let Ok(key) = name.to_ascii_lowercase().parse() {
@@ -89,7 +89,8 @@ impl Settings {
         };
         // Some servers can only delete single objects.
         let builder = builder.with_bucket_name(bucket).with_allow_http(is_plain).with_disable_bulk_delete(true);
-        Ok(builder.with_retry(retry).with_http_connector(Transport::new(client)).build()?)
+        let transport = Transport::new(client);
+        Ok((builder.with_retry(retry).with_http_connector(transport.clone()).build()?, transport))
     }
 
     /// Has `show` put an error into words, from a text without the secrets.

@@ -8,46 +8,94 @@ use mqtt_runtime::progress::size;
 use object_store::MultipartId;
 use object_store::multipart::{MultipartStore as _, PartId};
 
+use super::completion::{Ending, complete};
 use super::{Object, Pending};
+use crate::cli::ctl::backup::interruption::{Cleanup, locked};
 
 /// The most that S3 takes.
 const PARTS_MAX: usize = 10_000;
 
-/// It is aborted if it is dropped before it is complete.
+/// Some servers demand equal parts. The size of a backup is not known before, and small ones shall need little memory; so one that
+/// outgrows small parts is taken again with large ones.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum PartSize {
+    #[default]
+    Small,
+    Outgrown,
+    Large,
+}
+
+/// It is aborted if it is dropped or interrupted before it is complete.
 pub(in crate::cli::ctl::backup) struct Upload<'o> {
     object: &'o Object,
     id: MultipartId,
     sent: Vec<PartId>,
     sending: Option<Pending<PartId>>,
-    /// The number of the part that is being filled, and its bytes.
-    filling: (usize, Vec<u8>),
-    is_complete: bool,
+    filling: Vec<u8>,
+    part_bytes: usize,
+    ending: Ending,
+    /// `None` once it is complete.
+    abort: Option<Cleanup>,
+}
+
+impl PartSize {
+    fn bytes(self) -> usize {
+        if self == PartSize::Large { 64 << 20 } else { 8 << 20 }
+    }
+
+    fn admit(&mut self, index: usize) -> Result<()> {
+        if index >= PARTS_MAX && *self == PartSize::Small {
+            *self = PartSize::Outgrown;
+        }
+        ensure!(
+            index < PARTS_MAX,
+            "it is over the limit of {PARTS_MAX} parts of {} for S3; pipe it with - to another program",
+            size(self.bytes() as u64)
+        );
+        Ok(())
+    }
+
+    pub(super) fn enlarge(&mut self) -> bool {
+        let is_outgrown = *self == PartSize::Outgrown;
+        if is_outgrown {
+            *self = PartSize::Large;
+        }
+        is_outgrown
+    }
 }
 
 impl Upload<'_> {
     pub(in crate::cli::ctl::backup) fn begin(object: &Object) -> Result<Upload<'_>> {
-        let id = object.wait(object.start(|store, key| async move { store.create_multipart(&key).await }))?;
-        Ok(Upload { object, id, sent: Vec::new(), sending: None, filling: (0, Vec::new()), is_complete: false })
+        let create = || object.wait(object.start(|store, key| async move { store.create_multipart(&key).await }));
+        let copy = object.clone();
+        let (id, abort) = Cleanup::of(create, move |id: &MultipartId| copy.abort(id))?;
+        let (part_bytes, ending) = (locked(&object.bucket.part_size).bytes(), Ending::default());
+        Ok(Upload {
+            object,
+            id,
+            sent: Vec::new(),
+            sending: None,
+            filling: Vec::new(),
+            part_bytes,
+            ending,
+            abort: Some(abort),
+        })
     }
 
     pub(in crate::cli::ctl::backup) fn complete(mut self) -> Result<()> {
         self.send()?;
         self.settle()?;
-        let (object, id, parts) = (self.object, self.id.clone(), mem::take(&mut self.sent));
-        object.wait(object.start(|store, key| async move { store.complete_multipart(&key, &id, parts).await }))?;
-        self.is_complete = true;
+        let (id, parts, ending) = (self.id.clone(), mem::take(&mut self.sent), mem::take(&mut self.ending));
+        self.object.wait(self.object.start(|store, key| complete(store, key, id, parts, ending)))?;
+        self.abort = None;
         Ok(())
     }
 
     fn send(&mut self) -> Result<()> {
         self.settle()?;
-        let (id, index) = (self.id.clone(), self.filling.0);
-        ensure!(
-            index < PARTS_MAX,
-            "it is over the limit of {} for S3; pipe it with - to another program",
-            size(bytes_max())
-        );
-        let (_, bytes) = mem::replace(&mut self.filling, (index + 1, Vec::new()));
+        let (id, index, bytes) = (self.id.clone(), self.sent.len(), mem::take(&mut self.filling));
+        locked(&self.object.bucket.part_size).admit(index)?;
+        self.ending.add(&bytes);
         let part = self.object.start(|store, key| async move { store.put_part(&key, &id, index, bytes.into()).await });
         self.sending = Some(part);
         Ok(())
@@ -62,13 +110,12 @@ impl Upload<'_> {
 
 impl Write for Upload<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.filling.1.len() == part_bytes(self.filling.0) {
+        if self.filling.len() == self.part_bytes {
             self.send().map_err(io::Error::other)?;
         }
-        let (index, part) = &mut self.filling;
-        let room = part_bytes(*index) - part.len();
-        part.reserve_exact(room);
-        part.write(&bytes[..bytes.len().min(room)])
+        let room = self.part_bytes - self.filling.len();
+        self.filling.reserve_exact(room);
+        self.filling.write(&bytes[..bytes.len().min(room)])
     }
 
     /// Only the last part may be small.
@@ -79,27 +126,12 @@ impl Write for Upload<'_> {
 
 impl Drop for Upload<'_> {
     fn drop(&mut self) {
-        if self.is_complete {
-            return;
-        }
-        // A part that arrives after the abort may be kept. Its error would not be the first.
-        let _ = self.settle();
-        let (object, id) = (self.object, self.id.clone());
-        if let Err(error) =
-            object.wait(object.start(|store, key| async move { store.abort_multipart(&key, &id).await }))
-        {
-            tracing::warn!("the parts of {object} may take space until a lifecycle rule removes them: {error:#}");
+        if let Some(abort) = self.abort.take() {
+            // A part that arrives after the abort may be kept. Its error would not be the first.
+            let _ = self.settle();
+            abort.run();
         }
     }
-}
-
-/// Parts grow from 8 to 64 MiB: the size of a backup is not known before, and small ones shall need little memory.
-fn part_bytes(index: usize) -> usize {
-    (8 << 20) << (index / 1000).min(3)
-}
-
-fn bytes_max() -> u64 {
-    (0..PARTS_MAX).map(|index| part_bytes(index) as u64).sum()
 }
 
 #[cfg(test)]
@@ -107,7 +139,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_parts_hold_hundreds_of_gibibytes_in_little_memory() {
-        assert_eq!((part_bytes(0) >> 20, part_bytes(PARTS_MAX - 1) >> 20, bytes_max() >> 30), (8, 64, 492));
+    fn parts_grow_once_and_only_for_the_next_upload() {
+        let mut parts = PartSize::default();
+        for (gibibytes, grows) in [(78, true), (625, false)] {
+            assert!(parts.admit(PARTS_MAX - 1).is_ok() && !parts.enlarge());
+            assert!(parts.admit(PARTS_MAX).is_err());
+            assert_eq!(((parts.bytes() * PARTS_MAX) >> 30, parts.enlarge()), (gibibytes, grows));
+        }
     }
 }
