@@ -131,6 +131,7 @@ async function keepOneOut({ operator, plant, round }) {
   await operator.page.getByLabel("Ban by").selectOption("Address");
   await operator.page.getByLabel("Duration").selectOption("Until it is lifted");
   await operator.page.getByLabel("Client id, user or address").fill("192.0.2.0/24");
+  await operator.sees(operator.dialog, /disconnects (at least )?0 of/);
   await operator.agrees("Ban", "Banned 192.0.2.0/24");
   await operator.sees("Bans in force", id, "Sends <b>nonsense</b>", /in (59 min|1 h)/, /192.0.2.0\/24 Address .* never/);
   await operator.looks(`${round}-bans`);

@@ -79,7 +79,7 @@ export function openBan(suspect) {
       // A quick hand must not ban many before their number is shown.
       if (!counted && body.kind !== "client_id") {
         const found = await recount();
-        const isFew = found && "count" in found && found.count <= 1;
+        const isFew = found && "count" in found && found.count <= 1 && !found.missing.length;
         if (!isFew || !isWanted()) throw new Error("Nobody is banned yet. Check the number of clients, then press Ban again.");
       }
       await ask("POST", "bans", {}, { body });
