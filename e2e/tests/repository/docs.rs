@@ -197,8 +197,9 @@ fn every_variable_of_the_tests_is_explained() {
 }
 
 /// Capitalized words in the operator's sources that are not reasons.
-const NO_REASONS: [&str; 32] = [
+const NO_REASONS: [&str; 33] = [
     "Always",
+    "Bound",
     "ClusterIP",
     "ConfigMap",
     "ContainerCreating",
