@@ -151,6 +151,156 @@ spec:
                     - claimName
                     type: object
                 type: object
+              encryption:
+                description: Encrypts with age, to `recipients`, to `identity`, or to both. With brokers before release 0.4, no backup is written.
+                minProperties: 1
+                nullable: true
+                properties:
+                  identity:
+                    description: Secret with an identity, as `age-keygen` writes it. The key defaults to `identity`. Keep a copy outside of Kubernetes.
+                    nullable: true
+                    properties:
+                      key:
+                        description: Key in the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  recipients:
+                    description: Public keys, as `age-keygen` prints them. The identity of any of them opens the backup.
+                    items:
+                      maxLength: 2048
+                      minLength: 62
+                      pattern: ^age1[a-z0-9]+$
+                      type: string
+                    maxItems: 16
+                    minItems: 1
+                    type: array
+                type: object
+              job:
+                description: Variables and resources of the Jobs.
+                nullable: true
+                properties:
+                  env:
+                    description: Variables, such as `HTTPS_PROXY` or `AWS_SERVER_SIDE_ENCRYPTION`. Those that could give away the admin token are refused.
+                    items:
+                      description: An environment variable.
+                      properties:
+                        name:
+                          description: Name of the variable.
+                          maxLength: 253
+                          pattern: ^[A-Za-z_][A-Za-z0-9_]*$
+                          type: string
+                        value:
+                          description: Its value. `$(NAME)` is not replaced.
+                          maxLength: 8192
+                          nullable: true
+                          type: string
+                        valueFrom:
+                          description: Where its value is, instead of `value`.
+                          maxProperties: 1
+                          minProperties: 1
+                          nullable: true
+                          properties:
+                            configMapKeyRef:
+                              description: A key of a ConfigMap.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                            secretKeyRef:
+                              description: 'A key of a Secret, which needs the label `mqttbroker.dev/backups: "true"`.'
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                          type: object
+                      required:
+                      - name
+                      type: object
+                    maxItems: 64
+                    type: array
+                  envFrom:
+                    description: ConfigMaps and Secrets whose keys all become variables.
+                    items:
+                      description: An object whose keys all become variables.
+                      maxProperties: 1
+                      minProperties: 1
+                      properties:
+                        configMapRef:
+                          description: A ConfigMap.
+                          nullable: true
+                          properties:
+                            name:
+                              description: Name of the object.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        secretRef:
+                          description: 'A Secret, which needs the label `mqttbroker.dev/backups: "true"`.'
+                          nullable: true
+                          properties:
+                            name:
+                              description: Name of the object.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - name
+                          type: object
+                      type: object
+                    maxItems: 16
+                    type: array
+                  resources:
+                    description: CPU and memory. Where nothing is set, a Job requests 100m CPU and 256Mi, and has the limits of a broker.
+                    properties:
+                      limits:
+                        additionalProperties:
+                          x-kubernetes-int-or-string: true
+                        description: Resource limits of the container.
+                        type: object
+                      requests:
+                        additionalProperties:
+                          x-kubernetes-int-or-string: true
+                        description: Resource requests of the container.
+                        type: object
+                    type: object
+                type: object
               timeoutSeconds:
                 default: 21600
                 description: Time after which a backup that is still being taken fails.
@@ -173,6 +323,10 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              cluster:
+                description: Id of the cluster whose state the backup holds, or `unknown`. A cluster that is restored or begins anew has another.
+                nullable: true
+                type: string
               conditions:
                 default: []
                 description: 'The condition `Ready`: the backup is complete and verified. Its message says what it waits for, or has the error.'
@@ -216,6 +370,11 @@ spec:
                 description: Name of the file, for `restoreFrom`. No other resource writes to it.
                 nullable: true
                 type: string
+              jobs:
+                description: How many Jobs were made to take it. One that is deleted before its result is known is made again.
+                format: int32
+                nullable: true
+                type: integer
               location:
                 description: 'Where the file is: `s3://BUCKET/KEY` or `CLAIM:PATH`.'
                 nullable: true
@@ -245,7 +404,7 @@ spec:
                 type: string
               verified:
                 default: false
-                description: Whether the file was read back and found whole.
+                description: Whether the file was read back and found whole. False again once a schedule has begun to delete it.
                 type: boolean
             type: object
         required:
@@ -402,9 +561,161 @@ spec:
                     - claimName
                     type: object
                 type: object
+              encryption:
+                description: Encrypts with age, to `recipients`, to `identity`, or to both. With brokers before release 0.4, no backup is written.
+                minProperties: 1
+                nullable: true
+                properties:
+                  identity:
+                    description: Secret with an identity, as `age-keygen` writes it. The key defaults to `identity`. Keep a copy outside of Kubernetes.
+                    nullable: true
+                    properties:
+                      key:
+                        description: Key in the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  recipients:
+                    description: Public keys, as `age-keygen` prints them. The identity of any of them opens the backup.
+                    items:
+                      maxLength: 2048
+                      minLength: 62
+                      pattern: ^age1[a-z0-9]+$
+                      type: string
+                    maxItems: 16
+                    minItems: 1
+                    type: array
+                type: object
+              job:
+                description: Variables and resources of the Jobs.
+                nullable: true
+                properties:
+                  env:
+                    description: Variables, such as `HTTPS_PROXY` or `AWS_SERVER_SIDE_ENCRYPTION`. Those that could give away the admin token are refused.
+                    items:
+                      description: An environment variable.
+                      properties:
+                        name:
+                          description: Name of the variable.
+                          maxLength: 253
+                          pattern: ^[A-Za-z_][A-Za-z0-9_]*$
+                          type: string
+                        value:
+                          description: Its value. `$(NAME)` is not replaced.
+                          maxLength: 8192
+                          nullable: true
+                          type: string
+                        valueFrom:
+                          description: Where its value is, instead of `value`.
+                          maxProperties: 1
+                          minProperties: 1
+                          nullable: true
+                          properties:
+                            configMapKeyRef:
+                              description: A key of a ConfigMap.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                            secretKeyRef:
+                              description: 'A key of a Secret, which needs the label `mqttbroker.dev/backups: "true"`.'
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                          type: object
+                      required:
+                      - name
+                      type: object
+                    maxItems: 64
+                    type: array
+                  envFrom:
+                    description: ConfigMaps and Secrets whose keys all become variables.
+                    items:
+                      description: An object whose keys all become variables.
+                      maxProperties: 1
+                      minProperties: 1
+                      properties:
+                        configMapRef:
+                          description: A ConfigMap.
+                          nullable: true
+                          properties:
+                            name:
+                              description: Name of the object.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        secretRef:
+                          description: 'A Secret, which needs the label `mqttbroker.dev/backups: "true"`.'
+                          nullable: true
+                          properties:
+                            name:
+                              description: Name of the object.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - name
+                          type: object
+                      type: object
+                    maxItems: 16
+                    type: array
+                  resources:
+                    description: CPU and memory. Where nothing is set, a Job requests 100m CPU and 256Mi, and has the limits of a broker.
+                    properties:
+                      limits:
+                        additionalProperties:
+                          x-kubernetes-int-or-string: true
+                        description: Resource limits of the container.
+                        type: object
+                      requests:
+                        additionalProperties:
+                          x-kubernetes-int-or-string: true
+                        description: Resource requests of the container.
+                        type: object
+                    type: object
+                type: object
               keep:
                 default: 7
-                description: How many verified backups are kept. Older ones are deleted with their files. Of failed ones, the newest three are kept.
+                description: |-
+                  How many verified backups of each cluster are kept. Older ones are deleted with their files, unless a `restoreFrom` names them.
+                  Of failed ones, the newest three are kept until as many as this are verified after them.
                 format: int32
                 maximum: 1000.0
                 minimum: 1.0
@@ -412,7 +723,7 @@ spec:
               schedule:
                 description: |-
                   When, in cron format, such as `0 3 * * *` or `@hourly`. Of six fields, the first is the second. No backup begins while another
-                  is unfinished, and one makes up for all times that were missed.
+                  is unfinished, and one makes up for all times that were missed. The first is taken at once, also for a new destination.
                 maxLength: 256
                 minLength: 1
                 type: string
@@ -446,7 +757,7 @@ spec:
             properties:
               conditions:
                 default: []
-                description: 'The condition `Ready`: the schedule is valid, its last backup has not failed, and old ones can be deleted.'
+                description: 'The condition `Ready`: the last backup is verified, the next is neither hindered nor overdue, and old ones can be deleted.'
                 items:
                   properties:
                     lastTransitionTime:
@@ -487,12 +798,32 @@ spec:
                 description: When the first backup after that one is due, or was. Unset while the schedule is suspended.
                 format: date-time
                 type: string
+              kept:
+                description: The backups that stay beyond `keep`, and why; at most the newest 100.
+                items:
+                  description: A backup that its schedule does not delete.
+                  properties:
+                    message:
+                      description: The same in words, with the way to delete it.
+                      type: string
+                    name:
+                      description: Name of the `MqttBackup`.
+                      type: string
+                    reason:
+                      description: '`RestoreSource`, `EarlierCluster`, `ClusterUnknown` or `Copied`.'
+                      type: string
+                  required:
+                  - message
+                  - name
+                  - reason
+                  type: object
+                type: array
               lastBackupTime:
                 description: Time of the last verified backup.
                 format: date-time
                 type: string
               lastScheduleTime:
-                description: The last scheduled time for which an `MqttBackup` was made.
+                description: The last time for which an `MqttBackup` was made, other than to repeat a failed one.
                 format: date-time
                 type: string
               observedGeneration:
@@ -560,6 +891,14 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - description: the reason of the condition Ready
+      jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Status
+      type: string
+    - description: the reason of the condition Degraded
+      jsonPath: .status.conditions[?(@.type=="Degraded")].reason
+      name: Health
+      type: string
     - jsonPath: .status.conditions[?(@.type=="Available")].status
       name: Available
       priority: 1
@@ -1968,11 +2307,11 @@ spec:
                     description: |-
                       Size of those messages together, with topics, properties and 64 bytes for each. Unset: the disk is the limit. Before cluster
                       version 4, it defaults to 64 MiB, and more than 128 MiB count as that.
-                    format: int64
                     maximum: 1000000000000000.0
                     minimum: 1.0
                     nullable: true
-                    type: integer
+                    pattern: ^([1-9][0-9]{0,15}|([1-9][0-9]{0,15}([.][0-9]{1,3})?|0[.]0?[1-9][0-9]{0,2})([kMGTP]|[KMGTP]i))$
+                    x-kubernetes-int-or-string: true
                   classes:
                     description: Up to 32 classes of sessions with other limits, by user or client id. The first class that matches a session applies.
                     items:
@@ -1980,11 +2319,11 @@ spec:
                       properties:
                         bytesMax:
                           description: Size of those messages together. Defaults to `queues.bytesMax`.
-                          format: int64
                           maximum: 1000000000000000.0
                           minimum: 1.0
                           nullable: true
-                          type: integer
+                          pattern: ^([1-9][0-9]{0,15}|([1-9][0-9]{0,15}([.][0-9]{1,3})?|0[.]0?[1-9][0-9]{0,2})([kMGTP]|[KMGTP]i))$
+                          x-kubernetes-int-or-string: true
                         clientId:
                           description: Pattern for the client id, in the same form. A class needs at least one pattern; with two, both must match.
                           maxLength: 128
@@ -2205,18 +2544,18 @@ spec:
                   limits:
                     additionalProperties:
                       x-kubernetes-int-or-string: true
-                    description: Resource limits of the broker container.
+                    description: Resource limits of the container.
                     type: object
                   requests:
                     additionalProperties:
                       x-kubernetes-int-or-string: true
-                    description: Resource requests of the broker container.
+                    description: Resource requests of the container.
                     type: object
                 type: object
               restoreFrom:
                 description: |-
                   A backup that a new cluster restores before it serves anybody; the condition `Restored` says how far it is. A cluster that exists
-                  ignores it. Removing it afterwards restarts no broker.
+                  ignores it until it begins anew. Removing it afterwards restarts no broker.
                 nullable: true
                 properties:
                   file:
@@ -2224,6 +2563,140 @@ spec:
                     maxLength: 255
                     pattern: ^[A-Za-z0-9_][A-Za-z0-9_.:-]*$
                     type: string
+                  identity:
+                    description: Secret with the age identity that opens an encrypted backup. The key defaults to `identity`.
+                    nullable: true
+                    properties:
+                      key:
+                        description: Key in the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  job:
+                    description: Variables and resources of the Job.
+                    nullable: true
+                    properties:
+                      env:
+                        description: Variables, such as `HTTPS_PROXY` or `AWS_SERVER_SIDE_ENCRYPTION`. Those that could give away the admin token are refused.
+                        items:
+                          description: An environment variable.
+                          properties:
+                            name:
+                              description: Name of the variable.
+                              maxLength: 253
+                              pattern: ^[A-Za-z_][A-Za-z0-9_]*$
+                              type: string
+                            value:
+                              description: Its value. `$(NAME)` is not replaced.
+                              maxLength: 8192
+                              nullable: true
+                              type: string
+                            valueFrom:
+                              description: Where its value is, instead of `value`.
+                              maxProperties: 1
+                              minProperties: 1
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: A key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: 'A key of a Secret, which needs the label `mqttbroker.dev/backups: "true"`.'
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
+                          required:
+                          - name
+                          type: object
+                        maxItems: 64
+                        type: array
+                      envFrom:
+                        description: ConfigMaps and Secrets whose keys all become variables.
+                        items:
+                          description: An object whose keys all become variables.
+                          maxProperties: 1
+                          minProperties: 1
+                          properties:
+                            configMapRef:
+                              description: A ConfigMap.
+                              nullable: true
+                              properties:
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            secretRef:
+                              description: 'A Secret, which needs the label `mqttbroker.dev/backups: "true"`.'
+                              nullable: true
+                              properties:
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                          type: object
+                        maxItems: 16
+                        type: array
+                      resources:
+                        description: CPU and memory. Where nothing is set, a Job requests 100m CPU and 256Mi, and has the limits of a broker.
+                        properties:
+                          limits:
+                            additionalProperties:
+                              x-kubernetes-int-or-string: true
+                            description: Resource limits of the container.
+                            type: object
+                          requests:
+                            additionalProperties:
+                              x-kubernetes-int-or-string: true
+                            description: Resource requests of the container.
+                            type: object
+                        type: object
+                    type: object
                   source:
                     description: 'Where the backup is: the `destination` that it was written to.'
                     maxProperties: 1
@@ -2927,12 +3400,12 @@ spec:
                 - name
                 type: object
               bytesMax:
-                description: The same in bytes.
-                format: int64
+                description: 'The same in bytes: a number, or a quantity such as `1Gi`.'
                 maximum: 1000000000000000.0
                 minimum: 1.0
                 nullable: true
-                type: integer
+                pattern: ^([1-9][0-9]{0,15}|([1-9][0-9]{0,15}([.][0-9]{1,3})?|0[.]0?[1-9][0-9]{0,2})([kMGTP]|[KMGTP]i))$
+                x-kubernetes-int-or-string: true
               deadLetters:
                 default: false
                 description: The queue has no filters, and stores the dead letters of the groups that name it.
@@ -2945,7 +3418,7 @@ spec:
                 description: |-
                   What deleting this resource does. `WhenEmpty` waits until the queue holds no messages, not even for replay. `Discard` deletes it
                   with its messages, and also allows removing a group that has a backlog. `Retain` leaves the queue in the broker, where it goes on
-                  storing.
+                  storing. If the namespace is deleted, the resource goes at once, and a queue that remains stores nothing new.
                 enum:
                 - WhenEmpty
                 - Discard
@@ -3025,12 +3498,12 @@ spec:
                 description: Messages that stay for replay after all groups have acknowledged them. With both limits, the smaller history holds.
                 properties:
                   bytes:
-                    description: How many bytes of them stay.
-                    format: int64
+                    description: 'How many bytes of them stay: a number, or a quantity such as `1Gi`.'
                     maximum: 1000000000000000.0
                     minimum: 0.0
                     nullable: true
-                    type: integer
+                    pattern: ^(0|[1-9][0-9]{0,15}|(0|[1-9][0-9]{0,15}([.][0-9]{1,3})?|0[.]0?[1-9][0-9]{0,2})([kMGTP]|[KMGTP]i))$
+                    x-kubernetes-int-or-string: true
                   seconds:
                     description: For how long such messages stay.
                     format: int64
@@ -3567,6 +4040,7 @@ rules:
     resources: ["networkpolicies"]
     verbs: ["get", "list", "watch", "create", "patch", "delete"]
   # On OpenShift, the namespace names the user and group ids that its pods may have. A Role grants this for its own namespace.
+  # The queues of a namespace that is being deleted stop storing.
   - apiGroups: [""]
     resources: ["namespaces"]
     verbs: ["get"]

@@ -143,6 +143,156 @@ spec:
                     - claimName
                     type: object
                 type: object
+              encryption:
+                description: Encrypts with age, to `recipients`, to `identity`, or to both. With brokers before release 0.4, no backup is written.
+                minProperties: 1
+                nullable: true
+                properties:
+                  identity:
+                    description: Secret with an identity, as `age-keygen` writes it. The key defaults to `identity`. Keep a copy outside of Kubernetes.
+                    nullable: true
+                    properties:
+                      key:
+                        description: Key in the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  recipients:
+                    description: Public keys, as `age-keygen` prints them. The identity of any of them opens the backup.
+                    items:
+                      maxLength: 2048
+                      minLength: 62
+                      pattern: ^age1[a-z0-9]+$
+                      type: string
+                    maxItems: 16
+                    minItems: 1
+                    type: array
+                type: object
+              job:
+                description: Variables and resources of the Jobs.
+                nullable: true
+                properties:
+                  env:
+                    description: Variables, such as `HTTPS_PROXY` or `AWS_SERVER_SIDE_ENCRYPTION`. Those that could give away the admin token are refused.
+                    items:
+                      description: An environment variable.
+                      properties:
+                        name:
+                          description: Name of the variable.
+                          maxLength: 253
+                          pattern: ^[A-Za-z_][A-Za-z0-9_]*$
+                          type: string
+                        value:
+                          description: Its value. `$(NAME)` is not replaced.
+                          maxLength: 8192
+                          nullable: true
+                          type: string
+                        valueFrom:
+                          description: Where its value is, instead of `value`.
+                          maxProperties: 1
+                          minProperties: 1
+                          nullable: true
+                          properties:
+                            configMapKeyRef:
+                              description: A key of a ConfigMap.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                            secretKeyRef:
+                              description: 'A key of a Secret, which needs the label `mqttbroker.dev/backups: "true"`.'
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                          type: object
+                      required:
+                      - name
+                      type: object
+                    maxItems: 64
+                    type: array
+                  envFrom:
+                    description: ConfigMaps and Secrets whose keys all become variables.
+                    items:
+                      description: An object whose keys all become variables.
+                      maxProperties: 1
+                      minProperties: 1
+                      properties:
+                        configMapRef:
+                          description: A ConfigMap.
+                          nullable: true
+                          properties:
+                            name:
+                              description: Name of the object.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        secretRef:
+                          description: 'A Secret, which needs the label `mqttbroker.dev/backups: "true"`.'
+                          nullable: true
+                          properties:
+                            name:
+                              description: Name of the object.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - name
+                          type: object
+                      type: object
+                    maxItems: 16
+                    type: array
+                  resources:
+                    description: CPU and memory. Where nothing is set, a Job requests 100m CPU and 256Mi, and has the limits of a broker.
+                    properties:
+                      limits:
+                        additionalProperties:
+                          x-kubernetes-int-or-string: true
+                        description: Resource limits of the container.
+                        type: object
+                      requests:
+                        additionalProperties:
+                          x-kubernetes-int-or-string: true
+                        description: Resource requests of the container.
+                        type: object
+                    type: object
+                type: object
               timeoutSeconds:
                 default: 21600
                 description: Time after which a backup that is still being taken fails.
@@ -165,6 +315,10 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              cluster:
+                description: Id of the cluster whose state the backup holds, or `unknown`. A cluster that is restored or begins anew has another.
+                nullable: true
+                type: string
               conditions:
                 default: []
                 description: 'The condition `Ready`: the backup is complete and verified. Its message says what it waits for, or has the error.'
@@ -208,6 +362,11 @@ spec:
                 description: Name of the file, for `restoreFrom`. No other resource writes to it.
                 nullable: true
                 type: string
+              jobs:
+                description: How many Jobs were made to take it. One that is deleted before its result is known is made again.
+                format: int32
+                nullable: true
+                type: integer
               location:
                 description: 'Where the file is: `s3://BUCKET/KEY` or `CLAIM:PATH`.'
                 nullable: true
@@ -237,7 +396,7 @@ spec:
                 type: string
               verified:
                 default: false
-                description: Whether the file was read back and found whole.
+                description: Whether the file was read back and found whole. False again once a schedule has begun to delete it.
                 type: boolean
             type: object
         required:

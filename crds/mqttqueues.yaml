@@ -65,12 +65,12 @@ spec:
                 - name
                 type: object
               bytesMax:
-                description: The same in bytes.
-                format: int64
+                description: 'The same in bytes: a number, or a quantity such as `1Gi`.'
                 maximum: 1000000000000000.0
                 minimum: 1.0
                 nullable: true
-                type: integer
+                pattern: ^([1-9][0-9]{0,15}|([1-9][0-9]{0,15}([.][0-9]{1,3})?|0[.]0?[1-9][0-9]{0,2})([kMGTP]|[KMGTP]i))$
+                x-kubernetes-int-or-string: true
               deadLetters:
                 default: false
                 description: The queue has no filters, and stores the dead letters of the groups that name it.
@@ -83,7 +83,7 @@ spec:
                 description: |-
                   What deleting this resource does. `WhenEmpty` waits until the queue holds no messages, not even for replay. `Discard` deletes it
                   with its messages, and also allows removing a group that has a backlog. `Retain` leaves the queue in the broker, where it goes on
-                  storing.
+                  storing. If the namespace is deleted, the resource goes at once, and a queue that remains stores nothing new.
                 enum:
                 - WhenEmpty
                 - Discard
@@ -163,12 +163,12 @@ spec:
                 description: Messages that stay for replay after all groups have acknowledged them. With both limits, the smaller history holds.
                 properties:
                   bytes:
-                    description: How many bytes of them stay.
-                    format: int64
+                    description: 'How many bytes of them stay: a number, or a quantity such as `1Gi`.'
                     maximum: 1000000000000000.0
                     minimum: 0.0
                     nullable: true
-                    type: integer
+                    pattern: ^(0|[1-9][0-9]{0,15}|(0|[1-9][0-9]{0,15}([.][0-9]{1,3})?|0[.]0?[1-9][0-9]{0,2})([kMGTP]|[KMGTP]i))$
+                    x-kubernetes-int-or-string: true
                   seconds:
                     description: For how long such messages stay.
                     format: int64

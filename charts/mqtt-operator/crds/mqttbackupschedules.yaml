@@ -140,9 +140,161 @@ spec:
                     - claimName
                     type: object
                 type: object
+              encryption:
+                description: Encrypts with age, to `recipients`, to `identity`, or to both. With brokers before release 0.4, no backup is written.
+                minProperties: 1
+                nullable: true
+                properties:
+                  identity:
+                    description: Secret with an identity, as `age-keygen` writes it. The key defaults to `identity`. Keep a copy outside of Kubernetes.
+                    nullable: true
+                    properties:
+                      key:
+                        description: Key in the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  recipients:
+                    description: Public keys, as `age-keygen` prints them. The identity of any of them opens the backup.
+                    items:
+                      maxLength: 2048
+                      minLength: 62
+                      pattern: ^age1[a-z0-9]+$
+                      type: string
+                    maxItems: 16
+                    minItems: 1
+                    type: array
+                type: object
+              job:
+                description: Variables and resources of the Jobs.
+                nullable: true
+                properties:
+                  env:
+                    description: Variables, such as `HTTPS_PROXY` or `AWS_SERVER_SIDE_ENCRYPTION`. Those that could give away the admin token are refused.
+                    items:
+                      description: An environment variable.
+                      properties:
+                        name:
+                          description: Name of the variable.
+                          maxLength: 253
+                          pattern: ^[A-Za-z_][A-Za-z0-9_]*$
+                          type: string
+                        value:
+                          description: Its value. `$(NAME)` is not replaced.
+                          maxLength: 8192
+                          nullable: true
+                          type: string
+                        valueFrom:
+                          description: Where its value is, instead of `value`.
+                          maxProperties: 1
+                          minProperties: 1
+                          nullable: true
+                          properties:
+                            configMapKeyRef:
+                              description: A key of a ConfigMap.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                            secretKeyRef:
+                              description: 'A key of a Secret, which needs the label `mqttbroker.dev/backups: "true"`.'
+                              nullable: true
+                              properties:
+                                key:
+                                  description: Key in the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                          type: object
+                      required:
+                      - name
+                      type: object
+                    maxItems: 64
+                    type: array
+                  envFrom:
+                    description: ConfigMaps and Secrets whose keys all become variables.
+                    items:
+                      description: An object whose keys all become variables.
+                      maxProperties: 1
+                      minProperties: 1
+                      properties:
+                        configMapRef:
+                          description: A ConfigMap.
+                          nullable: true
+                          properties:
+                            name:
+                              description: Name of the object.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        secretRef:
+                          description: 'A Secret, which needs the label `mqttbroker.dev/backups: "true"`.'
+                          nullable: true
+                          properties:
+                            name:
+                              description: Name of the object.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - name
+                          type: object
+                      type: object
+                    maxItems: 16
+                    type: array
+                  resources:
+                    description: CPU and memory. Where nothing is set, a Job requests 100m CPU and 256Mi, and has the limits of a broker.
+                    properties:
+                      limits:
+                        additionalProperties:
+                          x-kubernetes-int-or-string: true
+                        description: Resource limits of the container.
+                        type: object
+                      requests:
+                        additionalProperties:
+                          x-kubernetes-int-or-string: true
+                        description: Resource requests of the container.
+                        type: object
+                    type: object
+                type: object
               keep:
                 default: 7
-                description: How many verified backups are kept. Older ones are deleted with their files. Of failed ones, the newest three are kept.
+                description: |-
+                  How many verified backups of each cluster are kept. Older ones are deleted with their files, unless a `restoreFrom` names them.
+                  Of failed ones, the newest three are kept until as many as this are verified after them.
                 format: int32
                 maximum: 1000.0
                 minimum: 1.0
@@ -150,7 +302,7 @@ spec:
               schedule:
                 description: |-
                   When, in cron format, such as `0 3 * * *` or `@hourly`. Of six fields, the first is the second. No backup begins while another
-                  is unfinished, and one makes up for all times that were missed.
+                  is unfinished, and one makes up for all times that were missed. The first is taken at once, also for a new destination.
                 maxLength: 256
                 minLength: 1
                 type: string
@@ -184,7 +336,7 @@ spec:
             properties:
               conditions:
                 default: []
-                description: 'The condition `Ready`: the schedule is valid, its last backup has not failed, and old ones can be deleted.'
+                description: 'The condition `Ready`: the last backup is verified, the next is neither hindered nor overdue, and old ones can be deleted.'
                 items:
                   properties:
                     lastTransitionTime:
@@ -225,12 +377,32 @@ spec:
                 description: When the first backup after that one is due, or was. Unset while the schedule is suspended.
                 format: date-time
                 type: string
+              kept:
+                description: The backups that stay beyond `keep`, and why; at most the newest 100.
+                items:
+                  description: A backup that its schedule does not delete.
+                  properties:
+                    message:
+                      description: The same in words, with the way to delete it.
+                      type: string
+                    name:
+                      description: Name of the `MqttBackup`.
+                      type: string
+                    reason:
+                      description: '`RestoreSource`, `EarlierCluster`, `ClusterUnknown` or `Copied`.'
+                      type: string
+                  required:
+                  - message
+                  - name
+                  - reason
+                  type: object
+                type: array
               lastBackupTime:
                 description: Time of the last verified backup.
                 format: date-time
                 type: string
               lastScheduleTime:
-                description: The last scheduled time for which an `MqttBackup` was made.
+                description: The last time for which an `MqttBackup` was made, other than to repeat a failed one.
                 format: date-time
                 type: string
               observedGeneration:

@@ -43,6 +43,14 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - description: the reason of the condition Ready
+      jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Status
+      type: string
+    - description: the reason of the condition Degraded
+      jsonPath: .status.conditions[?(@.type=="Degraded")].reason
+      name: Health
+      type: string
     - jsonPath: .status.conditions[?(@.type=="Available")].status
       name: Available
       priority: 1
@@ -1451,11 +1459,11 @@ spec:
                     description: |-
                       Size of those messages together, with topics, properties and 64 bytes for each. Unset: the disk is the limit. Before cluster
                       version 4, it defaults to 64 MiB, and more than 128 MiB count as that.
-                    format: int64
                     maximum: 1000000000000000.0
                     minimum: 1.0
                     nullable: true
-                    type: integer
+                    pattern: ^([1-9][0-9]{0,15}|([1-9][0-9]{0,15}([.][0-9]{1,3})?|0[.]0?[1-9][0-9]{0,2})([kMGTP]|[KMGTP]i))$
+                    x-kubernetes-int-or-string: true
                   classes:
                     description: Up to 32 classes of sessions with other limits, by user or client id. The first class that matches a session applies.
                     items:
@@ -1463,11 +1471,11 @@ spec:
                       properties:
                         bytesMax:
                           description: Size of those messages together. Defaults to `queues.bytesMax`.
-                          format: int64
                           maximum: 1000000000000000.0
                           minimum: 1.0
                           nullable: true
-                          type: integer
+                          pattern: ^([1-9][0-9]{0,15}|([1-9][0-9]{0,15}([.][0-9]{1,3})?|0[.]0?[1-9][0-9]{0,2})([kMGTP]|[KMGTP]i))$
+                          x-kubernetes-int-or-string: true
                         clientId:
                           description: Pattern for the client id, in the same form. A class needs at least one pattern; with two, both must match.
                           maxLength: 128
@@ -1688,18 +1696,18 @@ spec:
                   limits:
                     additionalProperties:
                       x-kubernetes-int-or-string: true
-                    description: Resource limits of the broker container.
+                    description: Resource limits of the container.
                     type: object
                   requests:
                     additionalProperties:
                       x-kubernetes-int-or-string: true
-                    description: Resource requests of the broker container.
+                    description: Resource requests of the container.
                     type: object
                 type: object
               restoreFrom:
                 description: |-
                   A backup that a new cluster restores before it serves anybody; the condition `Restored` says how far it is. A cluster that exists
-                  ignores it. Removing it afterwards restarts no broker.
+                  ignores it until it begins anew. Removing it afterwards restarts no broker.
                 nullable: true
                 properties:
                   file:
@@ -1707,6 +1715,140 @@ spec:
                     maxLength: 255
                     pattern: ^[A-Za-z0-9_][A-Za-z0-9_.:-]*$
                     type: string
+                  identity:
+                    description: Secret with the age identity that opens an encrypted backup. The key defaults to `identity`.
+                    nullable: true
+                    properties:
+                      key:
+                        description: Key in the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  job:
+                    description: Variables and resources of the Job.
+                    nullable: true
+                    properties:
+                      env:
+                        description: Variables, such as `HTTPS_PROXY` or `AWS_SERVER_SIDE_ENCRYPTION`. Those that could give away the admin token are refused.
+                        items:
+                          description: An environment variable.
+                          properties:
+                            name:
+                              description: Name of the variable.
+                              maxLength: 253
+                              pattern: ^[A-Za-z_][A-Za-z0-9_]*$
+                              type: string
+                            value:
+                              description: Its value. `$(NAME)` is not replaced.
+                              maxLength: 8192
+                              nullable: true
+                              type: string
+                            valueFrom:
+                              description: Where its value is, instead of `value`.
+                              maxProperties: 1
+                              minProperties: 1
+                              nullable: true
+                              properties:
+                                configMapKeyRef:
+                                  description: A key of a ConfigMap.
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                secretKeyRef:
+                                  description: 'A key of a Secret, which needs the label `mqttbroker.dev/backups: "true"`.'
+                                  nullable: true
+                                  properties:
+                                    key:
+                                      description: Key in the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                    name:
+                                      description: Name of the object.
+                                      maxLength: 253
+                                      minLength: 1
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                              type: object
+                          required:
+                          - name
+                          type: object
+                        maxItems: 64
+                        type: array
+                      envFrom:
+                        description: ConfigMaps and Secrets whose keys all become variables.
+                        items:
+                          description: An object whose keys all become variables.
+                          maxProperties: 1
+                          minProperties: 1
+                          properties:
+                            configMapRef:
+                              description: A ConfigMap.
+                              nullable: true
+                              properties:
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            secretRef:
+                              description: 'A Secret, which needs the label `mqttbroker.dev/backups: "true"`.'
+                              nullable: true
+                              properties:
+                                name:
+                                  description: Name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                          type: object
+                        maxItems: 16
+                        type: array
+                      resources:
+                        description: CPU and memory. Where nothing is set, a Job requests 100m CPU and 256Mi, and has the limits of a broker.
+                        properties:
+                          limits:
+                            additionalProperties:
+                              x-kubernetes-int-or-string: true
+                            description: Resource limits of the container.
+                            type: object
+                          requests:
+                            additionalProperties:
+                              x-kubernetes-int-or-string: true
+                            description: Resource requests of the container.
+                            type: object
+                        type: object
+                    type: object
                   source:
                     description: 'Where the backup is: the `destination` that it was written to.'
                     maxProperties: 1
