@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
 use clap::{CommandFactory as _, FromArgMatches as _};
-use mqtt_broker::cli::{self, Cli, Command, GenerateFor, LocalArguments, Run};
+use mqtt_broker::cli::{self, Cli, Command, GenerateFor, LocalArguments, Question, Run};
 use mqtt_broker::config::Config;
 use mqtt_broker::local::{Access, Local};
 use mqtt_broker::log_format::Lines;
@@ -141,7 +141,10 @@ fn run(
             }
         }
         Some(Command::Ctl(asked)) => {
-            stop.give_back();
+            // A drill in a pod of its own ends by itself, and the drain of its node is to wait for the result.
+            if std::process::id() != 1 || !matches!(asked.question, Question::Drill { .. }) {
+                stop.give_back();
+            }
             cli::ctl(&asked)
         }
         Some(Command::Completion { shell }) => {
