@@ -79,15 +79,18 @@ impl Trial {
     fn try_part(&self, seeds: Range<u64>) {
         let program = std::env::current_exe().expect("the path of this program");
         let tried = Command::new(program)
-            .args(["--exact", self.test, "--nocapture"])
+            .args(["--exact", self.test, "--include-ignored", "--nocapture"])
             .env("SIMULATION_SEEDS", format!("{}..{}", seeds.start, seeds.end))
             .env(IS_PART, "1")
             .env_remove("SIMULATION_MINUTES")
             .stdin(Stdio::null())
             .output()
             .expect("this program starts again");
-        if !tried.status.success() {
-            println!("{}{}", String::from_utf8_lossy(&tried.stdout), String::from_utf8_lossy(&tried.stderr));
+        // A program that runs no test succeeds too.
+        let (output, summary) =
+            (String::from_utf8_lossy(&tried.stdout), format!("{}: {} seeds", self.test, seeds.end - seeds.start));
+        if !tried.status.success() || !output.contains(&summary) {
+            println!("{output}{}", String::from_utf8_lossy(&tried.stderr));
             self.has_failed(seeds.start);
         }
     }
