@@ -31,7 +31,7 @@ pub(crate) const RESTORING: &str = "RestoringBackup";
 /// The reason while it needs a person.
 pub(crate) const FAILED: &str = "RestoreFailed";
 /// How long a Job may wait for its pod, a node or its volume before that needs a person.
-const START_PATIENCE: SignedDuration = SignedDuration::from_secs(20);
+const START_TIMEOUT: SignedDuration = SignedDuration::from_secs(20);
 
 /// How far the restore of a cluster is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -162,7 +162,7 @@ async fn send(
         }
         return Ok("the Job for the previous spec.restoreFrom ends".to_owned());
     }
-    let is_new = job.creation_timestamp().is_some_and(|made| observed.at.duration_since(made.0) < START_PATIENCE);
+    let is_new = job.creation_timestamp().is_some_and(|made| observed.at.duration_since(made.0) < START_TIMEOUT);
     match job::state(&job, context).await.map_err(in_words)? {
         State::Running(how) => Ok(how),
         State::Hindered(how) if is_new => Ok(how),
