@@ -427,7 +427,13 @@ fn finding(broker: &Broker, kind: &str) -> Option<String> {
 #[ignore = "e2e/test databases"]
 fn the_warning_names_the_largest_queue_well_before_the_first_drop() {
     let (broker, address) = start(&format!("data_dir: FOLDER/data\nstorage: {{ size_bytes: {} }}", 32 * MIB));
-    let mut queued = queue(address, "away", 12 * MIB);
+    let mut queued = queue(address, "away", 0);
+    // A rate needs two samples, and a fast machine would fill this store before the second.
+    broker.until("the node has measured the growth", || {
+        queued += append(address, "away", queued..queued + 1);
+        broker.ask("GET /metrics").contains("\nmqtt_broker_storage_seconds_until_full ")
+    });
+    queued += append(address, "away", queued..12 * MIB / WINDOW_BYTES);
     while finding(&broker, "storage_filling").is_none() {
         assert!(queued * WINDOW_BYTES < 32 * MIB, "no warning");
         assert_eq!(append(address, "away", queued..queued + 4), 4);
