@@ -186,7 +186,9 @@ impl MqttClient {
                     QoS::AtLeastOnce => self.send(Packet::PubAck(success(publish.packet_id)))?,
                     QoS::ExactlyOnce => {
                         repeated = !exchanges.insert(publish.packet_id);
-                        self.send(Packet::PubRec(success(publish.packet_id)))?;
+                        // From now on a repetition is discarded, so the message is returned even if the connection has ended.
+                        // The next read reports that.
+                        let _ = self.send(Packet::PubRec(success(publish.packet_id)));
                     }
                 }
                 Ok((!repeated).then(|| Arrived {
