@@ -2,6 +2,10 @@
 //!
 //! It belongs to the cluster, not to the program. A newer release behaves as the older one until an administrator finalizes the
 //! upgrade, so the two can run side by side, and going back works. `CONTRIBUTING.md` says how to add a version.
+//!
+//! Code never compares versions. It asks for a capability of the table in `cluster_version/capabilities.rs`.
+
+mod capabilities;
 
 use std::fmt;
 
@@ -54,36 +58,6 @@ impl ClusterVersion {
             ClusterVersion::V4 => 6,
             ClusterVersion::V5 => 7,
         }
-    }
-
-    /// Whether shards know since when the client of each session is away.
-    #[doc(hidden)]
-    pub fn has_absences(self) -> bool {
-        self >= ClusterVersion::V5
-    }
-
-    /// Whether leaders answer surveys of their retained messages.
-    #[doc(hidden)]
-    pub fn has_surveys(self) -> bool {
-        self >= ClusterVersion::V5
-    }
-
-    /// Whether a will is ordered against the messages of connections with other client ids, and needs an answered CONNECT.
-    #[doc(hidden)]
-    pub fn has_will_order(self) -> bool {
-        self >= ClusterVersion::V5
-    }
-
-    /// Whether a silent member is suspended before it is evicted: `docs/internals/pauses.md`.
-    #[doc(hidden)]
-    pub fn has_suspensions(self) -> bool {
-        self >= ClusterVersion::V5
-    }
-
-    /// Whether queues follow the rule of `docs/internals/space.md`.
-    #[doc(hidden)]
-    pub fn has_space_rule(self) -> bool {
-        self >= ClusterVersion::V5
     }
 }
 

@@ -1,0 +1,101 @@
+//! What each cluster version has added. A row never changes once its version is released: replicas apply old logs by it.
+
+use super::ClusterVersion::{self, V3, V4, V5};
+
+/// Makes a method of each row, which is true for the versions in the row's range.
+macro_rules! capabilities {
+    ($($(#[$doc:meta])+ $name:ident: $versions:expr;)+) => {
+        impl ClusterVersion {
+            $(
+                $(#[$doc])+
+                #[doc(hidden)]
+                #[inline]
+                pub fn $name(self) -> bool {
+                    ($versions).contains(&self)
+                }
+            )+
+        }
+    };
+}
+
+capabilities! {
+    /// An open QoS 2 exchange has a digest of its message.
+    has_exchange_digests: V3..;
+    /// A refused CONNECT learns who owns the session, so that the session of a removed user gives way to another user.
+    has_owner_changes: V3..;
+
+    /// The queue of a session continues in a backlog of sealed segments, and may be as large as the disk.
+    has_long_queues: V4..;
+    /// Message queues can be declared.
+    has_message_queues: V4..;
+    /// An administrator can drop messages from the queue of a session.
+    has_queue_removal: V4..;
+    /// Every node can search and sort its sessions for a listing.
+    has_session_ranking: V4..;
+    /// The control group keeps bans.
+    has_bans: V4..;
+    /// A new cluster can be restored from a backup.
+    has_restores: V4..;
+    /// Nodes announce a disk budget for the queues of each shard. The space rule replaces it.
+    has_disk_budget: V4..V5;
+
+    /// All shards of a store share its space by the rule of `docs/internals/space.md`, and segments are compacted.
+    has_space_rule: V5..;
+    /// Expired and finished messages leave a backlog wherever they lie, not only at its front.
+    has_backlog_gaps: V5..;
+    /// The receivers of a broadcast or of a retained message share one copy: in memory, in segments and in the log.
+    has_shared_copies: V5..;
+    /// A backup has a message once for all queues that share it.
+    has_grouped_backups: V5..;
+    /// A group parks the messages of busy topics, and reads past its full window.
+    has_parking: V5..;
+    /// A message keeps its first id and time when it moves to another queue, and members can get both as user properties.
+    has_message_metadata: V5..;
+    /// The prefetch of a member follows its pace.
+    has_adaptive_prefetch: V5..;
+    /// A member gets the shared messages that its session has queued before those of a message queue.
+    has_session_queue_first: V5..;
+    /// Shards know since when the client of each session is away.
+    has_absences: V5..;
+    /// Leaders answer surveys of their retained messages.
+    has_surveys: V5..;
+    /// A will is ordered against the messages of connections with other client ids, and needs an answered CONNECT.
+    has_will_order: V5..;
+    /// A silent member is suspended before it is evicted: `docs/internals/pauses.md`.
+    has_suspensions: V5..;
+}
+
+impl ClusterVersion {
+    /// The oldest version that has a capability, such as `ClusterVersion::has_bans`.
+    #[doc(hidden)]
+    pub fn first_with(capability: fn(ClusterVersion) -> bool) -> ClusterVersion {
+        Self::ALL.into_iter().find(|version| capability(*version)).unwrap_or(Self::NEWEST)
+    }
+
+    /// The end of an error about a capability that this version lacks. It follows words such as "bans need".
+    #[doc(hidden)]
+    pub fn upgrade_advice(self, capability: fn(ClusterVersion) -> bool) -> String {
+        let needed = Self::first_with(capability);
+        format!(
+            "cluster version {needed}, and this cluster has {self}; finish the upgrade with `mqtt-broker ctl finalize`"
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_disk_budget_lasts_from_long_queues_until_the_space_rule() {
+        for version in ClusterVersion::ALL {
+            assert_eq!(version.has_disk_budget(), version.has_long_queues() && !version.has_space_rule(), "{version}");
+        }
+    }
+
+    #[test]
+    fn advice_names_the_first_version_with_the_capability() {
+        let advice = V3.upgrade_advice(ClusterVersion::has_bans);
+        assert!(advice.starts_with("cluster version 4, and this cluster has 3; finish the upgrade"), "{advice}");
+    }
+}
