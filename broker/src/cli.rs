@@ -1,14 +1,40 @@
 //! The command line, and the commands that work on a node from outside: `ctl`, `passwd` and `recover`.
 
-mod admin_client;
-mod ctl;
-mod mqtt_client;
 mod passwd;
-mod recover;
 
-pub(crate) use admin_client::AdminClient;
-pub use ctl::ctl;
+use std::path::Path;
+
+use anyhow::Result;
+use mqtt_ctl::{LocalBroker, host_and_port};
 pub use passwd::{generate_passwords, passwd};
-pub use recover::recover;
 
+use crate::config::Config;
 pub use crate::config::flags::*;
+
+/// Asks the question and prints the answer.
+///
+/// # Errors
+/// If no broker answers, or it refuses.
+pub fn ctl(asked: &CtlArguments) -> Result<()> {
+    mqtt_ctl::ctl(asked, local_broker)
+}
+
+/// Prints what would be lost, or gives the order.
+///
+/// # Errors
+/// If the broker can't be asked, or refuses.
+pub fn recover(asked: &RecoverArguments) -> Result<()> {
+    mqtt_ctl::recover(asked, local_broker)
+}
+
+fn local_broker(config: Option<&Path>) -> Result<LocalBroker> {
+    let run = Run::beside_broker(config.map(Path::to_owned))?;
+    // The variable of --admin is also that of a broker's own address, which is no URL.
+    let listen = run.admin.as_deref().map(|name| host_and_port(name).to_owned());
+    let Config { admin, listeners, .. } = Config::load(&Run { admin: listen, ..run })?;
+    Ok(LocalBroker {
+        admin: admin.as_ref().map(|admin| admin.listen),
+        token_file: admin.and_then(|admin| admin.token_file),
+        listeners: listeners.into_iter().map(|listener| listener.url).collect(),
+    })
+}

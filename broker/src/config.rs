@@ -15,7 +15,6 @@ mod place;
 mod storage;
 mod telemetry;
 mod warnings;
-pub(crate) mod yaml_limits;
 
 use std::path::{Path, PathBuf};
 
@@ -26,7 +25,7 @@ pub use mqtt_frontend::listener::settings::{
 };
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::shared_subscription::Strategy;
-use mqtt_runtime::{bounded_file, spans};
+use mqtt_runtime::{bounded_file, spans, yaml_limits};
 use mqtt_shard::QueuePolicy;
 use mqtt_storage::Place;
 use rustls_pki_types::ServerName;

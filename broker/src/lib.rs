@@ -1,6 +1,6 @@
 //! A replicated MQTT 3.1.1 and 5.0 broker.
 //!
-//! This crate starts, configures and administers a node. The rest lies in the crates of `broker/crates`, which `ARCHITECTURE.md`
+//! This crate starts and configures a node. The rest lies in the crates of `broker/crates`, which `ARCHITECTURE.md`
 //! describes; programs use them through the paths below, which stay the same from release to release.
 
 #![cfg_attr(
@@ -8,12 +8,6 @@
     warn(clippy::print_stdout, clippy::print_stderr, reason = "they panic on a closed pipe; see `terminal`")
 )]
 
-#[macro_use]
-#[doc(hidden)]
-pub mod terminal;
-
-mod admin;
-mod backup_keys;
 pub mod certificates;
 pub mod cli;
 pub mod config;
@@ -31,6 +25,11 @@ pub use mqtt_replication as replication;
 pub use mqtt_runtime::{bounded_file, clock, latency, memory, rate, stop_signals};
 pub use mqtt_shard as shard;
 pub use mqtt_storage as storage;
+
+#[doc(hidden)]
+pub mod terminal {
+    pub use mqtt_runtime::terminal::{note, print};
+}
 
 /// The nodes that together are one broker.
 pub mod cluster {

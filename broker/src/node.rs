@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use mqtt_admin::{AdminState, Monitor, Probe, Tokens};
 use mqtt_auth::{AuthHandle, PasswordChecker, Policy, login_server};
 use mqtt_cluster::control::state::{RUN_BITS, process};
 use mqtt_cluster::links::net::alone::AloneNet;
@@ -42,7 +43,6 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 pub use zone_file::with_zone_from_file;
 
-use crate::admin::{self, AdminState, Monitor, Probe};
 // Their paths in earlier releases.
 #[doc(hidden)]
 pub use crate::cli::{ctl, passwd, recover};
@@ -85,7 +85,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let listeners = bind_listeners(&config)?;
     let admin = match &config.admin {
         None => None,
-        Some(asked) => Some(admin::bind(asked).await?),
+        Some(asked) => Some((mqtt_admin::bind(asked.listen, asked.probe_listen).await?, AdminTokens::read(asked)?)),
     };
     let (policy, auth) = start_auth(&config)?;
     let (to_cluster, from_workers) = mpsc::unbounded_channel();
@@ -176,7 +176,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     }));
     let probe = Arc::new(Probe::default());
     if let Some(every) = probe_interval {
-        tokio::spawn(admin::probe_shards(probe.clone(), every, cluster.clone(), clock.clone()));
+        tokio::spawn(mqtt_admin::probe_shards(probe.clone(), every, cluster.clone(), clock.clone()));
     }
     let state = AdminState {
         probe,
@@ -191,14 +191,14 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         spans: span_counts,
         peer_files,
         listener_states,
-        tokens,
+        tokens: Box::new(move || Tokens { write: tokens.write.load_full(), read: tokens.read.load_full() }),
         auth: auth.clone(),
         open_metrics,
         allow_anonymous,
         reload: reload.clone(),
         limits: Box::new(move || auth.limits()),
     };
-    tokio::spawn(admin::serve(admin, state));
+    tokio::spawn(mqtt_admin::serve(admin, state));
     Ok(Node { cluster, ended, restore_failed, _reload: reload, sending })
 }
 

@@ -18,12 +18,13 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use arc_swap::ArcSwapOption;
 use aws_lc_rs::digest::{SHA256, digest};
+pub use mqtt_admin::ReloadRequest;
+pub use mqtt_admin_api::settings::Report;
 use mqtt_auth::{Acl, Issuer, IssuerSettings, KeySet, KeySource, Passwords, Policy, Warning, login_server};
 use mqtt_frontend::listener::ListenerState;
 use mqtt_runtime::bounded_file;
 use mqtt_storage::Place;
-use serde::Serialize;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -63,33 +64,6 @@ impl AdminTokens {
 
 /// Sets the log filter; fails if the filter is invalid.
 pub type SetLogFilter = Box<dyn Fn(&str) -> Result<()> + Send>;
-
-/// The result of a reload.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Report {
-    /// SHA-256 of the configuration file that was read, by which the operator knows whether its latest version has
-    /// arrived.
-    pub config_sha256: Option<String>,
-    /// SHA-256 of the password file that was read, or of its parts together, by which the operator knows whether a new user can connect.
-    pub users_sha256: Option<String>,
-    /// Settings that were read and are in force.
-    pub reloaded: Vec<String>,
-    /// Keys whose new values need a restart.
-    pub restart_needed: Vec<String>,
-    /// Errors; the previous settings stay in force.
-    pub failed: Vec<String>,
-}
-
-/// A request of an administrator.
-#[derive(Debug)]
-pub enum ReloadRequest {
-    /// Read everything again.
-    Reload(oneshot::Sender<Report>),
-    /// Return the result of the last reload.
-    Last(oneshot::Sender<Report>),
-    /// Check whether this text is a valid configuration file.
-    Check(String, oneshot::Sender<Result<(), String>>),
-}
 
 /// The log filter, if neither the configuration nor the environment sets one.
 pub const LOG_FILTER_DEFAULT: &str = "info,openraft=error";
@@ -203,7 +177,7 @@ impl Reloader {
         for (listen, listener_state) in self.config.listeners.iter().zip(&self.listener_states) {
             if let (Some(files), Some(certificates)) = (&listen.tls, &listener_state.tls) {
                 let what = format!("certificates of {}", listen.url);
-                report.note(what, certificates.reload(files));
+                note(&mut report, what, certificates.reload(files));
             }
         }
         let (limits, strategy) = (self.config.limits.clone(), self.config.shared_subscriptions);
@@ -230,12 +204,12 @@ impl Reloader {
                 None => Ok(new),
             });
             policy.passwords = read.as_ref().ok().cloned().or(before.passwords.clone());
-            report.note("auth.password_file".to_owned(), read);
+            note(&mut report, "auth.password_file".to_owned(), read);
         }
         if let Some(path) = &self.config.acl_file {
             let read = read_acl(path);
             policy.acl = read.as_ref().ok().cloned().or(before.acl.clone());
-            report.note("auth.acl_file".to_owned(), read);
+            note(&mut report, "auth.acl_file".to_owned(), read);
         }
         let issuers = self.config.jwt.iter().map(|settings| {
             let known = before.issuers.iter().find(|known| known.settings == *settings).cloned();
@@ -249,7 +223,7 @@ impl Reloader {
             });
             if let KeySource::File(path) = &settings.keys {
                 let read = read_keys(path).map(|keys| issuer.set_keys(Arc::new(keys)));
-                report.note(format!("keys of {}", settings.issuer), read);
+                note(&mut report, format!("keys of {}", settings.issuer), read);
             }
             issuer
         });
@@ -261,7 +235,7 @@ impl Reloader {
                 None => login_server::connect(settings.clone()),
             };
             policy.server = server.as_ref().ok().cloned().or(before.server.clone());
-            report.note("auth.http".to_owned(), server);
+            note(&mut report, "auth.http".to_owned(), server);
         }
         policy.acl = acl_in_force(&self.config, policy.acl);
         self.policy.send_replace(Arc::new(policy));
@@ -273,7 +247,7 @@ impl Reloader {
             for (key, path, token) in files {
                 if let Some(path) = path {
                     let read = read_token(key, path).map(|read| token.store(Some(Arc::new(read))));
-                    report.note(key.to_owned(), read);
+                    note(&mut report, key.to_owned(), read);
                 }
             }
         }
@@ -422,7 +396,7 @@ impl Reloader {
         {
             old.log_filter = log_filter;
             let set = set(old.log_filter.as_deref().unwrap_or(LOG_FILTER_DEFAULT));
-            report.note("log.filter".to_owned(), set);
+            note(report, "log.filter".to_owned(), set);
         }
     }
 
@@ -467,12 +441,11 @@ impl Reloader {
     }
 }
 
-impl Report {
-    fn note<T>(&mut self, what: String, result: Result<T>) {
-        match result {
-            Ok(_) => self.reloaded.push(what),
-            Err(error) => self.failed.push(format!("{what}: {error:#}")),
-        }
+/// Adds what was read, or why it was not, to the report.
+fn note<T>(report: &mut Report, what: String, result: Result<T>) {
+    match result {
+        Ok(_) => report.reloaded.push(what),
+        Err(error) => report.failed.push(format!("{what}: {error:#}")),
     }
 }
 

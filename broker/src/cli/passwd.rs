@@ -2,6 +2,7 @@
 
 mod user_list;
 
+use mqtt_runtime::note;
 use std::fs::{self, OpenOptions};
 use std::io::{self, BufRead as _, IsTerminal as _, Read as _, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
@@ -14,7 +15,7 @@ use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr
 
 use crate::cli::{GenerateFor, PasswdArguments};
 use crate::limits::{USERS_BYTES_MAX, VALUE_FILE_BYTES_MAX};
-use crate::terminal;
+use mqtt_runtime::terminal;
 
 /// Adds, changes or removes the user. The password comes from standard input; a terminal does not show it.
 ///

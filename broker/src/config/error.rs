@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 
 use super::place::line_of;
-use super::yaml_limits::Excess;
+use mqtt_runtime::yaml_limits::Excess;
 
 /// An error in a configuration.
 #[derive(Debug, thiserror::Error)]

@@ -1,16 +1,19 @@
 //! Tells when a local cluster can be used. `/readyz` of a node answers earlier: when it serves some of the shards.
 
 use std::net::TcpListener;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+use mqtt_admin_api::{Client, Request};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use super::files::Node;
 use super::{note, say};
-use crate::cli::{AdminAccess, AdminClient};
+use crate::cli::Run;
+use crate::config::Config;
+use crate::reload::AdminTokens;
 
 /// How often the nodes are asked.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -27,31 +30,30 @@ pub(super) async fn announce(files: Vec<PathBuf>) {
     let mut explain_at = Some(Instant::now() + EXPLAIN_AFTER);
     loop {
         sleep(POLL_INTERVAL).await;
-        let (answer, answered) = tokio::sync::oneshot::channel();
-        let files = files.clone();
-        // Not on the runtime's pool, whose end would wait for a node that does not answer.
-        let asking = std::thread::Builder::new().spawn(move || answer.send(ask_all(&files)));
-        match (asking, answered.await) {
-            (Ok(_), Ok(Ok(()))) => return say("ready: every shard has a leader"),
-            (_, Ok(Err(why))) if explain_at.take_if(|at| *at <= Instant::now()).is_some() => {
+        match ask_all(&files).await {
+            Ok(()) => return say("ready: every shard has a leader"),
+            Err(why) if explain_at.take_if(|at| *at <= Instant::now()).is_some() => {
                 note(&format!("still waiting for {why:#}"));
             }
-            _ => {}
+            Err(_) => {}
         }
     }
 }
 
-fn ask_all(files: &[PathBuf]) -> Result<()> {
-    files.iter().try_for_each(|file| {
-        let access = AdminAccess { config: Some(file.clone()), admin: Vec::new(), token_file: None };
-        let asked = AdminClient::all(&access).and_then(|clients| {
-            clients.iter().try_for_each(|client| {
-                client.text("GET", "/readyz", &Value::Null)?;
-                judge(&client.ask("GET", "/api/v1/cluster", &Value::Null)?, files.len())
-            })
-        });
-        asked.with_context(|| file.file_stem().unwrap_or_default().display().to_string())
-    })
+async fn ask_all(files: &[PathBuf]) -> Result<()> {
+    for file in files {
+        ask(file, files.len()).await.with_context(|| file.file_stem().unwrap_or_default().display().to_string())?;
+    }
+    Ok(())
+}
+
+async fn ask(file: &Path, nodes: usize) -> Result<()> {
+    let admin = Config::load(&Run::beside_broker(Some(file.to_owned()))?)?.admin;
+    let admin = admin.context("the configuration has no admin.listen")?;
+    let token = AdminTokens::read(&admin)?.write.load().as_deref().cloned();
+    let client = Client::new(mqtt_ctl::reachable(admin.listen), token);
+    client.send(&Request::<()>::get("/readyz")).await?;
+    judge(&client.ask(&Request::get("/api/v1/cluster")).await?, nodes)
 }
 
 /// Whether a cluster of so many nodes is ready, by one node's description of it.

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, anyhow};
 use mqtt_backup::Limits;
+use mqtt_backup::identity_file::{self, IDENTITY_VARIABLE};
 use mqtt_cluster::node::api::{ClusterHandle, ClusterRequest};
 use mqtt_runtime::event_loop;
 use mqtt_runtime::progress::Progress;
@@ -13,7 +14,6 @@ use mqtt_shard::backup::Failure;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::backup_keys::{self, IDENTITY_VARIABLE};
 use crate::config::Config;
 
 /// Starts the thread. The result gets the error if the restore fails.
@@ -49,7 +49,7 @@ async fn run(file: Option<PathBuf>, limits: Limits, cluster: &mut ClusterHandle)
 }
 
 async fn restore(file: &Path, limits: Limits, cluster: &ClusterHandle) -> Result<()> {
-    let keys = backup_keys::read(std::env::var_os(IDENTITY_VARIABLE).as_deref().map(Path::new))?;
+    let keys = identity_file::read(std::env::var_os(IDENTITY_VARIABLE).as_deref().map(Path::new))?;
     let summary = mqtt_backup::scan(keys.open(File::open(file)?)?.content, drop)?;
     let (sessions, records) = (summary.counts.sessions, summary.counts.records());
     tracing::info!(file = %file.display(), sessions, records, "restoring a backup");

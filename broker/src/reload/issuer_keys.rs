@@ -7,7 +7,8 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use futures_util::FutureExt as _;
 use mqtt_auth::{Issuer, KeySet, KeySource};
-use mqtt_runtime::http_client::HttpClient;
+use mqtt_http::HttpClient;
+use mqtt_runtime::pem;
 use tokio::time::sleep;
 
 use crate::limits::{TOKEN_KEYS_BYTES_MAX, TOKEN_KEYS_PAUSE, TOKEN_KEYS_TIMEOUT};
@@ -56,6 +57,7 @@ async fn renew(issuer: Weak<Issuer>, refresh: Duration) {
 
 async fn fetch(url: &str, ca_file: Option<&Path>) -> Result<KeySet> {
     // Each time, because the file of the authority may have changed.
-    let text = HttpClient::new(ca_file)?.fetch_json(url, TOKEN_KEYS_BYTES_MAX, TOKEN_KEYS_TIMEOUT).await?;
+    let client = HttpClient::new(ca_file.map(pem::authorities).transpose()?)?;
+    let text = client.fetch_json(url, TOKEN_KEYS_BYTES_MAX, TOKEN_KEYS_TIMEOUT).await?;
     KeySet::parse(&text).map_err(anyhow::Error::msg).context("the answer")
 }

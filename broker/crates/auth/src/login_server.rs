@@ -19,12 +19,13 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::Request;
+use mqtt_http::HttpClient;
 use mqtt_model::flow::{Amount, FairShare};
 use mqtt_runtime::bounded_file;
-use mqtt_runtime::http_client::HttpClient;
 use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
 use mqtt_runtime::log_rate::LogRate;
 use mqtt_runtime::mutex::lock;
+use mqtt_runtime::pem;
 use serde_json::json;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
@@ -41,7 +42,7 @@ use crate::{Answer, AskLogin, Login, LoginServer, LoginServerSettings, Question,
 pub fn connect(settings: LoginServerSettings) -> Result<Arc<LoginServer>> {
     let key = random_key().context("the system has no random numbers")?;
     let shared = Shared {
-        client: ArcSwap::from_pointee(HttpClient::new(settings.ca_file.as_deref())?),
+        client: ArcSwap::from_pointee(HttpClient::new(settings.ca_file.as_deref().map(pem::authorities).transpose()?)?),
         key,
         known: Mutex::default(),
         requests: Mutex::default(),
@@ -68,7 +69,7 @@ impl AskLogin for Asker {
 
     fn reload(&self) -> Result<()> {
         if let Some(ca_file) = &self.shared.settings.ca_file {
-            self.shared.client.store(Arc::new(HttpClient::new(Some(ca_file))?));
+            self.shared.client.store(Arc::new(HttpClient::new(Some(pem::authorities(ca_file)?))?));
         }
         Ok(())
     }

@@ -6,6 +6,7 @@ mod blocks;
 mod encryption;
 mod file;
 mod grouping;
+pub mod identity_file;
 mod lines;
 mod probe;
 mod request;

@@ -1,4 +1,4 @@
-//! The process and its surroundings: clocks, memory, signals, the log, rates, certificate files, HTTP requests and spans.
+//! The process and its surroundings: clocks, memory, signals, the log, the terminal, rates, bounded files, certificates and spans.
 //!
 //! Deliberately absent: sessions, shards, the cluster.
 
@@ -6,7 +6,6 @@ pub mod bounded_file;
 pub mod clock;
 pub mod descriptors;
 pub mod event_loop;
-pub mod http_client;
 pub mod latency;
 pub mod limits;
 pub mod log_rate;
@@ -18,6 +17,8 @@ pub mod progress;
 pub mod rate;
 pub mod spans;
 pub mod stop_signals;
+pub mod terminal;
 #[cfg(any(test, feature = "test-util"))]
 pub mod testing;
 pub mod x509;
+pub mod yaml_limits;

@@ -29,6 +29,15 @@ pub const MEMORY_HARD_PERCENT: u64 = 90;
 /// Bytes of a file with one value: a token, a password, a zone, a size or a private key.
 pub const VALUE_FILE_BYTES_MAX: u64 = 64 << 10;
 
+/// Bytes of a configuration file: as many as a ConfigMap of Kubernetes holds.
+pub const CONFIG_BYTES_MAX: u64 = 1 << 20;
+/// Levels of lists and mappings in it.
+pub const CONFIG_DEPTH_MAX: usize = 32;
+/// Its keys and values, with aliases expanded.
+pub const CONFIG_VALUES_MAX: u64 = 50_000;
+/// Its `%TAG` directives.
+pub const CONFIG_TAG_DIRECTIVES_MAX: usize = 16;
+
 /// Connections to the port for other nodes that have not yet shown a certificate. At the limit, a new one replaces the oldest.
 pub const PEER_HANDSHAKES_MAX: usize = 256;
 /// Bytes of a topic or client id in log lines and refusals; the rest is cut off.

@@ -1,5 +1,6 @@
 //! A list of user names, as an editor or a spreadsheet saves it.
 
+use mqtt_runtime::note;
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -8,7 +9,7 @@ use mqtt_auth::{check_user_name, entries};
 use mqtt_runtime::bounded_file;
 
 use crate::limits::{USERS_BYTES_MAX, USERS_LINES_MAX};
-use crate::terminal::printable;
+use mqtt_runtime::terminal::printable;
 
 /// What spreadsheets put between columns.
 const SEPARATORS: [char; 3] = [',', ';', '\t'];

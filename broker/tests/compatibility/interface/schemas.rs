@@ -26,9 +26,9 @@ pub(super) fn add(interface: &mut Interface) {
 }
 
 fn add_admin_api(interface: &mut Interface) {
-    let mut document = yaml("broker/src/admin/openapi.yaml");
-    for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/admin/openapi")).unwrap() {
-        let part = yaml(&format!("broker/src/admin/openapi/{}", file.unwrap().file_name().display()));
+    let mut document = yaml("broker/crates/admin/src/openapi.yaml");
+    for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/crates/admin/src/openapi")).unwrap() {
+        let part = yaml(&format!("broker/crates/admin/src/openapi/{}", file.unwrap().file_name().display()));
         members(&part["paths"]).for_each(|(path, operations)| document["paths"][path] = operations.clone());
         for (name, schema) in members(&part["components"]["schemas"]) {
             document["components"]["schemas"][name] = schema.clone();

@@ -11,6 +11,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::{HeaderMap, Request, Response};
+use mqtt_http::HttpClient;
 use mqtt_model::identity::NodeId;
 use mqtt_model::message::QoS;
 use opentelemetry::trace::{SpanContext, SpanKind, Status, TraceFlags, TraceState};
@@ -24,7 +25,6 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{Parent, Span, SpanCounts, Spans, What};
-use crate::http_client::HttpClient;
 use crate::limits::{
     SPANS_ANSWER_BYTES_MAX, SPANS_BATCH_MAX, SPANS_EXPORT_TIMEOUT, SPANS_INTERVAL, SPANS_SHUTDOWN_TIMEOUT,
     SPANS_TOLD_INTERVAL, SPANS_WAITING_MAX,
@@ -94,7 +94,7 @@ pub fn check(settings: &Settings) -> Result<()> {
 
 fn exporter(settings: &Settings, name: &str) -> Result<SpanExporter> {
     let client = match settings.url.starts_with("https") {
-        true => HttpClient::new(settings.ca_file.as_deref())?,
+        true => HttpClient::new(settings.ca_file.as_deref().map(crate::pem::authorities).transpose()?)?,
         false => HttpClient::without_tls()?,
     };
     let client = Client { client, headers: settings.headers.clone() };

@@ -1,4 +1,4 @@
-//! Why rustls refuses a certificate, with the remedy. It has no public types for some causes, so they are recognized by name.
+//! Why rustls refuses a client's certificate, with the remedy. It has no public types for some causes, so they are recognized by name.
 
 use rustls::CertificateError;
 
@@ -11,42 +11,6 @@ const BROKEN_SIGNATURES: [(&[u8], &str); 3] = [
     (b"\x06\x07\x2a\x86\x48\xce\x3d\x04\x01", "SHA-1"),
     (b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x04", "MD5"),
 ];
-
-/// Parts of the errors about a server's certificate, and their causes.
-const OF_SERVERS: [(&str, &str); 5] = [
-    (
-        OLD_VERSION,
-        "the server's certificate, or one of its chain, is X.509 version 1, which has no subjectAltName to verify: issue it with one \
-         (`openssl x509 -req` needs -extfile for that)",
-    ),
-    (
-        "is not valid for any names",
-        "the server's certificate has no subjectAltName, and the common name does not count: issue it with one",
-    ),
-    (
-        CA_AS_END_ENTITY,
-        "the server's certificate is that of a CA (CA:TRUE), as `openssl req -x509` makes them: issue one with CA:FALSE",
-    ),
-    (
-        "UnsupportedSignatureAlgorithm",
-        "the server's certificate is signed with an unsupported algorithm, such as SHA-1: issue it with SHA-256",
-    ),
-    (
-        "invalid peer certificate: BadSignature",
-        "the server's certificate is signed by another CA of the same name, or it or its CA has an RSA key of fewer than 2048 bits",
-    ),
-];
-
-/// Adds the cause to the error of a connection to a server, if that is the server's certificate. Libraries wrap the error of rustls
-/// in ways that hide its type, but not its text.
-pub fn of_server(error: impl Into<anyhow::Error>) -> anyhow::Error {
-    let error = error.into();
-    let text = format!("{error:#}");
-    match OF_SERVERS.iter().find(|(part, _)| text.contains(part)) {
-        Some((_, cause)) => error.context(*cause),
-        None => error,
-    }
-}
 
 /// Why the certificate of a client is refused.
 pub fn of_client(error: &CertificateError) -> String {

@@ -1,0 +1,26 @@
+//! The admin API: its operations and types, the OpenAPI document that is generated from them, and its client.
+//!
+//! The server, `ctl`, the operator and the tests all use these types, and each may meet an older or a newer broker. So a client
+//! ignores unknown keys, gives missing ones their defaults, and reads an unknown value of an enumeration as `Unknown`. The server
+//! refuses what it does not know, with [`strict`] where a type also occurs in answers.
+//!
+//! Deliberately absent: the server, retries, and the choice among brokers.
+
+#[macro_use]
+mod operation;
+#[macro_use]
+mod page;
+
+mod client;
+pub mod limits;
+pub mod openapi;
+mod strict;
+
+pub mod bans;
+pub mod message;
+pub mod settings;
+
+pub use client::{Client, Connection, Dial, Error};
+pub use operation::{Refusal, Request, Verbatim};
+pub use page::{Page, Paging};
+pub use strict::strict;

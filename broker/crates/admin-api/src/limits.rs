@@ -1,0 +1,18 @@
+//! The limits that the server and its clients both know.
+
+/// Items of one page of the admin API.
+pub const ADMIN_PAGE_MAX: usize = 1000;
+
+/// Bytes of the body of an admin request. The largest one is a configuration file; a larger one is refused (413).
+pub const ADMIN_BODY_BYTES_MAX: u64 = 64 << 10;
+/// Bytes of an answer. A page of messages may end with the largest one, whose escapes can double it.
+pub const ANSWER_BYTES_MAX: usize = 48 << 20;
+
+/// Clients that a rebalance disconnects per second in the whole cluster.
+pub const REBALANCE_RATE_DEFAULT: u32 = 100;
+/// The highest rate that may be asked for.
+pub const REBALANCE_RATE_MAX: u32 = 10_000;
+/// How long a round of a rebalance waits for its clients. Then the rebalance fails.
+pub const REBALANCE_RETURN_SECONDS_DEFAULT: u32 = 30;
+/// The longest wait that may be asked for.
+pub const REBALANCE_RETURN_SECONDS_MAX: u32 = 3600;

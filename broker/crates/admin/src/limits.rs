@@ -1,0 +1,75 @@
+//! The limits of the admin server.
+
+use std::time::Duration;
+
+pub(crate) use mqtt_admin_api::limits::*;
+pub(crate) use mqtt_cluster::limits::*;
+pub(crate) use mqtt_frontend::limits::*;
+pub(crate) use mqtt_model::limits::*;
+pub(crate) use mqtt_runtime::limits::*;
+
+/// How long a starting node fetches the proofs of verified passwords before it is ready. It gets the rest while it serves.
+pub(crate) const PROOFS_CATCH_UP_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a message of the probe is kept if its node does not come back.
+pub const PROBE_KEPT: Duration = Duration::from_secs(24 * 3600);
+/// Questions of other members that wait for the administration of a node. At the limit, further ones get no answer.
+pub const MEMBER_QUESTIONS_MAX: usize = 64;
+/// Bytes of the list in such an answer, not counting the last item; the next page has the rest.
+pub const MEMBER_ANSWER_BYTES_MAX: usize = 512 << 10;
+
+/// Bytes of the body of `POST /api/v1/retained`, which holds the largest message in base64. A larger one is refused (413).
+pub const RETAINED_BODY_BYTES_MAX: u64 = 24 << 20;
+/// Bytes of the body of `POST /api/v1/restore`, whose batch may end with the largest message. A larger one is refused (413).
+pub const RESTORE_BODY_BYTES_MAX: u64 = 24 << 20;
+/// Connections to the admin server from one address. At the limit, a new one replaces its oldest idle one, or its oldest.
+pub const ADMIN_CONNECTIONS_PER_ADDRESS_MAX: usize = 32;
+/// After so long without the head of a request, an admin connection is idle.
+pub const ADMIN_IDLE: Duration = Duration::from_millis(100);
+/// How long the head of an admin request may take to arrive.
+pub const ADMIN_HEAD: Duration = Duration::from_secs(1);
+/// How long one admin connection may last, from accept to the last byte of the answer.
+pub const ADMIN_EXCHANGE: Duration = Duration::from_secs(10);
+/// How long an admin request waits for the cluster.
+pub const ADMIN_REQUEST_WAIT: Duration = Duration::from_secs(5);
+/// How long the count or deletion of the retained messages of a filter goes on asking shards. Then it fails.
+pub const RETAINED_SEARCH_WAIT: Duration = Duration::from_secs(5);
+/// How long it takes at most, with the answers that it still waits for.
+pub const RETAINED_REQUEST_WAIT: Duration = Duration::from_secs(8);
+/// After so long, a deletion says that more remain.
+pub const RETAINED_DELETE_TIME: Duration = Duration::from_secs(2);
+/// Its commands in flight.
+pub const RETAINED_DELETES_MAX: usize = 1000;
+/// Bytes of a payload in the topic tree.
+pub const TREE_PAYLOAD_BYTES_MAX: usize = 256;
+/// How long a request about message queues waits for all its answers together.
+pub const QUEUE_REQUEST_WAIT: Duration = Duration::from_secs(8);
+/// How long it waits for one answer of a partition.
+pub const QUEUE_PARTITION_WAIT: Duration = Duration::from_secs(3);
+/// After so long, it reads or redrives no further messages, and says that more remain.
+pub const QUEUE_WORK_TIME: Duration = Duration::from_secs(2);
+/// Pause before it asks again a partition that is not ready, or has redriven nothing.
+pub const QUEUE_POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Bytes of the messages in its answer, not counting the last one.
+pub const QUEUE_ANSWER_BYTES_MAX: usize = 1 << 20;
+/// How long `/metrics` waits for the figures of message queues before it leaves them out.
+pub const QUEUE_METRICS_WAIT: Duration = Duration::from_secs(1);
+/// A node is unhealthy if its cluster thread has not run for this long.
+pub const HEARTBEAT_SILENCE_MAX: Duration = Duration::from_secs(30);
+
+/// Clients that each worker disconnects per second while the node drains.
+pub const DRAIN_RATE: u32 = 500;
+/// Longest duration of a drain.
+pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
+
+// Limits that depend on each other.
+const _: () = {
+    assert!(ADMIN_REQUEST_WAIT.as_millis() < ADMIN_EXCHANGE.as_millis(), "the answer must arrive within the exchange");
+    assert!(RETAINED_REQUEST_WAIT.as_millis() < ADMIN_EXCHANGE.as_millis(), "the answer must arrive in the exchange");
+    assert!(QUEUE_REQUEST_WAIT.as_millis() < ADMIN_EXCHANGE.as_millis(), "the answer must arrive within the exchange");
+    assert!(MEMBER_ANSWER_WAIT.as_millis() < ADMIN_REQUEST_WAIT.as_millis(), "a silent member must not fail a request");
+    assert!(ADMIN_CONNECTIONS_PER_ADDRESS_MAX < ADMIN_CONNECTIONS_MAX, "one address must leave room for others");
+    assert!(LARGEST_PACKET_BYTES as u64 / 3 * 4 + (2 << 20) < RETAINED_BODY_BYTES_MAX, "any message can be imported");
+    assert!(LARGEST_PACKET_BYTES as u64 + (4 << 20) < RESTORE_BODY_BYTES_MAX, "any message can be restored");
+    assert!(MEMBER_ANSWER_BYTES_MAX < FRAME_BYTES_MAX, "an answer is one frame");
+    assert!(2 * LARGEST_PACKET_BYTES + (16 << 20) <= ANSWER_BYTES_MAX, "a page may end with any message");
+};

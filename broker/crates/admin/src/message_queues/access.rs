@@ -1,0 +1,152 @@
+//! What one request asks the cluster about message queues. All its questions share a deadline, so it is answered within its exchange.
+
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use futures_util::future::join_all;
+use mqtt_cluster::node::api::{ClusterRequest, QueueError, QueueRequest};
+use mqtt_shard::Outcome;
+use mqtt_shard::message_queue::{
+    Catalog, Change, DeclaredQueue, MessagePage, PartitionId, PartitionStatus, Query, QueryAnswer,
+};
+use mqtt_shard::space::QueueName;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, timeout_at};
+
+use super::Failure;
+use super::description::Description;
+use super::position::Times;
+use crate::Shared;
+use crate::limits::{ADMIN_REQUEST_WAIT, QUEUE_PARTITION_WAIT, QUEUE_REQUEST_WAIT};
+
+/// The access of one request to the queues.
+pub(super) struct Access<'s> {
+    shared: &'s Shared,
+    begun: Instant,
+    /// The declarations when the request began.
+    pub catalog: Catalog,
+}
+
+/// Why there is no answer from a partition, in words.
+#[derive(Debug)]
+pub(super) struct Unanswered(pub String);
+
+impl<'s> Access<'s> {
+    pub(super) async fn open(shared: &'s Shared) -> Result<Access<'s>, Failure> {
+        let mut access = Access { shared, begun: Instant::now(), catalog: Catalog::default() };
+        match access.ask(ADMIN_REQUEST_WAIT, QueueRequest::Catalog).await.unwrap_or(Err(QueueError::Unavailable)) {
+            Ok(catalog) => access.catalog = catalog,
+            // Such a cluster has no queues, which is an error only for who declares one.
+            Err(QueueError::Version(_)) => {}
+            Err(error) => return Err(error.into()),
+        }
+        Ok(access)
+    }
+
+    pub(super) fn elapsed(&self) -> Duration {
+        self.begun.elapsed()
+    }
+
+    pub(super) fn times(&self) -> Times {
+        Times::of(&self.shared.node.clock)
+    }
+
+    /// The number of the cluster's last recovery.
+    pub(super) fn recoveries(&self) -> u32 {
+        let status = self.shared.node.cluster.status.borrow();
+        status.recoveries.iter().map(|recovery| recovery.number).max().unwrap_or_default()
+    }
+
+    pub(super) fn queue(&self, name: &str) -> Result<&DeclaredQueue, Failure> {
+        self.catalog.queues.get(name).map(|queue| &**queue).ok_or_else(|| {
+            let what = format!("there is no message queue {name:?}; GET /api/v1/message-queues lists them");
+            Failure(StatusCode::NOT_FOUND, what)
+        })
+    }
+
+    pub(super) async fn change_catalog<T>(
+        &self,
+        request: impl FnOnce(oneshot::Sender<Result<T, QueueError>>) -> QueueRequest,
+    ) -> Result<T, Failure> {
+        let answer = self.ask(ADMIN_REQUEST_WAIT, request).await;
+        Ok(answer.ok_or_else(|| Failure::unavailable("the cluster gave no answer in time, and may yet do it"))??)
+    }
+
+    pub(super) async fn describe(&self, queue: &DeclaredQueue) -> Description {
+        Description::of(queue, self.statuses(queue).await, self.times(), self.fills_store(queue))
+    }
+
+    /// Whether this node's store is at its limit, with this queue among the largest. A partition that drops for it cannot tell.
+    fn fills_store(&self, queue: &DeclaredQueue) -> bool {
+        let status = self.shared.node.cluster.status.borrow();
+        let Some(outlook) = status.outlook.as_ref().filter(|outlook| outlook.percent >= 100) else { return false };
+        let name = QueueName::MessageQueue(queue.declaration.name.clone());
+        outlook.largest.iter().any(|large| large.name == name && large.bytes >= outlook.largest[0].bytes / 2)
+    }
+
+    /// The status of every partition, by index.
+    pub(super) async fn statuses(&self, queue: &DeclaredQueue) -> Result<Vec<PartitionStatus>, Unanswered> {
+        join_all(partitions(queue).map(|partition| self.status(partition))).await.into_iter().collect()
+    }
+
+    pub(super) async fn status(&self, partition: PartitionId) -> Result<PartitionStatus, Unanswered> {
+        match self.query(partition, Query::Status).await? {
+            QueryAnswer::Status(status) => Ok(status),
+            _ => Err(Unanswered::absent(partition)),
+        }
+    }
+
+    /// Asks a [`Query::Read`].
+    pub(super) async fn read(&self, partition: PartitionId, read: Query) -> Result<MessagePage, Unanswered> {
+        match self.query(partition, read).await? {
+            QueryAnswer::Page(page) => Ok(page),
+            _ => Err(Unanswered::absent(partition)),
+        }
+    }
+
+    /// Changes a partition; returns how many messages it has removed or moved, as far as that is known.
+    pub(super) async fn change(&self, partition: PartitionId, change: Change) -> Result<u64, Unanswered> {
+        match self.ask(QUEUE_PARTITION_WAIT, |answer| QueueRequest::Change(partition, change, answer)).await {
+            Some(Outcome::Stored(count)) => Ok(count.into()),
+            Some(Outcome::Done) => Ok(0),
+            Some(Outcome::NotFound) => Err(Unanswered::absent(partition)),
+            _ => Err(Unanswered::silent(partition)),
+        }
+    }
+
+    async fn query(&self, partition: PartitionId, query: Query) -> Result<QueryAnswer, Unanswered> {
+        let answer = self.ask(QUEUE_PARTITION_WAIT, |answer| QueueRequest::Query(partition, query, answer)).await;
+        answer.ok_or_else(|| Unanswered::silent(partition))
+    }
+
+    async fn ask<T>(&self, wait: Duration, request: impl FnOnce(oneshot::Sender<T>) -> QueueRequest) -> Option<T> {
+        let (answer, answered) = oneshot::channel();
+        let request = ClusterRequest::MessageQueues(request(answer));
+        let exchange = async {
+            self.shared.node.cluster.requests.send(request).await.ok()?;
+            answered.await.ok()
+        };
+        timeout_at((Instant::now() + wait).min(self.begun + QUEUE_REQUEST_WAIT), exchange).await.ok()?
+    }
+}
+
+pub(super) fn partitions(queue: &DeclaredQueue) -> impl Iterator<Item = PartitionId> + use<> {
+    let id = queue.id;
+    (0..queue.declaration.partitions).map(move |index| PartitionId { queue: id, index })
+}
+
+impl Unanswered {
+    fn silent(partition: PartitionId) -> Unanswered {
+        Unanswered(format!("partition {} does not answer: its shard may have no leader", partition.index))
+    }
+
+    pub(super) fn absent(partition: PartitionId) -> Unanswered {
+        Unanswered(format!("the shard of partition {} does not have the declaration yet", partition.index))
+    }
+}
+
+impl From<Unanswered> for Failure {
+    fn from(Unanswered(why): Unanswered) -> Failure {
+        Failure::unavailable(&why)
+    }
+}

@@ -1,0 +1,206 @@
+//! `GET /api/v1/message-queues/NAME/messages`: reads messages and leaves them in the queue.
+//!
+//! The partitions are merged by the time of storing, and each keeps its order. The cursor of an answer has, for each partition, the
+//! offset of the first message that was not returned, so a reader that follows the cursors gets every message once.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{self, Path, State};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use futures_util::future::join_all;
+use mqtt_shard::message_queue::{DeclaredQueue, MessagePage, Origin, PartitionId, Query, QueuedMessage, Start};
+use serde::{Deserialize, Serialize};
+
+use super::access::{Access, partitions};
+use super::position::{Cursor, Position, Times};
+use super::{Failure, Parameters, group_of};
+use crate::limits::{ADMIN_PAGE_MAX, QUEUE_ANSWER_BYTES_MAX, QUEUE_WORK_TIME};
+use crate::{Name, Shared};
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Wanted {
+    #[serde(default)]
+    group: String,
+    #[serde(default)]
+    since: String,
+    /// It has precedence over `since`, so a client may keep that in its URL.
+    #[serde(default)]
+    after: String,
+    limit: Option<usize>,
+}
+
+#[derive(Serialize)]
+pub(crate) struct Messages {
+    messages: Vec<ShownMessage>,
+    next: String,
+    /// Whether the queue has stored more already. If not, `next` gives what it stores later.
+    more: bool,
+}
+
+#[derive(Serialize)]
+struct ShownMessage {
+    id: String,
+    stored_at_ms: u64,
+    topic: Arc<str>,
+    qos: u8,
+    retain: bool,
+    expires_at_ms: Option<u64>,
+    payload_bytes: usize,
+    /// If it is text.
+    payload: Option<String>,
+    /// Otherwise.
+    payload_base64: Option<String>,
+    /// For a dead letter, also one that was redriven.
+    failed_in: Option<FailedIn>,
+}
+
+#[derive(Serialize)]
+struct FailedIn {
+    queue: Arc<str>,
+    group: Arc<str>,
+}
+
+/// What was read of a partition and is not in the answer yet.
+struct Reader {
+    partition: PartitionId,
+    messages: VecDeque<QueuedMessage>,
+    /// The offset after those.
+    next: u64,
+    end: u64,
+}
+
+pub(crate) async fn read(
+    State(shared): State<Arc<Shared>>,
+    name: Name,
+    parameters: Parameters<Wanted>,
+) -> Result<Json<Messages>, Failure> {
+    let (Path(name), extract::Query(wanted)) = (name?, parameters?);
+    let limit = wanted.limit.unwrap_or(ADMIN_PAGE_MAX);
+    if !(1..=ADMIN_PAGE_MAX).contains(&limit) {
+        return Err(Failure::wrong(format!("limit: {limit}: choose from 1 to {ADMIN_PAGE_MAX}")));
+    }
+    let access = Access::open(&shared).await?;
+    let (queue, starts, is_exact) = begin(&access, &name, &wanted).await?;
+    let group = (!wanted.group.is_empty()).then(|| group_of(queue, &wanted.group)).transpose()?;
+    // Twice a partition's share, so that one read is usually enough and little is read in vain.
+    let count = limit.min(2 * limit.div_ceil(starts.len().max(1))) as u32;
+    let read = |from| Query::Read { from, group: group.clone(), count };
+
+    let pages = partitions(queue).zip(&starts).map(|(partition, start)| access.read(partition, read(*start)));
+    let mut readers = Vec::new();
+    for ((partition, start), page) in partitions(queue).zip(&starts).zip(join_all(pages).await) {
+        let page = page?;
+        if let (Start::Offset(offset), true) = (*start, is_exact) {
+            check_kept(partition, offset, &page)?;
+        }
+        readers.push(Reader::new(partition, page));
+    }
+    let messages = merge(&access, &mut readers, limit, read).await;
+    let times = access.times();
+    Ok(Json(Messages {
+        messages: messages.into_iter().map(|message| ShownMessage::of(message, times)).collect(),
+        next: Cursor::new(&access, queue, readers.iter().map(Reader::offset).collect()).to_string(),
+        more: readers.iter().any(|reader| reader.offset() < reader.end),
+    }))
+}
+
+/// The queue, the start in each partition, and whether it is an error if an offset among them is not kept.
+async fn begin<'a>(
+    access: &'a Access<'_>,
+    name: &str,
+    wanted: &Wanted,
+) -> Result<(&'a DeclaredQueue, Vec<Start>, bool), Failure> {
+    if !wanted.after.is_empty() {
+        let cursor = Cursor::parse("after", &wanted.after)?;
+        return Ok((cursor.queue(access, name)?, cursor.offsets.into_iter().map(Start::Offset).collect(), true));
+    }
+    let queue = access.queue(name)?;
+    let position = match wanted.since.as_str() {
+        "" => Position::EARLIEST,
+        since => Position::parse("since", since, access.times())?,
+    };
+    Ok((queue, position.starts(access, queue).await?, matches!(position, Position::Message(_))))
+}
+
+fn check_kept(partition: PartitionId, offset: u64, page: &MessagePage) -> Result<(), Failure> {
+    let index = partition.index;
+    if offset < page.first {
+        return Err(Failure::gone(format!(
+            "{} messages have left partition {index} before they were read; declare the queue to keep what its groups have \
+             acknowledged for long enough (keep.seconds, keep.bytes), and begin anew",
+            page.first - offset
+        )));
+    }
+    if offset > page.end {
+        return Err(Failure::gone(format!("the cursor is beyond the end of partition {index}; begin without it")));
+    }
+    Ok(())
+}
+
+/// Takes the oldest messages from the readers. It ends early rather than pass a partition whose next message it does not know; the next
+/// request then meets the reason.
+async fn merge(
+    access: &Access<'_>,
+    readers: &mut [Reader],
+    limit: usize,
+    read: impl Fn(Start) -> Query,
+) -> Vec<QueuedMessage> {
+    let (mut merged, mut bytes) = (Vec::new(), 0);
+    while merged.len() < limit && bytes < QUEUE_ANSWER_BYTES_MAX {
+        if let Some(reader) = readers.iter_mut().find(|reader| reader.messages.is_empty() && reader.next < reader.end) {
+            if access.elapsed() >= QUEUE_WORK_TIME {
+                break;
+            }
+            match access.read(reader.partition, read(Start::Offset(reader.next))).await {
+                Ok(page) if page.first <= reader.next && reader.next < page.next => {
+                    *reader = Reader::new(reader.partition, page);
+                }
+                _ => break,
+            }
+            continue;
+        }
+        let heads = readers.iter_mut().filter_map(|reader| Some((reader.messages.front()?.stored_at_ms, reader)));
+        let oldest = heads.min_by_key(|(at_ms, _)| *at_ms).and_then(|(_, reader)| reader.messages.pop_front());
+        let Some(oldest) = oldest else { break };
+        bytes += oldest.message.size();
+        merged.push(oldest);
+    }
+    merged
+}
+
+impl Reader {
+    fn new(partition: PartitionId, page: MessagePage) -> Reader {
+        Reader { partition, messages: page.messages.into(), next: page.next, end: page.end }
+    }
+
+    /// Where the next request continues.
+    fn offset(&self) -> u64 {
+        self.messages.front().map_or(self.next, |message| message.id.offset)
+    }
+}
+
+impl ShownMessage {
+    fn of(queued: QueuedMessage, times: Times) -> ShownMessage {
+        let Origin { id, stored_at_ms } = queued.origin();
+        let QueuedMessage { message, failed_in, .. } = queued;
+        // JSON needs six bytes for most control characters.
+        let is_text = |text: &&str| text.bytes().all(|byte| byte >= b' ' || b"\t\n\r".contains(&byte));
+        let text = str::from_utf8(&message.payload).ok().filter(is_text);
+        ShownMessage {
+            id: id.to_string(),
+            stored_at_ms,
+            topic: message.topic.clone(),
+            qos: message.qos as u8,
+            retain: message.retain,
+            expires_at_ms: message.expires_at_ms.map(|at_ms| times.wall_at_ms(at_ms)),
+            payload_bytes: message.payload.len(),
+            payload: text.map(str::to_owned),
+            payload_base64: text.is_none().then(|| BASE64_STANDARD.encode(&message.payload)),
+            failed_in: failed_in.map(|(queue, group)| FailedIn { queue, group }),
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! The metrics of the partitions of message queues, prefixed `mqtt_message_queue_`. Only the leader of a partition's shard has them.
+
+use std::fmt;
+
+use mqtt_cluster::node::api::{ClusterRequest, QueueRequest};
+use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_shard::message_queue::{GroupStatus, PartitionStatus};
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _, MetricEncoder};
+use prometheus_client::metrics::MetricType::{self, Counter, Gauge};
+use prometheus_client::metrics::counter::ConstCounter;
+use prometheus_client::metrics::gauge::ConstGauge;
+use prometheus_client::registry::Registry;
+use tokio::time::timeout;
+
+use crate::Shared;
+use crate::limits::QUEUE_METRICS_WAIT;
+use crate::members::ask_cluster;
+
+/// Name, type, help, and the value at a cluster time.
+type Metric<T> = (&'static str, MetricType, &'static str, fn(&T, u64) -> Option<u64>);
+
+const OF_PARTITION: [Metric<PartitionStatus>; 10] = [
+    ("backlog", Gauge, "Messages that some group has not finished, by queue and partition", |of, _| Some(of.backlog)),
+    ("messages", Gauge, "Messages that are kept, also for replay", |of, _| Some(of.messages())),
+    ("bytes", Gauge, "Size of the messages that are kept", |of, _| Some(of.bytes)),
+    ("room_bytes", Gauge, "Bytes that the backlog may still grow by", |of, _| Some(of.room_bytes)),
+    ("oldest_age_seconds", Gauge, "Age of the backlog's oldest message, or 0", |of, now| age(of.oldest_at_ms, now)),
+    ("seconds_until_full", Gauge, "Time until a partition is full; absent unless it grows", |of, _| {
+        of.seconds_until_full
+    }),
+    ("stored", Counter, "Messages that were stored", |of, _| Some(of.end)),
+    ("refused", Counter, "Messages that a full partition has refused", |of, _| Some(of.refused)),
+    ("dropped", Counter, "Messages that a full partition has dropped", |of, _| Some(of.dropped)),
+    ("expired", Counter, "Messages that expired before all groups had finished them", |of, _| Some(of.expired)),
+];
+
+const OF_GROUP: [Metric<GroupStatus>; 8] = [
+    ("group_backlog", Gauge, "Messages waiting or in flight, by queue, partition and group", |of, _| {
+        Some(of.waiting + of.in_flight)
+    }),
+    ("group_in_flight", Gauge, "Messages that members have not acknowledged yet", |of, _| Some(of.in_flight)),
+    ("group_members", Gauge, "Connected members; every partition has the same ones", |of, _| Some(of.members)),
+    ("group_oldest_age_seconds", Gauge, "Age of the group's oldest message, or 0", |of, now| age(of.oldest_at_ms, now)),
+    ("group_acknowledged", Counter, "Messages that were acknowledged", |of, _| Some(of.acknowledged)),
+    ("group_failed", Counter, "Deliveries that have failed", |of, _| Some(of.failed)),
+    ("group_dead_lettered", Counter, "Messages that went to the dead-letter queue", |of, _| Some(of.dead_lettered)),
+    ("group_discarded", Counter, "Messages that were rejected without a dead-letter queue", |of, _| Some(of.discarded)),
+];
+
+#[derive(Debug)]
+struct Led {
+    partitions: Vec<PartitionStatus>,
+    now_ms: u64,
+}
+
+/// Without samples if the cluster thread does not answer: the other metrics are needed most then.
+pub(super) async fn registry(shared: &Shared) -> Registry {
+    let may_have_queues = shared.node.cluster.status.borrow().cluster_version >= ClusterVersion::V4;
+    let mut partitions = Vec::new();
+    if may_have_queues {
+        let led = ask_cluster(shared, |answer| ClusterRequest::MessageQueues(QueueRequest::Led(answer)));
+        partitions = timeout(QUEUE_METRICS_WAIT, led).await.ok().and_then(Result::ok).unwrap_or_default();
+    }
+    let mut registry = Registry::with_prefix("mqtt_message_queue");
+    registry.register_collector(Box::new(Led { partitions, now_ms: shared.node.clock.cluster_ms() }));
+    registry
+}
+
+impl Collector for Led {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let labels =
+            |of: &PartitionStatus| vec![("queue", of.queue.to_string()), ("partition", of.partition.index.to_string())];
+        for (name, kind, help, value) in OF_PARTITION {
+            let mut family = encoder.encode_descriptor(name, help, None, kind)?;
+            for partition in &self.partitions {
+                sample(&mut family, kind, labels(partition), value(partition, self.now_ms))?;
+            }
+        }
+        for (name, kind, help, value) in OF_GROUP {
+            let mut family = encoder.encode_descriptor(name, help, None, kind)?;
+            for partition in &self.partitions {
+                for group in &partition.groups {
+                    let mut labels = labels(partition);
+                    labels.push(("group", group.name.to_string()));
+                    sample(&mut family, kind, labels, value(group, self.now_ms))?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn sample(
+    family: &mut MetricEncoder<'_>,
+    kind: MetricType,
+    labels: Vec<(&str, String)>,
+    value: Option<u64>,
+) -> fmt::Result {
+    match (value, kind) {
+        (None, _) => Ok(()),
+        (Some(value), Counter) => ConstCounter::new(value).encode(family.encode_family(&labels)?),
+        (Some(value), _) => {
+            ConstGauge::new(i64::try_from(value).unwrap_or(i64::MAX)).encode(family.encode_family(&labels)?)
+        }
+    }
+}
+
+fn age(at_ms: Option<u64>, now_ms: u64) -> Option<u64> {
+    Some(at_ms.map_or(0, |at_ms| now_ms.saturating_sub(at_ms) / 1000))
+}

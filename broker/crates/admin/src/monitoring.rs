@@ -1,0 +1,156 @@
+//! `/api/v1/health`, `/api/v1/history` and `/api/v1/events`: whether the cluster is well, and what has happened to it.
+//!
+//! Each node watches itself and remembers in bounded memory; the node that is asked puts the answers of all together. Deliberately
+//! absent: storage. This must work when the majority or the disk is lost.
+
+mod actions;
+mod changes;
+mod copies;
+mod events;
+mod facts;
+mod history;
+mod journal;
+mod limits;
+mod outlook;
+mod service;
+mod trends;
+mod verdict;
+mod watch;
+
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use axum::Router;
+use axum::response::Response;
+use axum::routing::get;
+use mqtt_cluster::control::status::Status;
+use mqtt_runtime::clock::Clock;
+use mqtt_runtime::mutex::lock;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+pub(super) use self::events::AdminRequest;
+use self::facts::NodeFacts;
+use self::history::{Held, Period, Samples};
+use self::journal::{Happening, Journal, Kind, Severity};
+pub(super) use self::limits::FILL_WARNING_PERCENT;
+pub(super) use self::outlook::StoreOutlook;
+pub(super) use self::service::Fault;
+use self::trends::Trends;
+pub(super) use self::watch::watch;
+use super::Shared;
+use super::members::{List, Part, Question, gather, text};
+use mqtt_admin_api::settings::Report;
+
+pub(super) fn routes() -> Router<Arc<Shared>> {
+    Router::new()
+        .route("/health", get(facts::health))
+        .route("/history", get(history::list))
+        .route("/events", get(events::list))
+}
+
+/// What this node remembers.
+pub struct Monitor {
+    name: String,
+    clock: Clock,
+    memory: Mutex<Memory>,
+}
+
+struct Memory {
+    journal: Journal,
+    samples: Samples,
+    trends: Trends,
+    /// The errors of the last reload.
+    reload_errors: Vec<String>,
+}
+
+impl Monitor {
+    /// For the node of this name, which starts now.
+    pub fn new(name: &str, clock: Clock) -> Arc<Monitor> {
+        let journal = Journal::new(name, clock.wall_ms());
+        let memory =
+            Memory { journal, samples: Samples::new(name), trends: Trends::default(), reload_errors: Vec::new() };
+        let monitor = Monitor { name: name.to_owned(), clock, memory: Mutex::new(memory) };
+        let what = format!("{name} has started, version {}", env!("CARGO_PKG_VERSION"));
+        monitor.record(Happening::new(Kind::NodeStarted, Severity::Info, what));
+        Arc::new(monitor)
+    }
+
+    /// Notes the result of a reload.
+    pub fn reloaded(&self, report: &Report) {
+        self.memory().reload_errors.clone_from(&report.failed);
+        self.record(events::of_reload(report));
+    }
+
+    /// Notes a request that was denied, or was to change something.
+    pub(super) fn audited(&self, request: &AdminRequest<'_>) {
+        request.happening().into_iter().for_each(|happening| self.record(happening));
+    }
+
+    /// The outlook of the store in this status.
+    pub(super) fn outlook(&self, status: &Status) -> StoreOutlook {
+        StoreOutlook::of(status, &self.memory().trends.fill_rate, self.clock.steady_ms())
+    }
+
+    fn record(&self, happening: Happening) {
+        self.memory().journal.record(happening, self.clock.wall_ms());
+    }
+
+    fn memory(&self) -> MutexGuard<'_, Memory> {
+        lock(&self.memory)
+    }
+}
+
+/// A question that every node answers about itself.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum MemberQuestion {
+    /// What its health is judged by.
+    Facts,
+    /// Its share of each step.
+    History(Period),
+    /// The events that it knows.
+    Events { since_ms: u64, kind: Option<Kind> },
+    /// It shall keep these events, which outlive their node that way.
+    Keep(Vec<Value>),
+    /// The samples of any node that it has beyond these.
+    Samples(Held),
+}
+
+/// What this node knows, as one item.
+pub(super) async fn answer(shared: &Arc<Shared>, question: MemberQuestion) -> Result<Part, Response> {
+    let monitor = &shared.node.monitor;
+    let answer = match question {
+        MemberQuestion::Facts => json!(NodeFacts::of(shared)),
+        MemberQuestion::History(period) => json!(monitor.memory().samples.shares(period)),
+        MemberQuestion::Samples(held) => json!(monitor.memory().samples.beyond(&held)),
+        MemberQuestion::Events { since_ms, kind } => json!(monitor.memory().journal.since(since_ms, kind)),
+        MemberQuestion::Keep(events) => {
+            monitor.memory().journal.keep(journal::readable(events));
+            Value::Null
+        }
+    };
+    Ok(Part::of(vec![json!({ "answer": answer })], 1))
+}
+
+/// What the nodes have answered, by name, and the names of the others.
+struct Answers<T> {
+    given: Vec<(String, T)>,
+    missing: Vec<String>,
+}
+
+async fn ask_all<T: DeserializeOwned>(shared: &Arc<Shared>, question: MemberQuestion) -> Answers<T> {
+    let by_node = List::by(|item| text(item, "node"));
+    // Only this node's own answer could be an error, and `answer` has none.
+    let gathered = gather(shared, Question::Monitoring(question), usize::MAX, by_node).await.unwrap_or_default();
+    let mut answers = Answers { given: Vec::new(), missing: gathered.missing };
+    for mut item in gathered.items {
+        let node = text(&item, "node");
+        match serde_json::from_value(item["answer"].take()) {
+            Ok(answer) => answers.given.push((node, answer)),
+            Err(_) => answers.missing.push(node),
+        }
+    }
+    answers.missing.sort();
+    answers
+}

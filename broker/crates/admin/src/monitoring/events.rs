@@ -1,0 +1,153 @@
+//! `GET /api/v1/events`, and the words for the events that administrators cause.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Query, State};
+use axum::http::{Method, StatusCode};
+use axum::response::{IntoResponse as _, Response};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::actions::Action;
+use super::journal::{self, Event, Happening, Kind, Severity};
+use super::limits::SAME_EVENT_MS;
+use super::{MemberQuestion, ask_all};
+use crate::limits::ADMIN_PAGE_MAX;
+use crate::{Shared, refuse};
+use mqtt_admin_api::settings::Report;
+
+/// Requests that change nothing, or that programs send all the time.
+const ROUTINE: [&str; 2] = ["/api/v1/config/check", "/api/v1/publish"];
+
+#[derive(Deserialize)]
+pub(super) struct Asked {
+    seconds: Option<std::num::NonZeroU32>,
+    kind: Option<Kind>,
+    #[serde(default)]
+    after: String,
+    limit: Option<usize>,
+}
+
+pub(super) async fn list(State(shared): State<Arc<Shared>>, asked: Result<Query<Asked>, QueryRejection>) -> Response {
+    let wrong = |why: String| {
+        let usage = "write ?seconds=N&kind=KIND&after=NEXT&limit=N, all optional";
+        refuse(StatusCode::BAD_REQUEST, &format!("{why}; {usage}, with a limit from 1 to {ADMIN_PAGE_MAX}"))
+    };
+    let Asked { seconds, kind, after, limit } = match asked {
+        Ok(Query(asked)) => asked,
+        Err(rejection) => return wrong(rejection.body_text()),
+    };
+    let limit = limit.unwrap_or(ADMIN_PAGE_MAX);
+    if !(1..=ADMIN_PAGE_MAX).contains(&limit) {
+        return wrong(format!("limit: {limit} is out of range"));
+    }
+    let now_ms = shared.node.clock.wall_ms();
+    let since_ms = seconds.map_or(0, |seconds| now_ms.saturating_sub(u64::from(seconds.get()) * 1_000));
+    // The first sight of an event may be a little older than the others.
+    let (mut events, missing) = of_all_nodes(&shared, since_ms.saturating_sub(SAME_EVENT_MS), kind).await;
+    events = journal::merge(events);
+    events.retain(|event| event.at_ms >= since_ms && event.cursor() > after);
+    let next = (events.len() > limit).then(|| events[limit - 1].cursor());
+    events.truncate(limit);
+    Json(json!({ "events": events, "next": next, "missing": missing })).into_response()
+}
+
+/// The events of the nodes that answer, with all their copies, and the names of the other nodes.
+pub(super) async fn of_all_nodes(shared: &Arc<Shared>, since_ms: u64, kind: Option<Kind>) -> (Vec<Event>, Vec<String>) {
+    let answers = ask_all::<Vec<Value>>(shared, MemberQuestion::Events { since_ms, kind }).await;
+    (answers.given.into_iter().flat_map(|(_, events)| journal::readable(events)).collect(), answers.missing)
+}
+
+/// A request as the audit sees it.
+pub(crate) struct AdminRequest<'r> {
+    pub address: Option<IpAddr>,
+    pub method: &'r Method,
+    pub path: &'r str,
+    pub query: Option<&'r str>,
+    /// What its handler says that it was to do.
+    pub action: Option<&'r str>,
+    pub status: StatusCode,
+}
+
+impl AdminRequest<'_> {
+    pub(super) fn happening(&self) -> Option<Happening> {
+        let AdminRequest { method, path, status, .. } = *self;
+        let from = self.address.map_or_else(|| "an unknown address".to_owned(), |address| address.to_string());
+        if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
+            // Without the path: anybody can send these, and would make each one a new event.
+            let why = match status {
+                StatusCode::UNAUTHORIZED => "its token or password is missing or wrong",
+                _ => "its sender may not do that",
+            };
+            let what = format!("An admin request from {from} was denied: {why}");
+            return Some(Happening::new(Kind::AdminDenied, Severity::Warning, what));
+        }
+        if status.is_client_error() || ROUTINE.contains(&path) {
+            return None;
+        }
+        let words = Action { method, path, query: self.query.unwrap_or_default() }.words(self.action);
+        let what = match words {
+            Some((verb, object)) if status.is_success() => format!("{from} {} {object}", verb.past),
+            Some((verb, object)) => format!("{from} got no confirmation when it tried to {} {object}", verb.infinitive),
+            None => format!("{from} sent {method} {path}"),
+        };
+        Some(Happening::new(
+            Kind::AdminAction,
+            if status.is_success() { Severity::Info } else { Severity::Warning },
+            what,
+        ))
+    }
+}
+
+pub(super) fn of_reload(report: &Report) -> Happening {
+    if !report.failed.is_empty() {
+        let what = format!("A reload has failed, the previous setting stays in force: {}", report.failed.join("; "));
+        return Happening::new(Kind::ReloadFailed, Severity::Warning, what);
+    }
+    let list = |words: &str, keys: &[String]| match keys {
+        [] => String::new(),
+        keys => format!("{words}{}", keys.join(", ")),
+    };
+    let (reloaded, waiting) =
+        (list(": ", &report.reloaded), list("; a restart is needed for ", &report.restart_needed));
+    Happening::new(Kind::Reload, Severity::Info, format!("The settings were reloaded{reloaded}{waiting}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_request_that_becomes_an_event_has_words() {
+        for (path, method, _) in crate::openapi::tests::operations() {
+            let reads = method == "GET" || path == crate::backup::PARTS;
+            let path = format!("/api/v1{path}");
+            let words = Action { method: &method.parse().unwrap(), path: &path, query: "" }.words(None);
+            assert!(reads || ROUTINE.contains(&path.as_str()) || words.is_some(), "{method} {path}");
+        }
+    }
+
+    #[test]
+    fn an_action_is_told_with_its_address_and_target_and_routine_is_not() {
+        let told = |path: &str, status: u16| {
+            let request = AdminRequest {
+                address: Some([10, 0, 0, 7].into()),
+                method: &Method::DELETE,
+                path,
+                query: Some("filter=a+%2B%2F%23%zz%"),
+                action: Some("3 deleted"),
+                status: StatusCode::from_u16(status).unwrap(),
+            };
+            request.happening().map(|happening| happening.what)
+        };
+        let path = "/api/v1/retained";
+        assert_eq!(told(path, 200).unwrap(), "10.0.0.7 cleared the retained messages of \"a +/#%zz%\": 3 deleted");
+        assert!(told(path, 503).unwrap().contains("no confirmation when it tried to clear the"));
+        let denied = "An admin request from 10.0.0.7 was denied: its token or password is missing or wrong";
+        assert_eq!(told(path, 401).unwrap(), denied);
+        assert_eq!([told(path, 404), told(ROUTINE[0], 204), told(ROUTINE[1], 200)], [None, None, None]);
+    }
+}

@@ -1,0 +1,78 @@
+//! The findings that follow from what one node says of itself, with or without a majority.
+
+use super::{Finding, of_store};
+use crate::monitoring::facts::NodeFacts;
+use crate::monitoring::journal::Severity::{Critical, Warning};
+use crate::monitoring::journal::shortened;
+
+pub(super) fn findings(name: &str, node: &NodeFacts) -> Vec<Finding> {
+    let own =
+        [of_store::state(name, node), damage(name, node), probe(name, node), reload(name, node), memory(name, node)];
+    let faults =
+        node.faults.iter().map(|fault| Finding::new(&fault.kind, fault.severity, fault.what.clone(), &fault.next_step));
+    let own = own.into_iter().flatten().chain(faults).map(|finding| finding.on(name));
+    own.chain(queues(node)).chain(fights(node)).chain(of_store::unknown_size(node)).collect()
+}
+
+fn damage(name: &str, node: &NodeFacts) -> Option<Finding> {
+    let (severity, next_step) = match node.damage_is_stuck {
+        true => (Critical, "Start the nodes that have the other replicas, or restore a backup."),
+        false => (Warning, "Check its disk, and stop no other node until the replicas are rebuilt."),
+    };
+    let what = format!("{name} has damaged replicas: {}.", node.damaged.join("; "));
+    (!node.damaged.is_empty()).then(|| Finding::new("replica_damaged", severity, what, next_step))
+}
+
+fn probe(name: &str, node: &NodeFacts) -> Option<Finding> {
+    let what = format!("A message that the probe of {name} had acknowledged was gone within the last hour.");
+    let next_step = "Unless somebody deleted it or recovered the cluster, messages of clients may be lost too: keep the logs and \
+                     `mqtt-broker ctl support-bundle FILE`, and report it.";
+    node.probe_lost.then(|| Finding::new("probe_lost", Critical, what, next_step))
+}
+
+fn reload(name: &str, node: &NodeFacts) -> Option<Finding> {
+    let what =
+        format!("The last reload of {name} has failed, so an edit is not in force: {}", node.reload_errors.join("; "));
+    let next_step =
+        "Correct the file; it is read again when it changes. Do not restart the node before: it would not start.";
+    (!node.reload_errors.is_empty()).then(|| Finding::new("reload_failed", Warning, what, next_step))
+}
+
+fn memory(name: &str, node: &NodeFacts) -> Option<Finding> {
+    let what = format!("{name} is short of memory, and has refused work within the last minute.");
+    let next_step = "Give it more memory, or look for the cause with `mqtt-broker ctl top`.";
+    node.memory_scarce.then(|| Finding::new("memory_scarce", Warning, what, next_step))
+}
+
+fn queues(node: &NodeFacts) -> impl Iterator<Item = Finding> {
+    let session = node.full_session.iter().map(|client_id| {
+        let what = format!("The queue of session {} is full and has lately lost messages.", shortened(client_id));
+        let next_step = "Bring its client back, purge or end the session, enlarge the store, or raise the limits of `queues` if they are set.";
+        Finding { client_id: Some(client_id.clone()), ..Finding::new("queue_full", Warning, what, next_step) }
+    });
+    let of_queue = |kind, queue: &String, what| {
+        let next_step =
+            format!("`mqtt-broker ctl queue show {queue}` shows which group is behind: start or add consumers.");
+        Finding { queue: Some(queue.clone()), ..Finding::new(kind, Warning, what, next_step) }
+    };
+    let full = node.full_queues.iter().map(move |queue| {
+        of_queue(
+            "queue_full",
+            queue,
+            format!("Message queue {queue} is full and has lately refused or dropped messages."),
+        )
+    });
+    let growing = node
+        .growing_queues
+        .iter()
+        .map(move |queue| of_queue("backlog_growing", queue, format!("The backlog of message queue {queue} grows.")));
+    session.chain(full).chain(growing)
+}
+
+fn fights(node: &NodeFacts) -> impl Iterator<Item = Finding> {
+    node.fights.iter().map(|client_id| {
+        let what = format!("Clients fight over the client id {client_id}: each connection throws out the one before.");
+        let next_step = "`mqtt-broker ctl why CLIENT_ID` shows their addresses; give each device an id of its own.";
+        Finding { client_id: Some(client_id.clone()), ..Finding::new("client_id_fight", Warning, what, next_step) }
+    })
+}

@@ -1,0 +1,102 @@
+//! The findings about the store of one node.
+
+use mqtt_cluster::control::status::FillCause;
+use mqtt_runtime::progress::size;
+
+use super::Finding;
+use crate::monitoring::facts::{NodeFacts, Store};
+use crate::monitoring::journal::Severity::{self, Critical, Warning};
+use crate::monitoring::limits::FILL_WARNING_PERCENT;
+use crate::monitoring::outlook::{NamedQueue, QueueKind, StoreOutlook};
+
+const UNAVAILABLE: &str = "storage_unavailable";
+
+pub(super) fn state(name: &str, node: &NodeFacts) -> Option<Finding> {
+    let said = |state: &str| format!("The store of {name} {state}.");
+    Some(match &node.store {
+        Store::Failed(reason) => {
+            let next_step = "Check its disk or database, then restart the node.";
+            Finding::new("storage_failed", Critical, said(&format!("has failed: {reason}")), next_step)
+        }
+        Store::Short(reason) => {
+            let next_step = "Check its disk or database; the node tries again by itself.";
+            Finding::new(UNAVAILABLE, Warning, said(&format!("accepts no writes for now: {reason}")), next_step)
+        }
+        Store::Full => {
+            shortage("storage_full", Critical, &said("is full: what would be stored is refused"), &node.outlook)
+        }
+        Store::Healthy if node.fill_percent >= FILL_WARNING_PERCENT => {
+            shortage("storage_filling", Warning, &said(&filling(node.fill_percent, &node.outlook)), &node.outlook)
+        }
+        Store::Healthy => return None,
+    })
+}
+
+/// Stores that accept no writes are critical if the others are no majority, as when the database of all nodes is away.
+pub(super) fn escalate(findings: &mut [Finding], members: usize) {
+    let unavailable: Vec<_> = findings.iter_mut().filter(|finding| finding.kind == UNAVAILABLE).collect();
+    if unavailable.len() * 2 >= members {
+        unavailable.into_iter().for_each(|finding| finding.severity = Critical);
+    }
+}
+
+/// It names no node, so that the nodes of one database tell it once.
+pub(super) fn unknown_size(node: &NodeFacts) -> Option<Finding> {
+    let what =
+        "The size of the store is unknown, so each node assumes 8 GiB. A smaller store fills up without a warning.";
+    let next_step = "Set `storage.size_bytes`, or `maxmemory` in Redis; on Kubernetes, set `spec.storage.size`.";
+    node.size_is_unknown.then(|| Finding::new("storage_size_unknown", Warning, what.to_owned(), next_step))
+}
+
+fn filling(percent: u64, outlook: &StoreOutlook) -> String {
+    let when = match outlook.seconds_until_full {
+        _ if percent >= 100 => String::new(),
+        Some(seconds) => format!(" at 100 %, in about {}", duration(seconds)),
+        None => " at 100 %".to_owned(),
+    };
+    match outlook.when_full.as_str() {
+        // A node of an older release does not say.
+        "" => format!("is {percent} % full"),
+        fate => format!("is {percent} % full: messages are {fate}{when}"),
+    }
+}
+
+fn shortage(kind: &'static str, severity: Severity, state: &str, outlook: &StoreOutlook) -> Finding {
+    let make_room = "Enlarge it, let subscribers take their queues, or delete sessions (`mqtt-broker ctl session prune`) or retained \
+                     messages.";
+    let (cause, next_step) = match outlook.cause {
+        FillCause::Queues | FillCause::OwnData => ("", make_room),
+        FillCause::OverLimit => (
+            " It holds more than its limit, because shards have moved there or were restored, or it has become smaller.",
+            make_room,
+        ),
+        FillCause::ForeignData => (
+            " Other files, or a database's overhead and other data, take space there, which alone drops no message.",
+            "Remove what else is on its file system or in its database, enlarge it, or shorten the queues.",
+        ),
+        FillCause::DeadRows => (
+            " Dead rows take space there, which PostgreSQL has not reclaimed.",
+            "End the long transaction or the replication slot that holds back VACUUM; the node goes on by itself.",
+        ),
+    };
+    let describe = |queue: &NamedQueue| format!("{} {} ({})", queue.kind.words(), queue.name, size(queue.bytes));
+    let queues = outlook.largest_queues.iter().map(describe).collect::<Vec<_>>().join(", ");
+    let queues = if queues.is_empty() { queues } else { format!(" Largest queues: {queues}.") };
+    let largest = outlook.largest_queues.first().filter(|_| outlook.cause == FillCause::Queues);
+    let named = |kind| largest.filter(|queue| queue.kind == kind).map(|queue| queue.name.clone());
+    Finding {
+        client_id: named(QueueKind::Session),
+        queue: named(QueueKind::MessageQueue),
+        ..Finding::new(kind, severity, format!("{state}{cause}{queues}"), next_step)
+    }
+}
+
+fn duration(seconds: u64) -> String {
+    match seconds {
+        0..2 => "a second".to_owned(),
+        2..120 => format!("{seconds} seconds"),
+        120..7_200 => format!("{} minutes", seconds / 60),
+        7_200..172_800 => format!("{} hours", seconds / 3_600),
+        _ => format!("{} days", seconds / 86_400),
+    }
+}

@@ -1,0 +1,148 @@
+//! The verdict on a healthy cluster in which one thing is changed.
+
+use super::*;
+use crate::monitoring::facts::Store;
+
+/// The members `a`, `b`, … each lead a shard and have one of everything; `a` is asked.
+fn healthy(names: &str, change: impl Fn(&mut ClusterFacts)) -> Facts {
+    let member =
+        |name: char| MemberFacts { name: name.into(), state: "active".into(), shards_led: 1, ..Default::default() };
+    let members: Vec<MemberFacts> = names.chars().map(member).collect();
+    let mut cluster =
+        ClusterFacts { shards: members.len(), survives: members.len() / 2, members, ..Default::default() };
+    change(&mut cluster);
+    let node = |name: char| {
+        let cluster = Some(cluster.clone());
+        let (clients, sessions, queued_messages, retained_messages) = (1, 1, 1, 1);
+        (
+            name.into(),
+            NodeFacts { cluster, clients, sessions, queued_messages, retained_messages, ..Default::default() },
+        )
+    };
+    Facts { node: "a".into(), nodes: names.chars().map(node).collect(), ..Facts::default() }
+}
+
+fn silence(mut facts: Facts, names: &str) -> Facts {
+    facts.nodes.retain(|name, _| !names.contains(name));
+    Facts { missing: names.chars().map(String::from).collect(), ..facts }
+}
+
+fn evict(cluster: &mut ClusterFacts, member: usize) {
+    (cluster.members[member].state, cluster.members[member].shards_led) = ("unreachable".into(), 0);
+    (cluster.under_replicated, cluster.survives) = (3, 0);
+}
+
+fn kinds(verdict: &Verdict) -> (Status, Vec<&str>) {
+    assert!(verdict.findings.iter().all(|finding| !finding.next_step.is_empty()));
+    (verdict.status, verdict.findings.iter().map(|finding| finding.kind.as_str()).collect())
+}
+
+fn states(verdict: &Verdict) -> Vec<State> {
+    verdict.nodes.iter().map(|node| node.state).collect()
+}
+
+#[test]
+fn a_cluster_and_a_single_node_are_well_and_say_what_they_survive() {
+    for (names, words) in [("abc", "Survives the loss of one node"), ("a", "Single node: no failover")] {
+        let verdict = judge(&healthy(names, |_| ()));
+        assert_eq!((verdict.status, verdict.summary), (Status::Ok, format!("All is well. {words}")));
+        assert_eq!(verdict.totals.retained_messages, Some(names.len() as u64));
+    }
+}
+
+#[test]
+fn without_a_majority_nothing_is_known_and_the_silent_are_named() {
+    let mut facts = silence(healthy("abc", |_| ()), "bc");
+    facts.nodes.insert("a".into(), NodeFacts { fill_percent: 90, ..NodeFacts::default() });
+    let verdict = judge(&facts);
+    assert_eq!(kinds(&verdict), (Status::Unknown, vec!["no_majority", "storage_filling"]));
+    assert_eq!((verdict.by_majority, &verdict.totals), (false, &Totals::default()));
+    assert_eq!(states(&verdict), [State::NotReady, State::Unknown, State::Unknown]);
+    assert!(verdict.summary.contains("no answer from b, c"), "{}", verdict.summary);
+}
+
+#[test]
+fn one_lost_node_is_a_warning_and_its_shards_count_only_once_others_lead_them() {
+    let just_now = judge(&silence(healthy("abc", |_| ()), "c"));
+    assert_eq!((kinds(&just_now), just_now.totals.queued_messages), ((Status::Warning, vec!["node_silent"]), None));
+    let later = judge(&silence(healthy("abc", |cluster| evict(cluster, 2)), "c"));
+    assert_eq!((kinds(&later), later.totals.queued_messages), ((Status::Warning, vec!["node_unreachable"]), Some(2)));
+    assert_eq!(later.summary, "c does not answer. The others serve the clients; none of them may fail now.");
+}
+
+#[test]
+fn a_drained_node_is_not_unreachable_and_answers_with_the_view_of_another() {
+    let mut facts = healthy("abc", |cluster| evict(cluster, 0));
+    facts.nodes.insert("a".into(), NodeFacts { draining: true, ..NodeFacts::default() });
+    let verdict = judge(&facts);
+    assert_eq!((kinds(&verdict), verdict.by_majority), ((Status::Warning, vec!["node_draining"]), true));
+    assert_eq!(states(&verdict), [State::Draining, State::Active, State::Active]);
+}
+
+#[test]
+fn each_fault_of_the_cluster_is_found() {
+    type Fault = fn(&mut ClusterFacts);
+    let faults: [(Fault, Status, &str); 4] = [
+        (|cluster| cluster.without_leader = 1, Status::Warning, "shards_without_leader"),
+        (
+            |cluster| (cluster.without_leader, cluster.leaderless_ms) = (1, LEADERLESS_CRITICAL_MS),
+            Status::Critical,
+            "shards_without_leader",
+        ),
+        (|cluster| cluster.under_replicated = 1, Status::Warning, "under_replicated"),
+        (|cluster| cluster.members[1].catching_up = "lacks entries".into(), Status::Warning, "node_catching_up"),
+    ];
+    for (fault, status, kind) in faults {
+        assert_eq!(kinds(&judge(&healthy("abc", fault))), (status, vec![kind]));
+    }
+}
+
+#[test]
+fn each_fault_of_another_node_is_found() {
+    type Fault = fn(&mut NodeFacts);
+    let faults: [(Fault, Status, &str); 17] = [
+        (|node| node.size_is_unknown = true, Status::Warning, "storage_size_unknown"),
+        (|node| node.cluster = None, Status::Warning, "node_not_ready"),
+        (|node| node.reload_errors = vec!["acl".into()], Status::Warning, "reload_failed"),
+        (|node| node.fill_percent = 80, Status::Warning, "storage_filling"),
+        (|node| node.store = Store::Full, Status::Critical, "storage_full"),
+        (|node| node.store = Store::Short("away".into()), Status::Warning, "storage_unavailable"),
+        (|node| node.store = Store::Failed("sync".into()), Status::Critical, "storage_failed"),
+        (|node| node.damaged = vec!["shard 1".into()], Status::Warning, "replica_damaged"),
+        (
+            |node| (node.damaged, node.damage_is_stuck) = (vec!["shard 1".into()], true),
+            Status::Critical,
+            "replica_damaged",
+        ),
+        (|node| node.memory_scarce = true, Status::Warning, "memory_scarce"),
+        (|node| node.clients_waiting = 50, Status::Warning, "clients_waiting"),
+        (|node| node.probe_lost = true, Status::Critical, "probe_lost"),
+        (|node| node.full_session = Some("x".into()), Status::Warning, "queue_full"),
+        (|node| node.full_queues = vec!["q".into()], Status::Warning, "queue_full"),
+        (|node| node.growing_queues = vec!["q".into()], Status::Warning, "backlog_growing"),
+        (|node| node.queued_messages = 5_000, Status::Warning, "backlog_growing"),
+        (|node| node.fights = vec!["x".into()], Status::Warning, "client_id_fight"),
+    ];
+    for (fault, status, kind) in faults {
+        let mut facts = Facts { backlogs: vec![3], ..healthy("abc", |_| ()) };
+        fault(facts.nodes.get_mut("b").unwrap());
+        assert_eq!(kinds(&judge(&facts)), (status, vec![kind]));
+    }
+}
+
+#[test]
+fn the_worst_finding_comes_first_and_what_several_nodes_say_comes_once() {
+    let mut facts = healthy("abc", |_| ());
+    facts.nodes.values_mut().for_each(|node| node.fights = vec!["twin".into()]);
+    facts.nodes.get_mut("c").unwrap().store = Store::Full;
+    let verdict = judge(&facts);
+    assert_eq!(kinds(&verdict), (Status::Critical, vec!["storage_full", "client_id_fight"]));
+    assert!(verdict.summary.starts_with("The store of c is full") && verdict.summary.ends_with("(and 1 more)"));
+}
+
+#[test]
+fn it_is_critical_if_most_stores_accept_no_writes() {
+    let mut facts = healthy("abc", |_| ());
+    facts.nodes.values_mut().skip(1).for_each(|node| node.store = Store::Short("away".into()));
+    assert_eq!(kinds(&judge(&facts)), (Status::Critical, vec!["storage_unavailable"; 2]));
+}

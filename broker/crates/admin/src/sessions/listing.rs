@@ -1,0 +1,116 @@
+//! `GET /api/v1/sessions`: the leaders give their first sessions in the order that was asked for, and these become one page.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Query, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Response};
+use mqtt_cluster::node::api::{ClusterRequest, LedSessions, SessionRequest};
+use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::identity::ShardId;
+use mqtt_shard::{ListedSession, SessionList, SessionOrder, SessionsWanted};
+use serde::Deserialize;
+use serde_json::json;
+
+use super::{MemberQuestion, ask_host, ask_leaders};
+use crate::clients::size;
+use crate::limits::ADMIN_PAGE_MAX;
+use crate::members::ask_cluster;
+use crate::{Shared, refuse};
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Listing {
+    search: String,
+    sort: SessionOrder,
+    after: String,
+    limit: Option<usize>,
+}
+
+/// Sessions with their ranks, and the shards whose sessions are not among them.
+struct Found {
+    sessions: Vec<(u64, ListedSession)>,
+    missing: Vec<ShardId>,
+}
+
+pub(super) async fn list(
+    State(shared): State<Arc<Shared>>,
+    query: Result<Query<Listing>, QueryRejection>,
+) -> Result<Response, Response> {
+    let query = query.ok().and_then(|Query(query)| Some((size(query.limit)?, query)));
+    let Some((limit, Listing { search, sort: order, after, .. })) = query else {
+        let what = format!(
+            "write ?search=TEXT&sort=KEY&after=NEXT&limit=N, with a limit from 1 to {ADMIN_PAGE_MAX}; sort is client_id, \
+             queued_messages, queued_bytes, dropped_messages or oldest_message_at_ms"
+        );
+        return Err(refuse(StatusCode::BAD_REQUEST, &what));
+    };
+    let Some(after) = read_cursor(order, &after) else {
+        let what =
+            format!("there is no page after {after:?}; give the `next` of a page in the same order, or no `after`");
+        return Err(refuse(StatusCode::NOT_FOUND, &what));
+    };
+    let Found { mut sessions, missing } =
+        find(&shared, SessionsWanted { order, search, after, count: limit + 1 }).await?;
+    sessions.sort_by(|left, right| (left.0, &left.1.stored.client_id).cmp(&(right.0, &right.1.stored.client_id)));
+    let has_more = sessions.len() > limit;
+    sessions.truncate(limit);
+    let next = sessions.last().filter(|_| has_more).map(|(rank, last)| cursor(order, *rank, &last.stored.client_id));
+    // A shard may have changed its leader during the search.
+    let mut seen = BTreeSet::new();
+    sessions.retain(|(_, session)| seen.insert(session.stored.client_id.clone()));
+    let sessions: Vec<_> = sessions.into_iter().map(|(_, session)| by_wall_clock(&shared, session)).collect();
+    let missing: Vec<String> = missing.iter().map(|shard| format!("shard {}", shard.0)).collect();
+    Ok(Json(json!({ "sessions": sessions, "next": next, "missing": missing })).into_response())
+}
+
+/// The stored session of a client id, if this node leads its shard.
+pub(crate) async fn stored_session(shared: &Shared, client_id: String) -> Result<Option<ListedSession>, Response> {
+    let session = ask_host(shared, |answer| SessionRequest::Describe(client_id.into(), answer)).await?;
+    Ok(session.map(|session| by_wall_clock(shared, session)))
+}
+
+async fn find(shared: &Arc<Shared>, wanted: SessionsWanted) -> Result<Found, Response> {
+    let parts: Vec<LedSessions> = ask_leaders(shared, MemberQuestion::List(wanted.clone())).await?;
+    let (shards, version) = {
+        let status = shared.node.cluster.status.borrow();
+        (status.shards, status.cluster_version)
+    };
+    let searched: BTreeSet<ShardId> = parts.iter().flat_map(|part| &part.shards).copied().collect();
+    let missing = (0..shards).map(ShardId).filter(|shard| !searched.contains(shard)).collect();
+    let mut found = Found { sessions: parts.into_iter().flat_map(|part| part.sessions).collect(), missing };
+    // Members of an older release can only list all their sessions by client id.
+    let is_plain = wanted.order == SessionOrder::ClientId && wanted.search.is_empty();
+    if version < ClusterVersion::V4 && is_plain && !found.missing.is_empty() {
+        let ask = |answer| ClusterRequest::Sessions { after: wanted.after.1, count: wanted.count, answer };
+        let SessionList { sessions, missing } = ask_cluster(shared, ask).await?;
+        let sessions = sessions.into_iter().map(|stored| (0, ListedSession { stored, expires_at_ms: None }));
+        found = Found { sessions: sessions.collect(), missing };
+    }
+    if found.missing.len() >= usize::from(shards) {
+        let what = "the sessions are unknown, because no shard has a leader that a majority confirms; `mqtt-broker ctl status` \
+                    shows which nodes to start";
+        return Err(refuse(StatusCode::SERVICE_UNAVAILABLE, what));
+    }
+    Ok(found)
+}
+
+fn by_wall_clock(shared: &Shared, session: ListedSession) -> ListedSession {
+    ListedSession { expires_at_ms: session.expires_at_ms.map(|at_ms| shared.node.clock.wall_at_ms(at_ms)), ..session }
+}
+
+/// The `next` of a page that ends with this session.
+fn cursor(order: SessionOrder, rank: u64, client_id: &str) -> String {
+    if order == SessionOrder::ClientId { client_id.to_owned() } else { format!("{rank:x}:{client_id}") }
+}
+
+fn read_cursor(order: SessionOrder, text: &str) -> Option<(u64, String)> {
+    if order == SessionOrder::ClientId || text.is_empty() {
+        return Some((0, text.to_owned()));
+    }
+    let (rank, client_id) = text.split_once(':')?;
+    Some((u64::from_str_radix(rank, 16).ok()?, client_id.to_owned()))
+}

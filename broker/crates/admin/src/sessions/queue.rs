@@ -1,0 +1,181 @@
+//! The queue of one session: a look at its messages, dropping the first, and purging it.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Query, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Response};
+use mqtt_cluster::node::api::{Peek, SessionRequest};
+use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_shard::{Outcome, PeekedMessage, QueuePlace, QueuedId, Removal};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{MemberQuestion, Named, ask_host, ask_leaders, no_session, unnamed};
+use crate::clients::size;
+use crate::limits::{ADMIN_PAGE_MAX, MEMBER_ANSWER_BYTES_MAX};
+use crate::message::ShownMessage;
+use crate::{Audited, Shared, refuse};
+
+/// Bytes of each payload on a page of messages.
+const PAYLOAD_BYTES_MAX: usize = 4 << 10;
+
+/// The messages that the leader of a session's shard is asked for.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct MessagesWanted {
+    client_id: String,
+    from: QueuePlace,
+    count: usize,
+    payload_bytes_max: usize,
+}
+
+/// The answer of that leader; without a page if there is no such session.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Peeked {
+    page: Option<MessagePage>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct MessagePage {
+    messages: Vec<Value>,
+    next: Option<String>,
+    queued_messages: usize,
+}
+
+#[derive(Deserialize)]
+pub(super) struct PeekQuery {
+    client_id: String,
+    #[serde(default)]
+    after: String,
+    limit: Option<usize>,
+    id: Option<String>,
+}
+
+#[derive(Deserialize)]
+pub(super) struct DropQuery {
+    client_id: String,
+    id: Option<String>,
+}
+
+pub(super) async fn peek(
+    State(shared): State<Arc<Shared>>,
+    query: Result<Query<PeekQuery>, QueryRejection>,
+) -> Result<Response, Response> {
+    let query = query.ok().and_then(|Query(query)| Some((size(query.limit)?, query)));
+    let Some((count, PeekQuery { client_id, after, id, .. })) = query else {
+        let what = format!("write ?client_id=ID&after=NEXT&limit=N, with a limit from 1 to {ADMIN_PAGE_MAX}");
+        return Err(refuse(StatusCode::BAD_REQUEST, &what));
+    };
+    let after = read_id(Some(after).filter(|after| !after.is_empty()))?;
+    let Some(id) = read_id(id)? else {
+        let from = after.map_or(QueuePlace::FRONT, |after| after.place.next());
+        let wanted = MessagesWanted { client_id, from, count, payload_bytes_max: PAYLOAD_BYTES_MAX };
+        return Ok(Json(ask_leader(&shared, wanted).await?).into_response());
+    };
+    let wanted = MessagesWanted { client_id, from: id.place, count: 1, payload_bytes_max: usize::MAX };
+    let page = ask_leader(&shared, wanted).await?;
+    if page.messages.first().is_none_or(|first| first["id"] != id.to_string()) {
+        let what =
+            format!("message {id} has left the queue, or has moved up and has a new id; list the messages again");
+        return Err(refuse(StatusCode::NOT_FOUND, &what));
+    }
+    Ok(Json(MessagePage { next: None, ..page }).into_response())
+}
+
+pub(super) async fn drop_first(
+    State(shared): State<Arc<Shared>>,
+    query: Result<Query<DropQuery>, QueryRejection>,
+) -> Result<Response, Response> {
+    let Ok(Query(DropQuery { client_id, id })) = query else { return Err(unnamed()) };
+    let id = read_id(id)?;
+    match (remove(&shared, client_id, Removal::First(id)).await?, id) {
+        (Some(0), Some(id)) => {
+            let what =
+                format!("message {id} is not the first of the queue, and nothing is dropped; list the messages again");
+            Err(refuse(StatusCode::CONFLICT, &what))
+        }
+        (dropped, _) => Ok(removed("dropped", dropped)),
+    }
+}
+
+pub(super) async fn purge(
+    State(shared): State<Arc<Shared>>,
+    query: Result<Query<Named>, QueryRejection>,
+) -> Result<Response, Response> {
+    let Ok(Query(Named { client_id })) = query else { return Err(unnamed()) };
+    Ok(removed("purged", remove(&shared, client_id, Removal::All).await?))
+}
+
+/// Reads a queue, if this node leads its shard.
+pub(super) async fn read(shared: &Shared, wanted: MessagesWanted) -> Result<Option<Peeked>, Response> {
+    let MessagesWanted { client_id, from, count, payload_bytes_max } = wanted;
+    let (found, has_more, queued_messages) =
+        match ask_host(shared, |answer| SessionRequest::Peek(client_id.into(), from, count, answer)).await? {
+            Peek::Unknown => return Ok(None),
+            Peek::NoSession => return Ok(Some(Peeked { page: None })),
+            Peek::Page { messages, has_more, queued_messages } => (messages, has_more, queued_messages),
+        };
+    let (mut messages, mut bytes, clock) = (Vec::new(), 0, &shared.node.clock);
+    for PeekedMessage { id, message, stored_at_ms, in_flight } in &found {
+        let mut shown = json!(ShownMessage::of(message, Some(*stored_at_ms), payload_bytes_max, clock));
+        (shown["id"], shown["in_flight"]) = (id.to_string().into(), (*in_flight).into());
+        bytes += shown.to_string().len();
+        if bytes > MEMBER_ANSWER_BYTES_MAX && !messages.is_empty() {
+            break;
+        }
+        messages.push(shown);
+    }
+    let last = found[..messages.len()].last().filter(|_| has_more || messages.len() < found.len());
+    let next = last.map(|last| last.id.to_string());
+    Ok(Some(Peeked { page: Some(MessagePage { messages, next, queued_messages }) }))
+}
+
+async fn ask_leader(shared: &Arc<Shared>, wanted: MessagesWanted) -> Result<MessagePage, Response> {
+    let Some(Peeked { page }) = ask_leaders(shared, MemberQuestion::Peek(wanted)).await?.pop() else {
+        let what = "no leader of the session's shard has answered, and nothing is changed; try again, or see in `mqtt-broker ctl \
+                    status` which nodes to start or upgrade";
+        return Err(refuse(StatusCode::SERVICE_UNAVAILABLE, what));
+    };
+    page.ok_or_else(no_session)
+}
+
+/// Returns the number of dropped messages; `None` if it was lost with a leader.
+async fn remove(shared: &Arc<Shared>, client_id: String, removal: Removal) -> Result<Option<u64>, Response> {
+    // A command would wait for a leader however long it takes, and then drop messages that nobody has seen.
+    if shared.node.cluster.status.borrow().cluster_version >= ClusterVersion::V4 {
+        let client_id = client_id.clone();
+        ask_leader(shared, MessagesWanted { client_id, from: QueuePlace::FRONT, count: 0, payload_bytes_max: 0 })
+            .await?;
+    }
+    match ask_host(shared, |answer| SessionRequest::Remove(client_id.into(), removal, answer)).await? {
+        Ok(Outcome::Dropped(count)) => Ok(Some(count)),
+        Ok(Outcome::NotFound) => Err(no_session()),
+        Ok(_) => Ok(None),
+        Err(version) => {
+            let what = format!(
+                "dropping messages from a queue needs cluster version 4, and this cluster has {version}; finish the upgrade with \
+                 `mqtt-broker ctl finalize`"
+            );
+            Err(refuse(StatusCode::CONFLICT, &what))
+        }
+    }
+}
+
+fn removed(key: &str, count: Option<u64>) -> Response {
+    let mut response = Json(json!({ key: count })).into_response();
+    if let Some(count) = count {
+        response.extensions_mut().insert(Audited(format!("{key} {count} of the session's messages")));
+    }
+    response
+}
+
+#[expect(clippy::result_large_err, reason = "the error is the answer")]
+fn read_id(text: Option<String>) -> Result<Option<QueuedId>, Response> {
+    let Some(text) = text else { return Ok(None) };
+    QueuedId::parse(&text).map(Some).ok_or_else(|| {
+        let what = format!("{text:?} is no id of a message; GET /api/v1/session/messages?client_id=ID lists them");
+        refuse(StatusCode::BAD_REQUEST, &what)
+    })
+}

@@ -1,0 +1,41 @@
+//! `--yes` for the subcommands whose variants programs may name with all their fields, so that these cannot get another.
+
+use clap::{Arg, ArgAction, ArgMatches};
+
+use super::Question;
+
+/// Not `yes`, which is a field of other subcommands.
+const ID: &str = "confirmed";
+
+pub(super) fn flag() -> Arg {
+    Arg::new(ID).long("yes").short('y').action(ArgAction::SetTrue).help("Do not ask first at a terminal")
+}
+
+/// The question as [`Question::Confirmed`] if the arguments of `ctl` have the flag.
+pub(super) fn wrap_if_given(question: Question, ctl: &ArgMatches) -> Question {
+    let mut levels = std::iter::successors(Some(ctl), |matches| matches.subcommand().map(|(_, matches)| matches));
+    match levels.any(|matches| matches!(matches.try_get_one(ID), Ok(Some(&true)))) {
+        true => Question::Confirmed(Box::new(question)),
+        false => question,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Args as _;
+
+    use crate::flags::CtlArguments;
+
+    #[test]
+    fn every_command_with_yes_has_the_short_flag() {
+        let (mut commands, mut found) = (vec![CtlArguments::augment_args(clap::Command::new("ctl"))], Vec::new());
+        while let Some(command) = commands.pop() {
+            for flag in command.get_arguments().filter(|flag| flag.get_long() == Some("yes")) {
+                assert_eq!(flag.get_short(), Some('y'), "{}", command.get_name());
+                found.push(command.get_name().to_owned());
+            }
+            commands.extend(command.get_subcommands().cloned());
+        }
+        assert!(found.iter().any(|name| name == "retained"), "{found:?}");
+    }
+}

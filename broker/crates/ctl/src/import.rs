@@ -1,0 +1,20 @@
+//! `mqtt-broker ctl import`: moving in from another broker. `retained` copies what a running one sends to `source`; `mosquitto`
+//! turns files into resources. Deliberately absent: sessions and their queues, which MQTT shows to nobody but their clients.
+
+mod completeness;
+mod listing;
+mod mosquitto;
+mod retained;
+mod source;
+
+use anyhow::Result;
+
+use crate::flags::{CtlArguments, ImportArguments, ImportFiles};
+use crate::locator::Locator;
+
+pub(super) fn run(asked: &CtlArguments, locator: &Locator, wanted: &ImportArguments) -> Result<()> {
+    match &wanted.files {
+        Some(ImportFiles::Mosquitto(files)) => mosquitto::print(files, asked.output),
+        None => retained::copy(asked, locator, &wanted.source),
+    }
+}

@@ -1,0 +1,84 @@
+//! Where the brokers are: at the addresses of the flags, or else where the configuration of this machine's broker says.
+
+use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, ensure};
+
+use crate::admin_client::AdminClient;
+use crate::flags::AdminAccess;
+
+/// What a command needs from the configuration of the broker that runs beside it.
+pub struct LocalBroker {
+    /// `admin.listen`.
+    pub admin: Option<SocketAddr>,
+    /// `admin.token_file`.
+    pub token_file: Option<PathBuf>,
+    /// The URLs of its listeners.
+    pub listeners: Vec<String>,
+}
+
+/// Reads that from this file, if there is one, and from the environment.
+pub type ReadConfig = fn(Option<&Path>) -> Result<LocalBroker>;
+
+/// Finds the brokers when a command needs them. Commands that work on files need no valid configuration.
+#[derive(Clone)]
+pub(crate) struct Locator {
+    pub access: AdminAccess,
+    pub read_config: ReadConfig,
+}
+
+impl Locator {
+    /// All brokers at the addresses that were given, or else that of the configuration.
+    pub(crate) fn admin_clients(&self) -> Result<Vec<AdminClient>> {
+        let local = (self.read_config)(self.access.config.as_deref())?;
+        let mut addresses = Vec::new();
+        for name in &self.access.admin {
+            let wrong = || format!("--admin {name}: give HOST:PORT or http://HOST:PORT");
+            ensure!(!host_and_port(name).contains('/'), wrong());
+            addresses.extend(host_and_port(name).to_socket_addrs().with_context(wrong)?);
+        }
+        if addresses.is_empty() {
+            addresses.push(local.admin.context("the configuration has no admin.listen: give --config or --admin")?);
+        }
+        addresses.sort();
+        addresses.dedup();
+        let token_file = self.access.token_file.clone().or(local.token_file);
+        let client = |address| AdminClient { address: reachable(address), token_file: token_file.clone() };
+        Ok(addresses.into_iter().map(client).collect())
+    }
+
+    /// A locator for each name of `--admin`, so that one that does not resolve hides no other.
+    pub(crate) fn each_name(&self) -> Vec<Locator> {
+        let of_name = |name: &String| Locator {
+            access: AdminAccess { admin: vec![name.clone()], ..self.access.clone() },
+            read_config: self.read_config,
+        };
+        if self.access.admin.is_empty() { vec![self.clone()] } else { self.access.admin.iter().map(of_name).collect() }
+    }
+
+    /// The URL of a listener of the configuration, without TLS if there is one.
+    pub(crate) fn listener(&self) -> Result<String> {
+        let urls = (self.read_config)(self.access.config.as_deref())?.listeners;
+        let url =
+            ["mqtt://", "mqtts://"].into_iter().find_map(|scheme| urls.iter().find(|url| url.starts_with(scheme)));
+        let url = url.context("the configuration has no mqtt or mqtts listener: give --url")?;
+        Ok(url.replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//[::1]:"))
+    }
+}
+
+/// The address in a URL, or the address itself.
+pub fn host_and_port(name: &str) -> &str {
+    name.strip_prefix("http://").map_or(name, |rest| rest.trim_end_matches('/'))
+}
+
+/// An address of this machine for one that stands for all of its addresses.
+pub fn reachable(mut address: SocketAddr) -> SocketAddr {
+    if address.ip().is_unspecified() {
+        address.set_ip(match address.is_ipv4() {
+            true => [127, 0, 0, 1].into(),
+            false => std::net::Ipv6Addr::LOCALHOST.into(),
+        });
+    }
+    address
+}

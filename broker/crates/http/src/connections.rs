@@ -1,0 +1,125 @@
+//! The way of a request to its server: directly, through a proxy's tunnel (HTTPS), or forwarded by a proxy (HTTP).
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, anyhow, ensure};
+use bytes::Bytes;
+use http_body_util::Full;
+use hyper::body::Incoming;
+use hyper::header::{HOST, HeaderMap, HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
+use hyper::service::Service as _;
+use hyper::{Request, Response, Uri};
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::proxy::Tunnel;
+use hyper_util::client::legacy::connect::{Connect, HttpConnector};
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use hyper_util::service::TowerToHyperService;
+use rustls::{ClientConfig, RootCertStore};
+use tokio::net::lookup_host;
+
+use super::proxy::{PROXIES, Proxy, host_and_port, is_private};
+use super::{single, tls};
+
+/// Connections to one server that are kept without a request.
+const IDLE_MAX: usize = 8;
+/// How long a proxy may take to accept a connection.
+const PROXY_CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// Firewalls refuse requests without one.
+const AGENT: &str = concat!("mqtt-broker/", env!("CARGO_PKG_VERSION"));
+
+type Body = Full<Bytes>;
+type Connector = HttpsConnector<HttpConnector>;
+type TunnelClient = Client<HttpsConnector<Tunnel<Connector>>, Body>;
+
+pub(super) struct Connections {
+    direct: Client<Connector, Body>,
+    tunnelled: Option<(&'static Proxy, TunnelClient)>,
+    forwarded: Option<(&'static Proxy, Connector)>,
+}
+
+impl Connections {
+    /// Connections to servers that `config` trusts.
+    pub(super) fn new(config: &ClientConfig) -> Result<Connections> {
+        let tunnelled = |proxy: &'static Proxy| {
+            let mut headers = HeaderMap::from_iter([(USER_AGENT, HeaderValue::from_static(AGENT))]);
+            headers.extend(proxy.authorization.clone().map(|value| (PROXY_AUTHORIZATION, value)));
+            let tunnel = Tunnel::new(proxy.address.clone(), connector_to(proxy)?).with_headers(headers);
+            anyhow::Ok((proxy, client(secured(config.clone(), tunnel))))
+        };
+        Ok(Connections {
+            direct: client(secured(config.clone(), tcp(None))),
+            tunnelled: PROXIES.https.as_ref().map(tunnelled).transpose()?,
+            forwarded: PROXIES.http.as_ref().map(|proxy| connector_to(proxy).map(|to| (proxy, to))).transpose()?,
+        })
+    }
+
+    /// Sends a request, and waits without a limit for the head of the answer.
+    pub(super) async fn request(&self, mut request: Request<Body>) -> Result<Response<Incoming>> {
+        request.headers_mut().entry(USER_AGENT).or_insert(HeaderValue::from_static(AGENT));
+        let scheme = request.uri().scheme_str().filter(|_| !PROXIES.is_bypassed(request.uri()));
+        let (proxy, error) = match (scheme, &self.tunnelled, &self.forwarded) {
+            (Some("https"), Some((proxy, client)), _) => match client.request(request.clone()).await {
+                Err(error) if error.is_connect() => (proxy, anyhow::Error::new(error)),
+                answer => return Ok(answer?),
+            },
+            (Some("http"), _, Some((proxy, connector))) => match forward(proxy, connector, request.clone()).await {
+                Err(error) => (proxy, error),
+                answer => return answer,
+            },
+            _ => return Ok(self.direct.request(request).await?),
+        };
+        let Proxy { variable, address, .. } = proxy;
+        let failure = format!("through the proxy {address} of {variable} (NO_PROXY lists hosts that need none)");
+        // A name such as SERVICE.NAMESPACE looks like any other, and only the cluster resolves it.
+        if !resolves_to_private(request.uri()).await {
+            return Err(error.context(failure));
+        }
+        self.direct.request(request).await.with_context(|| format!("{failure}: {error:#}; and without it"))
+    }
+}
+
+/// Has a proxy forward a request, on a connection of its own: the pool of the library cannot send absolute addresses.
+async fn forward(proxy: &Proxy, connector: &Connector, mut request: Request<Body>) -> Result<Response<Incoming>> {
+    let host = HeaderValue::try_from(request.uri().authority().context("the address has no host")?.as_str())?;
+    request.headers_mut().insert(HOST, host);
+    request.headers_mut().extend(proxy.authorization.clone().map(|value| (PROXY_AUTHORIZATION, value)));
+    let connecting = TowerToHyperService::new(connector.clone()).call(proxy.address.clone());
+    let stream = connecting.await.map_err(|error| anyhow!(error))?;
+    let answer = single::request(stream, request).await?;
+    // How proxies say that they may not or cannot reach a server.
+    let status = answer.status();
+    ensure!(!matches!(status.as_u16(), 403 | 407 | 500..=504), "the answer is {status}");
+    Ok(answer)
+}
+
+async fn resolves_to_private(uri: &Uri) -> bool {
+    let addresses = lookup_host(host_and_port(uri)).await;
+    addresses.is_ok_and(|mut addresses| addresses.all(|address| is_private(address.ip())))
+}
+
+/// A proxy with TLS needs a certificate that the system trusts.
+fn connector_to(proxy: &Proxy) -> Result<Connector> {
+    let has_tls = proxy.address.scheme_str() == Some("https");
+    let trusted = has_tls.then(|| tls::trusting(None)).and_then(Result::ok);
+    let config = trusted.map_or_else(|| tls::trusting(Some(RootCertStore::empty())), Ok)?;
+    Ok(secured(config, tcp(Some(PROXY_CONNECT_TIMEOUT))))
+}
+
+fn tcp(timeout: Option<Duration>) -> HttpConnector {
+    let mut connector = HttpConnector::new();
+    connector.enforce_http(false);
+    connector.set_connect_timeout(timeout);
+    connector
+}
+
+fn secured<C>(config: ClientConfig, connector: C) -> HttpsConnector<C> {
+    HttpsConnectorBuilder::new().with_tls_config(config).https_or_http().enable_http1().wrap_connector(connector)
+}
+
+fn client<C: Connect + Clone>(connector: C) -> Client<C, Body> {
+    Client::builder(TokioExecutor::new())
+        .pool_timer(TokioTimer::new())
+        .pool_max_idle_per_host(IDLE_MAX)
+        .build(connector)
+}
