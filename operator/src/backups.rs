@@ -41,11 +41,9 @@ pub(crate) use self::verdict::Verdict;
 pub(crate) use self::{backup::reconcile as reconcile_backup, schedule::reconcile as reconcile_schedule};
 use crate::{
     api::{MqttBackup, MqttBackupSchedule, SCHEDULE_LABEL},
-    api_error,
+    broker::{names::OPERATOR, reconcile::Context},
     controller::{Child, Watches, changes_in_cache, reflect},
-    kind::Kind,
-    names::OPERATOR,
-    reconcile::Context,
+    kubernetes::{api_error, kind::Kind},
 };
 
 /// Time between two looks at a Job that runs.

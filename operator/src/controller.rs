@@ -29,24 +29,28 @@ use serde::de::DeserializeOwned;
 use tokio::sync::{Notify, watch};
 
 use crate::{
-    apply::{AppliedVersions, OwnerRefusals},
     backups,
+    broker::{
+        apply::{AppliedVersions, OwnerRefusals},
+        names::{Names, WATCH_SELECTOR, broker_of},
+        observe::{Caches, Memory},
+        reconcile::{Context, Error, reconcile, tell_unreadable},
+        stored::Stored,
+        zones,
+    },
     broker_client::BrokerClient,
-    certificate::Certificate,
-    event::Recorder,
-    kind::{self, Kind},
-    message_queues::{self, Schedule},
+    kubernetes::{
+        certificate::Certificate,
+        event::Recorder,
+        kind::{self, Kind},
+        pod_monitor::PodMonitor,
+        watched::{self, Watched},
+    },
     mutex::lock,
-    names::{Names, WATCH_SELECTOR, broker_of},
-    observe::{Caches, Memory},
-    pod_monitor::PodMonitor,
-    reconcile::{Context, Error, reconcile, tell_unreadable},
+    queues::{self, Schedule},
     settings::Settings,
-    stored::Stored,
     telemetry::Metrics,
     users::{self, Connections, Hashes},
-    watched::{self, Watched},
-    zones,
 };
 
 /// Number of resources that are reconciled at the same time.
@@ -124,7 +128,7 @@ async fn run_one(
         reflect(certificate_kind.clone().watch(watches.api::<Certificate>(), labelled()));
     let (mqtt_users, mqtt_user_changes) = Watched::watch(&client, watched);
     let (mqtt_queues, mqtt_queue_changes) = Watched::watch(&client, watched);
-    let mqtt_queue_changes = stream::select(mqtt_queue_changes, message_queues::reminders(mqtt_queues.clone()).map(Ok));
+    let mqtt_queue_changes = stream::select(mqtt_queue_changes, queues::reminders(mqtt_queues.clone()).map(Ok));
     let (pods, pod_changes) = watches.start::<Pod>();
     let pods_changed = Arc::new(Notify::new());
     let pod_changes = pod_changes.inspect({
@@ -226,7 +230,7 @@ async fn run_one(
                     let names = Names { broker: broker.name.clone(), namespace };
                     told_context.hashes.forget(&names);
                     users::tell_orphans(&names, told_context).await;
-                    message_queues::tell_orphans(&names, told_context).await;
+                    queues::tell_orphans(&names, told_context).await;
                 }
                 Err(error) => tracing::warn!(%error, "a reconcile could not start"),
             }

@@ -19,20 +19,19 @@ pub(crate) use self::{
 };
 use crate::{
     api::{MqttBroker, MqttQueue, MqttUser},
+    broker::{
+        build::{Applied, BuildInput, Prepared, Resources, build},
+        cluster_record::ClusterRecord,
+        names::RESTART_HASH_ANNOTATION,
+        observe::{Caches, Observed, Since},
+        peer_pki::{Credentials, Identity, PeerCertificates},
+        plan::{Plan, founding::FoundingStep, plan},
+        validate::{ValidBroker, validate},
+    },
     broker_client::{Cluster, Member, MemberState, Shards, Survives},
-    build::{Applied, BuildInput, Prepared, Resources, build},
-    certificate::Certificate,
-    cluster_record::ClusterRecord,
-    kind::Kind,
-    names::RESTART_HASH_ANNOTATION,
-    observe::{Caches, Observed, Since},
-    peer_pki::{Credentials, Identity, PeerCertificates},
-    plan::{Plan, founding::FoundingStep, plan},
-    pod_monitor::PodMonitor,
+    kubernetes::{certificate::Certificate, kind::Kind, pod_monitor::PodMonitor, watched::Watched},
     settings::{ListenOn, Settings},
     users::Account,
-    validate::{ValidBroker, validate},
-    watched::Watched,
 };
 
 /// The time in all tests.

@@ -1,5 +1,7 @@
 //! The operator's metrics, health check and logs.
 
+mod log_target;
+
 use std::{
     io::IsTerminal,
     net::SocketAddr,
@@ -18,8 +20,8 @@ use tracing_subscriber::EnvFilter;
 
 use crate::{
     api::{MqttBackupSchedule, REPLICAS_MAX},
+    broker::stored::Stored,
     mutex::lock,
-    stored::Stored,
 };
 
 /// Format of log lines.
@@ -226,12 +228,12 @@ impl Metrics {
 
 /// Starts the log; `RUST_LOG` sets the filter.
 pub fn start_logging(format: LogFormat) {
-    let filter =
-        EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("info,kube=warn,kube_runtime=warn"));
+    let filter = std::env::var(EnvFilter::DEFAULT_ENV).ok().and_then(|text| log_target::filter(&text).ok());
+    let filter = filter.unwrap_or_else(|| EnvFilter::new("info,kube=warn,kube_runtime=warn"));
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_ansi(std::io::stderr().is_terminal())
-        .with_writer(std::io::stderr);
+        .with_writer(log_target::PublicTargets(std::io::stderr));
     match format {
         LogFormat::Json => subscriber.json().flatten_event(true).init(),
         LogFormat::Text => subscriber.init(),

@@ -10,6 +10,7 @@ mod generated;
 mod hash_queue;
 mod hashes;
 mod judge;
+pub(crate) mod password_hash;
 mod password_secrets;
 mod service_accounts;
 mod tell;
@@ -33,10 +34,12 @@ pub(crate) use self::{
 };
 use crate::{
     api::MqttUser,
-    observe::Observed,
-    password_hash::SaltKey,
-    reconcile::{Context, Error},
-    validate::ValidBroker,
+    broker::{
+        observe::Observed,
+        reconcile::{Context, Error},
+        validate::ValidBroker,
+    },
+    users::password_hash::SaltKey,
 };
 
 /// How many users are looked after at the same time.

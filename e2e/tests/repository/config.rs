@@ -7,7 +7,7 @@ use serde_json::Value;
 
 /// The configuration file from one of the operator's snapshots, which its own tests keep current.
 fn config_file(snapshot: &str) -> String {
-    let path = root().join("operator/src/build/snapshots").join(snapshot);
+    let path = root().join("operator/src/broker/build/snapshots").join(snapshot);
     let text = std::fs::read_to_string(path).unwrap();
     let mut objects = serde_yaml::Deserializer::from_str(&text).map(|object| Value::deserialize(object).unwrap());
     let map = objects.find(|object| object["kind"] == "ConfigMap").unwrap();

@@ -236,12 +236,18 @@ const NO_REASONS: [&str; 33] = [
 /// Every reason of a condition or an Event in the operator's sources.
 fn reasons() -> BTreeSet<String> {
     let mut reasons = BTreeSet::new();
-    let mut files: Vec<PathBuf> =
-        ["message_queues.rs", "plan.rs", "reconcile.rs", "apply.rs", "queue_limits.rs", "backups/restore.rs"]
-            .into_iter()
-            .map(|name| root().join("operator/src").join(name))
-            .collect();
-    for folder in ["status", "plan", "apply", "message_queues"] {
+    let mut files: Vec<PathBuf> = [
+        "queues.rs",
+        "broker/plan.rs",
+        "broker/reconcile.rs",
+        "broker/apply.rs",
+        "broker/queue_limits.rs",
+        "backups/restore.rs",
+    ]
+    .into_iter()
+    .map(|name| root().join("operator/src").join(name))
+    .collect();
+    for folder in ["broker/status", "broker/plan", "broker/apply", "queues"] {
         let entries = fs::read_dir(root().join("operator/src").join(folder)).unwrap();
         let paths = entries.map(|entry| entry.unwrap().path());
         files.extend(paths.filter(|path| path.file_stem().is_some_and(|stem| stem != "tests")));

@@ -1,5 +1,5 @@
 //! The `MqttQueue` resource: a message queue of an `MqttBroker`. Its bounds are those of the brokers, which check them again.
-//! Deliberately absent: what becomes of it (`message_queues`).
+//! Deliberately absent: what becomes of it (`queues`).
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{CustomResource, KubeSchema};

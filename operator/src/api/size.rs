@@ -4,7 +4,7 @@ use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, de::Error as _};
 
 use super::UNLIMITED;
-use crate::quantity;
+use crate::kubernetes::quantity;
 
 #[derive(Deserialize)]
 #[serde(untagged)]

@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::SecretKey;
-use crate::quantity;
+use crate::kubernetes::quantity;
 
 /// Volumes of the brokers.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use super::pod::location;
 use crate::{
     api::{BEGIN_ANEW_ANNOTATION, MqttBackup, RestoreFrom},
-    api_error,
-    names::Names,
+    broker::names::Names,
+    kubernetes::api_error,
 };
 
 /// After the token in the annotation: the cluster is to begin without a backup although there may be one.

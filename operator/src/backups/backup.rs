@@ -24,11 +24,8 @@ use super::{
 };
 use crate::{
     api::{BackupPhase, FILE_ANNOTATION, MqttBackup, MqttBackupSpec, MqttBackupStatus, condition},
-    content_hash,
-    event::Event,
-    names::Names,
-    reconcile::Context,
-    status::whole_seconds,
+    broker::{names::Names, reconcile::Context, status::whole_seconds},
+    kubernetes::{content_hash, event::Event},
 };
 
 /// So much of a resource's name is in that of its file, which file systems limit.

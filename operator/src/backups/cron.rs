@@ -12,7 +12,7 @@ use jiff::{
     tz::{AmbiguousOffset, TimeZone},
 };
 
-use crate::status::whole_seconds;
+use crate::broker::status::whole_seconds;
 
 /// A cron expression in a time zone.
 pub(super) struct Times {

@@ -15,10 +15,12 @@ use super::{
     pod::{self, CONTAINER, Task, USAGE_EXIT_CODE, Verb},
 };
 use crate::{
-    api_error, content_hash,
+    broker::{
+        names::{ADMIN_PORT, BROKER_CONTAINER, Names},
+        reconcile::Context,
+    },
     controller::Child,
-    names::{ADMIN_PORT, BROKER_CONTAINER, Names},
-    reconcile::Context,
+    kubernetes::{api_error, content_hash},
 };
 
 /// On a Job: the hash of its storage, file and settings.

@@ -12,9 +12,9 @@ use super::{
 };
 use crate::{
     api::{BackupStorage, CA_KEY, CONSENT_LABEL, IDENTITY_KEY, JobSettings},
-    api_error,
+    broker::reconcile::Context,
     controller::Child,
-    reconcile::Context,
+    kubernetes::api_error,
 };
 
 /// The error says what is lacking, and the remedy.

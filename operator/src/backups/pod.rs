@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use crate::{
     api::{Amount, BackupStorage, CA_KEY, IDENTITY_KEY, JobSettings, S3Storage, SecretKey, TOKEN_KEY, Variable},
-    names::{ADMIN_PORT, Names},
-    quantity,
+    broker::names::{ADMIN_PORT, Names},
+    kubernetes::quantity,
 };
 
 /// Keys of the Secret for S3, and names of their variables.

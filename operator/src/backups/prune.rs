@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     api::{BackupPhase, KeptBackup, MqttBackup, MqttBackupSchedule, MqttBroker, condition},
-    reconcile::Context,
+    broker::reconcile::Context,
 };
 
 /// How many old backups are deleted at the same time.

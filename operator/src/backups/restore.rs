@@ -17,13 +17,14 @@ use super::{
 };
 use crate::{
     api::{CONSENT_LABEL, MqttBroker, RestoreFrom},
-    api_error,
-    cluster_record::ClusterRecord,
-    event::Event,
-    names::Names,
-    observe::Observed,
-    plan::{Plan, VOLUMES_LOST, founding::FoundingStep},
-    reconcile::Context,
+    broker::{
+        cluster_record::ClusterRecord,
+        names::Names,
+        observe::Observed,
+        plan::{Plan, VOLUMES_LOST, founding::FoundingStep},
+        reconcile::Context,
+    },
+    kubernetes::{api_error, event::Event},
 };
 
 /// The reason while a restore goes on.

@@ -28,10 +28,8 @@ use crate::{
         BackupPhase, JobSettings, MqttBackup, MqttBackupSchedule, MqttBackupScheduleStatus, MqttBackupSpec,
         SCHEDULE_LABEL, condition,
     },
-    api_error,
-    names::Names,
-    reconcile::Context,
-    status::whole_seconds,
+    broker::{names::Names, reconcile::Context, status::whole_seconds},
+    kubernetes::api_error,
 };
 
 /// After this time a schedule looks again at the clock, and at what its next Job will need. No watch reports on either.

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
-use crate::status::whole_seconds;
+use crate::broker::status::whole_seconds;
 
 /// The most characters of a message.
 const MESSAGE_CHARS_MAX: usize = 4096;

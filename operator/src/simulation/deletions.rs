@@ -24,7 +24,7 @@ use super::{
     seeds,
     world::{RESOURCE, World},
 };
-use crate::{controller::Scope, lease::Candidate, message_queues::release_queues};
+use crate::{controller::Scope, kubernetes::lease::Candidate, queues::release_queues};
 
 const STEP: Duration = Duration::from_secs(2);
 /// Several times the longest wait after failed reconciles.

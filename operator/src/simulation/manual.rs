@@ -9,11 +9,13 @@ use rand::Rng;
 use super::{Repeatable, STEPS, seeds, world::World};
 use crate::{
     api::MqttBroker,
-    apply::{AppliedVersions, OwnerRefusals},
-    event::Recorder,
+    broker::{
+        apply::{AppliedVersions, OwnerRefusals},
+        observe::Memory,
+        reconcile::{Context, RECOVERING_INTERVAL, REST_INTERVAL, reconcile},
+    },
     fixtures::{CacheWriters, now, settings},
-    observe::Memory,
-    reconcile::{Context, RECOVERING_INTERVAL, REST_INTERVAL, reconcile},
+    kubernetes::event::Recorder,
     telemetry::Metrics,
     users::{Connections, Hashes},
 };
@@ -72,7 +74,7 @@ impl Operator {
             owner_refusals: OwnerRefusals::default(),
             hashes: Hashes::default(),
             connections: Connections::default(),
-            queue_schedule: crate::message_queues::Schedule::default(),
+            queue_schedule: crate::queues::Schedule::default(),
             metrics: Metrics::default(),
             now,
         });

@@ -8,9 +8,8 @@ use super::{
 };
 use crate::{
     api::{IssuerRef, MqttUser},
-    certificate::{CLIENT_USAGE, Certificate, CertificateSpec},
-    reconcile::Context,
-    validate::ValidBroker,
+    broker::{reconcile::Context, validate::ValidBroker},
+    kubernetes::certificate::{CLIENT_USAGE, Certificate, CertificateSpec},
 };
 
 /// Has cert-manager keep a certificate for the user in the Secret that is called like it.

@@ -9,11 +9,13 @@ use serde::Serialize;
 
 use crate::{
     api::MqttUser,
-    apply::{ApplyError, Owned},
+    broker::{
+        apply::{ApplyError, Owned},
+        names::{BROKER_LABEL, OPERATOR},
+        reconcile::Context,
+        validate::ValidBroker,
+    },
     controller::Child,
-    names::{BROKER_LABEL, OPERATOR},
-    reconcile::Context,
-    validate::ValidBroker,
 };
 
 /// Whose an object is that is called like a user.

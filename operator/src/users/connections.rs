@@ -17,8 +17,11 @@ use tokio::{
 
 use super::Verdicts;
 use crate::{
-    api::MqttUser, api_error, broker_client::UserConnections, mutex::lock, names::OPERATOR, observe::Observed,
-    reconcile::Context, validate::ValidBroker,
+    api::MqttUser,
+    broker::{names::OPERATOR, observe::Observed, reconcile::Context, validate::ValidBroker},
+    broker_client::UserConnections,
+    kubernetes::api_error,
+    mutex::lock,
 };
 
 /// The users of a broker are counted at most so often.

@@ -11,13 +11,15 @@ use super::{
 };
 use crate::{
     api::MqttUser,
-    build::{BINDING_TYPE, binding_data},
-    observe::Observed,
-    password_hash::Password,
-    peer_pki::new_token,
-    reconcile::{Context, Error},
-    restore,
-    validate::ValidBroker,
+    broker::{
+        build::{BINDING_TYPE, binding_data},
+        observe::Observed,
+        peer_pki::new_token,
+        reconcile::{Context, Error},
+        validate::ValidBroker,
+        velero,
+    },
+    users::password_hash::Password,
 };
 
 /// The password of a user, which is generated if it has none. An API server that does not answer is an error for all: a user that is
@@ -33,7 +35,7 @@ pub(super) async fn password(
     let (name, namespace) = (user.name_any(), user.namespace().unwrap_or_default());
     let present = match context.caches.secrets.get(&ObjectRef::new(&name).within(&namespace)) {
         Some(cached) => Some(cached),
-        None if restore::is_in_progress(user, (context.now)()) => return Ok(Err(Refusal::restoring(&name))),
+        None if velero::is_in_progress(user, (context.now)()) => return Ok(Err(Refusal::restoring(&name))),
         None => {
             let api: Api<Secret> = Api::namespaced(context.client.clone(), &namespace);
             api.get_opt(&name).await.map_err(|error| Error::Observe(Box::new(error)))?.map(Arc::new)

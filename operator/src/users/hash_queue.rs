@@ -17,7 +17,7 @@ use tokio::{
 use super::{Task, wakeups::Wakeup};
 use crate::{
     mutex::lock,
-    password_hash::{Password, Salt},
+    users::password_hash::{Password, Salt},
 };
 
 /// While many passwords wait, their hashes are handed over at this interval: each time, all brokers have to read their files again.

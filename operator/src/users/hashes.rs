@@ -21,12 +21,14 @@ use super::{
 };
 use crate::{
     api::{MqttUser, PasswordSecret},
-    build::{StoredUser, stored_users},
+    broker::{
+        build::{StoredUser, stored_users},
+        names::Names,
+        observe::Observed,
+        stored::Stored,
+    },
     mutex::lock,
-    names::Names,
-    observe::Observed,
-    password_hash::{Password, Salt, SaltKey},
-    stored::Stored,
+    users::password_hash::{Password, Salt, SaltKey},
 };
 
 /// The most hashes that are remembered for a broker, before those are forgotten that its files do not have.

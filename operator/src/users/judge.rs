@@ -6,11 +6,8 @@ use kube::ResourceExt;
 
 use crate::{
     api::{Access, Auth, MqttUser, MqttUserSpec, PasswordSecret, UserFrom},
-    apply::ApplyError,
-    build::USERS_BYTES_MAX,
-    names::Names,
-    password_hash::GIVEN_HASH_BYTES_MAX,
-    validate::ValidBroker,
+    broker::{apply::ApplyError, build::USERS_BYTES_MAX, names::Names, validate::ValidBroker},
+    users::password_hash::GIVEN_HASH_BYTES_MAX,
 };
 
 /// The most users of one broker.

@@ -21,9 +21,9 @@ use tokio::{sync::Notify, time::sleep};
 use super::{Task, wakeups::Wakeup};
 use crate::{
     api::PasswordSecret,
-    api_error,
+    kubernetes::api_error,
     mutex::lock,
-    password_hash::{Password, given_hash},
+    users::password_hash::{Password, given_hash},
 };
 
 /// Secrets in one page of a list. Each may have a mebibyte, and a page is in memory as a whole.

@@ -6,7 +6,10 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::Client;
 use serde_json::Value;
 
-use crate::{api_error, observe::Observed, validate::ValidBroker};
+use crate::{
+    broker::{observe::Observed, validate::ValidBroker},
+    kubernetes::api_error,
+};
 
 /// Key of the name of the issuer, in the Secret with the files of all users.
 pub(crate) const ISSUER_KEY: &str = "token-issuer";

@@ -14,12 +14,14 @@ use serde_json::json;
 use super::{Account, CONCURRENCY, Refusal, Verdicts, WRITES_MAX, certificates};
 use crate::{
     api::{Binding, MqttUser, MqttUserStatus, condition},
-    api_error,
+    broker::{
+        names::{Names, OPERATOR},
+        observe::Observed,
+        reconcile::Context,
+        status::whole_seconds,
+    },
     broker_client::Reload,
-    names::{Names, OPERATOR},
-    observe::Observed,
-    reconcile::Context,
-    status::whole_seconds,
+    kubernetes::api_error,
 };
 
 /// Says what became of each user; returns whether some are still to be told to a broker.

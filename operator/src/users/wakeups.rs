@@ -9,7 +9,10 @@ use futures_util::{Stream, stream};
 use kube::runtime::reflector::ObjectRef;
 use tokio::sync::Notify;
 
-use crate::{mutex::lock, names::Names, stored::Stored};
+use crate::{
+    broker::{names::Names, stored::Stored},
+    mutex::lock,
+};
 
 /// The brokers that are to be reconciled.
 #[derive(Default)]

@@ -15,7 +15,10 @@ mod survival;
 mod waiting;
 mod workload;
 
-use std::{fs, path::Path};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
 use mqtt_test_support::releases::Release;
 use serde::Deserialize as _;
@@ -78,7 +81,7 @@ fn the_first_release_is_upgraded_and_its_cluster_keeps_running() {
 }
 
 /// Installs the chart of a release, and returns the release's folder.
-fn install(server: &Server, release: &str) -> std::path::PathBuf {
+fn install(server: &Server, release: &str) -> PathBuf {
     let folder = server.unpack(release);
     server.run(&format!(
         "helm install mqtt-operator '{}/charts/mqtt-operator' --namespace mqtt-operator --create-namespace \
@@ -289,14 +292,20 @@ fn resource(namespace: &str, spec: &Value) -> Value {
     json!({"apiVersion": "mqttbroker.dev/v1alpha1", "kind": "MqttBroker", "metadata": metadata, "spec": spec})
 }
 
+/// The folder of a release's module `build`. Up to release 0.3, it is directly below `operator/src`.
+fn build_folder(release: &Path) -> PathBuf {
+    let folders = ["operator/src/broker/build", "operator/src/build"].map(|folder| release.join(folder));
+    folders.into_iter().find(|folder| folder.exists()).unwrap()
+}
+
 /// The `spec` with every field of a release, from which its tests built `full.yaml`.
 fn full_spec(release: &Path) -> Value {
-    let tests = fs::read_to_string(release.join("operator/src/build/tests.rs")).unwrap();
+    let tests = fs::read_to_string(build_folder(release).join("tests.rs")).unwrap();
     serde_yaml::from_str(tests.split_once("let spec = \"\n").unwrap().1.split_once("\";").unwrap().0).unwrap()
 }
 
 /// The objects in a snapshot of a release's tests.
 fn objects(release: &Path, snapshot: &str) -> Vec<Value> {
-    let text = fs::read_to_string(release.join("operator/src/build/snapshots").join(snapshot)).unwrap();
+    let text = fs::read_to_string(build_folder(release).join("snapshots").join(snapshot)).unwrap();
     serde_yaml::Deserializer::from_str(&text).map(|object| Value::deserialize(object).unwrap()).collect()
 }

@@ -98,7 +98,7 @@ impl Server {
         let folder = self.folder.join(release);
         fs::create_dir_all(&folder).unwrap();
         let commit = Release::named(release).commit;
-        let archive = format!("git -C \"${{MQTT_HISTORY:-.}}\" archive {commit} charts operator/src/build");
+        let archive = format!("git -C \"${{MQTT_HISTORY:-.}}\" archive {commit} charts operator/src");
         self.run(&format!("{archive} | tar -x -C '{}'", folder.display()));
         folder
     }

@@ -1,0 +1,39 @@
+//! The `MqttBroker`: one reconcile takes its cluster one step towards the described state.
+//!
+//! `reconcile` runs the steps, which follow it here in their order. `validate`, `plan` and `build` are pure; requests to the API server
+//! and the brokers stand before and after them. Deliberately absent: the resources that belong to a broker (`users`, `queues`, `backups`).
+
+pub(crate) mod reconcile;
+
+// Steps one and two: what exists, and what is asked for.
+pub(crate) mod observe;
+pub mod stored;
+pub mod validate;
+
+// Step three: what to do now, and every object as it should be.
+pub(crate) mod plan;
+
+pub(crate) mod build;
+
+// Steps four and five: the writes.
+pub(crate) mod apply;
+pub(crate) mod status;
+
+// Facts about a cluster that several steps use.
+pub(crate) mod cluster_record;
+pub(crate) mod image;
+pub mod names;
+pub(crate) mod peer_pki;
+mod pod_ids;
+mod resize;
+
+// Resources that need care: those of release 0.1, those of another operator, and those that are being restored.
+mod legacy;
+mod rival;
+pub(crate) mod velero;
+
+// Changes to running brokers that need no restart.
+mod mounted;
+mod queue_limits;
+mod rebalance;
+pub(crate) mod zones;

@@ -1,0 +1,449 @@
+//! Step four: writes the objects to the API server, by server-side apply with one field manager.
+//!
+//! An object is written only if its desired content has changed since it was last applied, or if someone else has
+//! changed a field that the operator sets. Objects that do not belong to the resource are never taken over.
+//! Deliberately absent: decisions.
+
+mod drift;
+mod owners;
+
+use std::{collections::BTreeMap, fmt::Debug, marker::PhantomData, sync::Arc, sync::Mutex};
+
+use k8s_openapi::{
+    NamespaceResourceScope,
+    api::{
+        apps::v1::StatefulSet,
+        core::v1::{Secret, Service},
+    },
+};
+use kube::{
+    Api, Client, Resource, ResourceExt,
+    api::{DeleteParams, Patch, PatchParams, Preconditions, PropagationPolicy},
+};
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::{Value, json};
+
+pub(crate) use self::owners::{Owned, OwnerRefusals};
+use crate::{
+    api::MqttBroker,
+    broker::{
+        build::{Applied, Prepared, Resources},
+        names::{APPLIED_HASH_ANNOTATION, BROKER_LABEL, OPERATOR},
+        observe::Observed,
+        plan::storage::template_size,
+        validate::ValidBroker,
+    },
+    kubernetes::{api_error, certificate::Certificate, content_hash},
+    mutex::lock,
+    telemetry::Metrics,
+};
+
+/// Why an object could not be applied.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ApplyError {
+    /// The API server has refused the request or cannot be reached.
+    #[error("{kind} {name} cannot be written: {}", api_error::in_words(source))]
+    Api { kind: String, name: String, source: Box<kube::Error> },
+    /// Another object has the name.
+    #[error("{kind} {name} exists and does not belong to this MqttBroker: delete or rename one of them")]
+    Foreign { kind: String, name: String },
+    /// An object cannot be encoded as JSON.
+    #[error("{kind} cannot be encoded as JSON: {source}")]
+    Serialise { kind: String, source: serde_json::Error },
+}
+
+impl ApplyError {
+    /// A short reason for conditions and metrics.
+    pub(crate) fn reason(&self) -> &'static str {
+        match self {
+            Self::Api { .. } => "ApplyFailed",
+            Self::Foreign { .. } => "NameTaken",
+            Self::Serialise { .. } => "ApplyFailed",
+        }
+    }
+
+    /// Whether someone else changed the object after it was read: reading it again solves that.
+    pub(crate) fn is_conflict(&self) -> bool {
+        self.code() == Some(409)
+    }
+
+    /// Whether the API server knows no such object, or no such kind.
+    fn is_not_found(&self) -> bool {
+        self.code() == Some(404)
+    }
+
+    fn code(&self) -> Option<u16> {
+        match self {
+            Self::Api { source, .. } => match &**source {
+                kube::Error::Api(status) => Some(status.code),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+}
+
+/// The resource version of each applied object. If the API server stores something differently from how it was written,
+/// it looks changed although its version has not moved: remembering the version prevents endless writes.
+#[derive(Debug, Default)]
+pub(crate) struct AppliedVersions(Mutex<BTreeMap<String, (String, String)>>);
+
+/// Applies the objects of one resource.
+pub(crate) struct Applier<'a> {
+    /// The client of the API server.
+    pub client: &'a Client,
+    /// The resource that the objects belong to.
+    pub broker: &'a ValidBroker,
+    /// The versions that were applied before.
+    pub applied_versions: &'a AppliedVersions,
+    /// The changes of owners that were refused.
+    pub owner_refusals: &'a OwnerRefusals,
+    /// Counts the writes.
+    pub metrics: &'a Metrics,
+}
+
+impl Applier<'_> {
+    /// Applies everything, the StatefulSet last: its pods need the rest. What running pods can do without doesn't stop the others:
+    /// its failures are given back beside what was applied.
+    pub(crate) async fn apply(
+        &self,
+        prepared: Resources<Prepared>,
+        observed: &Observed,
+    ) -> Result<(Resources<Applied>, Vec<ApplyError>), ApplyError> {
+        // No `..`: forgetting an object here does not compile.
+        let Resources {
+            service_account,
+            peer_ca,
+            peer_keys,
+            peer_tls,
+            admin_token,
+            cluster_record,
+            user,
+            users,
+            config_map,
+            peers_service,
+            client_services,
+            disruption_budget,
+            network_policy,
+            pod_monitor,
+            certificates,
+            stateful_set,
+            state: PhantomData,
+        } = prepared;
+        let mut failures = Vec::new();
+        let resources = Resources {
+            service_account: self.put(service_account, observed.service_account.as_ref()).await?,
+            peer_ca: self.put(peer_ca, observed.peer_ca.as_ref()).await?,
+            peer_keys: self.put(peer_keys, observed.peer_keys.as_ref()).await?,
+            peer_tls: self.put(peer_tls, observed.peer_tls.as_ref()).await?,
+            admin_token: self.put(admin_token, observed.admin_token.as_ref()).await?,
+            cluster_record: self.put(cluster_record, observed.cluster_record.as_ref()).await?,
+            user: self.put_if_any(user, observed.user.as_ref()).await?,
+            users: self.put_users(users, observed).await?,
+            config_map: self.put(config_map, observed.config_map.as_ref()).await?,
+            peers_service: self.put(peers_service, observed.peers_service.as_ref()).await?,
+            client_services: self.put_client_services(client_services, observed, &mut failures).await?,
+            disruption_budget: or_present(
+                self.put_or_remove(disruption_budget, observed.disruption_budget.as_ref()).await,
+                Some(observed.disruption_budget.as_deref().cloned()),
+                &mut failures,
+            )?,
+            network_policy: or_present(
+                self.put_or_remove(network_policy, observed.network_policy.as_ref()).await,
+                observed.network_policy.as_deref().filter(|present| self.is_ours(*present)).cloned().map(Some),
+                &mut failures,
+            )?,
+            pod_monitor: or_present(
+                match self.put_or_remove(pod_monitor, observed.pod_monitor.as_ref()).await {
+                    // The kind was removed, and its watch will find that out.
+                    Err(error) if error.is_not_found() => Ok(None),
+                    written => written,
+                },
+                Some(observed.pod_monitor.as_deref().cloned()),
+                &mut failures,
+            )?,
+            certificates: self.put_certificates(certificates, observed, &mut failures).await?,
+            stateful_set: self.put_stateful_set(stateful_set, observed.stateful_set.as_ref()).await?,
+            state: PhantomData,
+        };
+        Ok((resources, failures))
+    }
+
+    /// Writes the Certificates of listeners, and deletes those that nobody needs any more. cert-manager leaves their Secrets.
+    async fn put_certificates(
+        &self,
+        wanted: Vec<Certificate>,
+        observed: &Observed,
+        failures: &mut Vec<ApplyError>,
+    ) -> Result<Vec<Certificate>, ApplyError> {
+        let mut present = observed.issued.clone();
+        let mut applied = Vec::new();
+        for certificate in wanted {
+            let before = present.remove(&certificate.name_any());
+            match self.put(certificate, before.as_ref()).await {
+                Ok(certificate) => applied.push(certificate),
+                Err(error) if error.is_conflict() => return Err(error),
+                // The kind was removed, and its watch will find that out.
+                Err(error) if error.is_not_found() => {}
+                Err(error) => failures.push(error),
+            }
+        }
+        for stale in present.values().filter(|_| observed.knows_certificates) {
+            failures.extend(self.remove(Some(stale)).await.err());
+        }
+        Ok(applied)
+    }
+
+    /// Writes the StatefulSet. Its claim template can't be changed: then it is deleted without its pods, and the next reconcile
+    /// makes another that takes them over.
+    async fn put_stateful_set(
+        &self,
+        desired: StatefulSet,
+        observed: Option<&Arc<StatefulSet>>,
+    ) -> Result<StatefulSet, ApplyError> {
+        let other =
+            observed.filter(|present| self.is_ours(&***present) && template_size(present) != template_size(&desired));
+        let Some(present) = other else { return self.put(desired, observed).await };
+        if present.metadata.deletion_timestamp.is_none() {
+            let same = Preconditions { uid: present.uid(), resource_version: present.resource_version() };
+            let without_pods =
+                DeleteParams { propagation_policy: Some(PropagationPolicy::Orphan), ..DeleteParams::default() };
+            self.delete(&**present, &without_pods.preconditions(same)).await?;
+        }
+        Ok((**present).clone())
+    }
+
+    /// Writes the files of all users. Those that were written before stay if people make the users now.
+    async fn put_users(&self, wanted: Vec<Secret>, observed: &Observed) -> Result<Vec<Secret>, ApplyError> {
+        let mut applied = Vec::new();
+        for (index, secret) in wanted.into_iter().enumerate() {
+            applied.push(self.put(secret, observed.users.get(index).and_then(Option::as_ref)).await?);
+        }
+        Ok(applied)
+    }
+
+    /// Writes the Services for clients and deletes those of listeners that are gone. Brokers need none of them.
+    async fn put_client_services(
+        &self,
+        wanted: Vec<Service>,
+        observed: &Observed,
+        failures: &mut Vec<ApplyError>,
+    ) -> Result<Vec<Service>, ApplyError> {
+        let mut present = observed.client_services.clone();
+        let mut applied = Vec::new();
+        for service in wanted {
+            let before = present.remove(&service.name_any());
+            match self.put(service, before.as_ref()).await {
+                Ok(service) => applied.push(service),
+                Err(error) if error.is_conflict() => return Err(error),
+                // Clients would be told the address of somebody else.
+                Err(error @ ApplyError::Foreign { .. }) if observed.stateful_set.is_none() => return Err(error),
+                Err(error) => failures.push(error),
+            }
+        }
+        let is_owned =
+            |service: &&Arc<Service>| service.owner_references().iter().any(|owner| owner.uid == self.broker.uid);
+        for stale in present.values().filter(is_owned) {
+            failures.extend(self.remove(Some(stale)).await.err());
+        }
+        Ok(applied)
+    }
+
+    /// Writes an object, or deletes it if it is no longer wanted.
+    async fn put_or_remove<K>(&self, desired: Option<K>, observed: Option<&Arc<K>>) -> Result<Option<K>, ApplyError>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + Serialize + DeserializeOwned,
+    {
+        match desired {
+            Some(desired) => self.put(desired, observed).await.map(Some),
+            None => self.remove(observed).await.map(|()| None),
+        }
+    }
+
+    /// Writes an object if there is one to write. What was written before stays: a password may be needed again.
+    async fn put_if_any<K>(&self, desired: Option<K>, observed: Option<&Arc<K>>) -> Result<Option<K>, ApplyError>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + Serialize + DeserializeOwned,
+    {
+        match desired {
+            Some(desired) => self.put(desired, observed).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
+    /// Writes an object if necessary; returns it as the API server has it.
+    async fn put<K>(&self, desired: K, observed: Option<&Arc<K>>) -> Result<K, ApplyError>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + Serialize + DeserializeOwned,
+    {
+        let brokers = |object: &K| -> Vec<_> {
+            object.owner_references().iter().filter(|owner| owner.kind == MqttBroker::kind(&())).cloned().collect()
+        };
+        let present = observed.map(|observed| brokers(observed)).filter(|present| *present != brokers(&desired));
+        let Some(present) = present else { return Box::pin(self.write(desired, observed)).await };
+        let mut unchanged = desired.clone();
+        unchanged.meta_mut().owner_references = Some(present).filter(|present| !present.is_empty());
+        let owned = Owned::of::<K>(self.broker, &self.broker.names.namespace);
+        // On the heap, because a reconcile needs much of a thread's stack.
+        let (change, keep) = (Box::pin(self.write(desired, observed)), Box::pin(self.write(unchanged, observed)));
+        self.owner_refusals.write(owned, change, keep).await
+    }
+
+    /// The same with exactly the owner that `desired` has.
+    async fn write<K>(&self, mut desired: K, observed: Option<&Arc<K>>) -> Result<K, ApplyError>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + Serialize + DeserializeOwned,
+    {
+        let kind = K::kind(&()).into_owned();
+        let name = desired.name_any();
+        let json = |object: &K| {
+            serde_json::to_value(object).map_err(|source| ApplyError::Serialise { kind: kind.clone(), source })
+        };
+        let hash = content_hash::of(&json(&desired)?);
+        desired.annotations_mut().insert(APPLIED_HASH_ANNOTATION.to_owned(), hash.clone());
+        let desired_json = json(&desired)?;
+
+        match observed {
+            Some(observed) if !self.is_ours(&**observed) => {
+                return Err(ApplyError::Foreign { kind, name });
+            }
+            Some(observed) if drift::is_as_wanted(&desired_json, &json(observed)?) => {
+                return Ok((**observed).clone());
+            }
+            Some(observed) if self.is_answer_to(&kind, &hash, &**observed) => {
+                return Ok((**observed).clone());
+            }
+            Some(_) => {}
+            None => self.refuse_foreign::<K>(&name).await?,
+        }
+
+        let applied = self.patch(&name, desired_json, observed).await.map_err(|source| ApplyError::Api {
+            kind: kind.clone(),
+            name: name.clone(),
+            source: Box::new(source),
+        })?;
+        self.metrics.wrote(&kind);
+        tracing::info!(kind, name, namespace = self.broker.names.namespace, "applied");
+        self.remember(&kind, hash, &applied);
+        Ok(applied)
+    }
+
+    async fn patch<K>(&self, name: &str, mut desired: Value, observed: Option<&Arc<K>>) -> Result<K, kube::Error>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + DeserializeOwned,
+    {
+        // With the version that was read, the API server refuses a decision based on an outdated object.
+        if let Some(version) = observed.and_then(|observed| observed.resource_version()) {
+            desired["metadata"]["resourceVersion"] = Value::String(version);
+        }
+        let api = self.api::<K>();
+        let apply = PatchParams::apply(OPERATOR).force();
+        match api.patch(name, &apply, &Patch::Apply(&desired)).await {
+            // If someone else has changed elements of a list, they may conflict with ours, such as two ports with one
+            // name. Then the whole lists are replaced first.
+            Err(kube::Error::Api(status)) if status.code == 422 && observed.is_some() => {
+                let merged: K = api.patch(name, &PatchParams::default(), &Patch::Merge(&desired)).await?;
+                desired["metadata"]["resourceVersion"] = json!(merged.resource_version());
+                api.patch(name, &apply, &Patch::Apply(&desired)).await
+            }
+            answer => answer,
+        }
+    }
+
+    /// Deletes an object that is no longer wanted, if it belongs to the resource.
+    async fn remove<K>(&self, observed: Option<&Arc<K>>) -> Result<(), ApplyError>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + DeserializeOwned,
+    {
+        let Some(observed) = observed.filter(|observed| self.is_ours(&***observed)) else {
+            return Ok(());
+        };
+        let same = Preconditions { uid: observed.uid(), resource_version: None };
+        self.delete(&**observed, &DeleteParams::default().preconditions(same)).await
+    }
+
+    async fn delete<K>(&self, object: &K, parameters: &DeleteParams) -> Result<(), ApplyError>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + DeserializeOwned,
+    {
+        let (name, kind) = (object.name_any(), K::kind(&()).into_owned());
+        match self.api::<K>().delete(&name, parameters).await {
+            Ok(_) => {
+                self.metrics.wrote(&kind);
+                tracing::info!(kind, name, namespace = self.broker.names.namespace, "deleted");
+                Ok(())
+            }
+            Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
+            Err(source) => Err(ApplyError::Api { kind, name, source: Box::new(source) }),
+        }
+    }
+
+    /// The caches only contain objects with the operator's label, so the name is checked once before an object is
+    /// created.
+    async fn refuse_foreign<K>(&self, name: &str) -> Result<(), ApplyError>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope> + Clone + Debug + DeserializeOwned,
+    {
+        let kind = K::kind(&()).into_owned();
+        match self.api::<K>().get_metadata_opt(name).await {
+            Ok(None) => Ok(()),
+            Ok(Some(present)) if self.is_ours(&present) => Ok(()),
+            Ok(Some(_)) => Err(ApplyError::Foreign { kind, name: name.to_owned() }),
+            Err(source) => Err(ApplyError::Api { kind, name: name.to_owned(), source: Box::new(source) }),
+        }
+    }
+
+    /// Whether the object belongs to this resource: the resource controls it, or nothing controls it but it has the
+    /// right labels (an orphan).
+    fn is_ours(&self, object: &impl Resource) -> bool {
+        let controller = object.meta().owner_references.iter().flatten().find(|owner| owner.controller == Some(true));
+        match controller {
+            Some(owner) => owner.uid == self.broker.uid,
+            None => object.meta().labels.as_ref().is_some_and(|labels| {
+                labels.get(BROKER_LABEL) == Some(&self.broker.names.broker)
+                    && labels.get("app.kubernetes.io/managed-by").is_some_and(|by| by == OPERATOR)
+            }),
+        }
+    }
+
+    fn api<K>(&self) -> Api<K>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>,
+    {
+        Api::namespaced(self.client.clone(), &self.broker.names.namespace)
+    }
+
+    /// Whether the object is unchanged since the same content was applied.
+    fn is_answer_to(&self, kind: &str, hash: &str, observed: &impl Resource<DynamicType = ()>) -> bool {
+        let applied_versions = lock(&self.applied_versions.0);
+        let answer = applied_versions.get(&self.version_key(kind, observed));
+        answer
+            .is_some_and(|(known, version)| known == hash && observed.meta().resource_version.as_ref() == Some(version))
+    }
+
+    fn remember(&self, kind: &str, hash: String, applied: &impl Resource<DynamicType = ()>) {
+        let version = applied.meta().resource_version.clone().unwrap_or_default();
+        let mut applied_versions = lock(&self.applied_versions.0);
+        applied_versions.insert(self.version_key(kind, applied), (hash, version));
+    }
+
+    fn version_key(&self, kind: &str, object: &impl Resource<DynamicType = ()>) -> String {
+        format!("{kind}/{}/{}", self.broker.names.namespace, object.meta().name.as_deref().unwrap_or_default())
+    }
+}
+
+/// Where an object can't be written, the one that is there stays, and the failure is noted. A conflict ends the reconcile all the
+/// same, because the next one comes at once and looks anew.
+fn or_present<T>(
+    written: Result<T, ApplyError>,
+    present: Option<T>,
+    failures: &mut Vec<ApplyError>,
+) -> Result<T, ApplyError> {
+    match (written, present) {
+        (Err(error), Some(present)) if !error.is_conflict() => {
+            failures.push(error);
+            Ok(present)
+        }
+        (written, _) => written,
+    }
+}

@@ -1,0 +1,147 @@
+//! The section `auth` of the brokers' configuration file.
+
+use serde_json::{Map, Value, json};
+
+use super::{
+    BuildInput,
+    config_map::{ACLS_DIR, PASSWORDS_DIR, SECRETS_DIR, USERS_DIR},
+    user_files::{ACLS_KEY, PASSWORDS_KEY},
+};
+use crate::{
+    api::{AclMode, CA_KEY, JWKS_KEY, Jwt, LoginServer, SecretKey, TOKEN_KEY, WithoutAnswer},
+    users::KEYS_KEY,
+};
+
+pub(super) fn build(input: &BuildInput<'_>) -> Option<Value> {
+    let given = &input.broker.spec.auth;
+    let makes_users = given.makes_users();
+    let made = |key: &str| makes_users.then(|| format!("{USERS_DIR}/{key}"));
+    let passwords = given.passwords.as_ref().map(|passwords| format!("{PASSWORDS_DIR}/{}", passwords.key));
+    let acls = given.acls.as_ref().map(|acls| format!("{ACLS_DIR}/{}", acls.key));
+    let issuers: Vec<Value> = cluster_issuer(input).into_iter().chain(given.jwt.iter().map(issuer)).collect();
+    let acl_mode = given.acl_mode.map(|mode| match mode {
+        AclMode::Mosquitto => json!("mosquitto"),
+        AclMode::Strict => json!("strict"),
+    });
+    let auth = set([
+        ("password_file", passwords.or_else(|| made(PASSWORDS_KEY)).map(Value::from)),
+        ("acl_file", acls.or_else(|| made(ACLS_KEY)).map(Value::from)),
+        ("acl_mode", acl_mode),
+        ("jwt", (!issuers.is_empty()).then_some(issuers).map(Value::from)),
+        ("http", given.http.as_ref().map(server)),
+    ]);
+    (!auth.is_empty()).then_some(Value::Object(auth))
+}
+
+/// The issuer of the tokens of ServiceAccounts.
+fn cluster_issuer(input: &BuildInput<'_>) -> Option<Value> {
+    let auth = &input.broker.spec.auth;
+    let accounts = auth.service_accounts.as_ref().filter(|_| auth.makes_users())?;
+    let known = input.observed.token_issuer.as_ref().ok()?;
+    let names = &input.broker.names;
+    let address = || format!("{}.{}.svc", names.client_service(), names.namespace);
+    Some(json!({
+        "issuer": known.issuer,
+        "audience": [accounts.audience.clone().unwrap_or_else(address)],
+        "jwks_file": format!("{USERS_DIR}/{KEYS_KEY}"),
+        "known_users": true,
+    }))
+}
+
+fn issuer(given: &Jwt) -> Value {
+    // No `..`: a field that does not reach the brokers does not compile.
+    let Jwt {
+        issuer,
+        audience,
+        audience_claim,
+        jwks_url,
+        jwks_secret,
+        ca_secret,
+        refresh_seconds,
+        algorithms,
+        user_claim,
+        user_prefix,
+        rules_claim,
+        known_users,
+        clock_skew_seconds,
+    } = given;
+    Value::Object(set([
+        ("issuer", Some(json!(issuer))),
+        ("audience", Some(json!(audience))),
+        ("audience_claim", audience_claim.as_ref().map(|claim| json!(claim))),
+        ("jwks_url", jwks_url.as_ref().map(|url| json!(url))),
+        ("jwks_file", path(jwks_secret.as_ref(), JWKS_KEY)),
+        ("jwks_ca_file", path(ca_secret.as_ref(), CA_KEY)),
+        ("jwks_refresh_seconds", refresh_seconds.map(|seconds| json!(seconds))),
+        ("algorithms", algorithms.as_ref().map(|algorithms| json!(algorithms))),
+        ("user_claim", user_claim.as_ref().map(|claim| json!(claim))),
+        ("user_prefix", user_prefix.as_ref().map(|prefix| json!(prefix))),
+        ("rules_claim", rules_claim.as_ref().map(|claim| json!(claim))),
+        ("known_users", known_users.map(|known| json!(known))),
+        ("clock_skew_seconds", clock_skew_seconds.map(|seconds| json!(seconds))),
+    ]))
+}
+
+fn server(given: &LoginServer) -> Value {
+    let LoginServer { url, ca_secret, token_secret, timeout_ms, cache_seconds, without_answer, known_seconds } = given;
+    let without_answer = without_answer.map(|what| match what {
+        WithoutAnswer::Refuse => json!("refuse"),
+        WithoutAnswer::AllowKnown => json!("allow_known"),
+    });
+    Value::Object(set([
+        ("url", Some(json!(url))),
+        ("ca_file", path(ca_secret.as_ref(), CA_KEY)),
+        ("token_file", path(token_secret.as_ref(), TOKEN_KEY)),
+        ("timeout_ms", timeout_ms.map(|time| json!(time))),
+        ("cache_seconds", cache_seconds.map(|seconds| json!(seconds))),
+        ("without_answer", without_answer),
+        ("known_seconds", known_seconds.map(|seconds| json!(seconds))),
+    ]))
+}
+
+/// Where brokers find a key of a Secret.
+pub(super) fn path(secret: Option<&SecretKey>, default: &str) -> Option<Value> {
+    let (name, key) = secret?.or(default);
+    Some(json!(format!("{SECRETS_DIR}/{name}/{key}")))
+}
+
+/// The settings that have a value.
+pub(super) fn set<const N: usize>(settings: [(&str, Option<Value>); N]) -> Map<String, Value> {
+    settings.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{broker::build::config_text, fixtures::Draft};
+
+    #[test]
+    fn tokens_and_a_login_server_reach_the_brokers_beside_the_users_with_passwords() {
+        let spec = "{auth: {
+            aclMode: Strict,
+            jwt: [{issuer: 'https://a/', audience: [mqtt], jwksSecret: {name: keys}, algorithms: [EdDSA], rulesClaim: mqtt,
+                   audienceClaim: azp},
+                  {issuer: b, audience: [mqtt], jwksUrl: 'https://b/keys', caSecret: {name: b, key: root}, refreshSeconds: 60}],
+            http: {url: 'https://accounts/', tokenSecret: {name: accounts}, cacheSeconds: 0, withoutAnswer: AllowKnown,
+                   knownSeconds: 600}}}";
+        let built = Draft::of(spec).build();
+        let config: Value = serde_yaml::from_str(config_text(&built.config_map).unwrap()).unwrap();
+        let expected = json!({
+            "password_file": "/etc/mqtt-broker/users/passwords", "acl_file": "/etc/mqtt-broker/users/acls",
+            "acl_mode": "strict",
+            "jwt": [
+                {"issuer": "https://a/", "audience": ["mqtt"], "jwks_file": "/etc/mqtt-broker/secrets/keys/jwks.json",
+                 "algorithms": ["EdDSA"], "rules_claim": "mqtt", "audience_claim": "azp"},
+                {"issuer": "b", "audience": ["mqtt"], "jwks_url": "https://b/keys", "jwks_refresh_seconds": 60,
+                 "jwks_ca_file": "/etc/mqtt-broker/secrets/b/root"},
+            ],
+            "http": {"url": "https://accounts/", "token_file": "/etc/mqtt-broker/secrets/accounts/token",
+                     "cache_seconds": 0, "without_answer": "allow_known", "known_seconds": 600},
+        });
+        assert_eq!(config["auth"], expected);
+        let set = serde_yaml::to_string(&built.stateful_set).unwrap();
+        for secret in ["keys", "b", "accounts"] {
+            assert!(set.contains(&format!("mountPath: /etc/mqtt-broker/secrets/{secret}\n")), "{secret}: {set}");
+        }
+    }
+}

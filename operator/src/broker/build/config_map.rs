@@ -1,0 +1,277 @@
+//! The configuration file of the brokers. It is the same for all; settings that differ between pods are in environment
+//! variables.
+//!
+//! Brokers of the previous release read it during a roll and after a rollback, and refuse keys that they do not know. So a new key is
+//! written only if the resource asks for it.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::ConfigMap;
+use serde_json::{Map, Value, json};
+
+use super::{
+    BuildInput, auth_section,
+    auth_section::{path, set},
+    metadata,
+};
+use crate::api::{
+    CA_KEY, ClientCertificates, Database, ListenerTls, LogFormat, MqttBrokerSpec, Served, TlsVersion, UserFrom,
+};
+use crate::backups::restore::Stage;
+use crate::broker::cluster_record::ClusterRecord;
+use crate::broker::names::{ADMIN_PORT, Names, PEER_PORT, PROBE_PORT, READ_TOKEN_KEY};
+use crate::broker::peer_pki::CERTIFICATE_SUFFIX;
+use crate::broker_client::QueueLimits;
+use crate::kubernetes::quantity;
+use crate::settings::ListenOn;
+
+/// Name of the configuration file.
+pub(crate) const CONFIG_FILE: &str = "config.yaml";
+/// Name of the file with the names of the brokers whose state is in the database. Pods read it that are made while brokers move.
+pub(super) const NODES_FILE: &str = "in-database";
+/// Name of the file with the size of a store, which a directory or PostgreSQL can't tell. Brokers look for it beside their
+/// configuration and follow it while they run; older ones ignore it.
+const SIZE_FILE: &str = "storage-size";
+/// Mount path of the ConfigMap.
+pub(crate) const CONFIG_DIR: &str = "/etc/mqtt-broker/config";
+/// Mount path of the admin token.
+pub(super) const ADMIN_DIR: &str = "/etc/mqtt-broker/admin";
+/// Mount path of the certificates for connections between brokers.
+pub(super) const PEER_TLS_DIR: &str = "/etc/mqtt-broker/peer-tls";
+/// Mount path of a broker's own key for these connections.
+pub(super) const PEER_KEY_FILE: &str = "/etc/mqtt-broker/peer.key";
+/// Mount path of the Secrets with certificates for clients, each in a folder with its name.
+pub(super) const TLS_DIR: &str = "/etc/mqtt-broker/tls";
+/// Mount path of the password file.
+pub(super) const PASSWORDS_DIR: &str = "/etc/mqtt-broker/passwords";
+/// Mount path of the users that the operator makes.
+pub(super) const USERS_DIR: &str = "/etc/mqtt-broker/users";
+/// Mount path of the access control list.
+pub(super) const ACLS_DIR: &str = "/etc/mqtt-broker/acls";
+/// Mount path of the Secrets for logins and databases, each in a folder with its name.
+pub(super) const SECRETS_DIR: &str = "/etc/mqtt-broker/secrets";
+/// Mount path of the volume.
+pub(super) const DATA_DIR: &str = "/var/lib/mqtt-broker";
+
+/// One part in so many of a pod's memory is for queued messages.
+const QUEUES_SHARE_OF_MEMORY: i128 = 4;
+/// The most that brokers accept.
+const QUEUE_MEMORY_BYTES_MAX: i128 = 1 << 40;
+
+pub(super) fn build(input: &BuildInput<'_>) -> ConfigMap {
+    let file = match input.plan.legacy_pods().and_then(|pods| pods.config.clone()) {
+        Some(file) => file,
+        None => serde_yaml::to_string(&content(input)).expect("JSON can always be written as YAML"),
+    };
+    let record = &input.plan.record;
+    let nodes = record.database.as_ref().map(|_| names_in_database(record, &input.broker.names));
+    let nodes = nodes.map(|names| (NODES_FILE.to_owned(), names));
+    let size = store_bytes(input).map(|bytes| (SIZE_FILE.to_owned(), format!("{bytes}\n")));
+    ConfigMap {
+        metadata: metadata(input, input.broker.names.config_map()),
+        data: Some([(CONFIG_FILE.to_owned(), file)].into_iter().chain(nodes).chain(size).collect()),
+        ..ConfigMap::default()
+    }
+}
+
+/// The size that the resource asks for, or more if the volumes have more. None while brokers move, since they share the file.
+fn store_bytes(input: &BuildInput<'_>) -> Option<i128> {
+    if input.plan.moving {
+        return None;
+    }
+    if input.broker.wants_database() {
+        // Those that stay need the room of those that leave, whose shards they take over first.
+        return input.broker.spec.storage.as_ref()?.bytes_per_broker(input.broker.spec.replicas);
+    }
+    let bytes = |size: &str| Some(quantity::milli(size)? / 1000);
+    let claims = input.observed.claims.iter().filter_map(|(_, claim)| claim.status.as_ref()?.capacity.as_ref());
+    let granted = claims.filter_map(|capacity| bytes(&capacity.get("storage")?.0));
+    granted.chain(bytes(&input.broker.spec.persistence.size)).max()
+}
+
+/// The brokers whose state is in the database, one a line.
+pub(crate) fn names_in_database(record: &ClusterRecord, names: &Names) -> String {
+    record.in_database.iter().map(|ordinal| format!("{}\n", names.pod(*ordinal))).collect()
+}
+
+fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
+    let names = &input.broker.names;
+    let spec = &input.broker.spec;
+    let domain = &input.settings.cluster_domain;
+    let listen_on = input.settings.listen_on;
+
+    // No right to found a cluster: the operator tells one broker to, once.
+    let cluster = json!({
+        "listen": listen_on.at(PEER_PORT),
+        "peers": [format!("dns://{}.{}.svc.{domain}:{PEER_PORT}", names.peers_service(), names.namespace)],
+        "tls": {
+            "ca_file": format!("{PEER_TLS_DIR}/ca.crt"),
+            "cert_file": format!("{PEER_TLS_DIR}/%n{CERTIFICATE_SUFFIX}"),
+            "key_file": PEER_KEY_FILE,
+        },
+    });
+    let mut replication = json!({ "shards": spec.replication.shards });
+    if let Some(factor) = spec.replication.factor {
+        replication["factor"] = json!(factor);
+    }
+
+    if let Some(seconds) = spec.replication.repair_after_seconds {
+        replication["repair_after_seconds"] = json!(seconds);
+    }
+    if let Some(pause) = spec.replication.pause_max_ms {
+        replication["pause_max_ms"] = json!(pause);
+    }
+    if let Some(delay) = spec.replication.commit_delay_ms.filter(|delay| *delay > 0) {
+        replication["commit_delay_ms"] = json!(delay);
+    }
+
+    let mut content: BTreeMap<String, Value> = spec.config.clone().into_iter().collect();
+    if let Some((database, _)) = spec.database() {
+        content.insert("storage".to_owned(), storage(database, &names.schema()));
+    }
+    if !input.broker.wants_database() || input.plan.moving {
+        content.insert("data_dir".to_owned(), json!(DATA_DIR));
+    }
+    content.insert("listeners".to_owned(), listeners(&input.broker.spec, listen_on));
+    if let Some(auth) = auth_section::build(input) {
+        content.insert("auth".to_owned(), auth);
+    }
+    let mut admin = json!({
+        "listen": listen_on.at(ADMIN_PORT),
+        "probe_listen": listen_on.at(PROBE_PORT),
+        "token_file": format!("{ADMIN_DIR}/token"),
+    });
+    if spec.monitoring.has_api_readers() {
+        admin["read_token_file"] = json!(format!("{ADMIN_DIR}/{READ_TOKEN_KEY}"));
+    }
+    if matches!(input.plan.record.restore, Some(Stage::Wanted | Stage::Begun)) {
+        content.insert("awaits_restore".to_owned(), json!(true));
+    }
+    content.insert("admin".to_owned(), admin);
+    content.insert("cluster".to_owned(), cluster);
+    content.insert("replication".to_owned(), replication);
+    for (section, settings) in behaviour(spec, &input.plan.record) {
+        if !settings.is_empty() {
+            let mut merged = content.get(section).and_then(Value::as_object).cloned().unwrap_or_default();
+            merged.extend(settings);
+            content.insert(section.to_owned(), Value::Object(merged));
+        }
+    }
+    content
+}
+
+/// The URL is in an environment variable, which has precedence.
+fn storage(database: &Database, schema: &str) -> Value {
+    Value::Object(set([
+        ("schema", Some(json!(database.schema.as_deref().unwrap_or(schema)))),
+        ("ca_file", path(database.ca_secret.as_ref(), CA_KEY)),
+        ("accept_weaker", database.accept_weaker.map(|accepts| json!(accepts))),
+    ]))
+}
+
+/// The sections that say how brokers treat clients, without what nobody has set.
+fn behaviour(spec: &MqttBrokerSpec, record: &ClusterRecord) -> [(&'static str, Map<String, Value>); 6] {
+    let format = spec.log.format.map(|format| match format {
+        LogFormat::Text => json!("text"),
+        LogFormat::Json => json!("json"),
+    });
+    let strategy = spec.shared_subscriptions.strategy.map(|strategy| json!(strategy.of_broker()));
+    let QueueLimits { overflow, messages_max, bytes_max, classes, per_shard } =
+        QueueLimits::of(&spec.queues, record.unlimited_queues).for_file();
+    let queues = [
+        ("overflow", Some(json!(overflow))),
+        ("messages_max", messages_max.map(|max| json!(max))),
+        ("bytes_max", bytes_max.map(|max| json!(max))),
+        ("classes", (!classes.is_empty()).then(|| json!(classes))),
+        ("per_shard", Some(json!(per_shard))),
+    ];
+    [
+        ("node", set([("queue_memory_bytes", queue_memory(spec).map(|bytes| json!(bytes)))])),
+        ("limits", spec.limits.set().map(|(name, value)| (name.to_owned(), json!(value))).collect()),
+        ("queues", set(queues)),
+        ("sessions", set([("absence_seconds_max", spec.sessions.absence_seconds_max.map(|max| json!(max)))])),
+        ("log", set([("format", format), ("filter", spec.log.filter.as_ref().map(|filter| json!(filter)))])),
+        ("shared_subscriptions", set([("strategy", strategy)])),
+    ]
+}
+
+/// Memory for queued messages: a share of what the pod may use, unless the resource says how much.
+fn queue_memory(spec: &MqttBrokerSpec) -> Option<i128> {
+    let of_pod = || Some(quantity::milli(&spec.resources.limits.get("memory")?.to_string())? / 1000);
+    let share = || of_pod().map(|bytes| (bytes / QUEUES_SHARE_OF_MEMORY).min(QUEUE_MEMORY_BYTES_MAX));
+    spec.queues.memory_bytes.map(i128::from).or_else(share)
+}
+
+fn listeners(spec: &MqttBrokerSpec, listen_on: ListenOn) -> Value {
+    let listener = |served: Served<'_>| {
+        let Served { listener, pod_port, .. } = served;
+        let (scheme, path) = (listener.type_.scheme(), listener.type_.path());
+        let proxy = listener.proxy_protocol.as_ref();
+        let optional = [
+            ("tls", listener.tls.as_ref().map(tls)),
+            ("proxy_protocol", proxy.map(|_| json!(true))),
+            ("proxy_protocol_from", proxy.map(|proxy| json!(proxy.from))),
+            ("origins", listener.origins.as_ref().map(|origins| json!(origins))),
+            ("connections_max", listener.connections_max.map(|max| json!(max))),
+            ("connections_per_second", listener.connections_per_second.map(|max| json!(max))),
+            ("messages_per_second", listener.messages_per_second.map(|max| json!(max))),
+            ("bytes_per_second", listener.bytes_per_second.map(|max| json!(max))),
+        ];
+        let mut written = json!({
+            "url": format!("{scheme}://{}{path}", listen_on.at(pod_port)),
+            "allow_anonymous": spec.is_anonymous(listener),
+        });
+        for (key, value) in optional {
+            if let Some(value) = value {
+                written[key] = value;
+            }
+        }
+        written
+    };
+    spec.served().map(listener).collect()
+}
+
+fn tls(tls: &ListenerTls) -> Value {
+    let certificate = |secret: &String| json!({ "cert_file": format!("{TLS_DIR}/{secret}/tls.crt"), "key_file": format!("{TLS_DIR}/{secret}/tls.key") });
+    let mut written = json!({ "certificates": tls.secret_names().map(certificate).collect::<Vec<_>>() });
+    let optional = [
+        ("client_ca_file", tls.client_ca.as_ref().map(|ca| format!("{TLS_DIR}/{}/{}", ca.secret_name, ca.key))),
+        (
+            "client_certificates",
+            tls.client_certificates.map(|wanted| {
+                match wanted {
+                    ClientCertificates::Required => "required",
+                    ClientCertificates::Optional => "optional",
+                }
+                .to_owned()
+            }),
+        ),
+        (
+            "user_from",
+            tls.user_from.map(|part| {
+                match part {
+                    UserFrom::CommonName => "cn",
+                    UserFrom::SubjectAltName => "san",
+                    UserFrom::None => "none",
+                }
+                .to_owned()
+            }),
+        ),
+        (
+            "min_version",
+            tls.min_version.map(|version| {
+                match version {
+                    TlsVersion::V1_2 => "1.2",
+                    TlsVersion::V1_3 => "1.3",
+                }
+                .to_owned()
+            }),
+        ),
+    ];
+    for (key, value) in optional {
+        if let Some(value) = value {
+            written[key] = json!(value);
+        }
+    }
+    written
+}

@@ -1,0 +1,172 @@
+//! Who may reach the pods: clients the ports of the listeners, the brokers' own pods the peer port, the operator and whoever collects
+//! metrics the admin port. On request, also what the pods may reach.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::{
+    api::networking::v1::{
+        NetworkPolicy, NetworkPolicyEgressRule, NetworkPolicyIngressRule, NetworkPolicyPeer, NetworkPolicyPort,
+        NetworkPolicySpec,
+    },
+    apimachinery::pkg::{apis::meta::v1::LabelSelector, util::intstr::IntOrString},
+};
+
+use super::{BuildInput, metadata};
+use crate::{
+    broker::names::{ADMIN_PORT, OPERATOR, PEER_PORT, PROBE_PORT},
+    settings::{ALL_NAMESPACES, Settings},
+};
+
+/// Where Linkerd and Istio's ambient mode send all traffic of a pod. Outside of a mesh nothing listens there.
+const MESH_PORTS: [i32; 2] = [4143, 15008];
+/// A policy sees the port of the pod behind a Service, which is 5353 for OpenShift's DNS.
+const DNS_PORTS: [i32; 2] = [53, 5353];
+
+pub(super) fn build(input: &BuildInput<'_>) -> Option<NetworkPolicy> {
+    let (names, wanted) = (&input.broker.names, &input.broker.spec.network_policy);
+    if !wanted.enabled {
+        return None;
+    }
+    let own_pods = LabelSelector { match_labels: Some(names.selector_labels()), ..LabelSelector::default() };
+    let brokers = NetworkPolicyPeer { pod_selector: Some(own_pods.clone()), ..NetworkPolicyPeer::default() };
+    let egress = wanted.extra_egress.as_ref().map(|extra| [&egress(&brokers)[..], extra].concat());
+    let types = std::iter::once("Ingress").chain(egress.as_ref().map(|_| "Egress"));
+    Some(NetworkPolicy {
+        metadata: metadata(input, names.network_policy()),
+        spec: Some(NetworkPolicySpec {
+            pod_selector: Some(own_pods),
+            policy_types: Some(types.map(str::to_owned).collect()),
+            ingress: Some(ingress(input, brokers)),
+            egress,
+        }),
+    })
+}
+
+fn ingress(input: &BuildInput<'_>, brokers: NetworkPolicyPeer) -> Vec<NetworkPolicyIngressRule> {
+    let spec = &input.broker.spec;
+    let rule = |ports: &[i32], from| NetworkPolicyIngressRule { from, ports: Some(with_protocol("TCP", ports)) };
+    let mut rules: Vec<_> = spec.served().map(|one| rule(&[one.pod_port], one.listener.from.clone())).collect();
+    rules.extend([
+        rule(&[PEER_PORT], Some(vec![brokers])),
+        rule(&[ADMIN_PORT], administrators(input.settings, &spec.monitoring.api_readers)),
+    ]);
+    rules.push(rule(&MESH_PORTS, all_sources(&rules)));
+    // In Istio's ambient mode, probes come from a link-local address instead of the node's.
+    rules.push(rule(&[PROBE_PORT], None));
+    rules.extend(spec.network_policy.extra_ingress.iter().cloned());
+    rules
+}
+
+/// Everybody whom one of the rules admits; `None` stands for all. A mesh hides from the policy which port a connection is for.
+fn all_sources(rules: &[NetworkPolicyIngressRule]) -> Option<Vec<NetworkPolicyPeer>> {
+    let sources: Option<Vec<_>> = rules.iter().map(|rule| rule.from.clone()).collect();
+    sources.map(|sources| sources.concat())
+}
+
+/// The operator's pods, and all pods of the namespaces that may read metrics or the admin API. An operator outside of the Kubernetes
+/// cluster could come from anywhere.
+fn administrators(settings: &Settings, api_readers: &[String]) -> Option<Vec<NetworkPolicyPeer>> {
+    let labelled = |key: &str, value: &str| LabelSelector {
+        match_labels: Some(BTreeMap::from([(key.to_owned(), value.to_owned())])),
+        ..LabelSelector::default()
+    };
+    let namespace = |name: &str| NetworkPolicyPeer {
+        namespace_selector: Some(match name {
+            ALL_NAMESPACES => LabelSelector::default(),
+            name => labelled("kubernetes.io/metadata.name", name),
+        }),
+        ..NetworkPolicyPeer::default()
+    };
+    let operator = NetworkPolicyPeer {
+        pod_selector: Some(labelled("app.kubernetes.io/name", OPERATOR)),
+        ..namespace(settings.namespace.as_deref()?)
+    };
+    let readers = settings.metrics_from.iter().chain(api_readers);
+    Some(std::iter::once(operator).chain(readers.map(|name| namespace(name))).collect())
+}
+
+/// The other brokers, and DNS at any address: it may be a cache on the node.
+fn egress(brokers: &NetworkPolicyPeer) -> [NetworkPolicyEgressRule; 2] {
+    let peers = with_protocol("TCP", &[&[PEER_PORT][..], &MESH_PORTS].concat());
+    let dns = ["UDP", "TCP"].map(|protocol| with_protocol(protocol, &DNS_PORTS)).concat();
+    [
+        NetworkPolicyEgressRule { to: Some(vec![brokers.clone()]), ports: Some(peers) },
+        NetworkPolicyEgressRule { to: None, ports: Some(dns) },
+    ]
+}
+
+fn with_protocol(protocol: &str, ports: &[i32]) -> Vec<NetworkPolicyPort> {
+    let port = |port: &i32| NetworkPolicyPort {
+        port: Some(IntOrString::Int(*port)),
+        protocol: Some(protocol.to_owned()),
+        end_port: None,
+    };
+    ports.iter().map(port).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use crate::fixtures::Draft;
+
+    fn policy(spec: &str) -> Value {
+        json!(Draft::of(spec).build().network_policy)["spec"].take()
+    }
+
+    /// The only rule with this port.
+    fn rule(rules: &Value, port: i32) -> Value {
+        let has_port = |rule: &&Value| rule["ports"].as_array().unwrap().iter().any(|one| one["port"] == port);
+        let found: Vec<&Value> = rules.as_array().unwrap().iter().filter(has_port).collect();
+        assert_eq!(found.len(), 1, "port {port} in {rules}");
+        found[0].clone()
+    }
+
+    #[test]
+    fn meshes_and_probes_get_through_by_default_and_egress_is_not_restricted() {
+        let policy = policy("{}");
+        for port in [1883, 4143, 15008, 8081] {
+            assert_eq!(rule(&policy["ingress"], port).get("from"), None, "{port}");
+        }
+        assert_eq!((&policy["policyTypes"], policy.get("egress")), (&json!(["Ingress"]), None));
+    }
+
+    #[test]
+    fn the_sources_of_a_listener_also_narrow_the_ports_of_meshes() {
+        let spec = "{listeners: [{name: a, type: mqtt, from: [{podSelector: {matchLabels: {app: a}}}]}]}";
+        let ingress = policy(spec)["ingress"].take();
+        let from = |port| rule(&ingress, port)["from"].as_array().unwrap().clone();
+        assert_eq!(from(1883), [json!({"podSelector": {"matchLabels": {"app": "a"}}})]);
+        assert_eq!(from(15008), [from(1883), from(7883), from(8080)].concat());
+        assert_eq!(Draft::of(spec).plan.restart_hash, Draft::of(&spec.replace("app: a", "app: b")).plan.restart_hash);
+    }
+
+    #[test]
+    fn readers_of_the_admin_api_get_a_way_to_it_and_a_token_of_their_own() {
+        let spec = "{monitoring: {apiReaders: [keda]}}";
+        let keda = json!({"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "keda"}}});
+        for (spec, has_readers) in [(spec, true), ("{}", false)] {
+            assert_eq!(rule(&policy(spec)["ingress"], 8080)["from"].as_array().unwrap().contains(&keda), has_readers);
+            let built = Draft::of(spec).build();
+            assert_eq!(json!(built.client_services).to_string().contains("mqtt-admin"), has_readers);
+            assert_eq!(json!(built.config_map).to_string().contains("/admin/read-token"), has_readers);
+            let tokens = built.admin_token.data.unwrap();
+            assert_ne!(tokens["read-token"], tokens["token"]);
+        }
+        let hash = |spec: &str| Draft::of(spec).plan.restart_hash;
+        assert_ne!(hash(spec), hash("{}"), "brokers take a second token only when they start");
+        assert_eq!(hash(spec), hash(&spec.replace("keda", "keda, other")));
+    }
+
+    #[test]
+    fn extra_rules_are_added_and_egress_includes_dns_and_peers() {
+        let policy = policy(
+            "{networkPolicy: {extraIngress: [{ports: [{port: 4191}]}], extraEgress: [{ports: [{port: 5432}]}]}}",
+        );
+        assert_eq!(policy["policyTypes"], json!(["Ingress", "Egress"]));
+        assert_eq!(rule(&policy["ingress"], 4191), json!({"ports": [{"port": 4191}]}));
+        assert_eq!(rule(&policy["egress"], 5432), json!({"ports": [{"port": 5432}]}));
+        assert_eq!(rule(&policy["egress"], 7883)["to"], json!([{ "podSelector": policy["podSelector"] }]));
+        assert_eq!(rule(&policy["egress"], 53)["ports"][0], json!({"port": 53, "protocol": "UDP"}));
+    }
+}

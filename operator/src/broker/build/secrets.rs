@@ -1,0 +1,85 @@
+//! The Secrets: authority, keys and certificates of the peers, token of the admin API, record of the cluster. The authority's key is
+//! in a Secret of its own that no pod mounts.
+
+use aws_lc_rs::hmac;
+use k8s_openapi::{ByteString, api::core::v1::Secret, apimachinery::pkg::apis::meta::v1::ObjectMeta};
+
+use super::{BuildInput, annotation, metadata};
+use crate::{
+    api::DeletionPolicy,
+    broker::{
+        names::{NOT_AFTER_ANNOTATION, READ_TOKEN_KEY},
+        peer_pki::{ByPod, CERTIFICATE_SUFFIX, KEY_SUFFIX},
+    },
+};
+
+const TLS_TYPE: &str = "kubernetes.io/tls";
+
+pub(super) fn peer_ca(input: &BuildInput<'_>) -> Secret {
+    let ca = &input.credentials.ca;
+    let files = [("ca.crt".to_owned(), ca.certificate.clone()), ("ca.key".to_owned(), ca.key.clone())];
+    let mut secret = secret(input, input.broker.names.peer_ca_secret(), files);
+    secret.metadata.annotations = annotation(NOT_AFTER_ANNOTATION, ca.not_after.to_string());
+    secret
+}
+
+pub(super) fn peer_keys(input: &BuildInput<'_>) -> Secret {
+    secret(input, input.broker.names.peer_keys_secret(), files(&input.credentials.peer_keys, KEY_SUFFIX))
+}
+
+pub(super) fn peer_tls(input: &BuildInput<'_>) -> Secret {
+    let (trusted, peers) = (input.credentials.trusted_cas(), &input.credentials.peers);
+    let files = files(&peers.by_pod, CERTIFICATE_SUFFIX).chain([("ca.crt".to_owned(), trusted)]);
+    let mut secret = secret(input, input.broker.names.peer_tls_secret(), files);
+    secret.metadata.annotations = annotation(NOT_AFTER_ANNOTATION, peers.not_after.to_string());
+    if let Some(present) =
+        input.observed.peer_tls.as_deref().filter(|present| present.type_.as_deref() == Some(TLS_TYPE))
+    {
+        keep_tls_type(&mut secret, present, input.plan.record.legacy_pods.is_some());
+    }
+    secret
+}
+
+/// Release 0.1 made the Secret with this type, which can't be changed and requires two keys. They hold the certificate that its
+/// brokers share, and are emptied when those are gone.
+fn keep_tls_type(secret: &mut Secret, present: &Secret, is_used: bool) {
+    secret.type_ = Some(TLS_TYPE.to_owned());
+    for key in ["tls.crt", "tls.key"] {
+        let value = present.data.as_ref().and_then(|data| data.get(key)).filter(|_| is_used);
+        secret.data.get_or_insert_default().insert(key.to_owned(), value.cloned().unwrap_or_default());
+    }
+}
+
+pub(super) fn admin_token(input: &BuildInput<'_>) -> Secret {
+    let token = input.credentials.admin_token.clone();
+    // It follows from the other, so that both are replaced together, and tells nothing about it.
+    let read_token = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, token.as_bytes()), READ_TOKEN_KEY.as_bytes());
+    let read_token = read_token.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+    let files = [("token".to_owned(), token), (READ_TOKEN_KEY.to_owned(), read_token)];
+    secret(input, input.broker.names.admin_token_secret(), files)
+}
+
+pub(super) fn cluster_record(input: &BuildInput<'_>) -> Secret {
+    let metadata = with_the_volumes(input, input.broker.names.cluster_secret());
+    let data = input.plan.record.data_over(input.observed.cluster_record.as_deref());
+    Secret { metadata, type_: Some("Opaque".to_owned()), data: Some(data), ..Secret::default() }
+}
+
+/// The metadata of a Secret that goes with the MqttBroker only if the volumes do.
+pub(super) fn with_the_volumes(input: &BuildInput<'_>, name: String) -> ObjectMeta {
+    let mut metadata = metadata(input, name);
+    if input.broker.spec.persistence.deletion_policy == DeletionPolicy::Retain {
+        metadata.owner_references = None;
+        metadata.labels = Some(input.broker.names.selector_labels());
+    }
+    metadata
+}
+
+fn files(by_pod: &ByPod, suffix: &'static str) -> impl Iterator<Item = (String, String)> {
+    by_pod.iter().map(move |(pod, text)| (format!("{pod}{suffix}"), text.clone()))
+}
+
+fn secret(input: &BuildInput<'_>, name: String, files: impl IntoIterator<Item = (String, String)>) -> Secret {
+    let data = files.into_iter().map(|(name, text)| (name, ByteString(text.into_bytes()))).collect();
+    Secret { metadata: metadata(input, name), type_: Some("Opaque".to_owned()), data: Some(data), ..Secret::default() }
+}

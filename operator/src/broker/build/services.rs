@@ -1,0 +1,110 @@
+//! The Services: those for clients, and a headless one that gives each pod a DNS name.
+
+use k8s_openapi::{
+    api::core::v1::{Service, ServicePort, ServiceSpec},
+    apimachinery::pkg::util::intstr::IntOrString,
+};
+
+use serde::Serialize;
+
+use super::{BuildInput, metadata};
+use crate::{
+    api::{ClientService, ListenerType, Served},
+    broker::names::{ADMIN_PORT, PEER_PORT},
+};
+
+/// Publishes pods that are not ready too, since brokers must find each other to become ready.
+pub(super) fn peers(input: &BuildInput<'_>) -> Service {
+    let names = &input.broker.names;
+    Service {
+        metadata: metadata(input, names.peers_service()),
+        spec: Some(ServiceSpec {
+            cluster_ip: Some("None".to_owned()),
+            publish_not_ready_addresses: Some(true),
+            selector: Some(names.selector_labels()),
+            ports: Some(vec![port("peers", PEER_PORT, "peers"), port("admin", ADMIN_PORT, "admin")]),
+            ..ServiceSpec::default()
+        }),
+        ..Service::default()
+    }
+}
+
+/// One for the listeners that share it, if any do, one for each other listener, and one for readers of the admin API.
+pub(super) fn clients(input: &BuildInput<'_>) -> Vec<Service> {
+    let names = &input.broker.names;
+    let spec = &input.broker.spec;
+    let (own, shared): (Vec<_>, Vec<_>) = spec.served().partition(|one| one.listener.service.is_some());
+    let shared = (!shared.is_empty()).then(|| for_clients(input, names.client_service(), &spec.service, &shared));
+    let own = own.iter().filter_map(|one| {
+        let wanted = one.listener.service.as_ref()?;
+        Some(for_clients(input, names.service_of(one.listener), wanted, std::slice::from_ref(one)))
+    });
+    shared.into_iter().chain(own).chain(spec.monitoring.has_api_readers().then(|| admin(input))).collect()
+}
+
+/// Unlike the headless Service, it leads only to ready brokers.
+fn admin(input: &BuildInput<'_>) -> Service {
+    let names = &input.broker.names;
+    Service {
+        metadata: metadata(input, names.admin_service()),
+        spec: Some(ServiceSpec {
+            selector: Some(names.selector_labels()),
+            ports: Some(vec![port("admin", ADMIN_PORT, "admin")]),
+            ..ServiceSpec::default()
+        }),
+        ..Service::default()
+    }
+}
+
+fn for_clients(input: &BuildInput<'_>, name: String, wanted: &ClientService, listeners: &[Served<'_>]) -> Service {
+    let mut metadata = metadata(input, name);
+    metadata.annotations = (!wanted.annotations.is_empty()).then(|| wanted.annotations.clone());
+    // The operator's labels take precedence, since it finds the object by them.
+    let labels = metadata.labels.take().into_iter().flatten();
+    metadata.labels = Some(wanted.labels.clone().into_iter().chain(labels).collect());
+    let ports = listeners.iter().map(|one| ServicePort {
+        app_protocol: Some(app_protocol(one.listener.type_).to_owned()),
+        node_port: one.listener.node_port,
+        ..port(&one.listener.name, one.service_port, &one.listener.name)
+    });
+    Service {
+        metadata,
+        spec: Some(ServiceSpec {
+            type_: word(&wanted.type_),
+            selector: Some(input.broker.names.selector_labels()),
+            ports: Some(ports.collect()),
+            external_traffic_policy: wanted.external_traffic_policy.as_ref().and_then(word),
+            load_balancer_class: wanted.load_balancer_class.clone(),
+            load_balancer_source_ranges: wanted.load_balancer_source_ranges.clone(),
+            ip_families: wanted.ip_families.as_ref().map(|families| families.iter().filter_map(word).collect()),
+            ip_family_policy: wanted.ip_family_policy.as_ref().and_then(word),
+            traffic_distribution: wanted.traffic_distribution.as_ref().and_then(word),
+            ..ServiceSpec::default()
+        }),
+        ..Service::default()
+    }
+}
+
+/// The resource has the same words as Kubernetes' API.
+fn word(value: &impl Serialize) -> Option<String> {
+    serde_json::to_value(value).ok()?.as_str().map(str::to_owned)
+}
+
+/// What Kubernetes and the IANA call the protocol; gateways and meshes go by it.
+fn app_protocol(listener: ListenerType) -> &'static str {
+    match listener {
+        ListenerType::Mqtt => "mqtt",
+        ListenerType::Mqtts => "secure-mqtt",
+        ListenerType::Ws => "kubernetes.io/ws",
+        ListenerType::Wss => "kubernetes.io/wss",
+    }
+}
+
+fn port(name: &str, port: i32, target: &str) -> ServicePort {
+    ServicePort {
+        name: Some(name.to_owned()),
+        port,
+        target_port: Some(IntOrString::String(target.to_owned())),
+        ..ServicePort::default()
+    }
+}

@@ -1,0 +1,203 @@
+//! What is remembered of a cluster for as long as volumes of it may remain, or data in a database: by whom it was founded, and its id.
+//!
+//! It is in a Secret that outlives the MqttBroker if the volumes do. Deliberately absent: any decision (see `plan::founding`).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use k8s_openapi::{ByteString, api::core::v1::Secret};
+use serde_json::json;
+
+use crate::{
+    api::Storage,
+    backups::restore::Stage,
+    broker::{legacy::LegacyPods, pod_ids::PodIds},
+};
+
+/// The record.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct ClusterRecord {
+    /// Drawn when the record was made. Volume claims carry it from birth: one without it may hold data of another cluster.
+    pub token: String,
+    /// The secret from which the salts of users' passwords follow; see `password_hash`.
+    pub salt_key: Option<String>,
+    /// The uid of the MqttBroker that the record was last used for.
+    pub resource: String,
+    /// That resource has taken the record over from an earlier one, and has yet to see any data of the cluster.
+    pub inherited: bool,
+    /// The uid of the volume claim whose broker was told to found the cluster; in a database, the name of that broker. Stored before the
+    /// broker is told.
+    pub founder: Option<String>,
+    /// The id of the cluster, once it is known.
+    pub cluster_id: Option<String>,
+    /// The ordinals of the brokers whose state is in a database: no claims remain there to tell.
+    pub in_database: BTreeSet<i32>,
+    /// That database, or the last one. Brokers that leave it for volumes need it until all of them have moved.
+    pub database: Option<Storage>,
+    /// The image of its brokers. A StatefulSet that is made again must not restart them with the operator's default.
+    pub image: Option<String>,
+    /// When `kubectl rollout restart` was last run, which is lost with a StatefulSet, too.
+    pub restarted_at: Option<String>,
+    /// The user and group ids of its pods.
+    pub pod_ids: PodIds,
+    /// Its brokers get default CPU and memory. A cluster from before there were defaults may need more, and must not get a limit.
+    pub default_resources: bool,
+    /// Limits of queues that its resource leaves unset stand for the disk; see `queue_limits::unset_is_unlimited`.
+    pub unlimited_queues: bool,
+    /// It admits anonymous clients although its resource does not ask for that; see `legacy::stays_open`.
+    pub stays_open: bool,
+    /// Its pods of release 0.1, for as long as its volumes may have data of that release.
+    pub legacy_pods: Option<LegacyPods>,
+    /// How far its restore is, if it was founded for one.
+    pub restore: Option<Stage>,
+}
+
+const TOKEN: &str = "token";
+const SALT_KEY: &str = "salt-key";
+const RESOURCE: &str = "resource";
+const INHERITED: &str = "inherited";
+const FOUNDER: &str = "founder";
+const CLUSTER_ID: &str = "cluster-id";
+const IN_DATABASE: &str = "in-database";
+const DATABASE: &str = "database";
+const IMAGE: &str = "image";
+const RESTARTED_AT: &str = "restarted-at";
+const POD_IDS: &str = "pod-ids";
+const DEFAULT_RESOURCES: &str = "default-resources";
+const UNLIMITED_QUEUES: &str = "unlimited-queues";
+const STAYS_OPEN: &str = "stays-open";
+const LEGACY_PODS: &str = "legacy-pods";
+const RESTORE: &str = "restore";
+
+impl ClusterRecord {
+    /// Reads a Secret; one without a token is no record.
+    pub(crate) fn read(secret: &Secret) -> Option<Self> {
+        let text = |key: &str| {
+            let bytes = secret.data.as_ref()?.get(key)?.0.clone();
+            String::from_utf8(bytes).ok().filter(|text| !text.is_empty())
+        };
+        Some(Self {
+            token: text(TOKEN)?,
+            salt_key: text(SALT_KEY),
+            resource: text(RESOURCE).unwrap_or_default(),
+            inherited: text(INHERITED).is_some(),
+            founder: text(FOUNDER),
+            cluster_id: text(CLUSTER_ID),
+            in_database: text(IN_DATABASE)
+                .iter()
+                .flat_map(|ordinals| ordinals.split(','))
+                .filter_map(|ordinal| ordinal.parse().ok())
+                .collect(),
+            database: text(DATABASE).and_then(|database| serde_json::from_str(&database).ok()),
+            image: text(IMAGE),
+            restarted_at: text(RESTARTED_AT),
+            pod_ids: text(POD_IDS).and_then(|ids| serde_json::from_str(&ids).ok()).unwrap_or_default(),
+            default_resources: text(DEFAULT_RESOURCES).is_some(),
+            unlimited_queues: text(UNLIMITED_QUEUES).is_some(),
+            stays_open: text(STAYS_OPEN).is_some(),
+            legacy_pods: text(LEGACY_PODS).and_then(|pods| serde_json::from_str(&pods).ok()),
+            restore: text(RESTORE).and_then(|stage| serde_json::from_str(&stage).ok()),
+        })
+    }
+
+    /// What pods are annotated with if this cluster begins with a backup.
+    pub(crate) fn restore_mark(&self) -> Option<&String> {
+        self.restore.map(|_| &self.token)
+    }
+
+    /// What is applied to the `present` Secret. The record of another resource or an earlier cluster may come from a saved copy, whose keys
+    /// belong to another field manager and would outlast an apply without them, so they are emptied.
+    pub(crate) fn data_over(&self, present: Option<&Secret>) -> BTreeMap<String, ByteString> {
+        let is_foreign = |secret: &&Secret| {
+            Self::read(secret).is_some_and(|record| record.resource != self.resource || record.token != self.token)
+        };
+        let keys =
+            present.filter(is_foreign).and_then(|secret| secret.data.as_ref()).into_iter().flat_map(BTreeMap::keys);
+        keys.map(|key| (key.clone(), ByteString::default())).chain(self.data()).collect()
+    }
+
+    /// The content of the Secret.
+    pub(crate) fn data(&self) -> BTreeMap<String, ByteString> {
+        // No `..`: a field that is not stored does not compile.
+        let Self {
+            token,
+            salt_key,
+            resource,
+            inherited,
+            founder,
+            cluster_id,
+            in_database,
+            database,
+            image,
+            restarted_at,
+            pod_ids,
+            default_resources,
+            unlimited_queues,
+            stays_open,
+            legacy_pods,
+            restore,
+        } = self;
+        let ordinals: Vec<String> = in_database.iter().map(i32::to_string).collect();
+        [
+            (TOKEN, Some(token.clone())),
+            (SALT_KEY, salt_key.clone()),
+            (RESOURCE, Some(resource.clone())),
+            (INHERITED, inherited.then(|| "true".to_owned())),
+            (FOUNDER, founder.clone()),
+            (CLUSTER_ID, cluster_id.clone()),
+            (IN_DATABASE, Some(ordinals.join(",")).filter(|ordinals| !ordinals.is_empty())),
+            (DATABASE, database.as_ref().map(|database| json!(database).to_string())),
+            (IMAGE, image.clone()),
+            (RESTARTED_AT, restarted_at.clone()),
+            (POD_IDS, (*pod_ids != PodIds::Image).then(|| json!(pod_ids).to_string())),
+            (DEFAULT_RESOURCES, default_resources.then(|| "true".to_owned())),
+            (UNLIMITED_QUEUES, unlimited_queues.then(|| "true".to_owned())),
+            (STAYS_OPEN, stays_open.then(|| "true".to_owned())),
+            (LEGACY_PODS, legacy_pods.as_ref().map(|pods| json!(pods).to_string())),
+            (RESTORE, restore.map(|stage| json!(stage).to_string())),
+        ]
+        .into_iter()
+        .filter_map(|(key, value)| Some((key.to_owned(), ByteString(value?.into_bytes()))))
+        .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_record_is_read_as_it_was_stored() {
+        let told = ClusterRecord { token: "t".to_owned(), resource: "u".to_owned(), ..ClusterRecord::default() };
+        let founded =
+            ClusterRecord { founder: Some("c".to_owned()), cluster_id: Some("0a".to_owned()), ..told.clone() };
+        let database = serde_yaml::from_str("{postgres: {urlSecret: {name: db}}}").unwrap();
+        let in_database = ClusterRecord { in_database: [0, 2].into(), database: Some(database), ..founded.clone() };
+        let with_defaults = ClusterRecord {
+            default_resources: true,
+            unlimited_queues: true,
+            stays_open: true,
+            inherited: true,
+            salt_key: Some("k".to_owned()),
+            ..told.clone()
+        };
+        for record in [told, founded, in_database, with_defaults] {
+            let secret = Secret { data: Some(record.data()), ..Secret::default() };
+            assert_eq!(ClusterRecord::read(&secret), Some(record));
+        }
+        assert_eq!(ClusterRecord::read(&Secret::default()), None);
+    }
+
+    #[test]
+    fn a_new_record_keeps_nothing_of_a_saved_copy() {
+        let new = ClusterRecord { token: "t".to_owned(), resource: "new".to_owned(), ..ClusterRecord::default() };
+        let founded = ClusterRecord { cluster_id: Some("0a".to_owned()), ..new.clone() };
+        let given_up = ClusterRecord { token: "old".to_owned(), ..founded.clone() };
+        for saved in [ClusterRecord { resource: "old".to_owned(), ..founded }, given_up] {
+            let mut secret = Secret { data: Some(saved.data()), ..Secret::default() };
+            let applied = new.data_over(Some(&secret));
+            secret.data.get_or_insert_default().extend(applied);
+            assert_eq!(new.data_over(Some(&secret)), new.data());
+            assert_eq!(ClusterRecord::read(&secret).as_ref(), Some(&new));
+        }
+    }
+}

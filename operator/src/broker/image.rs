@@ -1,0 +1,32 @@
+//! Which image the broker of a pod was made to run. Admission webhooks put containers before it and rewrite its image, so neither its
+//! position nor the text of a pod's image tells.
+
+use k8s_openapi::api::{
+    apps::v1::StatefulSet,
+    core::v1::{Pod, PodSpec},
+};
+use kube::ResourceExt;
+
+use crate::broker::names::{BROKER_CONTAINER, IMAGE_ANNOTATION, RESTART_HASH_ANNOTATION};
+
+/// The image of the broker's container.
+pub(crate) fn of_spec(pod: &PodSpec) -> Option<&String> {
+    pod.containers.iter().find(|container| container.name == BROKER_CONTAINER)?.image.as_ref()
+}
+
+/// The image in the pod template.
+pub(crate) fn of_stateful_set(set: &StatefulSet) -> Option<&String> {
+    of_spec(set.spec.as_ref()?.template.spec.as_ref()?)
+}
+
+/// The image that the template of a pod had. A pod of an earlier operator has no annotation, but may be of the present template.
+pub(crate) fn of_pod<'a>(pod: &'a Pod, set: Option<&'a StatefulSet>) -> Option<&'a String> {
+    let is_of = |set: &&StatefulSet| {
+        let template = set.spec.as_ref().and_then(|spec| spec.template.metadata.as_ref()?.annotations.as_ref());
+        template.is_some_and(|template| {
+            template.get(RESTART_HASH_ANNOTATION) == pod.annotations().get(RESTART_HASH_ANNOTATION)
+        })
+    };
+    let annotated = pod.annotations().get(IMAGE_ANNOTATION);
+    annotated.or_else(|| of_stateful_set(set.filter(is_of)?)).or_else(|| of_spec(pod.spec.as_ref()?))
+}

@@ -1,0 +1,165 @@
+//! `spec.rebalance`: when the brokers are told to even out their connections, and when to stop.
+//!
+//! Deliberately absent: the moving itself, and any memory. The brokers run a rebalance and remember the last one.
+
+use hyper::StatusCode;
+use jiff::{SignedDuration, Timestamp};
+use kube::Resource;
+
+use crate::{
+    api::{MqttBroker, MqttBrokerSpec, MqttBrokerStatus, Rebalance, condition},
+    broker::{
+        observe::Observed,
+        plan::{Step, ready_since},
+        reconcile::Context,
+        status::Outcome,
+    },
+    broker_client::{
+        BrokerError,
+        rebalance::{Balance, Run, RunSettings, RunState},
+    },
+    kubernetes::event::Event,
+};
+
+const THRESHOLD_PERCENT_DEFAULT: i64 = 20;
+const RATE_DEFAULT: i64 = 100;
+const RETURN_SECONDS_DEFAULT: i64 = 30;
+/// A broker may always differ from its share by so many connections.
+const DIFFERENCE_IGNORED: i64 = 2;
+/// Time for a Service to learn of a ready pod.
+const READY_SECONDS_MIN: i32 = 5;
+/// Pause between two rebalances of the same brokers.
+const PAUSE: SignedDuration = SignedDuration::from_mins(10);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Decision {
+    Rest,
+    Wait,
+    Begin,
+    Stop,
+}
+
+/// Begins or stops a rebalance, and returns whether to look again soon. A failure leaves the cluster healthy, so it is only an Event.
+pub(crate) async fn look_after(
+    broker: &MqttBroker,
+    observed: &Observed,
+    outcome: &Outcome,
+    status: &MqttBrokerStatus,
+    context: &Context,
+) -> bool {
+    let is_enabled = broker.spec.rebalance.enabled == Some(true);
+    // The edit may have turned it off while a rebalance runs.
+    let is_edited = broker.status.as_ref().is_some_and(|last| last.observed_generation != broker.metadata.generation);
+    if !(is_enabled || is_edited) || observed.known_cluster().is_err() {
+        return false;
+    }
+    let may_move = is_enabled && is_settled(observed, outcome, status);
+    let (decision, event) = match act(&broker.spec, may_move, observed, context).await {
+        Ok(done) => done,
+        Err(error) => (Decision::Rest, may_move.then(|| failure(&error))),
+    };
+    if let Some(event) = event {
+        context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
+    }
+    decision != Decision::Rest
+}
+
+async fn act(
+    spec: &MqttBrokerSpec,
+    may_move: bool,
+    observed: &Observed,
+    context: &Context,
+) -> Result<(Decision, Option<Event>), BrokerError> {
+    let (address, token) = observed.brokers().first().copied().zip(observed.token()).ok_or(BrokerError::NobodyToAsk)?;
+    let balance = context.brokers.balance(address, &token).await?;
+    let newest_pod = observed.pods.iter().filter_map(|(_, pod)| ready_since(pod)).max();
+    let decision = decide(spec, may_move, &balance, newest_pod, observed.at);
+    let event = match decision {
+        Decision::Begin => {
+            context.brokers.begin_rebalance(address, &token, settings(&spec.rebalance)).await?;
+            let counts: Vec<String> = balance.nodes.iter().map(|node| node.connections.to_string()).collect();
+            let note = format!("the brokers have {} connections, and move the surplus", counts.join("/"));
+            Some(Event::normal("Rebalancing", note))
+        }
+        Decision::Stop => {
+            context.brokers.stop_rebalance(address, &token).await?;
+            None
+        }
+        Decision::Rest | Decision::Wait => balance.run.as_ref().filter(|run| run.settings.automatic).and_then(result),
+    };
+    Ok((decision, event))
+}
+
+fn is_settled(observed: &Observed, outcome: &Outcome, status: &MqttBrokerStatus) -> bool {
+    let shards = observed.known_cluster().map(|cluster| &cluster.shards);
+    matches!(outcome, Outcome::Applied { plan, .. } if plan.step == Step::None && plan.waiting.is_none())
+        && status.is_true(condition::AVAILABLE)
+        && !status.is_true(condition::PROGRESSING)
+        && !status.is_true(condition::DEGRADED)
+        && shards.is_ok_and(|shards| shards.under_replicated == 0 && shards.without_leader == 0)
+}
+
+/// `newest_pod` is when the last pod has become ready.
+fn decide(
+    spec: &MqttBrokerSpec,
+    may_move: bool,
+    balance: &Balance,
+    newest_pod: Option<Timestamp>,
+    now: Timestamp,
+) -> Decision {
+    let wanted = settings(&spec.rebalance);
+    if let Some(run) = &balance.run {
+        let is_outdated = run.settings.automatic && run.settings != wanted;
+        let Some(ended) = run.ended_at_ms.and_then(|at_ms| Timestamp::from_millisecond(at_ms).ok()) else {
+            return match run.settings.automatic {
+                true if is_outdated || !may_move => Decision::Stop,
+                true => Decision::Wait,
+                false => Decision::Rest,
+            };
+        };
+        let has_changed = is_outdated || newest_pod > Some(ended) || run.before.len() != balance.nodes.len();
+        if !has_changed && (run.state == RunState::Failed || now.duration_since(ended) < PAUSE) {
+            return Decision::Rest;
+        }
+    }
+    let percent = spec.rebalance.threshold_percent.unwrap_or(THRESHOLD_PERCENT_DEFAULT);
+    let allowed = |share: i64| (share.saturating_mul(percent) / 100).max(DIFFERENCE_IGNORED).unsigned_abs();
+    let is_even = balance.nodes.iter().all(|node| node.connections.abs_diff(node.share) <= allowed(node.share));
+    if is_even || !may_move || balance.obstacle.is_some() {
+        return Decision::Rest;
+    }
+    // A load balancer that does not know the new pods yet would look like a sticky one.
+    let wait = SignedDuration::from_secs(spec.seconds_until_available().max(READY_SECONDS_MIN).into());
+    if newest_pod.is_some_and(|since| now.duration_since(since) < wait) { Decision::Wait } else { Decision::Begin }
+}
+
+fn settings(rebalance: &Rebalance) -> RunSettings {
+    RunSettings {
+        rate: rebalance.rate.unwrap_or(RATE_DEFAULT),
+        return_seconds: rebalance.return_seconds.unwrap_or(RETURN_SECONDS_DEFAULT),
+        persistent_only: rebalance.persistent_only == Some(true),
+        automatic: true,
+    }
+}
+
+fn result(run: &Run) -> Option<Event> {
+    let note = format!("after {} disconnects, {}", run.disconnects, run.message);
+    match run.state {
+        RunState::Running => None,
+        RunState::Balanced => Some(Event::normal("Rebalanced", note)),
+        RunState::Stopped => Some(Event::normal("RebalanceStopped", note)),
+        RunState::Failed => {
+            Some(Event::warning("RebalanceFailed", format!("{note}; then run `kubectl mqtt rebalance`")))
+        }
+    }
+}
+
+fn failure(error: &BrokerError) -> Event {
+    let note = match error {
+        BrokerError::Refused(_, StatusCode::NOT_FOUND, _) => {
+            "spec.rebalance needs brokers of release 0.4 or later: upgrade them".to_owned()
+        }
+        error => format!("the brokers can't be told to rebalance: {}", error.words()),
+    };
+    Event::warning("RebalanceFailed", note)
+}

@@ -1,0 +1,67 @@
+//! The limits of the queues of sessions, in new clusters and in those of earlier releases.
+
+use super::*;
+use crate::{api::UNLIMITED, broker::build::config_text};
+
+const FORMER_DEFAULTS: &str = "{messagesMax: 100000, bytesMax: 67108864, perShard: {queueBytesMax: 268435456}}";
+const FORMER: [i64; 3] = [100_000, 64 << 20, 256 << 20];
+
+/// The limits that the brokers hold once the resource has these. The pods stay, and the brokers are not told twice.
+async fn limits(stage: &mut Stage, queues: &str, cluster_version: u32) -> [i64; 3] {
+    Arc::make_mut(&mut stage.broker).spec.queues = serde_yaml::from_str(queues).unwrap();
+    stage.cluster.lock().unwrap()["cluster_version"] = json!(cluster_version);
+    stage.reconcile().await.unwrap();
+    let writes = stage.server.take_writes();
+    assert!(!writes.iter().any(|path| path.starts_with("statefulsets/") || path.starts_with("pods/")), "{writes:?}");
+    stage.reconcile().await.unwrap();
+    assert!(stage.server.take_requests().iter().all(|(_, path)| path.ends_with("/status")), "{queues}");
+    let held = stage.limits.lock().unwrap().clone();
+    [&held["messages_max"], &held["bytes_max"], &held["per_shard"]["queue_bytes_max"]].map(|one| one.as_i64().unwrap())
+}
+
+/// A cluster whose record the operator of release 0.2 has written.
+async fn existing() -> Stage {
+    let mut stage = Stage::settled().await;
+    stage.server.change("/api/v1/namespaces/ns/secrets/mqtt-cluster", |secret| {
+        secret["data"].as_object_mut().unwrap().remove("unlimited-queues").unwrap();
+    });
+    stage.writers.sync(&stage.server);
+    stage
+}
+
+#[tokio::test]
+async fn unset_limits_stand_for_the_disk_from_cluster_version_4_on() {
+    let mut stage = Stage::settled().await;
+    assert_eq!(limits(&mut stage, "{}", 3).await, FORMER);
+    assert_eq!(limits(&mut stage, "{}", 4).await, [UNLIMITED; 3]);
+    assert_eq!(limits(&mut stage, "{messagesMax: 7}", 4).await, [7, UNLIMITED, UNLIMITED]);
+}
+
+#[tokio::test]
+async fn a_limit_that_older_brokers_refuse_waits_for_the_upgrade_and_is_not_in_their_file() {
+    let mut stage = Stage::settled().await;
+    let queues = "{messagesMax: 20000001, classes: [{name: a, user: u, bytesMax: 20000001000}]}";
+    assert_eq!(limits(&mut stage, queues, 2).await, [10_000_000, FORMER[1], FORMER[2]]);
+    assert_eq!(stage.limits.lock().unwrap()["classes"][0]["bytes_max"], 128 << 20);
+    assert_eq!(limits(&mut stage, queues, 4).await, [20_000_001, UNLIMITED, UNLIMITED]);
+    let file = config_text(&stage.context.caches.config_maps.state()[0]).unwrap().clone();
+    assert!(file.contains("classes") && !file.contains("20000001"), "{file}");
+}
+
+#[tokio::test]
+async fn an_existing_cluster_keeps_its_stored_defaults_until_they_are_removed() {
+    let mut stage = existing().await;
+    assert_eq!(limits(&mut stage, FORMER_DEFAULTS, 4).await, FORMER);
+    assert_eq!(limits(&mut stage, "{}", 4).await, [UNLIMITED; 3]);
+}
+
+#[tokio::test]
+async fn an_existing_cluster_whose_resource_has_no_limits_keeps_its_own_too() {
+    let mut stage = existing().await;
+    assert_eq!(limits(&mut stage, "{}", 4).await, FORMER);
+    assert_eq!(limits(&mut stage, "{messagesMax: 7}", 4).await, [7, FORMER[1], FORMER[2]]);
+    let raised =
+        format!("{{messagesMax: {UNLIMITED}, bytesMax: {UNLIMITED}, perShard: {{queueBytesMax: {UNLIMITED}}}}}");
+    assert_eq!(limits(&mut stage, &raised, 4).await, [UNLIMITED; 3]);
+    assert_eq!(limits(&mut stage, "{}", 4).await, [UNLIMITED; 3]);
+}

@@ -1,0 +1,178 @@
+//! Stop and resume, the size of new claims, the NetworkPolicy's switch, rolls behind a load balancer, and pods that a webhook changed.
+
+use jiff::SignedDuration;
+
+use super::*;
+use crate::broker::names::{IMAGE_ANNOTATION, RESTART_HASH_ANNOTATION};
+
+const SET: &str = "/apis/apps/v1/namespaces/ns/statefulsets/mqtt";
+const PODS: &str = "/api/v1/namespaces/ns/pods";
+const CLAIMS: &str = "/api/v1/namespaces/ns/persistentvolumeclaims";
+const POLICY: &str = "/apis/networking.k8s.io/v1/namespaces/ns/networkpolicies/mqtt";
+
+/// Three brokers at rest, whose pods and claims the API server has, too.
+async fn running(spec: &str) -> Stage {
+    let mut stage = Stage::new(spec).await;
+    stage.reconcile().await.unwrap();
+    let set = set(&stage);
+    for ordinal in 0..3 {
+        let mut pod = json!(*pod(ordinal, true, ""));
+        pod["metadata"]["annotations"] = set["template"]["metadata"]["annotations"].clone();
+        stage.server.insert(&format!("{PODS}/mqtt-{ordinal}"), pod);
+        let mut claim = set["volumeClaimTemplates"][0].clone();
+        claim["metadata"]["name"] = json!(format!("data-mqtt-{ordinal}"));
+        claim["metadata"]["namespace"] = json!("ns");
+        stage.server.insert(&format!("{CLAIMS}/data-mqtt-{ordinal}"), claim);
+    }
+    *stage.cluster.lock().unwrap() = cluster(3);
+    settle(&mut stage).await;
+    assert_eq!(stage.condition("Progressing").1, "Settled");
+    stage.server.take_requests();
+    stage
+}
+
+/// Reconciles often enough for a step on each of three brokers.
+async fn settle(stage: &mut Stage) {
+    for _ in 0..5 {
+        stage.writers.sync(&stage.server);
+        stage.writers.sync_pods(&stage.server);
+        stage.reconcile().await.unwrap();
+    }
+}
+
+async fn change(stage: &mut Stage, spec: &str) {
+    Arc::make_mut(&mut stage.broker).spec = broker(spec).spec.clone();
+    settle(stage).await;
+}
+
+fn set(stage: &Stage) -> Value {
+    stage.server.get(SET).unwrap()["spec"].take()
+}
+
+fn change_pods(stage: &Stage, change: impl Fn(&mut Value)) {
+    (0..3).for_each(|ordinal| stage.server.change(&format!("{PODS}/mqtt-{ordinal}"), &change));
+}
+
+/// The writes since the last call, without the status and the budget, which follow the pods.
+fn written(stage: &Stage) -> Vec<String> {
+    let follows_pods = |path: &String| path.ends_with("/status") || path.starts_with("poddisruptionbudgets/");
+    stage.server.take_writes().into_iter().filter(|path| !follows_pods(path)).collect()
+}
+
+fn message(stage: &Stage, type_: &str) -> String {
+    stage.broker.status.as_ref().unwrap().condition(type_).unwrap().message.clone()
+}
+
+#[tokio::test]
+async fn a_stopped_cluster_keeps_everything_says_so_and_resumes_with_all_members() {
+    let spec = |replicas: i32| format!("{{replicas: {replicas}, persistence: {{deletionPolicy: Delete}}}}");
+    let mut stage = running(&spec(3)).await;
+    change(&mut stage, &spec(0)).await;
+    assert_eq!(set(&stage)["replicas"], 0);
+    assert_eq!(written(&stage), ["statefulsets/mqtt"]);
+    assert_eq!(stage.condition("Progressing"), ("True".to_owned(), "Stopping".to_owned()));
+
+    (0..3).for_each(|ordinal| stage.server.remove(&format!("{PODS}/mqtt-{ordinal}")));
+    settle(&mut stage).await;
+    assert_eq!(written(&stage), Vec::<String>::new());
+    for type_ in ["Ready", "Available", "Progressing", "FailoverReady"] {
+        assert_eq!(stage.condition(type_), ("False".to_owned(), "Stopped".to_owned()), "{type_}");
+    }
+    assert_eq!(stage.condition("Degraded").0, "False");
+    assert_eq!(stage.reconcile().await.unwrap(), Action::requeue(REST_INTERVAL));
+    assert_eq!(stage.server.take_requests(), [], "neither a write nor a read at rest");
+
+    change(&mut stage, &spec(1)).await;
+    assert_eq!(set(&stage)["replicas"], 3, "the others must run to leave");
+    assert_eq!(stage.condition("Available").1, "NoBrokerReady");
+}
+
+#[tokio::test]
+async fn new_claims_have_the_present_size_and_no_pod_is_replaced_for_it() {
+    let mut stage = running("{}").await;
+    // The brokers are older than the operator's default image, and were restarted once.
+    stage.server.change(SET, |set| {
+        let template = &mut set["spec"]["template"];
+        template["spec"]["containers"][0]["image"] = json!("older");
+        template["metadata"]["annotations"]["kubectl.kubernetes.io/restartedAt"] = json!("yesterday");
+    });
+    stage.writers.sync(&stage.server);
+    stage.reconcile().await.unwrap();
+    let before = set(&stage)["template"].take();
+    change_pods(&stage, |pod| pod["metadata"]["annotations"] = before["metadata"]["annotations"].clone());
+    stage.server.take_requests();
+
+    change(&mut stage, "{persistence: {size: 1024Mi}}").await;
+    assert!(!stage.server.take_writes().contains(&"statefulsets/mqtt".to_owned()), "it is the same size");
+    change(&mut stage, "{persistence: {size: 100Gi}}").await;
+    let after = set(&stage);
+    assert_eq!(after["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]["storage"], "100Gi");
+    assert_eq!((&after["replicas"], &after["template"]), (&json!(3), &before));
+    let writes = stage.server.take_writes();
+    assert!(!writes.iter().any(|path| path.starts_with("pods/")), "{writes:?}");
+    assert_eq!(stage.condition("Progressing").1, "Settled");
+}
+
+#[tokio::test]
+async fn a_scale_in_ends_before_the_stateful_set_is_replaced() {
+    let mut stage = running("{}").await;
+    change(&mut stage, "{replicas: 2, persistence: {size: 2Gi}}").await;
+    assert_eq!(set(&stage)["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]["storage"], "1Gi");
+}
+
+#[tokio::test]
+async fn a_resize_that_runs_or_fails_is_not_settled() {
+    let mut stage = running("{}").await;
+    for (condition, degraded) in [("Resizing", "AsExpected"), ("ControllerResizeError", "VolumeNotGrowing")] {
+        let status = json!({"capacity": {"storage": "512Mi"}, "conditions": [{"type": condition, "status": "True"}]});
+        stage.server.change(&format!("{CLAIMS}/data-mqtt-1"), |claim| claim["status"] = status);
+        settle(&mut stage).await;
+        assert_eq!(stage.condition("Progressing"), ("True".to_owned(), "Growing".to_owned()));
+        assert!(message(&stage, "Progressing").starts_with("data-mqtt-1 has 512Mi and asks for 1Gi"));
+        assert_eq!(stage.condition("Degraded").1, degraded);
+    }
+}
+
+#[tokio::test]
+async fn the_network_policy_goes_when_it_is_turned_off() {
+    let mut stage = running("{}").await;
+    for enabled in [false, true] {
+        change(&mut stage, &format!("{{networkPolicy: {{enabled: {enabled}}}}}")).await;
+        assert_eq!(stage.server.take_writes(), ["networkpolicies/mqtt"]);
+        assert_eq!(stage.server.get(POLICY).is_some(), enabled);
+    }
+}
+
+#[tokio::test]
+async fn a_roll_waits_until_load_balancers_know_the_last_pod() {
+    for (service, ready_seconds, waits) in
+        [("LoadBalancer", 29, true), ("LoadBalancer", 30, false), ("NodePort", -5, false)]
+    {
+        let mut stage = running(&format!("{{service: {{type: {service}}}}}")).await;
+        let since = now() - SignedDuration::from_secs(ready_seconds);
+        stage.server.change(&format!("{PODS}/mqtt-2"), |pod| {
+            pod["status"]["conditions"][0]["lastTransitionTime"] = json!(since.to_string());
+        });
+        let next = format!("{PODS}/mqtt-1");
+        stage.server.change(&next, |pod| pod["metadata"]["annotations"][RESTART_HASH_ANNOTATION] = json!("outdated"));
+        settle(&mut stage).await;
+        assert_eq!(stage.server.get(&next).is_some(), waits, "{service}, {ready_seconds} s");
+        assert_eq!(message(&stage, "Progressing").contains("minReadySeconds"), waits);
+    }
+}
+
+#[tokio::test]
+async fn the_configuration_is_checked_although_a_webhook_has_changed_the_pods() {
+    // Pods of an earlier operator lack the annotation; those that are about to be replaced have another hash.
+    for missing in [IMAGE_ANNOTATION, RESTART_HASH_ANNOTATION] {
+        let mut stage = running("{image: i}").await;
+        change_pods(&stage, |pod| {
+            pod["metadata"]["annotations"].as_object_mut().unwrap().remove(missing).unwrap();
+            pod["spec"]["containers"] =
+                json!([{"name": "proxy", "image": "proxy"}, {"name": "mqtt-broker", "image": "mirror.example/i"}]);
+        });
+        change(&mut stage, "{image: i, config: {no_such_key: 1}}").await;
+        assert_eq!(stage.server.take_writes(), ["mqttbrokers/mqtt/status"], "without {missing}");
+        assert!(message(&stage, "Degraded").contains("unknown field no_such_key"));
+    }
+}

@@ -1,0 +1,244 @@
+//! Step five: reports the state in conditions and numbers, and writes the status only if it has changed.
+//!
+//! Pure except for the write at the end. Deliberately absent: times that change by themselves. The time of a condition
+//! changes only with its status, so the status of a resource at rest stays equal.
+
+mod conditions;
+mod diagnosis;
+mod faults;
+mod outage;
+mod refusal;
+mod space;
+mod survival;
+pub(crate) mod unreadable;
+mod warnings;
+
+use jiff::Timestamp;
+use k8s_openapi::{api::core::v1::Service, apimachinery::pkg::apis::meta::v1::Time};
+use kube::{Api, Client, ResourceExt, api::Patch, api::PatchParams};
+use serde_json::json;
+
+use crate::{
+    api::{Binding, ListenerStatus, MqttBroker, MqttBrokerStatus, Served},
+    broker::{
+        apply::ApplyError,
+        build::{Applied, Resources},
+        cluster_record::ClusterRecord,
+        names::{Names, OPERATOR},
+        observe::{Observed, is_ready},
+        plan::{Plan, storage},
+        stored::Stored,
+        validate::Invalid,
+    },
+    broker_client::{Engine, MemberState, StorageState},
+    kubernetes::event::Event,
+    settings::Settings,
+};
+
+pub(crate) use self::{
+    conditions::{Course, whole_seconds},
+    space::{is_hindered, overflow},
+    warnings::warnings,
+};
+
+/// The result of a reconcile.
+#[derive(Debug)]
+pub(crate) enum Outcome {
+    /// The resource is invalid, and nothing was changed.
+    Invalid(Invalid),
+    /// The resource is paused, and nothing was changed.
+    Paused,
+    /// Credentials or objects could not be created.
+    Failed {
+        /// A short reason in CamelCase.
+        reason: &'static str,
+        /// A sentence for people.
+        message: String,
+    },
+    /// All objects were applied.
+    Applied {
+        /// The plan.
+        plan: Box<Plan>,
+        /// The objects, as the API server has them.
+        resources: Box<Resources<Applied>>,
+        /// Of the configuration file that the brokers are to have read.
+        config_sha256: String,
+        /// Objects that could not be written, and that brokers do without for now.
+        failures: Vec<ApplyError>,
+        /// Why the step of the plan has failed, if it has.
+        step_failure: Option<String>,
+    },
+}
+
+impl From<ApplyError> for Outcome {
+    fn from(error: ApplyError) -> Self {
+        Self::Failed { reason: error.reason(), message: error.to_string() }
+    }
+}
+
+/// Computes the status.
+pub(crate) fn status_of(
+    broker: &MqttBroker,
+    observed: &Observed,
+    outcome: &Outcome,
+    settings: &Settings,
+    now: Timestamp,
+) -> MqttBrokerStatus {
+    let names = Names { broker: broker.name_any(), namespace: broker.namespace().unwrap_or_default() };
+    let before = broker.status.as_ref();
+    let cluster = observed.known_cluster().ok();
+    let count = |count: usize| i32::try_from(count).unwrap_or(i32::MAX);
+    let services: Vec<&Service> = match outcome {
+        Outcome::Applied { resources, .. } => resources.client_services.iter().collect(),
+        _ => observed.client_services.values().map(|service| &**service).collect(),
+    };
+    let address = |served| address(&names, served, &services, settings);
+    let listener = |served| listener(broker, served, address(served), observed);
+
+    MqttBrokerStatus {
+        conditions: conditions::conditions(broker, observed, outcome, now),
+        observed_generation: broker.metadata.generation,
+        initialised: before.is_some_and(|status| status.initialised)
+            || observed.cluster.as_ref().is_ok_and(|cluster| cluster.initialised),
+        leaving: match outcome {
+            Outcome::Applied { plan, .. } => plan.leaving.clone(),
+            _ => before.and_then(|status| status.leaving.clone()),
+        },
+        replicas: count(observed.pods.len()),
+        ready_replicas: count(observed.pods.iter().filter(|(_, pod)| is_ready(pod)).count()),
+        members: cluster.map(|cluster| count(cluster.members.len())),
+        shards_under_replicated: cluster
+            .map(|cluster| i32::try_from(cluster.shards.under_replicated).unwrap_or(i32::MAX)),
+        survives: survival::survives(observed).map(|survives| survives.to_string()),
+        connections: cluster.map(|cluster| cluster.connections),
+        sessions: cluster.map(|cluster| cluster.sessions),
+        version: versions(observed).or_else(|| before.and_then(|status| status.version.clone())),
+        cluster_version: cluster_version(observed, outcome).or_else(|| before?.cluster_version),
+        volume_size: storage::largest(observed.claims.iter().map(|(_, claim)| claim.as_ref())),
+        storage: storage_words(broker, observed),
+        stores: space::stores(broker, observed, &names),
+        binding: broker.spec.auth.makes_users().then(|| Binding { name: names.user_secret() }),
+        endpoint: broker.spec.served().next().map(address),
+        listeners: broker.spec.served().map(listener).collect(),
+        selector: Some(names.selector()),
+    }
+}
+
+/// Writes the status if it has changed.
+pub(crate) async fn publish(
+    client: &Client,
+    broker: &MqttBroker,
+    status: &MqttBrokerStatus,
+) -> Result<bool, kube::Error> {
+    if broker.status.as_ref() == Some(status) {
+        return Ok(false);
+    }
+    let api: Api<Stored> = Api::namespaced(client.clone(), &broker.namespace().unwrap_or_default());
+    let (name, parameters) = (broker.name_any(), PatchParams::apply(OPERATOR).force());
+    let patch = |status: &MqttBrokerStatus| {
+        Patch::Apply(json!({ "apiVersion": "mqttbroker.dev/v1alpha1", "kind": "MqttBroker", "status": status }))
+    };
+    match api.patch_status(&name, &parameters, &patch(status)).await {
+        // `helm upgrade` leaves the definition of the previous release, and scaling in depends on the status.
+        Err(kube::Error::Api(refusal)) if refusal.message.contains("field not declared in schema") => {
+            tracing::warn!(name, "the CustomResourceDefinition is outdated, so the status is incomplete: apply crds/");
+            let known = MqttBrokerStatus { cluster_version: None, stores: Vec::new(), ..status.clone() };
+            api.patch_status(&name, &parameters, &patch(&known)).await?
+        }
+        written => written?,
+    };
+    Ok(true)
+}
+
+/// The differences between two statuses, as Events.
+pub(crate) fn news(before: Option<&MqttBrokerStatus>, after: &MqttBrokerStatus, course: Course) -> Vec<Event> {
+    conditions::news(before, after, course)
+}
+
+/// What a change of the status is part of.
+pub(crate) fn course(broker: &MqttBroker, observed: &Observed, now: Timestamp) -> Course {
+    conditions::course(broker, observed, now)
+}
+
+/// Brokers of release 0.1 have none.
+fn cluster_version(observed: &Observed, outcome: &Outcome) -> Option<i64> {
+    let is_legacy = match outcome {
+        Outcome::Applied { plan, .. } => plan.record.legacy_pods.is_some(),
+        _ => observed.cluster_record.as_deref().and_then(ClusterRecord::read)?.legacy_pods.is_some(),
+    };
+    observed.known_cluster().ok().filter(|_| !is_legacy).map(|cluster| cluster.cluster_version.into())
+}
+
+/// The versions of the members that answer; a single one unless an update is in progress.
+fn versions(observed: &Observed) -> Option<String> {
+    let cluster = observed.known_cluster().ok()?;
+    let mut versions: Vec<&str> = cluster
+        .members
+        .iter()
+        .filter(|member| member.state != MemberState::Unreachable && !member.version.is_empty())
+        .map(|member| member.version.as_str())
+        .collect();
+    versions.sort_unstable();
+    versions.dedup();
+    let versions = versions.join(",");
+    (!versions.is_empty()).then_some(versions).or_else(|| Some(cluster.version.clone()).filter(|one| !one.is_empty()))
+}
+
+/// The database that keeps the state, and whether brokers can write to it; or one that they have left. What stops them is in the
+/// condition `Degraded`.
+fn storage_words(broker: &MqttBroker, observed: &Observed) -> Option<String> {
+    let Some((_, engine)) = broker.spec.database() else {
+        let record = observed.cluster_record.as_deref().and_then(ClusterRecord::read)?;
+        let (database, engine) = record.database.as_ref()?.database()?;
+        if !record.in_database.is_empty() {
+            return Some(format!("{engine}, from which the brokers move to volumes"));
+        }
+        let names = Names { broker: broker.name_any(), namespace: broker.namespace().unwrap_or_default() };
+        let schema = database.schema.clone().unwrap_or_else(|| names.schema());
+        return Some(format!("volumes; {engine} keeps what was there before, in {schema}, until you remove it"));
+    };
+    let to_move = observed.nodes.values().filter(|node| node.engine == Engine::Files).count();
+    if to_move > 0 {
+        return Some(format!("{engine}, to which {to_move} of the brokers have yet to move"));
+    }
+    let hindered = observed.nodes.iter().filter(|(_, node)| node.storage.state != StorageState::Healthy);
+    let hindered: Vec<&str> = hindered.map(|(name, _)| name.as_str()).collect();
+    Some(match (observed.nodes.is_empty(), hindered.is_empty()) {
+        (true, _) => format!("{engine}, and no broker answers that could tell whether it works"),
+        (false, true) => format!("{engine}, and all brokers can write to it"),
+        (false, false) => format!("{engine}, which does not store what these brokers write: {}", hindered.join(", ")),
+    })
+}
+
+/// Where clients reach a listener: at the load balancer if there is one, otherwise by the name of the Service.
+fn address(names: &Names, served: Served<'_>, services: &[&Service], settings: &Settings) -> String {
+    let service = names.service_of(served.listener);
+    let ingress = services.iter().find(|one| one.name_any() == service).and_then(|service| {
+        let balancer = service.status.as_ref()?.load_balancer.as_ref()?;
+        balancer.ingress.as_ref()?.first()
+    });
+    let balancer = ingress.and_then(|ingress| {
+        let ip = || ingress.ip.clone().map(|ip| if ip.contains(':') { format!("[{ip}]") } else { ip });
+        ingress.hostname.clone().or_else(ip)
+    });
+    let host = balancer.unwrap_or_else(|| format!("{service}.{}.svc.{}", names.namespace, settings.cluster_domain));
+    format!("{host}:{}", served.service_port)
+}
+
+fn listener(broker: &MqttBroker, served: Served<'_>, address: String, observed: &Observed) -> ListenerStatus {
+    let listener = served.listener;
+    let (scheme, path) = (listener.type_.scheme(), listener.type_.path());
+    let ends =
+        listener.tls.iter().flat_map(|tls| tls.secret_names()).filter_map(|name| observed.certificates.get(name));
+    let before = broker.status.iter().flat_map(|status| &status.listeners).find(|before| before.name == listener.name);
+    // They are not read while the resource is paused or wrong.
+    let known_before = || before.filter(|_| listener.tls.is_some())?.certificate_expires.clone();
+    ListenerStatus {
+        name: listener.name.clone(),
+        url: format!("{scheme}://{address}{path}"),
+        certificate_expires: ends.min().map(|end| Time(*end)).or_else(known_before),
+    }
+}
+
+#[cfg(test)]
+mod tests;

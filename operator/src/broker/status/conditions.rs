@@ -1,0 +1,589 @@
+//! The conditions, each computed by one function, and the Events for their changes.
+
+use std::collections::BTreeMap;
+
+use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta, Time};
+use kube::ResourceExt;
+
+use super::{
+    Outcome,
+    diagnosis::{self, Diagnosis},
+    faults, outage, refusal, space, survival,
+};
+use crate::{
+    api::{Listener, MqttBroker, MqttBrokerStatus, PAUSED_ANNOTATION, REPLICAS_MAX, ServiceType, condition},
+    backups::restore::{self, Stage},
+    broker::{
+        names::{Names, RESTART_HASH_ANNOTATION},
+        observe::{Observed, is_ready},
+        plan::{VOLUMES_LOST, places::has_volume},
+        resize::{self, Resize},
+    },
+    broker_client::{Cluster, MemberState, Node, Reload},
+    kubernetes::event::Event,
+};
+
+/// The reason while brokers have not read their new configuration file yet, although no pod has to be replaced.
+const RELOADING: &str = "Reloading";
+
+/// Why the resource is available.
+const SERVED: &str = "BrokersReady";
+/// Why it is ready for a failover.
+const IN_SYNC: &str = "InSync";
+/// Why it is not, although no replica is behind: brokers have yet to join or leave.
+const SCALING: &str = "Scaling";
+/// How long shards may be without a leader, or all brokers silent, before a condition turns: elections and a lost answer pass.
+const PASSING: SignedDuration = SignedDuration::from_secs(5);
+/// The most characters of a message; the schema allows eight times as many.
+const MESSAGE_CHARS_MAX: usize = 4096;
+
+/// The state of a condition.
+#[derive(Clone)]
+struct ConditionState {
+    status: &'static str,
+    reason: &'static str,
+    message: String,
+}
+
+impl ConditionState {
+    fn yes(reason: &'static str, message: impl Into<String>) -> Self {
+        Self { status: "True", reason, message: message.into() }
+    }
+
+    fn no(reason: &'static str, message: impl Into<String>) -> Self {
+        Self { status: "False", reason, message: message.into() }
+    }
+
+    fn unknown(reason: &'static str, message: impl Into<String>) -> Self {
+        Self { status: "Unknown", reason, message: message.into() }
+    }
+}
+
+/// Computes all conditions.
+pub(super) fn conditions(
+    broker: &MqttBroker,
+    observed: &Observed,
+    outcome: &Outcome,
+    now: Timestamp,
+) -> Vec<Condition> {
+    let before = |type_: &str| broker.status.as_ref().and_then(|status| status.condition(type_));
+    let degraded = degraded(broker, observed, outcome, now);
+    let mut states: Vec<(&str, ConditionState)> = condition::ALL
+        .into_iter()
+        .filter(|type_| *type_ != condition::READY)
+        .map(|type_| {
+            let state = match type_ {
+                condition::AVAILABLE => available(broker, observed, before(type_), now),
+                condition::PROGRESSING => progressing(observed, outcome, &degraded),
+                condition::DEGRADED => degraded.clone(),
+                condition::FAILOVER_READY => failover_ready(broker, observed, outcome, before(type_), now),
+                condition::CONFIG_APPLIED => config_applied(broker, observed, outcome, before(type_), now),
+                _ => paused(broker),
+            };
+            (type_, state)
+        })
+        .collect();
+    say_stopped(&mut states, broker, observed);
+    states.insert(0, (condition::READY, ready(&states, faults::critical(observed, now))));
+    states.extend(exposed(broker).map(|state| (condition::EXPOSED, state)));
+    states.extend(for_kstatus(&states));
+    states
+        .into_iter()
+        .map(|(type_, state)| {
+            let since = before(type_)
+                .filter(|before| before.status == state.status)
+                .map(|before| before.last_transition_time.clone());
+            Condition {
+                type_: type_.to_owned(),
+                status: state.status.to_owned(),
+                reason: state.reason.to_owned(),
+                message: bounded(state.message),
+                observed_generation: broker.metadata.generation,
+                // In whole seconds, like the API server stores times: the stored status must equal this one.
+                last_transition_time: since.unwrap_or_else(|| Time(whole_seconds(now))),
+            }
+        })
+        .chain(restored(broker, observed, outcome, now))
+        .collect()
+}
+
+/// It stays as it was while the operator does not get as far as the restore.
+fn restored(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Timestamp) -> Option<Condition> {
+    let before = broker.status.as_ref();
+    if !matches!(outcome, Outcome::Applied { .. }) {
+        return before?.condition(condition::RESTORED).cloned();
+    }
+    let before = before.map_or(&[][..], |status| &status.conditions);
+    Some(observed.restore.as_ref()?.condition(condition::RESTORED, before, broker.metadata.generation, now))
+}
+
+/// Tells a cluster that was stopped on purpose from one whose brokers have failed.
+fn say_stopped(states: &mut [(&str, ConditionState)], broker: &MqttBroker, observed: &Observed) {
+    if broker.spec.replicas > 0 || observed.pods.iter().any(|(_, pod)| is_ready(pod)) {
+        return;
+    }
+    for (type_, state) in states {
+        if [condition::AVAILABLE, condition::FAILOVER_READY].contains(type_) || state.reason == "Settled" {
+            let message = "replicas is 0: the brokers are stopped and their data is kept, raise replicas to resume";
+            *state = ConditionState::no("Stopped", message);
+        }
+    }
+}
+
+/// The API server refuses a status with a longer message.
+fn bounded(mut message: String) -> String {
+    if let Some((end, _)) = message.char_indices().nth(MESSAGE_CHARS_MAX) {
+        message.truncate(end);
+    }
+    message
+}
+
+/// What was true stays true while something lasts that usually passes within seconds, such as the election of a leader.
+fn unless_it_passes(
+    since: Option<Timestamp>,
+    (before, reason): (Option<&Condition>, &'static str),
+    now: Timestamp,
+    state: ConditionState,
+) -> ConditionState {
+    let passes = since.is_some_and(|since| now.duration_since(since) < PASSING);
+    match before {
+        Some(before) if passes && before.status == "True" => ConditionState::yes(reason, before.message.clone()),
+        _ => state,
+    }
+}
+
+/// For tools that know no other condition.
+fn ready(states: &[(&str, ConditionState)], fault: Option<Diagnosis>) -> ConditionState {
+    if let Some((_, failed)) = states.iter().find(|(_, state)| state.reason == restore::FAILED) {
+        return ConditionState::no(failed.reason, failed.message.clone());
+    }
+    let needed = [condition::AVAILABLE, condition::CONFIG_APPLIED];
+    let needed = || states.iter().filter(|(type_, _)| needed.contains(type_)).map(|(_, state)| state);
+    let lacks = |status: &str| needed().find(|state| state.status == status);
+    let fault = fault.map(|Diagnosis { reason, message }| ConditionState::no(reason, message));
+    match lacks("False").or(fault.as_ref()).or_else(|| lacks("Unknown")) {
+        Some(state) => state.clone(),
+        None => ConditionState::yes("AsAskedFor", "clients are served, and every broker runs what the resource says"),
+    }
+}
+
+/// Helm and Flux wait while `Reconciling` is true, also where `Ready` stays true during a change, and give up at `Stalled`.
+fn for_kstatus(states: &[(&str, ConditionState)]) -> Option<(&'static str, ConditionState)> {
+    let if_true = |wanted: &str| {
+        states.iter().find(|(type_, state)| *type_ == wanted && state.status == "True").map(|(_, state)| state.clone())
+    };
+    match if_true(condition::DEGRADED).filter(|state| ["Invalid", VOLUMES_LOST].contains(&state.reason)) {
+        Some(state) => Some((condition::STALLED, state)),
+        None => if_true(condition::PROGRESSING).map(|state| (condition::RECONCILING, state)),
+    }
+}
+
+/// A broker is ready only with a majority behind it, so one ready broker serves its clients; those of a shard without a leader wait.
+fn available(broker: &MqttBroker, observed: &Observed, before: Option<&Condition>, now: Timestamp) -> ConditionState {
+    if let Some(Diagnosis { reason, message }) = outage::of_blocked(broker, observed, outage::spare_copies(observed)) {
+        return ConditionState::no(reason, message);
+    }
+    if !observed.pods.iter().any(|(_, pod)| is_ready(pod)) {
+        return ConditionState::no("NoBrokerReady", with_words("no broker is ready", observed));
+    }
+    match observed.known_cluster() {
+        Err(reason) => {
+            let state = ConditionState::unknown("BrokersSilent", format!("brokers are ready, but {reason}"));
+            unless_it_passes(observed.since.silent, (before, SERVED), now, state)
+        }
+        Ok(cluster) if cluster.shards.without_leader > 0 => {
+            let (missing, total) = (cluster.shards.without_leader, cluster.shards.total);
+            let message = format!("{missing} of {total} shards have no leader: clients of these are not served");
+            let state = ConditionState::no("ShardsWithoutLeader", message);
+            unless_it_passes(observed.since.leaderless, (before, SERVED), now, state)
+        }
+        Ok(_) => ConditionState::yes(SERVED, "brokers are ready, and every shard has a leader"),
+    }
+}
+
+/// A sentence with what the brokers that are not ready say of themselves, each thing once, or why they can't be asked.
+fn with_words(sentence: &str, observed: &Observed) -> String {
+    let unready = observed.pods.iter().filter(|(_, pod)| !is_ready(pod)).map(|(_, pod)| pod.name_any());
+    let words = unready.filter_map(|pod| {
+        let error = || observed.unanswered.get(&pod).map(|error| diagnosis::one_line(error));
+        let said = observed.nodes.get(&pod).and_then(diagnosis::why_not_ready).or_else(error)?;
+        Some((pod, said))
+    });
+    let mut brokers: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (pod, said) in words {
+        brokers.entry(said).or_default().push(pod);
+    }
+    let words = brokers.iter().map(|(said, pods)| format!("; {}: {said}", pods.join(", ")));
+    std::iter::once(sentence.to_owned()).chain(words).collect()
+}
+
+fn progressing(observed: &Observed, outcome: &Outcome, degraded: &ConditionState) -> ConditionState {
+    match outcome {
+        Outcome::Invalid(_) => ConditionState::no("Invalid", "the resource is wrong, nothing is being done"),
+        Outcome::Paused => ConditionState::no("Paused", "the resource is paused, nothing is being done"),
+        Outcome::Failed { reason, message } => ConditionState::yes(reason, message.clone()),
+        Outcome::Applied { step_failure: Some(failure), .. } => ConditionState::yes("Retrying", failure.clone()),
+        Outcome::Applied { plan, .. } => match (&observed.restore, &plan.waiting) {
+            (Some(restore), _) if plan.record.restore == Some(Stage::Begun) && plan.replicas > 0 => {
+                ConditionState::yes(restore.reason, restore.message.clone())
+            }
+            (_, Some(waiting)) => ConditionState::yes(waiting.reason, with_words(&waiting.message, observed)),
+            (_, None) => settled_unless_resizing(observed, degraded),
+        },
+    }
+}
+
+/// The operator has nothing left to do, but a storage driver may.
+fn settled_unless_resizing(observed: &Observed, degraded: &ConditionState) -> ConditionState {
+    let mut unanswered = None;
+    for resize in resize::all(observed, observed.at) {
+        match resize {
+            Resize::Running(message) | Resize::Failed(message) => return ConditionState::yes("Growing", message),
+            Resize::Unanswered(message) => unanswered = unanswered.or(Some(message)),
+        }
+    }
+    // `kubectl get -o wide` shows this message.
+    let fault = (degraded.status == "True").then(|| format!("nothing to change, but degraded: {}", degraded.reason));
+    ConditionState::no("Settled", fault.or(unanswered).unwrap_or_else(|| "everything is as asked for".to_owned()))
+}
+
+fn degraded(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Timestamp) -> ConditionState {
+    match outcome {
+        Outcome::Invalid(invalid) => return ConditionState::yes("Invalid", invalid.to_string()),
+        Outcome::Failed { reason, message } => return ConditionState::yes(reason, message.clone()),
+        Outcome::Applied { step_failure: Some(failure), .. } => {
+            return ConditionState::yes("StepFailed", failure.clone());
+        }
+        Outcome::Applied { plan, .. } => {
+            if let Some(lost) = plan.waiting.as_ref().filter(|waiting| waiting.reason == VOLUMES_LOST) {
+                return ConditionState::yes(VOLUMES_LOST, lost.message.clone());
+            }
+        }
+        Outcome::Paused => {}
+    }
+    if let Some(failed) = observed.restore.as_ref().filter(|verdict| verdict.reason == restore::FAILED) {
+        return ConditionState::yes(failed.reason, failed.message.clone());
+    }
+    if !observed.missing_secrets.is_empty() {
+        return ConditionState::yes("SecretMissing", observed.missing_secrets.join("; "));
+    }
+    let diagnoses = diagnoses(broker, observed, now);
+    if let Some(first) = diagnoses.first() {
+        let messages: Vec<&str> = diagnoses.iter().map(|diagnosis| diagnosis.message.as_str()).collect();
+        return ConditionState::yes(first.reason, messages.join("; "));
+    }
+    if let Some(Diagnosis { reason, message }) = faults::critical(observed, now) {
+        return ConditionState::yes(reason, message);
+    }
+    if let Outcome::Applied { failures, .. } = outcome
+        && let Some(first) = failures.first()
+    {
+        let messages: Vec<String> = failures.iter().map(ToString::to_string).collect();
+        return ConditionState::yes(first.reason(), messages.join("; "));
+    }
+    if let Some(words) = not_reloaded(observed) {
+        return ConditionState::yes("ReloadFailed", words);
+    }
+    let names = Names { broker: broker.name_any(), namespace: broker.namespace().unwrap_or_default() };
+    let lasts = observed.since.unanswered.is_some_and(|since| now.duration_since(since) >= PASSING);
+    let silent =
+        faults::unknown(observed).filter(|_| lasts).map(|message| Diagnosis { reason: "BrokersSilent", message });
+    let fault = space::shortage(broker, observed, &names).or_else(|| faults::present(observed)).or(silent);
+    let otherwise = match (fault, faults::expiring(observed)) {
+        (Some(Diagnosis { reason, message }), _) => ConditionState::yes(reason, message),
+        (None, Some(Diagnosis { reason, message })) => ConditionState::no(reason, message),
+        (None, None) => ConditionState::no("AsExpected", space::unknown_size(broker, observed)),
+    };
+    match observed.known_cluster() {
+        Err(reason) if observed.since.silent.is_some_and(|since| now.duration_since(since) >= PASSING) => {
+            let reason =
+                if observed.cluster.is_err() { diagnosis::with_access_remedy(reason) } else { reason.to_owned() };
+            ConditionState::yes("BrokersSilent", format!("brokers are ready, but {reason}"))
+        }
+        Err(_) => otherwise,
+        Ok(cluster) => match unreachable(cluster, observed, now) {
+            Some(message) => ConditionState::yes("MembersUnreachable", message),
+            None => otherwise,
+        },
+    }
+}
+
+/// What is wrong with volumes and pods.
+fn diagnoses(broker: &MqttBroker, observed: &Observed, now: Timestamp) -> Vec<Diagnosis> {
+    let names = Names { broker: broker.name_any(), namespace: broker.namespace().unwrap_or_default() };
+    let is_in_database = |node: &Node| diagnosis::is_in_database(broker, node);
+    // Before a broker moves to a volume, its claim may wait for the pod that will have it.
+    let waits_for_pod = |ordinal: i32| {
+        let pod = observed.pods.iter().find(|(of, _)| *of == ordinal);
+        let node = observed.nodes.get(&names.pod(ordinal));
+        pod.is_some_and(|(_, pod)| !has_volume(pod)) && node.is_some_and(is_in_database)
+    };
+    let warning = |pod: &str| observed.warnings.get(pod).map(String::as_str);
+    let claims = observed.claims.iter().filter(|(ordinal, _)| !waits_for_pod(*ordinal));
+    let claims = claims.filter_map(|(_, claim)| diagnosis::of_claim(claim, now));
+    let refused = observed.missing_pods().into_iter().filter_map(|ordinal| {
+        let pod = names.pod(ordinal);
+        warning(&pod).map(|said| refusal::of(&pod, said))
+    });
+    let pods = observed.pods.iter().filter_map(|(ordinal, pod)| {
+        let name = pod.name_any();
+        let node = observed.nodes.get(&name);
+        let claim = names.claim(*ordinal);
+        diagnosis::of(pod, &claim, warning(&name), now)
+            .or_else(|| {
+                diagnosis::of_storage(&name, Some(&*claim).filter(|_| !node.is_some_and(is_in_database)), node?)
+            })
+            .or_else(|| diagnosis::of_unready(pod, observed, now))
+    });
+    let lasts = observed.since.majority_lost.is_some_and(|since| now.duration_since(since) >= PASSING);
+    let lost = outage::of_lost_majority(broker, observed).filter(|_| lasts);
+    let resizes = resize::all(observed, now).filter_map(|resize| match resize {
+        Resize::Failed(message) => {
+            Some(Diagnosis { reason: "VolumeNotGrowing", message: diagnosis::one_line(&message) })
+        }
+        Resize::Running(_) | Resize::Unanswered(_) => None,
+    });
+    lost.into_iter().chain(claims).chain(refused).chain(pods).chain(resizes).collect()
+}
+
+/// The members that the others do not hear from, although their pods have had the time to start.
+fn unreachable(cluster: &Cluster, observed: &Observed, now: Timestamp) -> Option<String> {
+    let lost = cluster.members.iter().filter(|member| member.state == MemberState::Unreachable).filter_map(|member| {
+        let pod = observed.pods.iter().map(|(_, pod)| pod).find(|pod| pod.name_any() == member.name);
+        match pod {
+            Some(pod) if diagnosis::is_on_its_way(pod, now) => None,
+            Some(pod) => {
+                let node = pod.spec.as_ref().and_then(|spec| spec.node_name.as_deref()).unwrap_or("no node");
+                Some(format!("{} on {node}", member.name))
+            }
+            // It is being made, or what hinders that is told.
+            None if !observed.missing_pods().is_empty() => None,
+            None => Some(member.name.clone()),
+        }
+    });
+    let lost: Vec<String> = lost.collect();
+    (!lost.is_empty()).then(|| {
+        format!("the cluster does not hear from {}: see whether the node runs and its network works", lost.join(", "))
+    })
+}
+
+/// Errors of the brokers' last reload, each once, with the brokers that report it.
+fn not_reloaded(observed: &Observed) -> Option<String> {
+    let mut brokers: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (pod, reload) in &observed.reloads {
+        for what in &reload.failed {
+            brokers.entry(what).or_default().push(pod);
+        }
+    }
+    let words: Vec<String> = brokers
+        .iter()
+        .map(|(what, pods)| format!("what was before stays in force on {}: {what}", pods.join(", ")))
+        .collect();
+    (!words.is_empty()).then(|| words.join("; "))
+}
+
+/// True only if brokers that are ready say so, the pod of every member is ready, and no member is to join or leave.
+fn failover_ready(
+    broker: &MqttBroker,
+    observed: &Observed,
+    outcome: &Outcome,
+    before: Option<&Condition>,
+    now: Timestamp,
+) -> ConditionState {
+    if let Some(Diagnosis { reason, message }) = outage::of_blocked(broker, observed, 0) {
+        return ConditionState::no(reason, message);
+    }
+    if !observed.pods.iter().any(|(_, pod)| is_ready(pod)) {
+        return ConditionState::unknown("NoBrokerReady", with_words("no broker is ready to tell", observed));
+    }
+    let cluster = match observed.known_cluster() {
+        Ok(cluster) => cluster,
+        Err(reason) => {
+            let state = ConditionState::unknown("BrokersSilent", reason);
+            return unless_it_passes(observed.since.silent, (before, IN_SYNC), now, state);
+        }
+    };
+    if !cluster.failover_ready && broker.spec.replication.factor == Some(1) {
+        let message = "replication.factor is 1, so each shard has a single replica: remove it or set it to 3, with three or more replicas";
+        return ConditionState::no("NotInSync", message);
+    }
+    if !cluster.failover_ready {
+        let reason = Some(cluster.failover_reason.as_str()).filter(|reason| !reason.is_empty());
+        return ConditionState::no("NotInSync", reason.unwrap_or("the brokers give no reason"));
+    }
+    let is_ready = |name: &str| observed.pods.iter().any(|(_, pod)| pod.name_any() == name && is_ready(pod));
+    let unready: Vec<&str> =
+        cluster.members.iter().map(|member| member.name.as_str()).filter(|name| !is_ready(name)).collect();
+    if cluster.shards.total == 0 || cluster.members.is_empty() {
+        return ConditionState::unknown("BrokersSilent", "the brokers name no shards or no members");
+    }
+    if !unready.is_empty() {
+        return ConditionState::no("NotInSync", format!("not ready: {}", unready.join(", ")));
+    }
+    let (members, wanted) = (cluster.members.len(), wanted_brokers(broker));
+    if members != wanted && matches!(outcome, Outcome::Applied { .. }) {
+        return ConditionState::no(SCALING, format!("the cluster has {members} members and is to have {wanted}"));
+    }
+    let survives = survival::describe(observed).map(|words| format!("; what may fail at once: {words}"));
+    let survives = survives.unwrap_or_default();
+    let total = cluster.shards.total;
+    ConditionState::yes(IN_SYNC, format!("all {total} shards have their full set of in-sync replicas{survives}"))
+}
+
+fn wanted_brokers(broker: &MqttBroker) -> usize {
+    usize::try_from(broker.spec.replicas.min(REPLICAS_MAX)).unwrap_or(0)
+}
+
+fn config_applied(
+    broker: &MqttBroker,
+    observed: &Observed,
+    outcome: &Outcome,
+    before: Option<&Condition>,
+    now: Timestamp,
+) -> ConditionState {
+    let (plan, config_sha256) = match outcome {
+        Outcome::Applied { plan, config_sha256, .. } => (plan, config_sha256),
+        Outcome::Paused => return ConditionState::unknown("Paused", "not looked at while paused"),
+        Outcome::Invalid(_) => {
+            return ConditionState::no("Invalid", "the resource is wrong and was not applied");
+        }
+        Outcome::Failed { reason, message } => return ConditionState::no(reason, message.clone()),
+    };
+    let current = observed
+        .pods
+        .iter()
+        .filter(|(_, pod)| pod.annotations().get(RESTART_HASH_ANNOTATION) == Some(&plan.restart_hash))
+        .filter(|(_, pod)| is_ready(pod))
+        .count();
+    let wanted = wanted_brokers(broker);
+    // Brokers that cannot report their configuration are not waited for.
+    let behind = |reload: &&Reload| reload.config_sha256.as_ref().is_some_and(|read| read != config_sha256);
+    let behind = observed.reloads.values().filter(behind).count();
+    if plan.moving {
+        return ConditionState::no("Outstanding", "not all brokers have their state where the resource says");
+    }
+    if observed.pods.len() > wanted {
+        let message = format!("there are {} pods, and the resource asks for {wanted}", observed.pods.len());
+        return ConditionState::no("Outstanding", message);
+    }
+    if current >= wanted && behind > 0 {
+        let message = format!(
+            "{behind} of {wanted} brokers have not read their new settings yet, nodes bring them within minutes"
+        );
+        return ConditionState::no(RELOADING, message);
+    }
+    if current < wanted {
+        return ConditionState::no("Outstanding", format!("{current} of {wanted} brokers run what the resource says"));
+    }
+    if let Some(words) = not_reloaded(observed) {
+        return ConditionState::no("ReloadFailed", words);
+    }
+    match faults::unknown(observed) {
+        Some(words) => {
+            let state = ConditionState::unknown("BrokersSilent", words);
+            unless_it_passes(observed.since.unanswered, (before, "AllCurrent"), now, state)
+        }
+        None => ConditionState::yes("AllCurrent", "all brokers run what the resource says"),
+    }
+}
+
+fn paused(broker: &MqttBroker) -> ConditionState {
+    if broker.annotations().get(PAUSED_ANNOTATION).is_some_and(|value| value == "true") {
+        return ConditionState::yes("Annotated", format!("remove the annotation {PAUSED_ANNOTATION} to go on"));
+    }
+    ConditionState::no("NotAnnotated", "")
+}
+
+/// Whether everybody who reaches a load balancer may connect.
+fn exposed(broker: &MqttBroker) -> Option<ConditionState> {
+    let spec = &broker.spec;
+    let is_open = |listener: &&Listener| {
+        let service = listener.service.as_ref().unwrap_or(&spec.service);
+        spec.is_anonymous(listener) && service.type_ == ServiceType::LoadBalancer
+    };
+    let open: Vec<&str> = spec.listeners.iter().filter(is_open).map(|listener| listener.name.as_str()).collect();
+    (!open.is_empty()).then(|| {
+        let message = format!(
+            "everybody who reaches the load balancer may connect without a password (listeners {}): remove allowAnonymous",
+            open.join(", ")
+        );
+        ConditionState::yes("AnonymousLoadBalancer", message)
+    })
+}
+
+/// What to tell of a changed status. What a planned end or start of a pod brings with it calls for nobody's attention.
+pub(super) fn news(before: Option<&MqttBrokerStatus>, after: &MqttBrokerStatus, course: Course) -> Vec<Event> {
+    let mut events = Vec::new();
+    if after.initialised && !before.is_some_and(|status| status.initialised) {
+        events.push(match course.resumed {
+            true => Event::normal("Resumed", "the cluster goes on with the volumes that were there"),
+            false => Event::normal("Founded", "the cluster is founded"),
+        });
+    }
+    let setback = |reason, message: &str, is_expected| match is_expected {
+        true => Event::normal(reason, message),
+        false => Event::warning(reason, message),
+    };
+    for type_ in [condition::AVAILABLE, condition::DEGRADED, condition::FAILOVER_READY, condition::EXPOSED] {
+        let was = before.and_then(|status| status.condition(type_));
+        let Some(is) = after.condition(type_) else {
+            continue;
+        };
+        // A different diagnosis is worth an Event too.
+        let same_diagnosis = type_ != condition::DEGRADED || was.map(|was| &was.reason) == Some(&is.reason);
+        if was.map(|was| was.status.as_str()) == Some(is.status.as_str()) && same_diagnosis {
+            continue;
+        }
+        let was_true = was.is_some_and(|was| was.status == "True");
+        let event = match (type_, is.status.as_str()) {
+            (condition::AVAILABLE, "True") => Event::normal("Available", is.message.clone()),
+            (condition::AVAILABLE, "False") if was_true => {
+                setback("Unavailable", &is.message, course.planned && !course.redundant)
+            }
+            (condition::DEGRADED, "True") => Event::warning("Degraded", is.message.clone()),
+            (condition::DEGRADED, "False") if was_true => Event::normal("Recovered", "nothing is wrong any more"),
+            (condition::EXPOSED, _) => Event::warning("Exposed", is.message.clone()),
+            (condition::FAILOVER_READY, "True") => Event::normal("FailoverReady", is.message.clone()),
+            (condition::FAILOVER_READY, "False") if was_true => {
+                setback("FailoverNotReady", &is.message, course.planned || is.reason == SCALING)
+            }
+            _ => continue,
+        };
+        events.push(event);
+    }
+    events
+}
+
+/// What a change of the status is part of.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Course {
+    /// The cluster was there before the resource.
+    pub resumed: bool,
+    /// A pod ends or starts, and nothing is wrong with it.
+    pub planned: bool,
+    /// The cluster is to serve its clients even then.
+    pub redundant: bool,
+}
+
+/// What is going on with a resource.
+pub(super) fn course(broker: &MqttBroker, observed: &Observed, now: Timestamp) -> Course {
+    let made = broker.metadata.creation_timestamp.as_ref().map(|time| time.0);
+    let is_older = |metadata: &ObjectMeta| {
+        metadata.creation_timestamp.as_ref().zip(made).is_some_and(|(object, broker)| object.0 < broker)
+    };
+    // Of what is in a database only the record tells.
+    let record = observed.cluster_record.as_ref().filter(|_| broker.spec.database().is_some());
+    let changes = broker.spec.replicas == 0 || observed.pods.iter().any(|(_, pod)| diagnosis::is_on_its_way(pod, now));
+    Course {
+        resumed: observed.claims.iter().any(|(_, claim)| is_older(&claim.metadata))
+            || record.is_some_and(|record| is_older(&record.metadata)),
+        planned: (changes || !observed.missing_pods().is_empty()) && diagnoses(broker, observed, now).is_empty(),
+        redundant: broker.spec.replicas >= 3 && broker.spec.replication.factor != Some(1),
+    }
+}
+
+/// The time as the API server stores it.
+pub(crate) fn whole_seconds(now: Timestamp) -> Timestamp {
+    Timestamp::from_second(now.as_second()).unwrap_or(now)
+}

@@ -1,0 +1,61 @@
+//! What keeps clients out although the pods are ready: invalid certificates, refusals, and shards that store nothing.
+//!
+//! These turn `Degraded` and `Ready`, but never `Available`, and no plan reads them: a rollout may be their remedy.
+
+use jiff::Timestamp;
+
+use super::diagnosis::Diagnosis;
+use crate::{broker::observe::Observed, broker_client::Fault};
+
+const EXPIRED: &str = "CertificateExpired";
+const EXPIRING: &str = "CertificateExpiring";
+
+/// The reason for each kind of fault, causes before their effects.
+const REASONS: [(&str, &str); 5] = [
+    ("certificate_expired", EXPIRED),
+    ("certificate_not_yet_valid", "CertificateNotYetValid"),
+    ("connections_refused", "ConnectionsRefused"),
+    ("probe_unanswered", "ProbeUnanswered"),
+    ("certificate_expiring", EXPIRING),
+];
+
+/// Why new connections fail.
+pub(super) fn critical(observed: &Observed, now: Timestamp) -> Option<Diagnosis> {
+    expired_secrets(observed, now).or_else(|| first(observed, |fault, _| fault.severity == "critical"))
+}
+
+/// Anything that is wrong already.
+pub(super) fn present(observed: &Observed) -> Option<Diagnosis> {
+    first(observed, |_, reason| reason != EXPIRING)
+}
+
+/// A certificate that still works. With short-lived ones that is always so, so it degrades nothing.
+pub(super) fn expiring(observed: &Observed) -> Option<Diagnosis> {
+    first(observed, |_, reason| reason == EXPIRING)
+}
+
+/// The ready brokers that cannot be asked, and whose faults and settings are therefore unknown.
+pub(super) fn unknown(observed: &Observed) -> Option<String> {
+    let words: Vec<_> = observed.silent_brokers().map(|(pod, error)| format!("{pod} is ready, but {error}")).collect();
+    (!words.is_empty()).then(|| words.join("; "))
+}
+
+/// Brokers of an older version do not report their certificates, and none knows the name of the Secret.
+fn expired_secrets(observed: &Observed, now: Timestamp) -> Option<Diagnosis> {
+    let expired = observed.certificates.iter().filter(|(_, end)| **end <= now);
+    let words: Vec<String> = expired
+        .map(|(secret, end)| {
+            format!("the certificate in Secret {secret} has expired ({end}), clients refuse it: renew it")
+        })
+        .collect();
+    (!words.is_empty()).then(|| Diagnosis { reason: EXPIRED, message: words.join("; ") })
+}
+
+/// One fault stands for all of its kind, since the brokers share their files.
+fn first(observed: &Observed, is_wanted: impl Fn(&Fault, &str) -> bool) -> Option<Diagnosis> {
+    REASONS.into_iter().find_map(|(kind, reason)| {
+        let mut faults = observed.nodes.values().flat_map(|node| &node.faults);
+        let fault = faults.find(|fault| fault.kind == kind && is_wanted(fault, reason))?;
+        Some(Diagnosis { reason, message: format!("{} {}", fault.what, fault.next_step) })
+    })
+}

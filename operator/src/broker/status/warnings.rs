@@ -1,0 +1,58 @@
+//! Warning Events about a resource that is accepted and applied, but has an effect that the user may not expect.
+
+use crate::{
+    api::{MqttBroker, REPLICAS_MAX},
+    broker::{legacy::is_legacy, observe::Observed, plan::Plan},
+    kubernetes::event::Event,
+    settings::Settings,
+};
+
+/// The warnings that apply now. The recorder writes each of them once.
+pub(crate) fn warnings(broker: &MqttBroker, observed: &Observed, plan: &Plan, settings: &Settings) -> Vec<Event> {
+    let spec = &broker.spec;
+    let mut events = Vec::new();
+    let mut warn = |reason, note: &str| events.push(Event::warning(reason, note));
+    if spec.replicas > REPLICAS_MAX {
+        let note = format!("replicas is {}, but a cluster has at most {REPLICAS_MAX} brokers: lower it", spec.replicas);
+        warn("ReplicasLimited", &note);
+    }
+    let spare = ((spec.replication.factor.unwrap_or(3) - 1) / 2).max(1);
+    if let Some(asked) = spec.pod_disruption_budget.max_unavailable.filter(|asked| *asked > spare) {
+        let note = format!(
+            "podDisruptionBudget.maxUnavailable is {asked}, but a shard keeps its majority only up to {spare}, which applies: lower it"
+        );
+        warn("BudgetLimited", &note);
+    }
+    if (1..3).contains(&spec.replicas) && plan.replicas >= 3 && spec.replication.factor.is_none() {
+        warn(
+            "SingleCopy",
+            "fewer than three brokers keep one copy of everything instead of three, and the loss of one loses data: raise replicas, \
+             or set replication.factor to 1 if you want that",
+        );
+    }
+    let uid = broker.metadata.uid.as_deref().unwrap_or_default();
+    let was_open = observed.network_policy.as_deref().is_some_and(|policy| is_legacy(policy, uid));
+    let is_closed = spec.network_policy.enabled && settings.namespace.is_some() && settings.metrics_from.is_empty();
+    if (was_open || observed.pod_monitor.is_some()) && is_closed {
+        warn(
+            "MetricsBlocked",
+            "the NetworkPolicy lets no Prometheus read the brokers' metrics: name its namespace, or * for all, in the chart's \
+             metricsFrom (--metrics-from)",
+        );
+    }
+    if plan.record.stays_open {
+        warn(
+            "StaysOpen",
+            "anonymous clients are admitted, as before the operator's upgrade: set auth.allowAnonymous to true to keep that, or to \
+             false to require a password",
+        );
+    }
+    if plan.record.legacy_pods.is_some() {
+        warn(
+            "LegacyBrokers",
+            "the volumes have data of release 0.1, which newer brokers can't open: keep the image, or set it back; no claim is \
+             deleted, and e2e/releases/export-0.1 turns the data into a backup",
+        );
+    }
+    events
+}

@@ -1,0 +1,22 @@
+//! What the resources share of Kubernetes. Deliberately absent: any decision about a broker, a user, a queue or a backup.
+
+// Leader election among several operators.
+pub mod leader;
+pub mod lease;
+
+// Watching kinds that may not be installed.
+pub(crate) mod kind;
+pub(crate) mod watched;
+
+// Reporting to people.
+pub(crate) mod api_error;
+pub(crate) mod event;
+
+// Values in objects and in the cluster's DNS.
+pub mod cluster_domain;
+pub(crate) mod content_hash;
+pub(crate) mod quantity;
+
+// The kinds of other operators.
+pub mod certificate;
+pub mod pod_monitor;

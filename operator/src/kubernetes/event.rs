@@ -1,0 +1,141 @@
+//! Events: the main steps of the operator, for `kubectl describe`.
+//!
+//! They report changes, so there are none at rest, and the same Event is never written twice in a row. `kube`'s own
+//! recorder cannot suppress repetitions. An Event that cannot be written is logged and dropped, since nothing depends
+//! on it.
+
+use std::{collections::BTreeMap, sync::Mutex};
+
+use jiff::Timestamp;
+use k8s_openapi::{
+    api::{core::v1::ObjectReference, events::v1},
+    apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta},
+};
+use kube::{Api, Client, api::PostParams};
+
+use crate::{broker::names::OPERATOR, mutex::lock, telemetry::Metrics};
+
+/// Longest note that the API server accepts.
+const NOTE_BYTES_MAX: usize = 1024;
+
+/// An Event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Event {
+    /// The Event is a warning.
+    pub warning: bool,
+    /// A short reason in CamelCase.
+    pub reason: &'static str,
+    /// A sentence for people.
+    pub note: String,
+}
+
+impl Event {
+    /// Reports a step.
+    pub(crate) fn normal(reason: &'static str, note: impl Into<String>) -> Self {
+        Self { warning: false, reason, note: note.into() }
+    }
+
+    /// Reports a problem.
+    pub(crate) fn warning(reason: &'static str, note: impl Into<String>) -> Self {
+        Self { warning: true, reason, note: note.into() }
+    }
+}
+
+/// Writes Events.
+pub(crate) struct Recorder {
+    client: Client,
+    instance: String,
+    /// The last Event of each subject.
+    last: Mutex<BTreeMap<Subject, Told>>,
+}
+
+/// The uid of a resource, and the subject of an Event.
+type Subject = (String, &'static str);
+/// The reason and the note of an Event.
+type Told = (&'static str, String);
+
+impl Recorder {
+    /// A recorder that signs with the name of this instance of the operator.
+    pub(crate) fn new(client: Client, instance: String) -> Self {
+        Self { client, instance, last: Mutex::new(BTreeMap::new()) }
+    }
+
+    /// Writes an Event, unless it repeats the last one of its subject.
+    pub(crate) async fn tell(&self, about: &ObjectReference, event: Event, metrics: &Metrics, now: Timestamp) {
+        if !self.is_news(about, &event) {
+            return;
+        }
+        let Event { warning, reason, mut note } = event;
+        if note.len() > NOTE_BYTES_MAX {
+            let end = (0..=NOTE_BYTES_MAX).rev().find(|end| note.is_char_boundary(*end)).unwrap_or(0);
+            note.truncate(end);
+        }
+        tracing::info!(reason, note, name = about.name, namespace = about.namespace, "event");
+        let namespace = about.namespace.clone().unwrap_or_default();
+        let object = v1::Event {
+            metadata: ObjectMeta {
+                name: Some(format!("{}.{:x}", about.name.as_deref().unwrap_or(OPERATOR), now.as_nanosecond())),
+                namespace: Some(namespace.clone()),
+                ..ObjectMeta::default()
+            },
+            event_time: Some(MicroTime(now)),
+            reporting_controller: Some(OPERATOR.to_owned()),
+            reporting_instance: Some(self.instance.clone()),
+            action: Some("Reconcile".to_owned()),
+            reason: Some(reason.to_owned()),
+            note: Some(note),
+            type_: Some(if warning { "Warning" } else { "Normal" }.to_owned()),
+            regarding: Some(about.clone()),
+            ..v1::Event::default()
+        };
+        let events: Api<v1::Event> = Api::namespaced(self.client.clone(), &namespace);
+        match events.create(&PostParams::default(), &object).await {
+            Ok(_) => metrics.wrote("Event"),
+            Err(error) => tracing::warn!(%error, reason, "cannot write an Event"),
+        }
+    }
+
+    /// Forgets a resource of which nothing more will be told.
+    pub(crate) fn forget(&self, about: &ObjectReference) {
+        lock(&self.last).retain(|(uid, _), _| Some(uid) != about.uid.as_ref());
+    }
+
+    fn is_news(&self, about: &ObjectReference, event: &Event) -> bool {
+        let key = (about.uid.clone().unwrap_or_default(), subject(event.reason));
+        let told = (event.reason, event.note.clone());
+        let mut last = lock(&self.last);
+        last.insert(key, told.clone()) != Some(told)
+    }
+}
+
+/// Reasons that report a problem and its end have the same subject, so that the same problem is reported again when it
+/// returns.
+fn subject(reason: &'static str) -> &'static str {
+    match reason {
+        "Recovered" => "Degraded",
+        "Unavailable" => "Available",
+        "QueueNotReady" | "QueueFull" => "QueueReady",
+        "FailoverNotReady" => "FailoverReady",
+        "Rebalanced" | "RebalanceStopped" | "RebalanceFailed" => "Rebalancing",
+        reason => reason,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_trouble_is_told_once_and_again_when_it_comes_back() {
+        let (_, client) = crate::fixtures::ApiServer::start();
+        let recorder = Recorder::new(client, "test".to_owned());
+        let about = |uid: &str| ObjectReference { uid: Some(uid.to_owned()), ..ObjectReference::default() };
+        let full = || Event::warning("Degraded", "the volume is full");
+        let over = || Event::normal("Recovered", "nothing is wrong any more");
+        for (event, news) in [(full(), true), (full(), false), (over(), true), (over(), false), (full(), true)] {
+            assert_eq!(recorder.is_news(&about("a"), &event), news, "{}", event.reason);
+        }
+        assert!(recorder.is_news(&about("a"), &Event::warning("Degraded", "another trouble")));
+        assert!(recorder.is_news(&about("b"), &full()), "another resource");
+    }
+}

@@ -1,0 +1,264 @@
+//! The `MqttQueue`s of a broker. They are looked after in *rounds*, as part of its reconciles: one list of what the brokers have, the
+//! changes that follow from it, and the statuses.
+//!
+//! A queue never fails the reconcile of its broker: what goes wrong is in its own status, and the next round tries again. Deliberately
+//! absent: deleting a queue only because it has no resource. It may be retained, or wait for a restore.
+
+mod changes;
+mod deletions;
+mod finalizer;
+mod judge;
+mod namespaces;
+mod orphans;
+mod schedule;
+mod tell;
+mod uninstall;
+
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
+
+use futures_util::{Stream, StreamExt, stream};
+use kube::{Resource, ResourceExt};
+use tokio::time::sleep;
+
+pub use self::uninstall::release_queues;
+use self::{
+    changes::Round,
+    judge::{Host, Verdict},
+    namespaces::Namespaces,
+    schedule::Findings,
+    tell::{Told, tell},
+};
+pub(crate) use self::{orphans::condition, schedule::Schedule};
+use crate::{
+    api::{MqttBroker, MqttBrokerStatus, MqttQueue, QueueDeletionPolicy, condition::AVAILABLE},
+    broker::{
+        names::{ADMIN_PORT, Names},
+        observe::Observed,
+        reconcile::Context,
+        status::Outcome,
+    },
+    broker_client::{Cluster, HeldQueue, LONG_QUEUES_VERSION},
+    kubernetes::{
+        event::Event,
+        watched::{Watched, fingerprint},
+    },
+};
+
+/// Time between two rounds while no resource changes.
+const INTERVAL: Duration = Duration::from_secs(10);
+/// The same while a queue waits for something that passes by itself.
+const WAITING_INTERVAL: Duration = Duration::from_secs(2);
+/// Time between two reminders.
+const REMINDER_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The queues that the brokers have, by name.
+type Held = BTreeMap<String, HeldQueue>;
+
+/// Makes a round if one is due. Returns the time until the next, if the broker has resources that need one, or its
+/// status has news of queues without a resource.
+pub(crate) async fn look_after(
+    broker: &MqttBroker,
+    observed: &Observed,
+    outcome: &Outcome,
+    status: &MqttBrokerStatus,
+    context: &Context,
+) -> Option<Duration> {
+    let version = observed.known_cluster().ok().map(|cluster| cluster.cluster_version);
+    let host = Host { names: Names::of(broker), auth: &broker.spec.auth, cluster_version: version };
+    let queues = resources(&host.names, context);
+    let frozen = frozen(&host.names, outcome);
+    let fingerprints: Vec<u64> = queues.iter().map(|queue| fingerprint(&**queue)).collect();
+    let outage = outage(&host.names, observed, status);
+    let recorded = observed.cluster_record.as_deref().map(|secret| deletions::of(secret).len());
+    let inputs = (broker.metadata.generation, version, frozen.is_some(), outage.is_some(), recorded, fingerprints);
+    let uid = broker.uid().unwrap_or_default();
+    if let Some(wait) = context.queue_schedule.wait(&uid, &inputs) {
+        return (!queues.is_empty()).then_some(wait);
+    }
+    let mut findings = context.queue_schedule.findings(&uid);
+    let mut told = round(&host, &queues, observed, frozen, &mut findings, context).await;
+    if let Some(outage) = outage {
+        told.iter_mut().filter(|told| told.verdict.ready == Some(true)).for_each(|told| told.verdict = outage.clone());
+    }
+    let wait = if told.iter().any(|told| told.verdict.passes) { WAITING_INTERVAL } else { INTERVAL };
+    let hanging = told.iter().find_map(hanging_deletion);
+    tell(told, admin_url(broker, &host.names, context).as_deref(), context).await;
+    context.queue_schedule.note(uid, &inputs, wait, findings);
+
+    let report = condition(broker, context).map(|condition| condition.message);
+    let is_news = report.as_ref() != status.condition(orphans::ORPHANED).map(|condition| &condition.message);
+    let orphaned = report.filter(|_| is_news).map(|report| Event::warning(orphans::ORPHANED, report));
+    for event in hanging.into_iter().chain(orphaned) {
+        context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, (context.now)()).await;
+    }
+    if is_news { Some(Duration::ZERO) } else { (!queues.is_empty()).then_some(wait) }
+}
+
+/// Says to the queues of a broker that does not exist, or is being deleted, that it doesn't. Nothing holds up their own deletion.
+pub(crate) async fn tell_orphans(broker: &Names, context: &Context) {
+    let message = format!("there is no MqttBroker {} in namespace {}: make it", broker.broker, broker.namespace);
+    let told =
+        without_brokers(broker, &resources(broker, context), Verdict::no("BrokerMissing", message), context).await;
+    tell(told, None, context).await;
+}
+
+/// Says to the queues of a broker that nobody can ask it.
+pub(crate) async fn tell_unknown(broker: &Names, why: &str, context: &Context) {
+    let told = without_brokers(broker, &resources(broker, context), Verdict::unknown(why), context).await;
+    tell(told, None, context).await;
+}
+
+/// The queues whose deletion waits, again and again. A broker that is gone has no reconciles that would repeat a failed release.
+pub(crate) fn reminders(queues: Watched<MqttQueue>) -> impl Stream<Item = MqttQueue> + Send {
+    let batches = stream::unfold(queues, |queues| async {
+        sleep(REMINDER_INTERVAL).await;
+        let waiting = queues.all().filter(|queue| is_deleted(queue) && finalizer::is_on(queue));
+        let waiting: Vec<MqttQueue> = waiting.map(Arc::unwrap_or_clone).collect();
+        Some((stream::iter(waiting), queues))
+    });
+    batches.flatten()
+}
+
+async fn round(
+    host: &Host<'_>,
+    queues: &[Arc<MqttQueue>],
+    observed: &Observed,
+    frozen: Option<Verdict>,
+    findings: &mut Findings,
+    context: &Context,
+) -> Vec<Told> {
+    let (address, token, mut held) = match list(&host.names, observed, context).await {
+        Ok(listed) => listed,
+        Err(verdict) => return without_brokers(&host.names, queues, verdict, context).await,
+    };
+    mark_those_that_refuse(&mut held, &findings.refused);
+    let mut round = Round::new(host, address, token, held, frozen, context);
+    round.suspend_those_without_right().await;
+    if let Some(orphans) = round.look_after_orphans(queues, observed).await {
+        findings.orphans = Some(orphans);
+    }
+    let mut told: Vec<Told> = Vec::new();
+    for queue in queues {
+        told.extend(round.look_after(queue).await);
+    }
+    let managed = told.iter().filter_map(|told| told.held.as_ref());
+    findings.refused = managed.filter_map(|held| Some((held.name.clone(), held.refused?))).collect();
+    told
+}
+
+/// A queue that has refused messages since the last round is full for its publishers, even if smaller messages would fit.
+fn mark_those_that_refuse(held: &mut Held, refused: &BTreeMap<String, u64>) {
+    for queue in held.values_mut() {
+        if refused.get(&queue.name).is_some_and(|before| queue.refused > Some(*before)) {
+            queue.full = Some(true);
+        }
+    }
+}
+
+/// Why no queue stores every message although its partitions answer, if that is so.
+fn outage(broker: &Names, observed: &Observed, status: &MqttBrokerStatus) -> Option<Verdict> {
+    let unavailable = status.condition(AVAILABLE).filter(|available| available.status == "False");
+    let scarce = observed.nodes.values().any(|node| node.memory_scarce).then_some("MemoryScarce");
+    // The message of the condition is not for the readers of other namespaces.
+    let cause = unavailable.map(|available| available.reason.as_str()).or(scarce)?;
+    let message = format!("MqttBroker {} can't store every message ({cause}): see its status", broker.broker);
+    Some(Verdict::no("BrokerNotStoring", message))
+}
+
+/// An operator whose Role was deleted with a namespace can write nothing there, so it warns at the broker.
+fn hanging_deletion(Told { queue, verdict, .. }: &Told) -> Option<Event> {
+    let note = || format!("{}; {}", verdict.message, finalizer::by_hand(queue));
+    (is_deleted(queue) && verdict.reason == finalizer::NOT_WRITTEN)
+        .then(|| Event::warning("QueueDeletionHangs", note()))
+}
+
+/// Asks one ready broker that has just answered, so that a dead one delays nothing.
+async fn list(broker: &Names, observed: &Observed, context: &Context) -> Result<(IpAddr, String, Held), Verdict> {
+    let cluster = observed.known_cluster().map_err(Verdict::unknown)?;
+    if cluster.cluster_version < LONG_QUEUES_VERSION {
+        return Err(too_old(broker, cluster));
+    }
+    let serves = |pod: &String| observed.nodes.get(pod).is_some_and(|node| node.not_ready.is_empty());
+    let address = observed.ready_brokers().into_iter().find_map(|(pod, address)| serves(&pod).then_some(address));
+    let (address, token) = address.zip(observed.token()).ok_or_else(|| Verdict::unknown("no broker is ready"))?;
+    let held = context.brokers.message_queues(address, &token).await;
+    let held = held.map_err(|error| Verdict::unknown(&error.words()))?;
+    Ok((address, token, held.into_iter().map(|queue| (queue.name.clone(), queue)).collect()))
+}
+
+fn too_old(broker: &Names, cluster: &Cluster) -> Verdict {
+    let remedy = match cluster.cluster_version_max >= LONG_QUEUES_VERSION {
+        true => "wait until its upgrade is finalized, or run `kubectl mqtt finalize`",
+        false => "upgrade its brokers",
+    };
+    let (name, version) = (&broker.broker, cluster.cluster_version);
+    let message =
+        format!("{name} has cluster version {version}, and message queues need {LONG_QUEUES_VERSION}: {remedy}");
+    Verdict::no("ClusterVersionTooOld", message)
+}
+
+/// Why nothing may change in the brokers, if that is so.
+fn frozen(broker: &Names, outcome: &Outcome) -> Option<Verdict> {
+    let (reason, state) = match outcome {
+        Outcome::Paused => ("BrokerPaused", "paused: resume it"),
+        Outcome::Invalid(_) => ("BrokerInvalid", "invalid: correct what its status names"),
+        Outcome::Failed { .. } | Outcome::Applied { .. } => return None,
+    };
+    Some(Verdict::no(reason, format!("no queue changes while MqttBroker {} is {state}", broker.broker)))
+}
+
+/// Gives all queues the same verdict. A deletion waits only for brokers that should answer, and never holds up a namespace.
+async fn without_brokers(broker: &Names, queues: &[Arc<MqttQueue>], verdict: Verdict, context: &Context) -> Vec<Told> {
+    let (mut told, mut namespaces) = (Vec::new(), Namespaces::new(broker, &context.client));
+    for queue in queues {
+        let waits = verdict.ready.is_none() && queue.spec.deletion_policy != QueueDeletionPolicy::Retain;
+        let verdict = match is_deleted(queue) {
+            false => Some(verdict.clone()),
+            true if !waits || namespaces.phase(&queue.namespace().unwrap_or_default()).await.is_deleted() => {
+                leave_queue(queue, context).await.err()
+            }
+            true => {
+                let message = format!("{}; to delete only the resource, set deletionPolicy to Retain", verdict.message);
+                Some(Verdict { reason: "DeletionWaits", message, ..verdict.clone() })
+            }
+        };
+        told.extend(verdict.map(|verdict| Told { queue: queue.clone(), verdict, held: None }));
+    }
+    told
+}
+
+/// Lets a resource go before its queue, to which later rounds apply its policy.
+async fn leave_queue(queue: &MqttQueue, context: &Context) -> Result<(), Verdict> {
+    deletions::record(queue, &context.client).await?;
+    finalizer::release(queue, context).await
+}
+
+/// The resources of a broker in the order of a round: a dead-letter queue is declared before the queues that name it, and deleted after
+/// them. Among equals, the older one is first.
+fn resources(broker: &Names, context: &Context) -> Vec<Arc<MqttQueue>> {
+    let queues = context.caches.mqtt_queues.naming(broker);
+    let mut queues: Vec<_> = queues.filter(|queue| is_managed(queue)).collect();
+    queues.sort_by_cached_key(|queue| {
+        let rank = match (queue.spec.dead_letters, is_deleted(queue)) {
+            (true, false) => 0,
+            (false, _) => 1,
+            (true, true) => 2,
+        };
+        (rank, queue.creation_timestamp().map(|time| time.0), queue.uid())
+    });
+    queues
+}
+
+/// The finalizers of others may keep a resource that the operator has let go.
+fn is_managed(queue: &MqttQueue) -> bool {
+    !is_deleted(queue) || finalizer::is_on(queue)
+}
+
+fn is_deleted(queue: &MqttQueue) -> bool {
+    queue.metadata.deletion_timestamp.is_some()
+}
+
+fn admin_url(broker: &MqttBroker, names: &Names, context: &Context) -> Option<String> {
+    let (service, namespace, domain) = (names.admin_service(), &names.namespace, &context.settings.cluster_domain);
+    broker.spec.monitoring.has_api_readers().then(|| format!("http://{service}.{namespace}.svc.{domain}:{ADMIN_PORT}"))
+}

@@ -1,0 +1,274 @@
+//! What the brokers are to have for an `MqttQueue`, or why not. Pure: everybody who may write one anywhere can name any broker.
+
+use kube::ResourceExt;
+use serde::{Deserialize, Serialize};
+
+use super::Held;
+use crate::{
+    api::{Auth, Group, Keep, MqttQueue, MqttQueueSpec, OWNER_ANNOTATION, Order},
+    broker::names::Names,
+    broker_client::{Declaration, GroupDeclaration, HeldQueue, KeepDeclaration},
+    users::{self, Refusal},
+};
+
+/// The only filter of a queue that is to store nothing new. A queue needs one, and keeps its messages when they change.
+const SUSPENDED_FILTER: &str = "$suspended";
+
+/// The cluster version from which a prefetch that is left out follows the pace of each member.
+const ADAPTIVE_PREFETCH_VERSION: u32 = 5;
+/// The number that the brokers show for a prefetch that is left out.
+const UNSET_PREFETCH: i32 = 32;
+
+/// The reason of a queue that has no room.
+pub(super) const FULL: &str = "Full";
+
+/// The broker that queues name.
+pub(super) struct Host<'a> {
+    pub names: Names,
+    pub auth: &'a Auth,
+    pub cluster_version: Option<u32>,
+}
+
+/// The parts of a resource that say which queue is its own.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Identity {
+    pub namespace: String,
+    pub name: String,
+    /// The owner in its annotation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    owner: Option<String>,
+}
+
+impl Identity {
+    /// Only the broker's own namespace may manage a queue of another owner.
+    pub(super) fn of(queue: &MqttQueue, broker: &Names) -> Self {
+        let namespace = queue.namespace().unwrap_or_default();
+        let owner = queue.annotations().get(OWNER_ANNOTATION).filter(|_| namespace == broker.namespace).cloned();
+        Self { namespace, name: queue.name_any(), owner }
+    }
+}
+
+/// The condition `Ready` of a queue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Verdict {
+    /// `None`: nobody knows.
+    pub ready: Option<bool>,
+    /// A short reason in CamelCase.
+    pub reason: &'static str,
+    /// A sentence with the remedy.
+    pub message: String,
+    /// It usually passes within seconds, without anybody's help.
+    pub passes: bool,
+}
+
+impl Verdict {
+    pub(super) fn no(reason: &'static str, message: impl Into<String>) -> Self {
+        Self { ready: Some(false), reason, message: message.into(), passes: false }
+    }
+
+    pub(super) fn not_yet(reason: &'static str, message: impl Into<String>) -> Self {
+        Self { passes: true, ..Self::no(reason, message) }
+    }
+
+    /// A reconcile follows when the cluster can be asked again, so this does not hurry the next round.
+    pub(super) fn unknown(why: &str) -> Self {
+        Self { ready: None, ..Self::no("BrokerUnavailable", format!("the brokers can't be asked: {why}")) }
+    }
+
+    /// That of a queue which is declared as its resource says.
+    pub(super) fn of(held: &HeldQueue) -> Self {
+        match held.ready {
+            true if held.full == Some(true) => Self::full(&held.declaration),
+            true => Self { ready: Some(true), ..Self::no("Storing", "the queue stores every matching message") },
+            false => Self::not_yet("PartitionsNotReady", held.reason.as_deref().unwrap_or("a partition is not ready")),
+        }
+    }
+
+    /// A queue that drops its oldest messages still stores every new one, and may be meant to be full.
+    fn full(declaration: &Declaration) -> Self {
+        let (ready, effect) = match declaration.overflow.as_str() {
+            "drop_oldest" => (true, "its oldest messages are dropped"),
+            "drop_newest" => (false, "new messages are dropped"),
+            _ => (false, "new messages are refused"),
+        };
+        let room = match declaration.messages_max.or(declaration.bytes_max) {
+            Some(_) => "raise messagesMax, bytesMax or the size of the brokers' stores",
+            None => "enlarge the brokers' stores",
+        };
+        let message =
+            format!("a partition of the queue is full, and {effect}: add members to its groups, purge it, or {room}");
+        Self { ready: Some(ready), ..Self::no(FULL, message) }
+    }
+}
+
+impl Host<'_> {
+    /// What the brokers call the queue of a resource. No namespace has a dot, so two other namespaces never share a name.
+    fn queue_name(&self, namespace: &str, name: &str) -> String {
+        if namespace == self.names.namespace { name.to_owned() } else { format!("{namespace}.{name}") }
+    }
+
+    pub(super) fn name_of(&self, queue: &MqttQueue) -> String {
+        self.queue_name(&queue.namespace().unwrap_or_default(), &queue.name_any())
+    }
+
+    /// The owner of a queue can't change, so one that has moved to another namespace with its broker keeps it. Only a resource beside
+    /// the broker has the same name as its queue, so no other namespace takes a queue in this way, or loses one.
+    fn owner_of(&self, Identity { namespace, name, owner }: &Identity, held: &Held) -> Option<String> {
+        if let Some(owner) = owner {
+            return Some(owner.clone()).filter(|owner| !owner.is_empty());
+        }
+        let present = held.get(name).filter(|_| *namespace == self.names.namespace);
+        let present = present.and_then(|held| held.declaration.owner.clone());
+        let moved = present.filter(|owner| owner.split_once('/').is_some_and(|(_, resource)| resource == name));
+        moved.or_else(|| Some(format!("{namespace}/{name}")))
+    }
+
+    /// The queue of a resource, if the brokers have it.
+    pub(super) fn own<'a>(&self, queue: &MqttQueue, held: &'a Held) -> Option<&'a HeldQueue> {
+        self.queue_of(&Identity::of(queue, &self.names), held)
+    }
+
+    /// The same for a resource that may be gone.
+    pub(super) fn queue_of<'a>(&self, resource: &Identity, held: &'a Held) -> Option<&'a HeldQueue> {
+        let named = held.get(&self.queue_name(&resource.namespace, &resource.name));
+        named.filter(|named| named.declaration.owner == self.owner_of(resource, held))
+    }
+
+    /// The namespace whose resource has declared a queue. All other queues count as the broker's own.
+    pub(super) fn author<'a>(&'a self, held: &'a HeldQueue) -> &'a str {
+        let owner = held.declaration.owner.as_deref().and_then(|owner| owner.split_once('/'));
+        let of_resource = owner.filter(|(namespace, name)| held.name == format!("{namespace}.{name}"));
+        of_resource.map_or(&self.names.namespace, |(namespace, _)| namespace)
+    }
+
+    /// Another namespace may read by a queue exactly when it may by a user. The broker's own also has its files of users.
+    pub(super) fn admit(&self, namespace: &str) -> Result<(), Refusal> {
+        if namespace == self.names.namespace { Ok(()) } else { users::admit(&self.names, self.auth, namespace) }
+    }
+
+    /// What the brokers are to have for a resource.
+    pub(super) fn judge(&self, queue: &MqttQueue, held: &Held) -> Result<Declaration, Verdict> {
+        let namespace = queue.namespace().unwrap_or_default();
+        let own = self.own(queue, held);
+        self.admit(&namespace).map_err(|Refusal { reason, message }| {
+            let state = match own.map(stores) {
+                None => "a queue reads what users of its namespace may",
+                Some(true) => "the queue is about to stop storing",
+                Some(false) => "the queue keeps its messages, but stores no new ones",
+            };
+            Verdict::no(reason, format!("{state}: {message}"))
+        })?;
+        if let Some(other) = held.get(&self.name_of(queue)).filter(|_| own.is_none()) {
+            return Err(self.name_taken(&namespace, other));
+        }
+        if let Some((index, filter)) = queue.spec.filters.iter().enumerate().find(|(_, one)| !users::is_filter(one)) {
+            let message =
+                format!("filters[{index}]: {filter:?} is no topic filter that a user could be allowed: correct it");
+            return Err(Verdict::no("Invalid", message));
+        }
+        for (index, group) in queue.spec.groups.iter().enumerate() {
+            self.check_group(index, group, &namespace, own, held)?;
+        }
+        Ok(self.declaration(queue, &namespace, held))
+    }
+
+    fn name_taken(&self, namespace: &str, other: &HeldQueue) -> Verdict {
+        let mut message =
+            format!("{} has a queue {} of another owner: choose another name", self.names.broker, other.name);
+        if namespace == self.names.namespace {
+            let owner = other.declaration.owner.as_deref().unwrap_or_default();
+            message
+                .push_str(&format!(", or manage that queue by setting the annotation {OWNER_ANNOTATION} to {owner:?}"));
+        }
+        Verdict::no("NameTaken", message)
+    }
+
+    /// A member gets the messages of every queue with its group's name, so two namespaces never share one.
+    fn check_group(
+        &self,
+        index: usize,
+        group: &Group,
+        namespace: &str,
+        own: Option<&HeldQueue>,
+        held: &Held,
+    ) -> Result<(), Verdict> {
+        let has_group = |held: &HeldQueue| held.declaration.groups.iter().any(|one| one.name == group.name);
+        if !own.is_some_and(has_group) && held.values().any(|other| has_group(other) && self.author(other) != namespace)
+        {
+            let message = format!(
+                "groups[{index}].name: a queue of another namespace has the group {:?}: choose another name, such as {:?}",
+                group.name,
+                format!("{namespace}.{}", group.name)
+            );
+            return Err(Verdict::no("GroupTaken", message));
+        }
+        let Some(name) = &group.dead_letter_queue else { return Ok(()) };
+        match held.get(&self.queue_name(namespace, name)) {
+            Some(target) if target.declaration.dead_letters && self.author(target) == namespace => Ok(()),
+            _ => {
+                let message = format!(
+                    "groups[{index}].deadLetterQueue: namespace {namespace} has no MqttQueue {name:?} with deadLetters on {}: make it",
+                    self.names.broker
+                );
+                Err(Verdict::no("DeadLetterQueueMissing", message))
+            }
+        }
+    }
+
+    fn declaration(&self, queue: &MqttQueue, namespace: &str, held: &Held) -> Declaration {
+        // No `..`: a field that does not reach the brokers does not compile.
+        let MqttQueueSpec {
+            broker_ref: _,
+            filters,
+            dead_letters,
+            partitions,
+            store_qos0,
+            messages_max,
+            bytes_max,
+            overflow,
+            keep: Keep { seconds, bytes },
+            groups,
+            deletion_policy: _,
+        } = queue.spec.clone();
+        let group =
+            |Group { name, order, ack_timeout_seconds, prefetch, deliveries_max, dead_letter_queue, metadata }| {
+                let order = match order {
+                    Order::Topic => "topic",
+                    Order::None => "none",
+                };
+                let dead_letter_queue = dead_letter_queue.map(|name| self.queue_name(namespace, &name));
+                GroupDeclaration {
+                    name,
+                    order: order.to_owned(),
+                    ack_timeout_seconds,
+                    prefetch: if prefetch == 0 { UNSET_PREFETCH } else { prefetch },
+                    adaptive_prefetch: prefetch == 0 && self.cluster_version >= Some(ADAPTIVE_PREFETCH_VERSION),
+                    metadata,
+                    deliveries_max,
+                    dead_letter_queue,
+                }
+            };
+        Declaration {
+            owner: self.owner_of(&Identity::of(queue, &self.names), held),
+            filters,
+            dead_letters,
+            partitions,
+            store_qos0,
+            messages_max,
+            bytes_max,
+            overflow: overflow.of_broker().to_owned(),
+            keep: KeepDeclaration { seconds, bytes },
+            groups: groups.into_iter().map(group).collect(),
+        }
+    }
+}
+
+/// The declaration that stops a queue from storing, if it stores.
+pub(super) fn suspension(held: &HeldQueue) -> Option<Declaration> {
+    stores(held).then(|| Declaration { filters: vec![SUSPENDED_FILTER.to_owned()], ..held.declaration.clone() })
+}
+
+/// Whether a queue takes messages from publishers.
+pub(super) fn stores(held: &HeldQueue) -> bool {
+    held.declaration.filters.iter().any(|filter| filter != SUSPENDED_FILTER)
+}
