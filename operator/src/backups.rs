@@ -41,8 +41,8 @@ pub(crate) use self::verdict::Verdict;
 pub(crate) use self::{backup::reconcile as reconcile_backup, schedule::reconcile as reconcile_schedule};
 use crate::{
     api::{MqttBackup, MqttBackupSchedule, SCHEDULE_LABEL},
-    broker::{names::OPERATOR, reconcile::Context},
-    controller::{Child, Watches, changes_in_cache, reflect},
+    broker::names::OPERATOR,
+    controller::{Child, Context, Watches, changes_in_cache, reflect},
     kubernetes::{api_error, kind::Kind},
 };
 

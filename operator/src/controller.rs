@@ -1,6 +1,8 @@
 //! Watches the resource and all objects that belong to it, fills the caches, and starts a reconcile after a change.
 //! Only the Jobs of `backups` are polled for. Deliberately absent: the reconcile itself.
 
+mod context;
+
 use std::{collections::BTreeMap, fmt::Debug, sync::Arc, sync::Mutex, time::Duration};
 
 use futures_util::{
@@ -28,13 +30,14 @@ use kube::{
 use serde::de::DeserializeOwned;
 use tokio::sync::{Notify, watch};
 
+pub(crate) use self::context::Context;
 use crate::{
     backups,
     broker::{
         apply::{AppliedVersions, OwnerRefusals},
         names::{Names, WATCH_SELECTOR, broker_of},
         observe::{Caches, Memory},
-        reconcile::{Context, Error, reconcile, tell_unreadable},
+        reconcile::{Error, reconcile, tell_unreadable},
         stored::Stored,
         zones,
     },

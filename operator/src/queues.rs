@@ -26,7 +26,7 @@ use self::{
     judge::{Host, Verdict},
     namespaces::Namespaces,
     schedule::Findings,
-    tell::{Told, tell},
+    tell::{QueueState, tell},
 };
 pub(crate) use self::{orphans::condition, schedule::Schedule};
 use crate::{
@@ -34,10 +34,10 @@ use crate::{
     broker::{
         names::{ADMIN_PORT, Names},
         observe::Observed,
-        reconcile::Context,
         status::Outcome,
     },
     broker_client::{Cluster, HeldQueue, LONG_QUEUES_VERSION},
+    controller::Context,
     kubernetes::{
         event::Event,
         watched::{Watched, fingerprint},
@@ -76,13 +76,16 @@ pub(crate) async fn look_after(
         return (!queues.is_empty()).then_some(wait);
     }
     let mut findings = context.queue_schedule.findings(&uid);
-    let mut told = round(&host, &queues, observed, frozen, &mut findings, context).await;
+    let mut states = round(&host, &queues, observed, frozen, &mut findings, context).await;
     if let Some(outage) = outage {
-        told.iter_mut().filter(|told| told.verdict.ready == Some(true)).for_each(|told| told.verdict = outage.clone());
+        states
+            .iter_mut()
+            .filter(|state| state.verdict.ready == Some(true))
+            .for_each(|state| state.verdict = outage.clone());
     }
-    let wait = if told.iter().any(|told| told.verdict.passes) { WAITING_INTERVAL } else { INTERVAL };
-    let hanging = told.iter().find_map(hanging_deletion);
-    tell(told, admin_url(broker, &host.names, context).as_deref(), context).await;
+    let wait = if states.iter().any(|state| state.verdict.passes) { WAITING_INTERVAL } else { INTERVAL };
+    let hanging = states.iter().find_map(hanging_deletion);
+    tell(states, admin_url(broker, &host.names, context).as_deref(), context).await;
     context.queue_schedule.note(uid, &inputs, wait, findings);
 
     let report = condition(broker, context).map(|condition| condition.message);
@@ -97,15 +100,15 @@ pub(crate) async fn look_after(
 /// Says to the queues of a broker that does not exist, or is being deleted, that it doesn't. Nothing holds up their own deletion.
 pub(crate) async fn tell_orphans(broker: &Names, context: &Context) {
     let message = format!("there is no MqttBroker {} in namespace {}: make it", broker.broker, broker.namespace);
-    let told =
+    let states =
         without_brokers(broker, &resources(broker, context), Verdict::no("BrokerMissing", message), context).await;
-    tell(told, None, context).await;
+    tell(states, None, context).await;
 }
 
 /// Says to the queues of a broker that nobody can ask it.
 pub(crate) async fn tell_unknown(broker: &Names, why: &str, context: &Context) {
-    let told = without_brokers(broker, &resources(broker, context), Verdict::unknown(why), context).await;
-    tell(told, None, context).await;
+    let states = without_brokers(broker, &resources(broker, context), Verdict::unknown(why), context).await;
+    tell(states, None, context).await;
 }
 
 /// The queues whose deletion waits, again and again. A broker that is gone has no reconciles that would repeat a failed release.
@@ -126,7 +129,7 @@ async fn round(
     frozen: Option<Verdict>,
     findings: &mut Findings,
     context: &Context,
-) -> Vec<Told> {
+) -> Vec<QueueState> {
     let (address, token, mut held) = match list(&host.names, observed, context).await {
         Ok(listed) => listed,
         Err(verdict) => return without_brokers(&host.names, queues, verdict, context).await,
@@ -137,13 +140,13 @@ async fn round(
     if let Some(orphans) = round.look_after_orphans(queues, observed).await {
         findings.orphans = Some(orphans);
     }
-    let mut told: Vec<Told> = Vec::new();
+    let mut states: Vec<QueueState> = Vec::new();
     for queue in queues {
-        told.extend(round.look_after(queue).await);
+        states.extend(round.look_after(queue).await);
     }
-    let managed = told.iter().filter_map(|told| told.held.as_ref());
+    let managed = states.iter().filter_map(|state| state.held.as_ref());
     findings.refused = managed.filter_map(|held| Some((held.name.clone(), held.refused?))).collect();
-    told
+    states
 }
 
 /// A queue that has refused messages since the last round is full for its publishers, even if smaller messages would fit.
@@ -166,7 +169,7 @@ fn outage(broker: &Names, observed: &Observed, status: &MqttBrokerStatus) -> Opt
 }
 
 /// An operator whose Role was deleted with a namespace can write nothing there, so it warns at the broker.
-fn hanging_deletion(Told { queue, verdict, .. }: &Told) -> Option<Event> {
+fn hanging_deletion(QueueState { queue, verdict, .. }: &QueueState) -> Option<Event> {
     let note = || format!("{}; {}", verdict.message, finalizer::by_hand(queue));
     (is_deleted(queue) && verdict.reason == finalizer::NOT_WRITTEN)
         .then(|| Event::warning("QueueDeletionHangs", note()))
@@ -208,8 +211,13 @@ fn frozen(broker: &Names, outcome: &Outcome) -> Option<Verdict> {
 }
 
 /// Gives all queues the same verdict. A deletion waits only for brokers that should answer, and never holds up a namespace.
-async fn without_brokers(broker: &Names, queues: &[Arc<MqttQueue>], verdict: Verdict, context: &Context) -> Vec<Told> {
-    let (mut told, mut namespaces) = (Vec::new(), Namespaces::new(broker, &context.client));
+async fn without_brokers(
+    broker: &Names,
+    queues: &[Arc<MqttQueue>],
+    verdict: Verdict,
+    context: &Context,
+) -> Vec<QueueState> {
+    let (mut states, mut namespaces) = (Vec::new(), Namespaces::new(broker, &context.client));
     for queue in queues {
         let waits = verdict.ready.is_none() && queue.spec.deletion_policy != QueueDeletionPolicy::Retain;
         let verdict = match is_deleted(queue) {
@@ -222,9 +230,9 @@ async fn without_brokers(broker: &Names, queues: &[Arc<MqttQueue>], verdict: Ver
                 Some(Verdict { reason: "DeletionWaits", message, ..verdict.clone() })
             }
         };
-        told.extend(verdict.map(|verdict| Told { queue: queue.clone(), verdict, held: None }));
+        states.extend(verdict.map(|verdict| QueueState { queue: queue.clone(), verdict, held: None }));
     }
-    told
+    states
 }
 
 /// Lets a resource go before its queue, to which later rounds apply its policy.

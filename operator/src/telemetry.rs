@@ -48,7 +48,7 @@ pub struct Metrics {
     last_backups: Family<ScheduleLabels, Gauge>,
     due_backups: Family<ScheduleLabels, Gauge>,
     ready_schedules: Family<ScheduleLabels, Gauge>,
-    /// The same of the `MqttBackupSchedule`s.
+    /// The caches of the `MqttBackupSchedule`s, whose gauges are also made for each scrape.
     schedules: Arc<Mutex<Vec<Store<MqttBackupSchedule>>>>,
 }
 

@@ -34,11 +34,8 @@ pub(crate) use self::{
 };
 use crate::{
     api::MqttUser,
-    broker::{
-        observe::Observed,
-        reconcile::{Context, Error},
-        validate::ValidBroker,
-    },
+    broker::{observe::Observed, reconcile::Error, validate::ValidBroker},
+    controller::Context,
     users::password_hash::SaltKey,
 };
 

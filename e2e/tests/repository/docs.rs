@@ -247,7 +247,7 @@ fn reasons() -> BTreeSet<String> {
     .into_iter()
     .map(|name| root().join("operator/src").join(name))
     .collect();
-    for folder in ["broker/status", "broker/plan", "broker/apply", "queues"] {
+    for folder in ["broker/status", "broker/plan", "broker/apply", "broker/reconcile", "queues"] {
         let entries = fs::read_dir(root().join("operator/src").join(folder)).unwrap();
         let paths = entries.map(|entry| entry.unwrap().path());
         files.extend(paths.filter(|path| path.file_stem().is_some_and(|stem| stem != "tests")));

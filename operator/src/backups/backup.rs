@@ -24,7 +24,8 @@ use super::{
 };
 use crate::{
     api::{BackupPhase, FILE_ANNOTATION, MqttBackup, MqttBackupSpec, MqttBackupStatus, condition},
-    broker::{names::Names, reconcile::Context, status::whole_seconds},
+    broker::{names::Names, status::whole_seconds},
+    controller::Context,
     kubernetes::{content_hash, event::Event},
 };
 

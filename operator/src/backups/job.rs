@@ -15,11 +15,8 @@ use super::{
     pod::{self, CONTAINER, Task, USAGE_EXIT_CODE, Verb},
 };
 use crate::{
-    broker::{
-        names::{ADMIN_PORT, BROKER_CONTAINER, Names},
-        reconcile::Context,
-    },
-    controller::Child,
+    broker::names::{ADMIN_PORT, BROKER_CONTAINER, Names},
+    controller::{Child, Context},
     kubernetes::{api_error, content_hash},
 };
 

@@ -17,7 +17,7 @@ use super::{
     beside, count_write,
     pod::{CONTAINER, USAGE_EXIT_CODE},
 };
-use crate::broker::{observe::last_warning, reconcile::Context};
+use crate::{broker::observe::last_warning, controller::Context};
 
 /// A pod that does not start for so long is hindered, although nobody says by what.
 const START_TIMEOUT: SignedDuration = SignedDuration::from_mins(2);

@@ -12,8 +12,7 @@ use super::{
 };
 use crate::{
     api::{BackupStorage, CA_KEY, CONSENT_LABEL, IDENTITY_KEY, JobSettings},
-    broker::reconcile::Context,
-    controller::Child,
+    controller::{Child, Context},
     kubernetes::api_error,
 };
 

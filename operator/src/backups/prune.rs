@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     api::{BackupPhase, KeptBackup, MqttBackup, MqttBackupSchedule, MqttBroker, condition},
-    broker::reconcile::Context,
+    controller::Context,
 };
 
 /// How many old backups are deleted at the same time.

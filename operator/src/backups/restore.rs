@@ -22,8 +22,8 @@ use crate::{
         names::Names,
         observe::Observed,
         plan::{Plan, VOLUMES_LOST, founding::FoundingStep},
-        reconcile::Context,
     },
+    controller::Context,
     kubernetes::{api_error, event::Event},
 };
 

@@ -28,7 +28,8 @@ use crate::{
         BackupPhase, JobSettings, MqttBackup, MqttBackupSchedule, MqttBackupScheduleStatus, MqttBackupSpec,
         SCHEDULE_LABEL, condition,
     },
-    broker::{names::Names, reconcile::Context, status::whole_seconds},
+    broker::{names::Names, status::whole_seconds},
+    controller::Context,
     kubernetes::api_error,
 };
 

@@ -25,9 +25,9 @@ use crate::{
         names::{BROKER_LABEL, Names, RESTART_HASH_ANNOTATION},
         observe::Observed,
         plan::restart,
-        reconcile::Context,
         validate::{Invalid, ValidBroker, ValidationError},
     },
+    controller::Context,
     kubernetes::content_hash,
 };
 

@@ -10,7 +10,8 @@ use kube::{
 use serde_json::json;
 
 use crate::{
-    broker::{names::FILES_ANNOTATION, observe::Observed, reconcile::Context, validate::ValidBroker},
+    broker::{names::FILES_ANNOTATION, observe::Observed, validate::ValidBroker},
+    controller::Context,
     kubernetes::api_error,
 };
 

@@ -5,8 +5,9 @@ use kube::Resource;
 
 use crate::{
     api::{MqttBroker, Queues, UNLIMITED},
-    broker::{cluster_record::ClusterRecord, observe::Observed, reconcile::Context},
+    broker::{cluster_record::ClusterRecord, observe::Observed},
     broker_client::{LONG_QUEUES_VERSION, QueueLimits},
+    controller::Context,
     kubernetes::event::Event,
 };
 

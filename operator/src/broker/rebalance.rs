@@ -11,13 +11,13 @@ use crate::{
     broker::{
         observe::Observed,
         plan::{Step, ready_since},
-        reconcile::Context,
         status::Outcome,
     },
     broker_client::{
         BrokerError,
         rebalance::{Balance, Run, RunSettings, RunState},
     },
+    controller::Context,
     kubernetes::event::Event,
 };
 

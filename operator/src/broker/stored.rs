@@ -64,7 +64,7 @@ impl Unreadable {
         let parts: Parts<'_> = serde_json::from_str(text).unwrap_or_default();
         let Identity { name, namespace, uid, resource_version, generation, creation_timestamp, deletion_timestamp } =
             parts.metadata;
-        let conditions = parts.status.and_then(|status| serde_json::from_str::<Told>(status.get()).ok());
+        let conditions = parts.status.and_then(|status| serde_json::from_str::<StatusConditions>(status.get()).ok());
         Self {
             metadata: ObjectMeta {
                 name: Some(name),
@@ -107,7 +107,7 @@ struct Identity {
 }
 
 #[derive(Default, Deserialize)]
-struct Told {
+struct StatusConditions {
     #[serde(default)]
     conditions: Vec<Condition>,
 }

@@ -17,8 +17,8 @@ use crate::{
     broker::{
         names::{ZONE_ANNOTATION, ZONE_LABEL, ZONE_VOLUME},
         observe::is_ready,
-        reconcile::Context,
     },
+    controller::Context,
     kubernetes::api_error,
     telemetry::Metrics,
 };

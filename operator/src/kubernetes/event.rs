@@ -46,13 +46,13 @@ pub(crate) struct Recorder {
     client: Client,
     instance: String,
     /// The last Event of each subject.
-    last: Mutex<BTreeMap<Subject, Told>>,
+    last: Mutex<BTreeMap<Subject, Content>>,
 }
 
 /// The uid of a resource, and the subject of an Event.
 type Subject = (String, &'static str);
 /// The reason and the note of an Event.
-type Told = (&'static str, String);
+type Content = (&'static str, String);
 
 impl Recorder {
     /// A recorder that signs with the name of this instance of the operator.
@@ -102,9 +102,9 @@ impl Recorder {
 
     fn is_news(&self, about: &ObjectReference, event: &Event) -> bool {
         let key = (about.uid.clone().unwrap_or_default(), subject(event.reason));
-        let told = (event.reason, event.note.clone());
+        let content = (event.reason, event.note.clone());
         let mut last = lock(&self.last);
-        last.insert(key, told.clone()) != Some(told)
+        last.insert(key, content.clone()) != Some(content)
     }
 }
 

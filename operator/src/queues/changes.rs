@@ -14,12 +14,13 @@ use super::{
     leave_queue,
     namespaces::{Namespaces, Phase},
     orphans,
-    tell::Told,
+    tell::QueueState,
 };
 use crate::{
     api::{MqttQueue, QueueDeletionPolicy},
-    broker::{observe::Observed, reconcile::Context},
+    broker::observe::Observed,
     broker_client::{BrokerError, Declaration, HeldQueue},
+    controller::Context,
 };
 
 /// After this time a round begins no further change: the broker's own next step waits for it.
@@ -138,12 +139,12 @@ impl<'a> Round<'a> {
     }
 
     /// Does what a resource asks for. Returns what to say of it, unless it is gone.
-    pub(super) async fn look_after(&mut self, queue: &Arc<MqttQueue>) -> Option<Told> {
+    pub(super) async fn look_after(&mut self, queue: &Arc<MqttQueue>) -> Option<QueueState> {
         let verdict = match is_deleted(queue) {
             true => self.delete(queue).await.err()?,
             false => self.keep(queue).await.unwrap_or_else(|verdict| verdict),
         };
-        Some(Told { queue: queue.clone(), verdict, held: self.host.own(queue, &self.held).cloned() })
+        Some(QueueState { queue: queue.clone(), verdict, held: self.host.own(queue, &self.held).cloned() })
     }
 
     async fn keep(&mut self, queue: &MqttQueue) -> Result<Verdict, Verdict> {

@@ -7,11 +7,7 @@ use kube::{
 use serde_json::{Value, json};
 
 use super::judge::Verdict;
-use crate::{
-    api::MqttQueue,
-    broker::{names::OPERATOR, reconcile::Context},
-    kubernetes::api_error,
-};
+use crate::{api::MqttQueue, broker::names::OPERATOR, controller::Context, kubernetes::api_error};
 
 const FINALIZER: &str = "mqttbroker.dev/queue";
 /// Says how to remove the finalizer. It is written beforehand, since it is needed when there is no operator to write a status.

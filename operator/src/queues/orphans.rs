@@ -12,8 +12,9 @@ use super::{
 use crate::{
     api::{MqttBroker, MqttQueue},
     backups,
-    broker::{names::Names, reconcile::Context},
+    broker::names::Names,
     broker_client::HeldQueue,
+    controller::Context,
     kubernetes::watched::named_broker,
 };
 

@@ -14,8 +14,9 @@ use serde_json::json;
 use super::judge::{FULL, Verdict};
 use crate::{
     api::{GroupStatus, MqttQueue, MqttQueueStatus, QueueColumns, condition},
-    broker::{names::OPERATOR, reconcile::Context, status::whole_seconds},
+    broker::{names::OPERATOR, status::whole_seconds},
     broker_client::{GroupFigures, HeldQueue},
+    controller::Context,
     kubernetes::{api_error, event::Event},
 };
 
@@ -27,7 +28,7 @@ const WRITES_MAX: usize = 500;
 const TIME_TOLERANCE: SignedDuration = SignedDuration::from_secs(5);
 
 /// What is to be said of a resource.
-pub(super) struct Told {
+pub(super) struct QueueState {
     pub queue: Arc<MqttQueue>,
     pub verdict: Verdict,
     /// Its queue, if the brokers are known to have it.
@@ -35,16 +36,20 @@ pub(super) struct Told {
 }
 
 /// Writes the statuses that say something else. `admin_url` is where readers reach the admin API.
-pub(super) async fn tell(mut told: Vec<Told>, admin_url: Option<&str>, context: &Context) {
+pub(super) async fn tell(mut states: Vec<QueueState>, admin_url: Option<&str>, context: &Context) {
     let now = (context.now)();
-    told.sort_by_key(|told| told.held.is_none());
-    let statuses = told.into_iter().map(|told| (status(&told, admin_url, now), told));
+    states.sort_by_key(|state| state.held.is_none());
+    let statuses = states.into_iter().map(|state| (status(&state, admin_url, now), state));
     let changes: Vec<_> =
-        statuses.filter(|(status, told)| told.queue.status.as_ref() != Some(status)).take(WRITES_MAX).collect();
-    stream::iter(changes).for_each_concurrent(CONCURRENCY, |(status, told)| publish(told, status, context)).await;
+        statuses.filter(|(status, state)| state.queue.status.as_ref() != Some(status)).take(WRITES_MAX).collect();
+    stream::iter(changes).for_each_concurrent(CONCURRENCY, |(status, state)| publish(state, status, context)).await;
 }
 
-fn status(Told { queue, verdict, held }: &Told, admin_url: Option<&str>, now: Timestamp) -> MqttQueueStatus {
+fn status(
+    QueueState { queue, verdict, held }: &QueueState,
+    admin_url: Option<&str>,
+    now: Timestamp,
+) -> MqttQueueStatus {
     let (held, before) = (held.as_ref(), queue.status.as_ref());
     let (backlog, members) = (held.and_then(|held| held.backlog), held.and_then(|held| held.members));
     let column = |figure: Option<i64>| figure.map_or("unknown".to_owned(), |figure| figure.to_string());
@@ -96,7 +101,7 @@ fn oldest_message_time(held: &HeldQueue, before: Option<&MqttQueueStatus>, now: 
 }
 
 /// Writes a status, and an Event if it has another reason. A failure is told in the log only: the next round tries again.
-async fn publish(Told { queue, verdict, .. }: Told, status: MqttQueueStatus, context: &Context) {
+async fn publish(QueueState { queue, verdict, .. }: QueueState, status: MqttQueueStatus, context: &Context) {
     let (name, namespace) = (queue.name_any(), queue.namespace().unwrap_or_default());
     let api: Api<MqttQueue> = Api::namespaced(context.client.clone(), &namespace);
     let patch = json!({ "apiVersion": MqttQueue::api_version(&()), "kind": MqttQueue::kind(&()), "status": status });

@@ -12,8 +12,12 @@ use crate::{
     broker::{
         apply::{AppliedVersions, OwnerRefusals},
         observe::Memory,
-        reconcile::{Context, RECOVERING_INTERVAL, REST_INTERVAL, reconcile},
+        reconcile::{
+            reconcile,
+            requeue::{RECOVERING_INTERVAL, REST_INTERVAL},
+        },
     },
+    controller::Context,
     fixtures::{CacheWriters, now, settings},
     kubernetes::event::Recorder,
     telemetry::Metrics,

@@ -8,7 +8,8 @@ use super::{
 };
 use crate::{
     api::{IssuerRef, MqttUser},
-    broker::{reconcile::Context, validate::ValidBroker},
+    broker::validate::ValidBroker,
+    controller::Context,
     kubernetes::certificate::{CLIENT_USAGE, Certificate, CertificateSpec},
 };
 

@@ -12,10 +12,9 @@ use crate::{
     broker::{
         apply::{ApplyError, Owned},
         names::{BROKER_LABEL, OPERATOR},
-        reconcile::Context,
         validate::ValidBroker,
     },
-    controller::Child,
+    controller::{Child, Context},
 };
 
 /// Whose an object is that is called like a user.

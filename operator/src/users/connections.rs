@@ -18,8 +18,9 @@ use tokio::{
 use super::Verdicts;
 use crate::{
     api::MqttUser,
-    broker::{names::OPERATOR, observe::Observed, reconcile::Context, validate::ValidBroker},
+    broker::{names::OPERATOR, observe::Observed, validate::ValidBroker},
     broker_client::UserConnections,
+    controller::Context,
     kubernetes::api_error,
     mutex::lock,
 };

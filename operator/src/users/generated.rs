@@ -15,10 +15,11 @@ use crate::{
         build::{BINDING_TYPE, binding_data},
         observe::Observed,
         peer_pki::new_token,
-        reconcile::{Context, Error},
+        reconcile::Error,
         validate::ValidBroker,
         velero,
     },
+    controller::Context,
     users::password_hash::Password,
 };
 

@@ -17,10 +17,10 @@ use crate::{
     broker::{
         names::{Names, OPERATOR},
         observe::Observed,
-        reconcile::Context,
         status::whole_seconds,
     },
     broker_client::Reload,
+    controller::Context,
     kubernetes::api_error,
 };
 
@@ -30,8 +30,8 @@ pub(crate) async fn tell(verdicts: &Verdicts, observed: &Observed, users_sha256:
     // Until the hash is known, what was said of a user stays.
     let is_provisional =
         |verdict: &Result<Account, Refusal>| verdict.as_ref().is_ok_and(|account| account.is_provisional);
-    let told = verdicts.iter().filter(|(user, verdict)| user.status.is_none() || !is_provisional(verdict));
-    let told = told.map(|(user, verdict)| {
+    let selected = verdicts.iter().filter(|(user, verdict)| user.status.is_none() || !is_provisional(verdict));
+    let states = selected.map(|(user, verdict)| {
         let state = match (verdict, &waits) {
             (Err(refusal), _) => Err(refusal.clone()),
             (Ok(account), _) if account.is_provisional => Err(Refusal::hashing()),
@@ -42,7 +42,7 @@ pub(crate) async fn tell(verdicts: &Verdicts, observed: &Observed, users_sha256:
         let binding = verdict.as_ref().is_ok_and(|account| account.is_made).then(|| user.name_any());
         (user.clone(), state, binding)
     });
-    let mut changes = changes(told, context);
+    let mut changes = changes(states, context);
     // Those that can connect come first, and among equals the newest user.
     changes.reverse();
     changes.sort_by_key(|(_, status)| !is_ready(status));
@@ -76,8 +76,8 @@ pub(crate) async fn tell_orphans(broker: &Names, context: &Context) {
         message: format!("there is no MqttBroker {} in namespace {}: make it", broker.broker, broker.namespace),
     };
     users.iter().for_each(|user| context.connections.tell(user, None));
-    let told = users.into_iter().map(|user| (user, Err(refusal.clone()), None));
-    publish_all(changes(told, context), context).await;
+    let states = users.into_iter().map(|user| (user, Err(refusal.clone()), None));
+    publish_all(changes(states, context), context).await;
 }
 
 /// What users wait for, if not all ready brokers have read the file with them.
@@ -128,19 +128,19 @@ fn status(user: &MqttUser, state: Result<(), Refusal>, binding: Option<String>, 
     }
 }
 
-/// What is to be said of a user: why it is not ready, and its Secret.
-type Told = (Arc<MqttUser>, Result<(), Refusal>, Option<String>);
+/// What the status of a user is made from: the user, why it is not ready, and its Secret.
+type UserState = (Arc<MqttUser>, Result<(), Refusal>, Option<String>);
 
 /// The users whose status says something else, each with its new one.
-fn changes(told: impl Iterator<Item = Told>, context: &Context) -> Vec<(Arc<MqttUser>, MqttUserStatus)> {
+fn changes(states: impl Iterator<Item = UserState>, context: &Context) -> Vec<(Arc<MqttUser>, MqttUserStatus)> {
     let now = (context.now)();
-    let change = |(user, state, binding): Told| {
+    let change = |(user, state, binding): UserState| {
         let status = status(&user, state, binding, now);
         // They are written by themselves.
         let said = user.status.clone().map(|said| MqttUserStatus { connections: None, ..said });
         (said.as_ref() != Some(&status)).then_some((user, status))
     };
-    told.filter_map(change).collect()
+    states.filter_map(change).collect()
 }
 
 async fn publish_all(changes: Vec<(Arc<MqttUser>, MqttUserStatus)>, context: &Context) {

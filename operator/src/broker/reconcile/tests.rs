@@ -11,18 +11,34 @@ mod rebalance;
 mod upgrade;
 mod workload;
 
-use std::sync::Mutex;
+use std::{sync::Mutex, time::Duration};
 
 use axum::{
     Json, Router,
     http::StatusCode,
     routing::{get, post},
 };
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{Pod, Secret};
+use kube::{
+    Api,
+    api::{Patch, PatchParams},
+};
 use serde_json::{Value, json};
 
-use super::*;
-use crate::broker_client::QueueLimits;
-use crate::fixtures::{ApiServer, CacheWriters, broker, now, pod, put, serve_brokers, settings, user};
+use super::{requeue::*, *};
+use crate::{
+    broker::{
+        apply::{AppliedVersions, OwnerRefusals},
+        observe::Memory,
+    },
+    broker_client::{BrokerClient, QueueLimits},
+    fixtures::{ApiServer, CacheWriters, broker, now, pod, put, serve_brokers, settings, user},
+    kubernetes::event::Recorder,
+    queues::Schedule,
+    telemetry::Metrics,
+    users::{Connections, Hashes},
+};
 
 const RESOURCE: &str = "/apis/mqttbroker.dev/v1alpha1/namespaces/ns/mqttbrokers/mqtt";
 

@@ -4,7 +4,13 @@ use jiff::SignedDuration;
 
 use super::*;
 use crate::{
-    broker::names::CLUSTER_ID_ANNOTATION,
+    broker::{
+        cluster_record::ClusterRecord,
+        legacy::LegacyPods,
+        names::CLUSTER_ID_ANNOTATION,
+        plan::{Plan, Step, claims::ClaimPatch, finalization, founding::FoundingStep},
+    },
+    broker_client::Node,
     fixtures::{Draft, healthy_cluster, record},
 };
 

@@ -1,0 +1,104 @@
+//! Checks and writes the objects that were built, and patches the claims, which the StatefulSet makes.
+
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use kube::{
+    Api, ResourceExt,
+    api::{Patch, PatchParams},
+};
+use serde_json::Value;
+
+use super::Error;
+use crate::{
+    broker::{
+        apply::{Applier, ApplyError, Owned},
+        build::{Applied, Prepared, Resources, config_text},
+        image,
+        mounted::{self, Files},
+        observe::Observed,
+        peer_pki::Credentials,
+        plan::{Plan, claims::ClaimPatch},
+        validate::{Invalid, ValidBroker, ValidationError},
+    },
+    controller::Context,
+};
+
+/// Fails if the brokers would not start with the new configuration file.
+pub(super) async fn check_config(
+    prepared: &Resources<Prepared>,
+    observed: &Observed,
+    credentials: &Credentials,
+    context: &Context,
+) -> Result<(), Invalid> {
+    let Some(why) = config_error(prepared, observed, credentials, context).await else { return Ok(()) };
+    let message = format!("the brokers would not start with it, correct the field of spec that it names: {why}");
+    Err(Invalid(vec![ValidationError { field: "spec".to_owned(), message }]))
+}
+
+/// Why the brokers would refuse the new configuration file. Only brokers of the version that will read it are asked; if
+/// there are none, the first new pod will tell.
+async fn config_error(
+    prepared: &Resources<Prepared>,
+    observed: &Observed,
+    credentials: &Credentials,
+    context: &Context,
+) -> Option<String> {
+    let text = config_text(&prepared.config_map)?;
+    if observed.config_map.as_deref().and_then(config_text) == Some(text) {
+        return None;
+    }
+    let wanted = image::of_stateful_set(&prepared.stateful_set);
+    let pods = observed.pods.iter().filter(|(_, pod)| image::of_pod(pod, observed.stateful_set.as_deref()) == wanted);
+    let addresses: Vec<_> = pods.filter_map(|(_, pod)| observed.broker(&pod.name_any())).collect();
+    let mut ready_first = observed.brokers();
+    ready_first.retain(|address| addresses.contains(address));
+    context.brokers.refusal_of(&ready_first, &credentials.admin_token, text).await
+}
+
+/// Applies the objects, and has the kubelets refresh the files that have changed. Returns the objects as the API server has them, and the
+/// failures that brokers can run with.
+pub(super) async fn apply(
+    prepared: Resources<Prepared>,
+    files: &Files,
+    valid: &ValidBroker,
+    observed: &Observed,
+    context: &Context,
+) -> Result<(Resources<Applied>, Vec<ApplyError>), Error> {
+    let applier = Applier {
+        client: &context.client,
+        broker: valid,
+        applied_versions: &context.applied_versions,
+        owner_refusals: &context.owner_refusals,
+        metrics: &context.metrics,
+    };
+    let applied = applier.apply(prepared, observed).await?;
+    mounted::hurry(files, valid, observed, context).await;
+    Ok(applied)
+}
+
+/// Writes the plan's patches of claims, before its step uses them. A claim that has changed meanwhile is left to the next reconcile.
+pub(super) async fn patch_claims(plan: &Plan, valid: &ValidBroker, context: &Context) -> Result<(), Error> {
+    for ClaimPatch { claim, patch } in &plan.claim_patches {
+        let write = |patch| patch_claim(claim, patch, valid, context);
+        let mut rest = patch.clone();
+        if rest["metadata"].as_object_mut().and_then(|metadata| metadata.remove("ownerReferences")).is_none() {
+            write(rest).await?;
+            continue;
+        }
+        let owned = Owned::of::<PersistentVolumeClaim>(valid, &valid.names.namespace);
+        context.owner_refusals.write(owned, write(patch.clone()), write(rest)).await?;
+    }
+    Ok(())
+}
+
+async fn patch_claim(claim: &str, patch: Value, valid: &ValidBroker, context: &Context) -> Result<(), ApplyError> {
+    let kind = "PersistentVolumeClaim";
+    let api: Api<PersistentVolumeClaim> = Api::namespaced(context.client.clone(), &valid.names.namespace);
+    match api.patch(claim, &PatchParams::default(), &Patch::Merge(patch)).await {
+        Ok(_) => context.metrics.wrote(kind),
+        Err(kube::Error::Api(status)) if status.code == 404 || status.code == 409 => {}
+        Err(source) => {
+            return Err(ApplyError::Api { kind: kind.to_owned(), name: claim.to_owned(), source: Box::new(source) });
+        }
+    }
+    Ok(())
+}
