@@ -17,6 +17,7 @@ pub mod openapi;
 mod strict;
 
 pub mod bans;
+pub mod bridges;
 pub mod message;
 pub mod settings;
 
