@@ -148,7 +148,7 @@ impl Shared {
     fn warn(&self, error: &anyhow::Error) {
         if let Some(left_out) = lock(&self.log_rate).admit(Instant::now()) {
             let (url, error) = (&self.settings.url, format!("{error:#}"));
-            tracing::warn!(url, error, left_out, "the login server does not decide");
+            tracing::warn!(url, error, left_out, "the login server has failed to accept or refuse a login");
         }
     }
 

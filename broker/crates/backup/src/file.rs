@@ -173,7 +173,9 @@ struct Records {
 
 impl Records {
     fn after(line: &[u8]) -> Result<Records> {
-        let Line::Header(mut header) = Line::decode(line)? else { bail!("it is no header") };
+        let Line::Header(mut header) = Line::decode(line)? else {
+            bail!("a backup must begin with a header, and this line is of another kind")
+        };
         let format = header.format.unwrap_or(1);
         ensure!(FORMATS.contains(&format), "format {format} is not 1 or 2; use the release that wrote it");
         header.queues.as_ref().map(QueuePolicy::check).transpose()?;

@@ -94,7 +94,7 @@ pub const LARGE_WILLS_BYTES_MAX: usize = 128 << 10;
 pub const WAITING_WILLS_BYTES_MAX: usize = 128 << 20;
 /// Connections that a worker compares with new bans in one turn.
 pub const BAN_CHECKS_MAX: usize = 2048;
-/// The most of them that it disconnects in one turn.
+/// Banned clients that a worker disconnects in one turn.
 pub const BAN_DISCONNECTS_MAX: usize = 128;
 /// Subscriptions of ended sessions that a worker removes in one turn, counted as [`FILTER_WORK`] says.
 pub const LEAVING_WORK_MAX: u64 = 512 * FILTER_WORK;
@@ -267,7 +267,7 @@ pub(crate) const ADMISSIONS_IN_A_ROW: usize = 5;
 pub const DISCONNECTS_BYTES_MAX: usize = 2 << 20;
 /// Milliseconds between two readings of a busy connection's counts. Its rates are of one to two such periods.
 pub const RATE_PERIOD_MS: u64 = 5_000;
-/// Such readings of one worker in one tick. The others are late, so their rates are of a longer time.
+/// Connections whose counts a worker reads for their rates in one tick. Further ones are read late, so their rates cover a longer time.
 pub const RATE_READINGS_PER_TICK_MAX: usize = 16_384;
 /// Slots of its table that a worker searches for an administrator before it serves its clients again.
 pub const SEARCH_SLOTS_MAX: usize = 16_384;

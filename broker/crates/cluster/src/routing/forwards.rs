@@ -61,7 +61,7 @@ struct Outgoing {
     linked: bool,
     /// The number of the last batch.
     sent: u64,
-    /// Messages that somebody waits for, and the others of their publishers.
+    /// Messages whose arrival a client waits for, and other messages of the same publishers, which must stay in order with them.
     awaited: Queue,
     /// QoS 0 messages, and messages that no client waits for.
     unawaited: Queue,

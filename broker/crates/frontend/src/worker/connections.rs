@@ -39,7 +39,7 @@ pub(crate) struct Connections {
     pub members: Members,
     /// The work for the end of this turn.
     pub turn: EndOfTurn,
-    /// Deliveries so far, and matches for which there was none.
+    /// This worker's cost of routing so far: it grows with each topic and each matching subscription, even one that gets no message.
     pub work: u64,
 }
 

@@ -164,7 +164,8 @@ impl Members {
         }
     }
 
-    /// The same from `tick` on, which is no earlier than that of the last call. If the member leaves before, the lease just returns.
+    /// Settles a lease when `tick` has come, which must be no earlier than that of the last call. If the member leaves before, the
+    /// lease returns to its group.
     pub(super) fn settle_at(&mut self, tick: u32, lease: GroupLease, verdict: Verdict) {
         if let Some(member) = self.all.get_mut(&lease.member) {
             member.credit.has_unsendable = true;
