@@ -104,7 +104,7 @@ impl<A: AsyncFn(BackupRequest) -> Result<BackupAnswer, Failure>> Backup<'_, A> {
     ) -> Result<Summary> {
         let (mut arrivals, mut first) = (self.arrivals(cut).await?, Some(self.load(ShardId(0)).await?));
         // Until an upgrade is finalized, the previous release must be able to restore the backup.
-        let groups = first.as_ref().is_some_and(|state| state.version().has_space_rule());
+        let groups = first.as_ref().is_some_and(|state| state.version().has_grouped_backups());
         let mut writer = Writer::new(output, Header { format: groups.then_some(2), ..header })?;
         let expected = cut.shards.iter().map(|shard| shard.records).sum();
         let mut tell =

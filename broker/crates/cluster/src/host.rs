@@ -9,13 +9,13 @@
 
 mod admin;
 mod barrier;
-mod budget;
 mod captures;
 mod fanout;
 mod frames;
 mod io;
 mod leader;
 mod leaders;
+mod legacy;
 mod losses;
 mod origin;
 pub(super) mod ports;
@@ -305,7 +305,7 @@ impl Shards for ShardHost {
                 );
             }
             ToCluster::CountOlder { connection, client_id }
-                if self.io.deps.directory.cluster_version().has_space_rule() =>
+                if self.io.deps.directory.cluster_version().has_session_queue_first() =>
             {
                 let shard = shard_of(&client_id);
                 request(

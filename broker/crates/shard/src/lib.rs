@@ -11,6 +11,7 @@ pub mod ban;
 pub mod bus;
 mod command;
 mod inspection;
+mod legacy;
 pub mod limits;
 pub mod message_queue;
 mod outbox;
@@ -43,7 +44,7 @@ pub use command::{
 pub use inspection::{
     SessionList, SharedGroup, SharedGroups, StoredSession, Subscribed, Subscribers, Subscriptions, SubscriptionsOf,
 };
-pub use queue::budget::QueueUsage;
+pub use legacy::disk_budget::QueueUsage;
 pub use queue::long_queues::LongQueue;
 pub use queue::peek::{PeekedMessage, QueuePlace, QueueRead, QueuedId};
 pub use queue::removal::Removal;

@@ -12,6 +12,7 @@ mod declaration;
 mod dispatch;
 mod finished;
 mod group;
+mod legacy;
 mod members;
 mod metadata;
 mod offsets;
@@ -89,7 +90,8 @@ impl MessageQueues {
 
     /// When a partition has next to trim its history, or to be swept.
     pub(crate) fn next_due_ms(&self, version: ClusterVersion) -> Option<u64> {
-        let sweeps = self.partitions.values().filter(|_| version.has_space_rule()).filter_map(Partition::sweep_due_ms);
+        let sweeps =
+            self.partitions.values().filter(|_| version.has_backlog_gaps()).filter_map(Partition::sweep_due_ms);
         self.partitions.values().filter_map(Partition::history_due_ms).chain(sweeps).min()
     }
 
@@ -99,11 +101,11 @@ impl MessageQueues {
         for partition in self.partitions.values_mut().filter(is_due) {
             *work += partition.log.work();
             partition.trim_history(now_ms, &mut self.totals);
-            if version.has_space_rule() {
+            if version.has_backlog_gaps() {
                 partition.trim_finished(now_ms, &mut self.totals);
             }
         }
-        if version.has_space_rule() {
+        if version.has_backlog_gaps() {
             self.begin_sweeps(now_ms);
         }
     }
@@ -156,12 +158,12 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         match command {
-            _ if self.version < ClusterVersion::V4 => return Some(Outcome::Refused(Refusal::Unavailable)),
+            _ if !self.version.has_message_queues() => return Some(Outcome::Refused(Refusal::Unavailable)),
             QueueCommand::Declare { catalog, shard, shards }
                 if catalog.revision > self.message_queues.catalog.revision =>
             {
                 self.work += catalog.queues.len() + self.message_queues.members.len();
-                if self.version.has_space_rule() {
+                if self.version.has_backlog_gaps() {
                     // A new group, or a new history, must not bring finished messages back.
                     let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
                     partitions.values_mut().for_each(|partition| partition.discard_finished(totals));
@@ -203,7 +205,7 @@ impl Shard {
             Some(overflow) if !is_moved || overflow != Overflow::Refuse => partition.turn_away(overflow),
             _ => partition.make_room(bytes, free, self.version, totals),
         };
-        if self.version.has_space_rule() {
+        if self.version.has_backlog_gaps() {
             partition.end_restored_ids();
         }
         match admission {

@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::flow::Amount;
 
 use crate::limits;
@@ -160,45 +159,6 @@ impl QueuePolicy {
         QueuePolicy { messages_max, bytes_max, per_shard, ..QueuePolicy::default() }
     }
 
-    /// The policy as a cluster of this version can have it. Before version 4, whole queues are in snapshots, so [`limits::UNLIMITED`]
-    /// stands for the default of those versions.
-    ///
-    /// # Errors
-    /// The first value that needs a later version.
-    pub fn for_version(mut self, version: ClusterVersion) -> Result<QueuePolicy, PolicyError> {
-        if version >= ClusterVersion::V4 {
-            return Ok(self);
-        }
-        let limit = |path: &str, key: &str, value: &mut u64, default: u64, most: u64| match *value {
-            limits::UNLIMITED => {
-                *value = default;
-                Ok(())
-            }
-            value if value > most => {
-                let remedy = format!(
-                    "cluster version {version} allows {most}; finish the upgrade with `mqtt-broker ctl finalize`"
-                );
-                wrong(path, key, value, &remedy)
-            }
-            _ => Ok(()),
-        };
-        let (default, messages, bytes) =
-            (QueuePolicy::default(), limits::QUEUES_MESSAGES_MAX, limits::QUEUES_BYTES_MAX);
-        limit("queues", "messages_max", &mut self.messages_max, default.messages_max, messages)?;
-        limit("queues", "bytes_max", &mut self.bytes_max, default.bytes_max, bytes)?;
-        let (value, most) = (&mut self.per_shard.queue_bytes_max, *limits::SHARD_QUEUE_BYTES_RANGE.end());
-        limit("queues.per_shard", "queue_bytes_max", value, default.per_shard.queue_bytes_max, most)?;
-        for (index, class) in Arc::make_mut(&mut self.classes).iter_mut().enumerate() {
-            let path = format!("queues.classes[{index}]");
-            class
-                .messages_max
-                .iter_mut()
-                .try_for_each(|value| limit(&path, "messages_max", value, messages, messages))?;
-            class.bytes_max.iter_mut().try_for_each(|value| limit(&path, "bytes_max", value, bytes, bytes))?;
-        }
-        Ok(self)
-    }
-
     /// Checks all values.
     ///
     /// # Errors
@@ -338,7 +298,7 @@ fn within(path: &str, key: &str, value: Option<u64>, range: RangeInclusive<u64>)
     }
 }
 
-fn wrong(path: &str, key: &str, value: impl std::fmt::Display, remedy: &str) -> Result<(), PolicyError> {
+pub(crate) fn wrong(path: &str, key: &str, value: impl std::fmt::Display, remedy: &str) -> Result<(), PolicyError> {
     Err(PolicyError { key: format!("{path}.{key}"), value: value.to_string(), remedy: remedy.to_owned() })
 }
 

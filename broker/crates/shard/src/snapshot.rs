@@ -173,10 +173,10 @@ impl Shard {
         head.extend(retained_messages);
         self.unassigned.finish(unassigned, &mut head);
         head.push(&(self.publisher_epochs.all(), leases));
-        if self.version >= ClusterVersion::V3 {
+        if self.version.has_exchange_digests() {
             head.push(&digests);
         }
-        if self.version >= ClusterVersion::V4 {
+        if self.version.has_long_queues() {
             head.extend(backlogs);
         }
         if let Some(space) = space {
@@ -269,8 +269,8 @@ impl Shard {
         let version =
             version.ok_or_else(|| invalid(format!("version {first} is not known; run the release that wrote it")))?;
         let (state, rest) = postcard::take_from_bytes::<State>(rest).map_err(unreadable)?;
-        let (digests, rest) = take_if::<Digests>(version >= ClusterVersion::V3, rest).map_err(unreadable)?;
-        let (backlogs, rest) = take_if::<Backlogs>(version >= ClusterVersion::V4, rest).map_err(unreadable)?;
+        let (digests, rest) = take_if::<Digests>(version.has_exchange_digests(), rest).map_err(unreadable)?;
+        let (backlogs, rest) = take_if::<Backlogs>(version.has_long_queues(), rest).map_err(unreadable)?;
         let (space, rest) = take_if::<SpaceRecord>(version.has_space_rule(), rest).map_err(unreadable)?;
         let messages = stored(&self.spill_buffer, &state.messages, bytes.slice_ref(rest))
             .ok_or_else(|| invalid("it is longer or shorter than it says".into()))?;

@@ -2,6 +2,7 @@
 
 mod absence;
 mod backlogs;
+mod disk_budget;
 mod exactly_once;
 mod golden;
 mod inspection;

@@ -1,6 +1,5 @@
 //! The restore of a backup in the control state: a cluster that is bootstrapped for one serves nobody until it is complete.
 
-use mqtt_model::cluster_version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 
 use crate::control::state::{Control, ControlAnswer};
@@ -43,9 +42,7 @@ impl Control {
     pub(super) fn step_restore(&mut self, step: &RestoreStep) -> Result<bool, ControlAnswer> {
         let before = self.restore.clone();
         match (step, &mut self.restore) {
-            (RestoreStep::Expect(restorer), restore)
-                if self.cluster == 0 && self.cluster_version >= ClusterVersion::V4 =>
-            {
+            (RestoreStep::Expect(restorer), restore) if self.cluster == 0 && self.cluster_version.has_restores() => {
                 *restore = restorer.clone().map(|restorer| Restore { restorer, backup: None, is_complete: false });
             }
             (RestoreStep::Begin(backup), Some(restore))
@@ -64,6 +61,8 @@ impl Control {
 
 #[cfg(test)]
 mod tests {
+    use mqtt_model::cluster_version::ClusterVersion;
+
     use super::RestoreStep::{Begin, Complete, Expect};
     use super::*;
 

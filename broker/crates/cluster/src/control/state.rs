@@ -473,7 +473,7 @@ impl Control {
         &mut self,
         change: impl FnOnce(&mut Catalog, u32) -> Result<bool, CatalogError>,
     ) -> Result<bool, ControlAnswer> {
-        if self.cluster_version < ClusterVersion::V4 {
+        if !self.cluster_version.has_message_queues() {
             return Err(ControlAnswer::Refused);
         }
         let recoveries = self.recovery_number();
@@ -481,7 +481,7 @@ impl Control {
     }
 
     fn change_bans(&mut self, change: &BanChange, now_ms: u64) -> Result<bool, ControlAnswer> {
-        if self.cluster_version < ClusterVersion::V4 {
+        if !self.cluster_version.has_bans() {
             return Err(ControlAnswer::Refused);
         }
         match self.bans.change(change, now_ms) {

@@ -25,7 +25,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::encoding::encoded;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, NodeId, NodeIncarnation, ShardId};
@@ -50,9 +49,9 @@ use self::sessions::OverflowLog;
 use self::space::Reporting;
 use self::wills::Wills;
 use crate::control::status::Overflows;
-use crate::host::budget::Levels;
 use crate::host::frames::ShardFrame;
 use crate::host::io::Io;
+use crate::host::legacy::disk_budget::Levels;
 use crate::host::origin::{LeaderRequest, OriginPort, ReplyTo};
 use crate::host::space::Stores;
 
@@ -400,22 +399,9 @@ impl Leader {
         });
         differences.into_iter().flatten().for_each(|command| self.submit(command));
         self.propose_catalog();
-        self.propose_budget();
+        let budget = self.shared.borrow().levels.proposal(&self.io, &self.group);
+        budget.into_iter().for_each(|command| self.submit(command));
         self.tick_space();
-    }
-
-    /// Proposes the lowest level of the replicas that can be reached; also the same again, while the queues are beyond it.
-    fn propose_budget(&self) {
-        // If the shard has an older version, `SetVersion` is ahead of this command in the same stream.
-        if self.read(Shard::version).max(self.io.deps.directory.cluster_version()) != ClusterVersion::V4 {
-            return;
-        }
-        let budget = self.read(Shard::last_queue_budget);
-        let voters = self.group.replication_status().voters.into_iter().filter(|node| self.io.linked(*node).is_some());
-        let lowest = self.shared.borrow().levels.lowest(voters);
-        if let Some(bytes) = lowest.filter(|bytes| Some(*bytes) != budget || self.read(Shard::is_over_budget)) {
-            self.submit(Command::SetQueueBudget(bytes));
-        }
     }
 
     /// Proposes the cluster version, if the shard has an older one.

@@ -87,7 +87,7 @@ impl ShardHost {
                 });
             }
             SessionRequest::Remove(client_id, removal, answer) => match self.io.deps.directory.cluster_version() {
-                version if version < ClusterVersion::V4 => _ = answer.send(Err(version)),
+                version if !version.has_queue_removal() => _ = answer.send(Err(version)),
                 _ => {
                     let shard = self.io.shard_of_client(&client_id);
                     self.origin().administer(shard, Command::DropQueued { client_id, removal }, answer, Ok);

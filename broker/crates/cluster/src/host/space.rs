@@ -13,11 +13,15 @@ use mqtt_storage::{Fill, QueueRoom};
 use serde::{Deserialize, Serialize};
 
 use self::rule::Plan;
-use crate::host::budget::{SLACK_PARTS, usable};
 use crate::host::frames::ShardFrame;
 use crate::host::io::Io;
 use crate::host::replicas::Replicas;
 
+/// Queues leave one part in so many of the room to segments that wait to be removed, and to growth until the next limit is in force.
+pub(super) const SLACK_PARTS: u64 = 8;
+/// Other files have *crowded out* the queues if they leave less than one part in so many of the room, and less than so many bytes.
+const CROWDED_PARTS: u64 = 4;
+const CROWDED_BYTES: u64 = 128 << 20;
 /// A capacity is announced when it has changed by one part in so many.
 const CHANGE_PARTS: u64 = 128;
 /// One part in so many of the limit stays as headroom when anything but growth has used that up.
@@ -289,6 +293,12 @@ fn strictest(mut one: Limits, other: Limits) -> Limits {
         droppable_bytes_max: lower(one.droppable_bytes_max, other.droppable_bytes_max),
         full_queues: one.full_queues,
     }
+}
+
+/// The room to plan with. Queues that are crowded out drop nothing for that: the node becomes full, and the others go on.
+pub(super) fn usable(room: QueueRoom) -> QueueRoom {
+    let is_crowded_out = room.now_bytes < CROWDED_BYTES.min(room.alone_bytes / CROWDED_PARTS);
+    if is_crowded_out { QueueRoom { now_bytes: room.alone_bytes, ..room } } else { room }
 }
 
 #[cfg(test)]

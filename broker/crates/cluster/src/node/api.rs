@@ -508,9 +508,9 @@ pub enum QueueError {
     /// The catalog refuses the change.
     #[error(transparent)]
     Refused(#[from] CatalogError),
-    /// The cluster has a version before 4.
+    /// The cluster has a version without message queues.
     #[error(
-        "message queues need cluster version 4, and this cluster has {0}; finish the upgrade with `mqtt-broker ctl finalize`"
+        "message queues need {}", .0.upgrade_advice(ClusterVersion::has_message_queues)
     )]
     Version(ClusterVersion),
     /// No majority has answered, or another change came in between.

@@ -42,9 +42,9 @@ pub enum BanFailure {
     /// The control group refuses the change.
     #[error(transparent)]
     Refused(#[from] BanError),
-    /// The cluster has a version before 4.
+    /// The cluster has a version without bans.
     #[error(
-        "bans need cluster version 4, and this cluster has {0}; finish the upgrade with `mqtt-broker ctl finalize`"
+        "bans need {}", .0.upgrade_advice(ClusterVersion::has_bans)
     )]
     Version(ClusterVersion),
     /// No majority has answered; a change may still take effect.
@@ -93,7 +93,7 @@ impl ClusterNode {
             loop {
                 match self.current_control().filter(|_| self.has_lease()).map(|control| control.cluster_version) {
                     // The leader may run a release that cannot confirm anything.
-                    Some(version) if version < ClusterVersion::V4 => return Err(BanFailure::Version(version)),
+                    Some(version) if !version.has_bans() => return Err(BanFailure::Version(version)),
                     Some(_) if let Ok(control) = self.confirmed_control().await => return Ok(control),
                     _ => sleep(LEADER_POLL).await,
                 }

@@ -4,7 +4,6 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::encoding::encoded;
 use mqtt_model::identity::{ShardId, stable_hash};
 use mqtt_shard::QueuePolicy;
@@ -108,7 +107,7 @@ impl ClusterNode {
     ) -> Result<Catalog, QueueError> {
         self.current_catalog().await?;
         let version = self.cluster_version();
-        if version < ClusterVersion::V4 {
+        if !version.has_message_queues() {
             return Err(QueueError::Version(version));
         }
         if let Some(ControlAnswer::Done(version)) = self.command(request).await {

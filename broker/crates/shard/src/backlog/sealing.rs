@@ -141,7 +141,7 @@ impl Sealing {
     /// What [`Sealing::join`] may spend: items to visit, and bytes to add. `None` if another copy of the messages would be small.
     pub(crate) fn allowance(&self) -> Option<Amount> {
         let items = SEARCHED_ITEMS_MAX.min(self.shared_bytes / SHARED_BYTES_PER_ITEM);
-        (self.version.has_space_rule() && self.shared_bytes >= limits::RUN_BYTES_MIN)
+        (self.version.has_shared_copies() && self.shared_bytes >= limits::RUN_BYTES_MIN)
             .then_some(Amount { items, bytes: JOINED_BYTES_MAX })
     }
 

@@ -6,7 +6,6 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{ClientId, Map};
 use mqtt_model::message::{EncodedMessage, Message, QoS, Subscription};
 use mqtt_model::shared_subscription::{Kind, Member, shared_filter};
@@ -81,10 +80,10 @@ impl Restore {
 
 impl Shard {
     pub(crate) fn restore_batch(&mut self, batch: RestoreBatch, effects: &mut Vec<Effect>) -> Restored {
-        if self.version < ClusterVersion::V4 || self.catalog_revision() < batch.catalog_revision {
+        if !self.version.has_restores() || self.catalog_revision() < batch.catalog_revision {
             return self.restore.answer(Some(Obstacle::Settings));
         }
-        if self.version.has_space_rule() && self.restore.records == 0 && batch.first == GROUPED_FIRST {
+        if self.version.has_grouped_backups() && self.restore.records == 0 && batch.first == GROUPED_FIRST {
             self.restore.records = GROUPED_FIRST;
         }
         if self.restore.records >= GROUPED_FIRST && batch.first < GROUPED_FIRST {

@@ -80,7 +80,7 @@ impl MessageQueues {
         self.partitions.values().filter(|partition| catalog.by_id(partition.id.queue).is_some()).flat_map(
             move |partition| {
                 let offsets = partition.log.end() - partition.log.first();
-                let has_gaps = version.has_space_rule() && (partition.kept().items as u64) < offsets;
+                let has_gaps = version.has_backlog_gaps() && (partition.kept().items as u64) < offsets;
                 let record = move |item: Item| {
                     (!has_gaps || partition.is_kept(item.offset)).then(|| partition.record_of(&item, has_gaps))
                 };

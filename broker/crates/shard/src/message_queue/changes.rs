@@ -4,6 +4,7 @@ use super::MessageQueues;
 use super::address::{PartitionAddress, PartitionId};
 use super::command::{Change, Start};
 use super::metadata::Origin;
+use super::partition::Partition;
 use crate::backlog::run::Item;
 use crate::command::{Effect, Outcome};
 use crate::limits;
@@ -34,7 +35,7 @@ impl Shard {
             return None;
         };
         self.work += partition.log.work() + items.len();
-        if self.version.has_space_rule() {
+        if self.version.has_backlog_gaps() {
             // A seek must not bring finished messages back.
             partition.discard_finished(totals);
         }
@@ -71,17 +72,11 @@ impl Shard {
             return Outcome::NotFound;
         };
         items.retain(|item| item.offset < below && self.traffic.bytes() < limits::SHARD_OUTBOX_BYTES_MAX / 2);
-        // Dead letters that all readers of this queue have acknowledged are dealt with.
-        let finished_to = if partition.groups.is_empty() { 0 } else { partition.finished_to() };
-        let (end, has_gaps) = (items.last().map_or(0, |last| last.offset + 1), self.version.has_space_rule());
-        if has_gaps {
-            let count = items
-                .extract_if(.., |item| partition.is_unfinished(item.offset) && item.expires_at_ms() <= self.now_ms)
-                .count();
-            partition.sweep.expired += count as u64;
-            self.dropped_queue_expired += count as u64;
+        let end = items.last().map_or(0, |last| last.offset + 1);
+        match self.version.has_backlog_gaps() {
+            true => self.dropped_queue_expired += partition.retain_redrivable(&mut items, self.now_ms),
+            false => partition.retain_redrivable_without_gaps(&mut items),
         }
-        items.retain(|item| if has_gaps { partition.is_unfinished(item.offset) } else { item.offset >= finished_to });
         let ids: Vec<_> = items.iter().map(|item| partition.message_id(item.offset)).collect();
         partition.drop_below(end, totals);
         let mut moved = 0;
@@ -98,13 +93,24 @@ impl Shard {
                     self.send_to_queue(failed_in.0, message, origin, failed_in, effects);
                     moved += 1;
                 }
-                None if has_gaps && Origin::parse(&address).is_none() => {
+                None if self.version.has_message_metadata() && Origin::parse(&address).is_none() => {
                     self.append(id, message.with_recipient(Origin::append(Some(origin), address.clone())).into(), true);
                 }
                 None => _ = self.append(id, item.message, true),
             }
         }
         stored(moved)
+    }
+}
+
+impl Partition {
+    /// Leaves out the dead letters that all readers of this queue have acknowledged, and the expired ones, whose number it returns.
+    fn retain_redrivable(&mut self, items: &mut Vec<Item>, now_ms: u64) -> u64 {
+        let has_expired = |item: &mut Item| self.is_unfinished(item.offset) && item.expires_at_ms() <= now_ms;
+        let expired = items.extract_if(.., has_expired).count() as u64;
+        self.sweep.expired += expired;
+        items.retain(|item| self.is_unfinished(item.offset));
+        expired
     }
 }
 

@@ -5,7 +5,6 @@ mod encoding;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::protocol::parse_filter;
 use serde::{Deserialize, Serialize};
 
@@ -139,25 +138,6 @@ impl Declaration {
             }
         }
         Ok(())
-    }
-
-    /// The declaration as a cluster of this version can store it: before version 5, every prefetch is fixed.
-    ///
-    /// # Errors
-    /// If it asks for something that the version does not have.
-    #[doc(hidden)]
-    pub fn for_version(mut self, version: ClusterVersion) -> Result<Declaration, PolicyError> {
-        if version.has_space_rule() {
-            return Ok(self);
-        }
-        if let Some(index) = self.groups.iter().position(|group| group.metadata) {
-            let remedy = format!(
-                "it needs cluster version 5, and this cluster has {version}; finish the upgrade with `mqtt-broker ctl finalize`"
-            );
-            wrong(&format!("groups[{index}].metadata"), true, remedy)?;
-        }
-        self.groups.iter_mut().for_each(|group| group.adaptive_prefetch = false);
-        Ok(self)
     }
 
     fn check_filters(&self) -> Result<(), PolicyError> {

@@ -53,7 +53,7 @@ impl Shard {
         let group = partition.groups.get_mut(name)?;
         group.sleep();
         let declaration = partition.queue.declaration.group(name)?;
-        let (has_metadata, mut attempts) = (declaration.metadata && self.version.has_space_rule(), Vec::new());
+        let (has_metadata, mut attempts) = (declaration.metadata && self.version.has_message_metadata(), Vec::new());
         let lease = |(node, membership): MemberKey, offset: u64, job: &Job| {
             if self.traffic.bytes() >= limits::SHARD_OUTBOX_BYTES_MAX / 2 {
                 return None;
@@ -69,7 +69,7 @@ impl Shard {
                 add_metadata(fields, origin, attempt);
                 attempts.push((offset, attempt));
             }
-            let kind = match (declaration.adaptive_prefetch && self.version.has_space_rule(), job.failures) {
+            let kind = match (declaration.adaptive_prefetch && self.version.has_adaptive_prefetch(), job.failures) {
                 (false, _) => LeaseKind::Fixed,
                 (true, 0) => LeaseKind::Paced,
                 (true, _) => LeaseKind::PacedRetry,
@@ -106,7 +106,7 @@ impl Shard {
         let index = PartitionId::index_of(&message.topic, queue.declaration.partitions);
         let address = PartitionAddress { partition: PartitionId { queue: queue.id, index }, group: Some(failed_in) };
         let to = Destination::Shard(queue.shard(index, self.message_queues.shards));
-        let recipient = Origin::append(self.version.has_space_rule().then_some(origin), address.text());
+        let recipient = Origin::append(self.version.has_message_metadata().then_some(origin), address.text());
         let message = Stored::new(&self.spill_buffer, &message.with_recipient(recipient), self.now_ms);
         self.traffic.put(to, OutboxEntry { message, behalf: OnBehalfOf::Nobody }, self.recoveries());
         effects.push(Effect::Relayable(to));
@@ -118,7 +118,7 @@ impl Shard {
         for id in candidates.select(|id| partitions.get(id).map_or(0, |partition| partition.log.tail_bytes())) {
             let Some(partition) = partitions.get_mut(&id) else { continue };
             let was_read = partition.log.tail().next().is_some_and(|(first, _)| first < partition.read_to());
-            were_read.extend((was_read && self.version.has_space_rule()).then_some(id));
+            were_read.extend((was_read && self.version.has_backlog_gaps()).then_some(id));
             sealing.add(&mut partition.log, totals);
         }
         self.work += sealing.finish(&mut self.segment_io, totals);

@@ -184,7 +184,7 @@ impl Shard {
             }
             MemberCommand::Credit(credit) => {
                 self.work += self.message_queues.partitions.len();
-                if self.version.has_space_rule()
+                if self.version.has_adaptive_prefetch()
                     && let Some(known) = self.message_queues.members.get(&member).cloned()
                 {
                     self.message_queues.put_member(member, Member { credit: Some(credit), ..known });
@@ -192,7 +192,12 @@ impl Shard {
             }
             MemberCommand::Suspend { successor, sent } => {
                 self.work += self.message_queues.partitions.len() + self.message_queues.leases.len() / 8;
-                self.message_queues.replace(member, successor, &sent, self.version.has_space_rule().then_some(0));
+                self.message_queues.replace(
+                    member,
+                    successor,
+                    &sent,
+                    self.version.has_adaptive_prefetch().then_some(0),
+                );
             }
             MemberCommand::Leave => {
                 self.work += self.message_queues.partitions.len() + self.message_queues.leases.len() / 16;

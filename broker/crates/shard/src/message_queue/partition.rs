@@ -195,7 +195,7 @@ impl Partition {
                 break;
             }
             let is_history = first < self.acknowledged_to();
-            if can_fit && !is_history && version.has_space_rule() && self.give_way(totals) {
+            if can_fit && !is_history && version.has_backlog_gaps() && self.give_way(totals) {
                 continue;
             }
             if !can_fit || self.log.is_empty() || !(is_history || overflow == Overflow::DropOldest) {
@@ -241,7 +241,7 @@ impl Partition {
     pub(super) fn follow_groups(&mut self, now_ms: u64, version: ClusterVersion, totals: &mut QueueTotals) {
         self.drop_below(if self.keeps_history() { 0 } else { self.finished_to() }, totals);
         let has_read_a_run = || self.log.oldest_run().is_some_and(|run| run.span().end <= self.read_to());
-        let may_have_finished = || version.has_space_rule() && has_read_a_run() && self.finished_at_most().items > 0;
+        let may_have_finished = || version.has_backlog_gaps() && has_read_a_run() && self.finished_at_most().items > 0;
         if self.state.check_ms.is_none() && (self.keeps_history() || may_have_finished()) {
             self.state.check_ms = Some(now_ms + HISTORY_CHECK_MS);
         }

@@ -43,7 +43,7 @@ impl Shard {
                 let is_for_another = !is_dead_letter && failed_in.is_some_and(|(_, only)| only != name);
                 let has_expired = message.expires_at_ms.is_some_and(|at_ms| at_ms <= self.now_ms);
                 if is_for_another || has_expired {
-                    expired.extend((!is_for_another && self.version.has_space_rule()).then_some(item));
+                    expired.extend((!is_for_another && self.version.has_backlog_gaps()).then_some(item));
                     continue;
                 }
                 let topic = delivered_topic(&message, is_dead_letter);
@@ -72,19 +72,21 @@ impl Shard {
 
     /// Has a group read again in this entry if it should. `has_leased_all`: its members have all that they can get of its window.
     pub(super) fn plan_read(&mut self, id: PartitionId, name: &str, has_leased_all: bool) -> Option<()> {
-        let (plenty_bytes, parks) = (self.heads_bytes_plenty(), self.version.has_space_rule());
+        let plenty_bytes = self.heads_bytes_plenty();
         let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
         let partition = partitions.get_mut(&id)?;
         let group = partition.groups.get_mut(name)?;
         let passed_runs = std::mem::take(&mut group.passed_runs);
         group.hot_topics = None;
         group.next_read(partition.log.end()).filter(|_| has_leased_all)?;
+        if !self.version.has_parking() {
+            return group.plan_read_without_parking(totals, plenty_bytes, passed_runs);
+        }
         let hot_topics = match group.may_read(totals, plenty_bytes) {
             true => None,
-            false if parks => Some(group.look_ahead(totals, plenty_bytes, &mut self.work)?),
-            false => return None,
+            false => Some(group.look_ahead(totals, plenty_bytes, &mut self.work)?),
         };
-        if parks && passed_runs >= PASSED_RUNS_MAX {
+        if passed_runs >= PASSED_RUNS_MAX {
             partition.sweep.has_paused_group = true;
         } else {
             (group.hot_topics, group.passed_runs) = (hot_topics, passed_runs);

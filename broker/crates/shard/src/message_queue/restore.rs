@@ -37,7 +37,7 @@ impl MessageQueues {
 impl Shard {
     pub(crate) fn restore_stored(&mut self, record: StoredRecord) {
         let restoring = &mut self.message_queues.restoring;
-        match self.version.has_space_rule() && (record.offset().is_some() || !restoring.is_empty()) {
+        match self.version.has_backlog_gaps() && (record.offset().is_some() || !restoring.is_empty()) {
             true => restoring.push(record),
             false => _ = self.append_restored(record),
         }
@@ -83,7 +83,7 @@ impl Shard {
 
     /// Appends a message, and moves on the groups that have read it.
     fn append_restored(&mut self, record: StoredRecord) -> Option<()> {
-        let (origin, has_space_rule) = (record.origin(), self.version.has_space_rule());
+        let (origin, version) = (record.origin(), self.version);
         let StoredRecord { queue, index, message, stored_at_ms, failed_in, finished_by, begun_by } = record;
         let id = self.message_queues.id_of(&queue, index)?;
         let MessageQueues { partitions, totals, candidates, .. } = &mut self.message_queues;
@@ -94,7 +94,8 @@ impl Shard {
             .or_else(|| (at_ms != stored_at_ms).then(|| Origin { id: partition.message_id(offset), stored_at_ms }));
         let address =
             PartitionAddress { partition: id, group: failed_in.as_ref().map(|(queue, group)| (&**queue, &**group)) };
-        let message = message.with_recipient(Origin::append(origin.filter(|_| has_space_rule), address.text()));
+        let message =
+            message.with_recipient(Origin::append(origin.filter(|_| version.has_message_metadata()), address.text()));
         let queued = queued(Stored::new(&self.spill_buffer, &message, at_ms));
         let (bytes, readers) = (queued.size(), finished_by.into_iter().map(|name| (name, None)));
         for (name, failures) in readers.chain(begun_by.into_iter().map(|(name, failures)| (name, Some(failures)))) {
@@ -105,7 +106,8 @@ impl Shard {
             let Some(failures) = failures else { continue };
             let topic = delivered_topic(&queued.message.encoded().view(), partition.queue.declaration.dead_letters);
             // A backup does not tell parked messages from those in a window.
-            if has_space_rule && (group.begun().bytes >= limits::RUN_BYTES_MAX || group.parked.has_topic(&topic)) {
+            if version.has_parking() && (group.begun().bytes >= limits::RUN_BYTES_MAX || group.parked.has_topic(&topic))
+            {
                 group.parked.add(&topic, offset, bytes, Deliveries { failures, attempts: 0 });
             } else {
                 let job =

@@ -1,7 +1,6 @@
 //! How QoS 2 commands change a shard: exchanges begin and end, and messages and wills leave and arrive, each exactly
 //! once.
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{ClientId, NodeIncarnation, ShardId};
 use mqtt_model::message::{EncodedMessage, Message};
 
@@ -54,7 +53,7 @@ impl Shard {
         }
         let number = self.traffic.next_exchange();
         let behalf = OnBehalfOf::Exchange { client_id: client_id.clone(), packet_id, number };
-        let digest = (self.version >= ClusterVersion::V3).then(|| Digest::of(&message));
+        let digest = self.version.has_exchange_digests().then(|| Digest::of(&message));
         let sent = self.fanout(message, fanout, &behalf, effects);
         let pending = Pending { requester, outstanding: sent.outstanding, stored: sent.stored, refused: None };
         let settled = (pending.outstanding == 0).then(|| pending.outcome());

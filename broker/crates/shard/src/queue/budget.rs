@@ -1,7 +1,5 @@
-//! The room for the queues of a shard: `queues.per_shard.queue_bytes_max` if that is set, and otherwise the disk budget of cluster
-//! version 4. Under the [space rule](crate::space) only its memory limits a shard.
-
-use mqtt_model::cluster_version::ClusterVersion;
+//! The room for the queues of a shard: `queues.per_shard.queue_bytes_max` if that is set. Otherwise the [space rule](crate::space)
+//! applies, and only its memory limits a shard. Until a store has set limits, the shard has a budget of its own.
 
 use crate::limits;
 use crate::state_machine::Shard;
@@ -25,17 +23,6 @@ pub(crate) struct Room {
     pub unprotected: Option<usize>,
 }
 
-/// The disk that the queues of a shard take.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct QueueUsage {
-    /// All of them.
-    pub bytes: u64,
-    /// The part that a lower budget would not free.
-    pub protected_bytes: u64,
-    /// The part that is in snapshots, not in queue segments.
-    pub resident_bytes: u64,
-}
-
 /// How many more bytes a queue that may not drop can get, if it has `own` and `free` are left. A small one always has some room.
 pub(crate) fn protected_room(own: usize, free: usize) -> usize {
     let of_budget = free.saturating_mul(PROTECTED_TO_FREE).saturating_sub(own) / (PROTECTED_TO_FREE + 1);
@@ -44,10 +31,10 @@ pub(crate) fn protected_room(own: usize, free: usize) -> usize {
 
 impl Shard {
     pub(crate) fn room(&self) -> Room {
-        let (others, configured) = (self.bytes_beside_queues(), self.queue_policy.per_shard.queue_bytes());
-        if self.version < ClusterVersion::V4 {
-            return Room { others, bytes_max: configured, unprotected: None };
+        if !self.version.has_long_queues() {
+            return self.room_of_short_queues();
         }
+        let (others, configured) = (self.bytes_beside_queues(), self.queue_policy.per_shard.queue_bytes());
         let resident_max = self.sealed_bytes() + limits::SHARD_RESIDENT_BYTES_MAX;
         if self.space.limits().is_some() {
             return Room { others, bytes_max: resident_max, unprotected: Some(limits::UNLIMITED as usize) };
@@ -67,7 +54,7 @@ impl Shard {
         room.unprotected.unwrap_or_else(|| room.bytes_max.saturating_sub(self.protected_bytes()))
     }
 
-    fn protected_bytes(&self) -> usize {
+    pub(crate) fn protected_bytes(&self) -> usize {
         self.bytes_beside_queues() + self.queued.protected_share()
     }
 
@@ -85,41 +72,10 @@ impl Shard {
         of_budget.min(limits::HEADS_BYTES_PLENTY as u64) as usize
     }
 
-    pub(crate) fn set_queue_budget(&mut self, bytes: u64) {
-        (self.budget_bytes, self.next_relief_ms) = (Some(bytes), 0);
-        if self.needs_relief(0) {
-            self.begin_relief(None);
-        }
-    }
-}
-
-/// Queries of the shard's leader and of its node.
-impl Shard {
     /// The disk budget, unless a setting is the limit.
     pub fn queue_budget(&self) -> Option<u64> {
         let applies =
-            self.version >= ClusterVersion::V4 && self.queue_policy.per_shard.queue_bytes_max == limits::UNLIMITED;
+            self.version.has_long_queues() && self.queue_policy.per_shard.queue_bytes_max == limits::UNLIMITED;
         applies.then(|| self.budget_bytes.unwrap_or(limits::SHARD_QUEUE_BYTES_MAX as u64))
-    }
-
-    /// The disk budget that was set last, also if a setting is the limit.
-    pub fn last_queue_budget(&self) -> Option<u64> {
-        self.budget_bytes
-    }
-
-    /// Whether the queues are beyond the disk budget, and some can shrink.
-    pub fn is_over_budget(&self) -> bool {
-        self.queue_budget().is_some() && self.needs_relief(0)
-    }
-
-    /// The disk that the queues take.
-    pub fn queue_usage(&self) -> QueueUsage {
-        let bytes = self.stored_bytes();
-        let protected_bytes = if self.queue_budget().is_some() { self.protected_bytes() } else { bytes };
-        QueueUsage {
-            bytes: bytes as u64,
-            protected_bytes: protected_bytes as u64,
-            resident_bytes: (bytes - self.sealed_bytes()) as u64,
-        }
     }
 }

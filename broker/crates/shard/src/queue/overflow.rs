@@ -1,6 +1,5 @@
 //! The handling of messages for a full queue, under the settings of `queue_policy`.
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::QoS;
 
@@ -174,7 +173,7 @@ impl Shard {
         }
         if fits {
             self.queued.add(session.account(), &queued);
-            match self.version >= ClusterVersion::V4 {
+            match self.version.has_long_queues() {
                 true => self.backlogs.push(session, queued, self.now_ms, head_bytes_max),
                 false => session.durable.queue.push(queued),
             }

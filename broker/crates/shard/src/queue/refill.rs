@@ -189,7 +189,7 @@ impl Shard {
     /// that would copy what the readers have in memory.
     fn is_worth_sealing(&self) -> bool {
         let bytes = self.queued.resident_bytes().saturating_sub(self.queued.interned().bytes());
-        !self.version.has_space_rule() || (self.backlogs.has_grown && bytes >= limits::SEGMENT_BYTES / 2)
+        !self.version.has_shared_copies() || (self.backlogs.has_grown && bytes >= limits::SEGMENT_BYTES / 2)
     }
 
     /// The sessions for the next segment. It is freed only with its last run, so they should lose their messages at the same time.
@@ -253,7 +253,7 @@ fn take_oldest(
 ) -> Option<SmallVec<[Queued; 1]>> {
     let Some(run) = backlog.oldest_run() else { return Some(backlog.pop().into_iter().collect()) };
     let items = io.read(Part::Run(run), totals.segments())?;
-    let is_shared = run.is_shared() && version.has_space_rule();
+    let is_shared = run.is_shared() && version.has_shared_copies();
     backlog.drop_some(u64::MAX, totals, account);
     let mut taken: SmallVec<[Queued; 1]> = items.into_iter().map(|item| item.into_queued(spill_buffer)).collect();
     if faults::has(Bug::RepeatSegment) {

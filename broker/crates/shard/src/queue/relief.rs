@@ -11,6 +11,7 @@ use mqtt_model::identity::ClientId;
 use crate::backlog::Part;
 use crate::backlog::segments::SegmentIo;
 use crate::command::{Effect, Owner};
+use crate::legacy::short_queues;
 use crate::limits;
 use crate::queue::overflow::{drop_oldest, droppable_from};
 use crate::queue::stored::Stored;
@@ -54,9 +55,9 @@ pub(crate) struct Relief {
 
 impl Relief {
     /// The next queue to shrink, and the bytes that it keeps. A user or a queue shrinks to the size of the next one, and at least by
-    /// half. From version 4 on by an eighth: a segment is freed only when all its queues have shrunk.
+    /// an eighth: a segment is freed only when all its queues have shrunk.
     fn next_queue(&mut self, version: ClusterVersion) -> Option<(ClientId, usize)> {
-        let shrunk = |bytes: usize| if version < ClusterVersion::V4 { bytes / 2 } else { bytes / 8 * 7 };
+        let shrunk = |bytes: usize| if version.has_long_queues() { bytes / 8 * 7 } else { short_queues::shrunk(bytes) };
         if self.user.bytes <= self.user_keeps || self.user.largest_first.is_empty() {
             (_, self.user) = self.others.pop_last()?;
             self.user_keeps =

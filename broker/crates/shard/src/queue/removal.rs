@@ -4,7 +4,6 @@
 //! so that no other message gets its packet id or its place in the Receive Maximum. A stub is never sent; at QoS 2 its PUBREL is, or the
 //! client would take a later message with that packet id for a duplicate. Stubs are at the front of the queue.
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::flow::Amount;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::QoS;
@@ -95,11 +94,13 @@ impl Shard {
         client_id: ClientId,
         removal: Removal,
     ) -> Option<Outcome> {
-        let session = self.sessions.get(&client_id).filter(|session| session.expiry_seconds > 0);
-        let Some(session) = session.filter(|_| self.version >= ClusterVersion::V4) else {
+        if !self.version.has_queue_removal() {
             self.streams.refuse(requester.0, requester.1);
-            let is_early = self.version < ClusterVersion::V4;
-            return Some(if is_early { Outcome::Refused(Refusal::Unavailable) } else { Outcome::NotFound });
+            return Some(Outcome::Refused(Refusal::Unavailable));
+        }
+        let Some(session) = self.sessions.get(&client_id).filter(|session| session.expiry_seconds > 0) else {
+            self.streams.refuse(requester.0, requester.1);
+            return Some(Outcome::NotFound);
         };
         let sent_to = session.durable.sent_to.max(if session.holder.is_some() { presumed_sent(session) } else { 0 });
         let number = session.durable.queue.first();

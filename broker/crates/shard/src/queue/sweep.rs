@@ -68,7 +68,7 @@ impl Shard {
                 earliest_ms = earliest_ms.min(session.durable.queue.backlog.next_expiry_ms());
                 self.backlogs.check(session);
                 let of_runs = session.durable.queue.backlog.runs().iter().map(Run::sweep_due_ms).min();
-                if let Some(due_ms) = of_runs.filter(|_| self.version.has_space_rule()) {
+                if let Some(due_ms) = of_runs.filter(|_| self.version.has_backlog_gaps()) {
                     earliest_ms = earliest_ms.min(due_ms);
                     sweep.runs.sessions.extend((due_ms <= self.now_ms).then(|| session.client_id.clone()));
                 }

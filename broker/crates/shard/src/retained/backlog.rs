@@ -129,7 +129,7 @@ impl Shard {
     /// queue is at a limit of its own.
     fn enqueue_shared(&mut self, client_id: &str, queued: &Queued, placement: Placement) -> Option<Stored> {
         let (room, head_bytes_max) = (self.room(), self.head_bytes_max());
-        let session = self.sessions.get_mut(client_id).filter(|_| self.version.has_space_rule())?;
+        let session = self.sessions.get_mut(client_id).filter(|_| self.version.has_shared_copies())?;
         let (policy, amount) = (self.queue_policy.limits(session.class), session.durable.queue.amount());
         if amount.items as u64 >= policy.messages_max
             || (amount.bytes + queued.size()) as u64 > policy.bytes_max

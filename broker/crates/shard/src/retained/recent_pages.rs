@@ -116,7 +116,7 @@ impl Shard {
     }
 
     fn keeps_page(&self, outline: Outline) -> bool {
-        self.version.has_space_rule() && outline.bytes >= PAGE_BYTES_MIN
+        self.version.has_shared_copies() && outline.bytes >= PAGE_BYTES_MIN
     }
 
     /// How many of the newest pages stay when these, the newest first, have come.

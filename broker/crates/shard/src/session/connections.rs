@@ -1,6 +1,5 @@
 //! The beginning and end of a session's connections (CONNECT, takeover, close), and the deletion of a session.
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, NodeIncarnation};
 use mqtt_model::message::Subscription;
@@ -92,7 +91,7 @@ impl Shard {
     /// The answer to a CONNECT for the session of another user. Only the client's node can tell whether that user still exists.
     pub(crate) fn denial(&self, session: &Session) -> Outcome {
         match session.absent_owner() {
-            Some(owner) if self.version >= ClusterVersion::V3 => Outcome::OwnedBy(owner.clone()),
+            Some(owner) if self.version.has_owner_changes() => Outcome::OwnedBy(owner.clone()),
             _ => Outcome::Refused(Refusal::NotOwner),
         }
     }
@@ -189,7 +188,7 @@ impl Shard {
                 self.expiries.insert((at, client_id.clone()));
             }
         }
-        if self.version >= ClusterVersion::V4 {
+        if self.version.has_queue_removal() {
             self.forget_stubs(client_id);
         }
     }

@@ -56,7 +56,7 @@ impl StateMachine for Control {
             version => [&SNAPSHOT_MAGIC[..], &[version.number()]].concat(),
         };
         // The state consists of maps of known length and plain values, which postcard can always encode.
-        let encoded = match self.cluster_version >= ClusterVersion::V4 {
+        let encoded = match self.cluster_version.has_message_queues() {
             true if !self.suspensions.is_empty() => {
                 postcard::to_extend(&(self, &self.catalog, &self.restore, &self.bans, &self.suspensions), header)
             }
@@ -75,10 +75,10 @@ impl StateMachine for Control {
                 let newer = || invalid(format!("it has cluster version {number}; run the release that wrote it"));
                 (ClusterVersion::from_number(*number).ok_or_else(newer)?, rest)
             }
-            _ => (ClusterVersion::V2, &bytes[..]),
+            _ => (ClusterVersion::default(), &bytes[..]),
         };
         let (state, rest) = postcard::take_from_bytes(rest).map_err(|error| invalid(error.to_string()))?;
-        let ((catalog, restore), rest) = match cluster_version >= ClusterVersion::V4 {
+        let ((catalog, restore), rest) = match cluster_version.has_message_queues() {
             true => postcard::take_from_bytes(rest).map_err(|error| invalid(error.to_string()))?,
             false => Default::default(),
         };

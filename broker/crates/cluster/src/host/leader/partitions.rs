@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::NodeIncarnation;
 use mqtt_shard::message_queue::{PartitionId, PartitionStatus, Query, QueryAnswer, QueueCommand};
 use mqtt_shard::{Command, Shard};
@@ -34,8 +33,7 @@ impl Leader {
     pub(super) fn propose_catalog(&mut self) {
         let (directory, known) =
             (&self.io.deps.directory, self.read(Shard::catalog_revision).max(self.partitions.proposed));
-        if let Some(catalog) =
-            directory.catalog_after(known).filter(|_| self.read(Shard::version) >= ClusterVersion::V4)
+        if let Some(catalog) = directory.catalog_after(known).filter(|_| self.read(Shard::version).has_message_queues())
         {
             let (shard, shards) = (self.shard, directory.shards());
             self.partitions.proposed = catalog.revision;

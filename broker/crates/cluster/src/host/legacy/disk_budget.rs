@@ -3,28 +3,24 @@
 
 use std::collections::BTreeMap;
 
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::NodeId;
-use mqtt_shard::{QueueUsage, Shard};
+use mqtt_replication::Group;
+use mqtt_shard::{Command, QueueUsage, Shard};
 use mqtt_storage::QueueRoom;
 
 use crate::host::frames::ShardFrame;
 use crate::host::io::Io;
 use crate::host::replicas::Replicas;
+use crate::host::space::{SLACK_PARTS, usable};
 
-/// Queues leave one part in so many of the room to segments that wait to be removed, and to growth until the next level is in force.
-pub(super) const SLACK_PARTS: u64 = 8;
 /// The smaller shards together may always grow by one part in so many of what is left.
 const GROWTH_PARTS: u64 = 16;
-/// Other files have *crowded out* the queues if they leave less than one part in so many of the room, and less than so many bytes.
-const CROWDED_PARTS: u64 = 4;
-const CROWDED_BYTES: u64 = 128 << 20;
 /// A level is announced when it has changed by one part in so many.
 const CHANGE_PARTS: u64 = 64;
 
 /// The levels that nodes have announced, including this one.
 #[derive(Default)]
-pub(super) struct Levels {
+pub(in crate::host) struct Levels {
     by_node: BTreeMap<NodeId, u64>,
     /// A node may not have heard this node's level.
     is_stale: bool,
@@ -32,8 +28,8 @@ pub(super) struct Levels {
 
 impl Levels {
     /// Called at intervals, and when a setting changes: finds this node's level, and announces it if it has changed.
-    pub(super) fn measure(&mut self, io: &Io, replicas: &Replicas) {
-        let Some(room) = io.deps.log.queue_room().filter(|_| io.deps.directory.cluster_version() == ClusterVersion::V4)
+    pub(in crate::host) fn measure(&mut self, io: &Io, replicas: &Replicas) {
+        let Some(room) = io.deps.log.queue_room().filter(|_| io.deps.directory.cluster_version().has_disk_budget())
         else {
             return;
         };
@@ -50,26 +46,28 @@ impl Levels {
         }
     }
 
-    pub(super) fn announced(&mut self, node: NodeId, bytes: u64) {
+    pub(in crate::host) fn announced(&mut self, node: NodeId, bytes: u64) {
         self.by_node.insert(node, bytes);
     }
 
     /// A node is linked anew. It may have another disk now, and know nothing.
-    pub(super) fn link_up(&mut self, node: NodeId) {
+    pub(in crate::host) fn link_up(&mut self, node: NodeId) {
         self.by_node.remove(&node);
         self.is_stale = true;
     }
 
-    /// The lowest level of these nodes, if any has one.
-    pub(super) fn lowest(&self, nodes: impl Iterator<Item = NodeId>) -> Option<u64> {
-        nodes.filter_map(|node| self.by_node.get(&node).copied()).min()
+    /// The command for the lowest level among the replicas of a led shard that can be reached; also the same again, while the queues
+    /// are beyond it.
+    pub(in crate::host) fn proposal(&self, io: &Io, group: &Group<Shard>) -> Option<Command> {
+        // If the shard has an older version, `SetVersion` is ahead of this command in the same stream.
+        if !group.with(Shard::version).max(io.deps.directory.cluster_version()).has_disk_budget() {
+            return None;
+        }
+        let voters = group.replication_status().voters.into_iter().filter(|node| io.linked(*node).is_some());
+        let lowest = voters.filter_map(|node| self.by_node.get(&node).copied()).min()?;
+        let is_due = group.with(|shard| shard.last_queue_budget() != Some(lowest) || shard.is_over_budget());
+        is_due.then_some(Command::SetQueueBudget(lowest))
     }
-}
-
-/// The room to plan with. Queues that are crowded out drop nothing for that: the node becomes full, and the others go on.
-pub(super) fn usable(room: QueueRoom) -> QueueRoom {
-    let is_crowded_out = room.now_bytes < CROWDED_BYTES.min(room.alone_bytes / CROWDED_PARTS);
-    if is_crowded_out { QueueRoom { now_bytes: room.alone_bytes, ..room } } else { room }
 }
 
 /// The highest level at which the queues of these shards fit beside `other_bytes`, if each grows a little. `None` while something else

@@ -1,0 +1,6 @@
+//! Rules that only older cluster versions use; `message_queue/legacy.rs` has those of message queues.
+//!
+//! They must not change: a replica applies the log of such a cluster beside replicas of an earlier release, and has to reach their state.
+
+pub(crate) mod disk_budget;
+pub(crate) mod short_queues;

@@ -1,0 +1,56 @@
+//! The message queues of cluster version 4: messages leave a partition only at its front, a group reads nothing past a full window,
+//! and every prefetch is fixed. These rules must not change, for the reason in [`crate::legacy`].
+
+use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::flow::Amount;
+
+use super::declaration::{Declaration, wrong};
+use super::group::Group;
+use super::partition::Partition;
+use crate::backlog::run::Item;
+use crate::queue::QueueTotals;
+use crate::queue_policy::PolicyError;
+
+impl Declaration {
+    /// The declaration as a cluster of this version can store it.
+    ///
+    /// # Errors
+    /// If it asks for something that the version does not have.
+    #[doc(hidden)]
+    pub fn for_version(mut self, version: ClusterVersion) -> Result<Declaration, PolicyError> {
+        if let Some(index) = self.groups.iter().position(|group| group.metadata && !version.has_message_metadata()) {
+            let remedy = format!("it needs {}", version.upgrade_advice(ClusterVersion::has_message_metadata));
+            wrong(&format!("groups[{index}].metadata"), true, remedy)?;
+        }
+        self.groups.iter_mut().for_each(|group| group.adaptive_prefetch &= version.has_adaptive_prefetch());
+        Ok(self)
+    }
+}
+
+impl Partition {
+    /// All its messages, and those from the oldest that a group has not acknowledged.
+    pub(super) fn amounts_without_gaps(&self) -> (Amount, Amount) {
+        (self.log.amount(), self.held_from(self.acknowledged_to()))
+    }
+
+    /// Leaves out the dead letters before the oldest that a reader of this queue has not acknowledged.
+    pub(super) fn retain_redrivable_without_gaps(&self, items: &mut Vec<Item>) {
+        let finished_to = if self.groups.is_empty() { 0 } else { self.finished_to() };
+        items.retain(|item| item.offset >= finished_to);
+    }
+}
+
+impl Group {
+    /// Has the group read again in this entry if its window has room, however many runs it has passed.
+    pub(super) fn plan_read_without_parking(
+        &mut self,
+        totals: &QueueTotals,
+        plenty_bytes: usize,
+        passed_runs: usize,
+    ) -> Option<()> {
+        self.may_read(totals, plenty_bytes).then(|| {
+            self.passed_runs = passed_runs;
+            self.wake();
+        })
+    }
+}
