@@ -9,6 +9,8 @@
 #[macro_use]
 mod operation;
 #[macro_use]
+mod schema;
+#[macro_use]
 mod page;
 
 mod client;
@@ -16,12 +18,25 @@ pub mod limits;
 pub mod openapi;
 mod strict;
 
+pub mod backups;
 pub mod bans;
 pub mod bridges;
+pub mod clients;
+pub mod cluster;
 pub mod message;
+pub mod message_queues;
+pub mod monitoring;
+pub mod node;
+pub mod publish;
+pub mod rebalance;
+pub mod recovery;
+pub mod retained;
+pub mod sessions;
 pub mod settings;
+pub mod subscriptions;
+pub mod topics;
 
 pub use client::{Client, Connection, Dial, Error};
 pub use operation::{Refusal, Request, Verbatim};
 pub use page::{Page, Paging};
-pub use strict::strict;
+pub use strict::{Object, strict};

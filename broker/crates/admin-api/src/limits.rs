@@ -8,6 +8,15 @@ pub const ADMIN_BODY_BYTES_MAX: u64 = 64 << 10;
 /// Bytes of an answer. A page of messages may end with the largest one, whose escapes can double it.
 pub const ANSWER_BYTES_MAX: usize = 48 << 20;
 
+/// How far back the history of rates goes.
+pub const HISTORY_SECONDS_MAX: u64 = 86_400;
+/// The length of the history that a request without `seconds` gets.
+pub const HISTORY_SECONDS_DEFAULT: u64 = 3_600;
+/// Characters of the pattern that is compared with the client id of every absent session.
+pub const PATTERN_LENGTH_MAX: usize = 256;
+/// The highest limit of a queue, which stands for what the disk holds.
+pub(crate) const UNLIMITED: u64 = 1_000_000_000_000_000;
+
 /// Clients that a rebalance disconnects per second in the whole cluster.
 pub const REBALANCE_RATE_DEFAULT: u32 = 100;
 /// The highest rate that may be asked for.

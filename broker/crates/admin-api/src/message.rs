@@ -6,6 +6,43 @@ use mqtt_model::protocol::{Properties, PropertyId, PropertyValue};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// A message.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Message {
+    /// Its topic.
+    pub topic: String,
+    /// Its QoS.
+    pub qos: u8,
+    /// Its RETAIN flag.
+    pub retain: bool,
+    /// The client id of its publisher; empty if it has none.
+    pub publisher: String,
+    /// When it arrived or was stored; null if that is unknown.
+    pub at_ms: Option<u64>,
+    /// Null if it does not expire.
+    pub expires_at_ms: Option<u64>,
+    /// Its payload.
+    #[serde(flatten)]
+    pub payload: Payload,
+    /// Only the beginning of the payload is here.
+    pub truncated: bool,
+    /// Its MQTT 5.0 properties.
+    pub properties: MessageProperties,
+}
+
+/// A payload, as text or in base64.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Payload {
+    /// The size of the whole payload.
+    pub payload_bytes: usize,
+    /// The payload, if it is UTF-8 without control characters other than tab and line breaks.
+    pub payload: Option<String>,
+    /// The payload, if it is no such text.
+    pub payload_base64: Option<String>,
+}
+
 /// The MQTT 5.0 properties that travel with a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -34,6 +71,27 @@ pub struct UserProperty {
     pub name: String,
     /// Its value.
     pub value: String,
+}
+
+impl Payload {
+    /// Shows at most `bytes_max` of a payload.
+    pub fn of(payload: &[u8], bytes_max: usize) -> Payload {
+        let shown = &payload[..payload.len().min(bytes_max)];
+        let text = match str::from_utf8(shown) {
+            // The cut went through a character.
+            Err(error) if error.error_len().is_none() && shown.len() < payload.len() => {
+                str::from_utf8(&shown[..error.valid_up_to()]).ok()
+            }
+            text => text.ok(),
+        };
+        // JSON needs six bytes for most control characters.
+        let text = text.filter(|text| text.bytes().all(|byte| byte >= b' ' || b"\t\n\r".contains(&byte)));
+        Payload {
+            payload_bytes: payload.len(),
+            payload: text.map(str::to_owned),
+            payload_base64: text.is_none().then(|| BASE64_STANDARD.encode(shown)),
+        }
+    }
 }
 
 impl MessageProperties {

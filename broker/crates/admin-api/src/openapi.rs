@@ -12,7 +12,23 @@ use crate::Refusal;
 use crate::operation::BASE_PATH;
 
 /// The modules that declare operations.
-const MODULES: &[fn(&mut Document)] = &[crate::bans::describe];
+const MODULES: &[fn(&mut Document)] = &[
+    crate::backups::describe,
+    crate::bans::describe,
+    crate::clients::describe,
+    crate::cluster::describe,
+    crate::message_queues::describe,
+    crate::monitoring::describe,
+    crate::node::describe,
+    crate::publish::describe,
+    crate::rebalance::describe,
+    crate::recovery::describe,
+    crate::retained::describe,
+    crate::sessions::describe,
+    crate::settings::describe,
+    crate::subscriptions::describe,
+    crate::topics::describe,
+];
 
 const DESCRIPTION: &str = "Any broker answers for the whole cluster. What a member did not tell in time is missing in a list, and the \
     member is named in `missing`. Errors are JSON objects with one key, `error`. `x-exactly-one-of` and `x-at-least-one-of` list the \
@@ -35,7 +51,10 @@ pub fn document() -> Value {
         "security": [{ "token": [] }],
         "paths": document.paths,
         "components": {
-            "securitySchemes": { "token": { "type": "http", "scheme": "bearer", "description": token } },
+            "securitySchemes": {
+                "token": { "type": "http", "scheme": "bearer", "description": token },
+                "user": { "type": "http", "scheme": "basic", "description": "An MQTT user. It may only publish." },
+            },
             "responses": { "Error": { "description": "What is wrong, and what to do.", "content": error } },
             "schemas": schemas,
         },
@@ -164,6 +183,9 @@ fn without_null(mut schema: Value) -> Value {
         if let Some(Value::Array(choices)) = fields.get_mut(key) {
             choices.retain(|choice| !(choice.is_null() || choice == "null" || choice["type"] == "null"));
         }
+    }
+    if let Some([only]) = fields.get("type").and_then(Value::as_array).map(Vec::as_slice) {
+        fields["type"] = only.clone();
     }
     schema
 }

@@ -79,6 +79,7 @@ pub struct Verbatim<A> {
 
 /// The body of every error response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Error")]
 pub struct Refusal {
     /// What is wrong, and what to do.
     pub error: String,

@@ -1,9 +1,23 @@
 //! Lists, which are read page by page.
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-
 use crate::limits::ADMIN_PAGE_MAX;
+
+/// Declares the query of a list: these parameters, then `after` and `limit`.
+macro_rules! paged_query {
+    ($(#[$attribute:meta])+ $name:ident { $($fields:tt)* }) => {
+        #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
+        $(#[$attribute])+
+        pub struct $name {
+            $($fields)*
+            /// The `next` of the page before, unchanged.
+            #[serde(default, skip_serializing_if = "String::is_empty")]
+            pub after: String,
+            /// The most items of the page.
+            #[schemars(with = "Option<crate::page::Limit>")]
+            pub limit: Option<usize>,
+        }
+    };
+}
 
 /// Declares a page whose items are under this key.
 macro_rules! page {
@@ -37,6 +51,10 @@ macro_rules! page {
     };
 }
 
+schemas! {
+    Limit: { "type": "integer", "minimum": 1, "maximum": ADMIN_PAGE_MAX, "default": ADMIN_PAGE_MAX }
+}
+
 /// One page of a list.
 pub trait Page {
     /// What the list consists of.
@@ -52,13 +70,7 @@ pub trait Page {
     fn into_parts(self) -> (Vec<Self::Item>, Option<String>, Vec<String>);
 }
 
-/// The query of a list that has no other parameters.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub struct Paging {
-    /// The `next` of the page before, unchanged.
-    #[serde(default)]
-    pub after: String,
-    /// The most items of the page.
-    #[schemars(range(min = 1, max = ADMIN_PAGE_MAX), extend("default" = ADMIN_PAGE_MAX))]
-    pub limit: Option<usize>,
+paged_query! {
+    /// The query of a list that has no other parameters.
+    Paging {}
 }

@@ -1,0 +1,123 @@
+//! The declaration of a message queue, which is the same in requests and answers.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::limits::UNLIMITED;
+use crate::settings::OverflowPolicy;
+
+schemas! {
+    QueueGroupName: { "type": "string", "minLength": 1, "maxLength": 64, "pattern": r"^[^/+#\x00-\x1f\x7f-\x9f]+$", "examples": ["billing"] }
+    QueueFilter: {
+        "type": "string",
+        "minLength": 1,
+        "maxLength": 512,
+        "pattern": r"^(([^/+#\x00-\x1f\x7f-\x9f]*|\+)/){0,127}([^/+#\x00-\x1f\x7f-\x9f]*|\+|#)$",
+        "not": { "pattern": r"^\$(share$|share/|dead/)" },
+    }
+}
+
+/// A message queue as it is declared. A key that is null counts as left out. An answer has the defaults filled in.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(expecting = "an object with filters")]
+#[schemars(extend("oneOf" = [
+    { "required": ["filters"], "properties": { "filters": { "type": "array", "minItems": 1 }, "dead_letters": { "enum": [false, null] } } },
+    {
+        "required": ["dead_letters"],
+        "properties": {
+            "dead_letters": { "const": true },
+            "filters": { "maxItems": 0 },
+            "groups": { "items": { "properties": { "dead_letter_queue": { "type": "null" } } } },
+        },
+        "anyOf": [
+            { "properties": { "messages_max": { "type": "null" }, "bytes_max": { "type": "null" } } },
+            { "required": ["overflow"], "properties": { "overflow": { "enum": ["drop_oldest", "drop_newest"] } } },
+        ],
+    },
+]))]
+pub struct Declaration {
+    /// At least one topic filter, or none with `dead_letters`. Each has up to 512 bytes.
+    #[schemars(with = "Option<Vec<QueueFilter>>", length(max = 16))]
+    pub filters: Option<Vec<String>>,
+    /// It stores the dead letters of other queues, and refuses none. Cannot change.
+    #[schemars(extend("default" = false))]
+    pub dead_letters: Option<bool>,
+    /// Who manages it, in up to 400 bytes; a declaration with another owner is refused.
+    #[schemars(length(min = 1, max = 400))]
+    pub owner: Option<String>,
+    /// Cannot change. If left out: as it is, or 4.
+    #[schemars(range(min = 1, max = 16))]
+    pub partitions: Option<u16>,
+    /// It also stores messages of QoS 0.
+    #[schemars(extend("default" = true))]
+    pub store_qos0: Option<bool>,
+    /// Each partition gets an equal share, of at least one. Null: what the disk holds.
+    #[schemars(range(min = 1, max = UNLIMITED))]
+    pub messages_max: Option<u64>,
+    /// Each partition gets an equal share. Null: what the disk holds.
+    #[schemars(range(min = 1, max = UNLIMITED))]
+    pub bytes_max: Option<u64>,
+    /// What happens to a message for a full partition.
+    #[schemars(extend("default" = "refuse"))]
+    pub overflow: Option<OverflowPolicy>,
+    /// What stays for replay after all groups have acknowledged it.
+    pub keep: Option<Keep>,
+    /// Each has a name of its own.
+    #[schemars(length(max = 16), extend("uniqueItems" = true))]
+    pub groups: Option<Vec<GroupDeclaration>>,
+}
+
+/// What a queue keeps for replay.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(expecting = "an object with seconds or bytes")]
+pub struct Keep {
+    /// The messages of so long a time.
+    #[schemars(range(max = u32::MAX))]
+    pub seconds: Option<u64>,
+    /// Messages of this size together.
+    #[schemars(range(max = UNLIMITED))]
+    pub bytes: Option<u64>,
+}
+
+/// A consumer group as it is declared.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(expecting = "an object with a name")]
+pub struct GroupDeclaration {
+    /// Up to 64 bytes. Members subscribe to `$share/NAME/FILTER`.
+    #[schemars(with = "QueueGroupName")]
+    pub name: String,
+    /// The order of its deliveries.
+    #[schemars(extend("default" = "topic"))]
+    pub order: Option<Order>,
+    /// A delivery has failed if it is not acknowledged within this time.
+    #[schemars(range(min = 1, max = 86400), extend("default" = 30))]
+    pub ack_timeout_seconds: Option<u32>,
+    /// Messages in flight from each partition to one member. Left out, it follows the pace of each member; before cluster version 5 it
+    /// is 32.
+    #[schemars(range(min = 1, max = 1024))]
+    pub prefetch: Option<u16>,
+    /// Failed deliveries until a message moves to the dead-letter queue.
+    #[schemars(range(min = 1, max = 1000), extend("default" = 5))]
+    pub deliveries_max: Option<u16>,
+    /// A queue with `dead_letters`.
+    pub dead_letter_queue: Option<String>,
+    // Older brokers refuse the next two keys, so set them only to true, in requests and in answers.
+    /// MQTT 5.0 members get the user properties `queue-message-id`, `queue-stored-at-ms`, `queue-publisher` and `queue-attempt`. Needs
+    /// cluster version 5.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("default" = false))]
+    pub metadata: Option<bool>,
+    /// Answers have it, beside a `prefetch` of 32, if `prefetch` was left out. It has no effect beside another number.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub adaptive_prefetch: Option<bool>,
+}
+
+enumeration! {
+    /// The order in which a group gets its messages.
+    Order {
+        /// The messages of a topic come in order, and are at one member at a time.
+        Topic = "topic",
+        /// Any member with room gets the next message.
+        None = "none",
+    }
+}

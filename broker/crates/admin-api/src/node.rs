@@ -1,0 +1,268 @@
+//! What each node knows of itself.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::monitoring::Severity;
+use crate::settings::OverflowPolicy;
+
+operations! {
+    /// This node alone, even without a majority: whether it is `ready`, whose data its volume has, and the state of its `storage`.
+    get_node: GET "/node" {
+        answer: 200 Node,
+    }
+
+    /// The figures of each node: `ready`, `clients`, `messages_received`, `messages_sent`, `messages_dropped`, `queued_messages`,
+    /// `memory_bytes` and others, counted since its start.
+    list_nodes: GET "/nodes" {
+        answer: 200 FiguresPage,
+    }
+}
+
+/// The state of one node.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Node {
+    /// Its name.
+    #[serde(default)]
+    pub name: String,
+    /// Its release.
+    #[serde(default)]
+    pub version: String,
+    /// It can serve clients now.
+    #[serde(default)]
+    pub ready: bool,
+    /// Why not.
+    #[serde(default)]
+    pub not_ready: String,
+    /// The cluster that its volume belongs to; empty if it knows of none.
+    #[serde(default)]
+    pub cluster_id: String,
+    /// Its volume holds nothing of any cluster.
+    #[serde(default)]
+    #[schemars(with = "bool")]
+    pub empty: Option<bool>,
+    /// It has left its cluster for good.
+    #[serde(default)]
+    pub left: bool,
+    /// The cluster awaits or receives a restore. Left out otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restoring: bool,
+    /// Where the node stores its state.
+    #[serde(default)]
+    #[schemars(extend("enum" = ["files", "postgres", "redis", "memory"]))]
+    pub engine: String,
+    /// Whether its store accepts writes.
+    pub storage: Storage,
+    /// What it is short of, or may be soon.
+    #[serde(flatten)]
+    pub shortages: Shortages,
+    /// Its findings about certificates, refused connections and its probe. Left out if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub faults: Vec<Fault>,
+}
+
+page! {
+    /// The figures of all nodes.
+    FiguresPage { nodes: Figures }
+}
+
+/// What a node counts, since its start unless said otherwise.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Figures {
+    /// Its name.
+    pub node: String,
+    /// When they were read, by the clock of the node.
+    pub at_ms: u64,
+    /// Its release.
+    pub version: String,
+    /// It can serve clients now.
+    pub ready: bool,
+    /// Why not.
+    pub not_ready: String,
+    /// It drains or has drained. Left out otherwise.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub draining: bool,
+    /// Whether its store accepts writes.
+    pub storage: Storage,
+    /// What it is short of, or may be soon.
+    #[serde(flatten)]
+    pub shortages: Shortages,
+    /// Their URLs.
+    pub listeners: Vec<String>,
+    /// Connected now.
+    pub clients: u64,
+    /// PUBLISH packets from clients.
+    pub messages_received: u64,
+    /// PUBLISH packets to clients.
+    pub messages_sent: u64,
+    /// Messages that were not delivered, for whatever reason.
+    pub messages_dropped: u64,
+    /// Bytes from clients.
+    pub bytes_received: u64,
+    /// Bytes to clients.
+    pub bytes_sent: u64,
+    /// CONNECT packets that were refused.
+    pub connects_refused: u64,
+    /// In the shards that the node leads now.
+    pub queued_messages: u64,
+    /// In the shards that the node leads now.
+    pub retained_messages: u64,
+    /// The memory that it uses now.
+    pub memory_bytes: u64,
+    /// The setting, or else what the control group or the machine has.
+    pub memory_limit_bytes: u64,
+}
+
+/// Whether a store accepts writes.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Storage {
+    /// Its state.
+    pub state: StorageState,
+    /// Details for `short` and `failed`.
+    #[serde(default)]
+    pub reason: String,
+}
+
+enumeration! {
+    /// The state of a store.
+    StorageState {
+        /// It accepts writes.
+        Healthy = "healthy",
+        /// It has no space; the node tries again by itself.
+        Full = "full",
+        /// It accepts no writes for another reason; the node tries again by itself.
+        Short = "short",
+        /// The node needs a restart.
+        Failed = "failed",
+    }
+}
+
+/// What a node is short of, or may be soon.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Shortages {
+    /// Left out if the node has no store, or has not measured it yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Space")]
+    pub space: Option<Space>,
+    /// Left out if `space` is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Outlook")]
+    pub outlook: Option<Outlook>,
+    /// Present if memory was scarce within the last minute.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub memory_scarce: bool,
+    /// The session that last lost a message to its full queue, for 15 minutes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Overflow")]
+    pub last_overflow: Option<Overflow>,
+}
+
+/// How full a store is.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Space {
+    /// Its size; 0 if that is unknown.
+    pub size_bytes: u64,
+    /// Bytes in use.
+    pub used_bytes: u64,
+    /// Free bytes.
+    pub free_bytes: u64,
+    /// Sessions, queued and retained messages.
+    pub live_bytes: u64,
+    /// At 100, the first message is dropped or refused.
+    pub fill_percent: u64,
+}
+
+/// What happens when a store is 100 % full, to which queues, and when.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Outlook {
+    /// What decides `fill_percent`.
+    pub cause: FillCause,
+    /// What happens to messages then.
+    #[schemars(extend("enum" = ["dropped", "refused", "dropped or refused"]))]
+    pub when_full: String,
+    /// At the recent rate; null unless the queues grow.
+    pub seconds_until_full: Option<u64>,
+    /// Up to five, the largest first. Sessions are among them once the store is a quarter full.
+    pub largest_queues: Vec<LargeQueue>,
+}
+
+enumeration! {
+    /// What fills a store.
+    FillCause {
+        /// Its live data, of which the largest queues meet their policy at the limit.
+        Queues = "queues",
+        /// Its live data is beyond the limit: shards have moved in or were restored, or the store has shrunk.
+        OverLimit = "over_limit",
+        /// What other programs store there.
+        ForeignData = "foreign_data",
+        /// Deleted rows that its database has not reclaimed.
+        DeadRows = "dead_rows",
+        /// All files of the node together.
+        OwnData = "own_data",
+    }
+}
+
+/// One of the largest queues of a store.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct LargeQueue {
+    /// Whose queue it is.
+    pub kind: QueueKind,
+    /// The client id, or the name of the message queue.
+    pub name: String,
+    /// Its size.
+    pub bytes: u64,
+    /// What happens to its messages when the store is full.
+    pub overflow: OverflowPolicy,
+}
+
+enumeration! {
+    /// Whose queue it is.
+    QueueKind {
+        /// That of a persistent session.
+        Session = "session",
+        /// A message queue.
+        MessageQueue = "message_queue",
+    }
+}
+
+/// A session that has lost messages to its full queue.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Overflow {
+    /// Its client id.
+    pub client_id: String,
+    /// All that it has ever lost.
+    pub dropped_messages: u64,
+    /// When it lost the last one.
+    pub at_ms: u64,
+}
+
+/// A finding of a node about itself. Its words have no running figures, since the operator writes them into a status.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Fault {
+    /// What it is about.
+    #[schemars(extend("enum" = FAULT_KINDS))]
+    pub kind: String,
+    /// How bad it is.
+    #[schemars(with = "String", extend("enum" = ["warning", "critical"]))]
+    pub severity: Severity,
+    /// What is wrong.
+    pub what: String,
+    /// What to do.
+    pub next_step: String,
+}
+
+/// The kinds of [`Fault`] that this release has.
+pub const FAULT_KINDS: [&str; 5] = [
+    "certificate_expired",
+    "certificate_not_yet_valid",
+    "certificate_expiring",
+    "connections_refused",
+    "probe_unanswered",
+];
