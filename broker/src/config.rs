@@ -342,12 +342,10 @@ impl Config {
     /// Checks that a cluster of the initial version can have the limits of queues.
     fn check_initial_queues(&self) -> Result<(), ConfigError> {
         let Some(version) = self.cluster.as_ref().map(|peers| peers.initial_version) else { return Ok(()) };
-        if version < ClusterVersion::V4 && (self.restore_from.is_some() || self.awaits_restore) {
-            return Err(ConfigError::value(
-                "cluster.initial_version",
-                version,
-                "a restore needs version 4; leave it out",
-            ));
+        if !version.has_restores() && (self.restore_from.is_some() || self.awaits_restore) {
+            let needed = ClusterVersion::first_with(ClusterVersion::has_restores);
+            let remedy = format!("a restore needs version {needed}; leave it out");
+            return Err(ConfigError::value("cluster.initial_version", version, &remedy));
         }
         self.queues.clone().for_version(version).map(drop).map_err(|error| {
             let remedy = format!("{}, and remove cluster.initial_version", error.remedy);

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod charts;
+mod cluster_versions;
 mod config;
 mod demo;
 mod docs;

@@ -10,7 +10,7 @@ use mqtt_shard::limits::UNLIMITED;
 
 /// Lines for a cluster of this version; none if it cannot have long queues, or does not answer.
 pub(super) fn describe(broker: &AdminClient, cluster_version: &Value) -> String {
-    if cluster_version.as_u64() < Some(ClusterVersion::V4.number().into()) {
+    if cluster_version.as_u64() < Some(ClusterVersion::first_with(ClusterVersion::has_long_queues).number().into()) {
         return String::new();
     }
     let policy = broker.ask("GET", "/api/v1/queues", &Value::Null).ok();

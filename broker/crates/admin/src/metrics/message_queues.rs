@@ -3,7 +3,6 @@
 use std::fmt;
 
 use mqtt_cluster::node::api::{ClusterRequest, QueueRequest};
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::message_queue::{GroupStatus, PartitionStatus};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _, MetricEncoder};
@@ -56,7 +55,7 @@ struct Led {
 
 /// Without samples if the cluster thread does not answer: the other metrics are needed most then.
 pub(super) async fn registry(shared: &Shared) -> Registry {
-    let may_have_queues = shared.node.cluster.status.borrow().cluster_version >= ClusterVersion::V4;
+    let may_have_queues = shared.node.cluster.status.borrow().cluster_version.has_message_queues();
     let mut partitions = Vec::new();
     if may_have_queues {
         let led = ask_cluster(shared, |answer| ClusterRequest::MessageQueues(QueueRequest::Led(answer)));

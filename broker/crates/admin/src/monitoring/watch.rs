@@ -7,7 +7,6 @@ use std::time::Duration;
 use mqtt_cluster::node::api::{ClusterRequest, QueueRequest};
 use mqtt_frontend::client_log::Happened;
 use mqtt_frontend::worker::Counters;
-use mqtt_model::cluster_version::ClusterVersion;
 use serde_json::json;
 use tokio::time::sleep;
 
@@ -122,7 +121,7 @@ async fn follow_trends(shared: &Shared) {
     loop {
         next_sample_ms(shared).await;
         let mut led = Vec::new();
-        if shared.node.cluster.status.borrow().cluster_version >= ClusterVersion::V4 {
+        if shared.node.cluster.status.borrow().cluster_version.has_message_queues() {
             let asked = ask_cluster(shared, |answer| ClusterRequest::MessageQueues(QueueRequest::Led(answer)));
             led = asked.await.unwrap_or_default();
         }

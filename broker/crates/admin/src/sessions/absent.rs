@@ -11,6 +11,7 @@ use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use mqtt_cluster::node::api::SessionRequest;
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ShardId;
 use mqtt_shard::{AbsentSessions, AbsentWanted};
 use serde::{Deserialize, Serialize};
@@ -126,10 +127,8 @@ async fn find_everywhere(shared: &Arc<Shared>, wanted: AbsentWanted) -> Result<V
         (status.shards, status.cluster_version)
     };
     if !version.has_absences() {
-        let what = format!(
-            "finding sessions by their absence needs cluster version 5, and this cluster has {version}; finish the upgrade with \
-             `mqtt-broker ctl finalize`"
-        );
+        let needed = version.upgrade_advice(ClusterVersion::has_absences);
+        let what = format!("finding sessions by their absence needs {needed}");
         return Err(refuse(StatusCode::CONFLICT, &what));
     }
     let parts: Vec<Found> = ask_leaders(shared, MemberQuestion::Absent(wanted)).await?;

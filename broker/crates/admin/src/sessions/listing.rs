@@ -9,7 +9,6 @@ use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use mqtt_cluster::node::api::{ClusterRequest, LedSessions, SessionRequest};
-use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ShardId;
 use mqtt_shard::{ListedSession, SessionList, SessionOrder, SessionsWanted};
 use serde::Deserialize;
@@ -84,7 +83,7 @@ async fn find(shared: &Arc<Shared>, wanted: SessionsWanted) -> Result<Found, Res
     let mut found = Found { sessions: parts.into_iter().flat_map(|part| part.sessions).collect(), missing };
     // Members of an older release can only list all their sessions by client id.
     let is_plain = wanted.order == SessionOrder::ClientId && wanted.search.is_empty();
-    if version < ClusterVersion::V4 && is_plain && !found.missing.is_empty() {
+    if !version.has_session_ranking() && is_plain && !found.missing.is_empty() {
         let ask = |answer| ClusterRequest::Sessions { after: wanted.after.1, count: wanted.count, answer };
         let SessionList { sessions, missing } = ask_cluster(shared, ask).await?;
         let sessions = sessions.into_iter().map(|stored| (0, ListedSession { stored, expires_at_ms: None }));

@@ -144,7 +144,7 @@ async fn ask_leader(shared: &Arc<Shared>, wanted: MessagesWanted) -> Result<Mess
 /// Returns the number of dropped messages; `None` if it was lost with a leader.
 async fn remove(shared: &Arc<Shared>, client_id: String, removal: Removal) -> Result<Option<u64>, Response> {
     // A command would wait for a leader however long it takes, and then drop messages that nobody has seen.
-    if shared.node.cluster.status.borrow().cluster_version >= ClusterVersion::V4 {
+    if shared.node.cluster.status.borrow().cluster_version.has_queue_removal() {
         let client_id = client_id.clone();
         ask_leader(shared, MessagesWanted { client_id, from: QueuePlace::FRONT, count: 0, payload_bytes_max: 0 })
             .await?;
@@ -154,10 +154,8 @@ async fn remove(shared: &Arc<Shared>, client_id: String, removal: Removal) -> Re
         Ok(Outcome::NotFound) => Err(no_session()),
         Ok(_) => Ok(None),
         Err(version) => {
-            let what = format!(
-                "dropping messages from a queue needs cluster version 4, and this cluster has {version}; finish the upgrade with \
-                 `mqtt-broker ctl finalize`"
-            );
+            let needed = version.upgrade_advice(ClusterVersion::has_queue_removal);
+            let what = format!("dropping messages from a queue needs {needed}");
             Err(refuse(StatusCode::CONFLICT, &what))
         }
     }
