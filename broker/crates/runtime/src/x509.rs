@@ -7,7 +7,7 @@ pub mod revocation;
 pub mod validity;
 pub mod version_1;
 
-use x509_parser::asn1_rs::Tag;
+use x509_parser::asn1_rs::{Tag, oid};
 use x509_parser::prelude::X509Certificate;
 
 use self::der::Element;
@@ -18,7 +18,7 @@ pub const RSA_BITS_MIN: usize = 2048;
 /// The tag of a certificate's version, which certificates of version 1 leave out.
 const VERSION: u8 = 0xa0;
 /// The beginning of the object identifiers of RSA keys and of their signatures (PKCS #1).
-const PKCS_1: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x01";
+const PKCS_1: &[u8] = &oid!(raw 1.2.840.113549.1.1);
 
 /// Some fields of a certificate of any version. Finding them allocates nothing, so it can be done for every connection.
 pub struct Certificate<'a> {

@@ -1,4 +1,6 @@
 //! Private keys that are encrypted with a password, as OpenSSL 3 does it with `-aes256`: PKCS#8 with PBES2 (RFC 8018), PBKDF2 and AES.
+//!
+//! The crate `pkcs5` does not read them all: it refuses a salt of more than 32 bytes.
 
 use std::fmt;
 use std::num::NonZeroU32;
@@ -8,16 +10,17 @@ use anyhow::{Context as _, Result, ensure};
 use aws_lc_rs::cipher::{self, DecryptionContext, PaddedBlockDecryptingKey, UnboundCipherKey};
 use aws_lc_rs::pbkdf2;
 use rustls_pki_types::PrivateKeyDer;
+use x509_parser::asn1_rs::oid;
 
 use crate::bounded_file;
 use crate::limits::{KEY_ITERATIONS_MAX, KEY_PASSWORD_FILE_BYTES_MAX};
 use crate::x509::der::{self, Element};
 
-const PBES2: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x05\x0d";
-const PBKDF2: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x05\x0c";
+const PBES2: &[u8] = &oid!(raw 1.2.840.113549.1.5.13);
+const PBKDF2: &[u8] = &oid!(raw 1.2.840.113549.1.5.12);
 /// The beginnings of the object identifiers of HMACs and of the modes of AES.
-const HMAC: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x02";
-const AES: &[u8] = b"\x60\x86\x48\x01\x65\x03\x04\x01";
+const HMAC: &[u8] = &oid!(raw 1.2.840.113549.2);
+const AES: &[u8] = &oid!(raw 2.16.840.1.101.3.4.1);
 
 /// An encrypted key; displayed as its path.
 pub(super) struct EncryptedKey<'a> {
@@ -118,5 +121,26 @@ impl<'a> Encryption<'a> {
 impl fmt::Display for EncryptedKey<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(&self.path.display(), f)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_salt_and_lengths_of_up_to_four_bytes_are_read() {
+        let key = |zeros: u8| {
+            let field = |tag: u8, value: &[u8]| {
+                [&[tag, 0x81 + zeros], &vec![0; zeros.into()][..], &[value.len() as u8], value].concat()
+            };
+            let algorithm = |id: &[u8], parameters: &[u8]| der::sequence(&[&field(der::OBJECT_ID, id), parameters]);
+            let derivation = der::sequence(&[&field(der::OCTET_STRING, &[7; 64]), &field(der::INTEGER, &[8, 0])]);
+            let cipher = algorithm(&[AES, &[42]].concat(), &field(der::OCTET_STRING, &[0; 16]));
+            let scheme = algorithm(PBES2, &der::sequence(&[&algorithm(PBKDF2, &derivation), &cipher]));
+            der::sequence(&[&scheme, &field(der::OCTET_STRING, &[0; 16])])
+        };
+        let read = |zeros| Encryption::parse(&key(zeros)).map(|read| (read.salt.len(), read.iterations.get()));
+        assert_eq!([0, 3, 4].map(read), [Some((64, 2048)), Some((64, 2048)), None]);
     }
 }

@@ -1,4 +1,12 @@
 //! Elements of DER, read one level at a time: nothing here is recursive, so the depth of nesting costs nothing.
+//!
+//! `asn1-rs` reads and writes tags and lengths. Its reader for BER is used because OpenSSL, unlike the crate `der`, accepts a length with
+//! leading zeros.
+
+use x509_parser::asn1_rs::{FromBer as _, Header, Sequence, ToDer as _};
+
+/// A tag, and a length of up to four bytes behind their count.
+const HEADER_BYTES_MAX: usize = 6;
 
 pub(crate) const INTEGER: u8 = 0x02;
 pub(crate) const BIT_STRING: u8 = 0x03;
@@ -18,17 +26,10 @@ pub(crate) struct Element<'a> {
 impl<'a> Element<'a> {
     /// The element at the beginning of `bytes`.
     pub(crate) fn first(bytes: &'a [u8]) -> Option<Element<'a>> {
-        let (&[tag, length], rest) = bytes.split_first_chunk::<2>()?;
-        let (length, rest) = match length {
-            0..=0x7f => (usize::from(length), rest),
-            0x81..=0x84 => {
-                let (digits, rest) = rest.split_at_checked(usize::from(length & 0x7f))?;
-                (digits.iter().fold(0, |length, digit| length << 8 | usize::from(*digit)), rest)
-            }
-            _ => return None,
-        };
-        let (value, rest) = rest.split_at_checked(length)?;
-        Some(Element { tag, value, encoded: &bytes[..bytes.len() - rest.len()] })
+        let (rest, header) = Header::from_ber(bytes.get(..HEADER_BYTES_MAX).unwrap_or(bytes)).ok()?;
+        let start = bytes.len().min(HEADER_BYTES_MAX) - rest.len();
+        let value = bytes[start..].get(..header.length().definite().ok()?)?;
+        Some(Element { tag: bytes[0], value, encoded: &bytes[..start + value.len()] })
     }
 
     /// The sequence that `bytes` consists of.
@@ -79,15 +80,5 @@ pub(crate) fn leading<'a, const N: usize>(mut elements: impl Iterator<Item = Ele
 
 /// Encodes a sequence of encoded elements.
 pub(crate) fn sequence(parts: &[&[u8]]) -> Vec<u8> {
-    let length: usize = parts.iter().map(|part| part.len()).sum();
-    let mut encoded = vec![SEQUENCE];
-    if let Ok(short @ 0..=0x7f) = u8::try_from(length) {
-        encoded.push(short);
-    } else {
-        let digits = &length.to_be_bytes()[length.leading_zeros() as usize / 8..];
-        encoded.push(0x80 | digits.len() as u8);
-        encoded.extend_from_slice(digits);
-    }
-    encoded.extend(parts.iter().copied().flatten());
-    encoded
+    Sequence::new(parts.concat().into()).to_der_vec().expect("a vector takes every write")
 }

@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 
 use anyhow::{Context as _, Result, ensure};
+use x509_parser::asn1_rs::oid;
 use x509_parser::prelude::{ASN1Time, FromDer as _, X509Name};
 
 use super::der::{self, Element};
@@ -11,7 +12,7 @@ use super::validity::{Role, Validity};
 use super::{Certificate, Signed};
 
 /// The extension of an entry that names another issuer.
-const CERTIFICATE_ISSUER: &[u8] = b"\x55\x1d\x1d";
+const CERTIFICATE_ISSUER: &[u8] = &oid!(raw 2.5.29.29);
 /// The content of the extension of an entry that is no longer on hold: the reason code removeFromCRL.
 const REMOVE_FROM_CRL: &[u8] = b"\x06\x03\x55\x1d\x15\x04\x03\x0a\x01\x08";
 
