@@ -3,25 +3,13 @@
 use std::net::SocketAddr;
 
 use crate::access::broker::{Broker, free_address};
-use crate::access::client::Client;
+use crate::access::client::{connected, dial};
 use crate::access::mosquitto::{end, mosquitto};
 use crate::access::wire::*;
 
 fn start(folder: tempfile::TempDir, more: &str) -> (Broker, SocketAddr) {
     let address = free_address();
     (Broker::start(folder, &format!("{more}\nlisteners: [{{ url: \"mqtt://{address}\" }}]")), address)
-}
-
-fn dial(address: SocketAddr, connect: &Connect) -> Client {
-    let mut client = Client::dial(address, connect.version);
-    client.send(&connect.bytes());
-    client
-}
-
-fn connected(address: SocketAddr, connect: &Connect) -> Client {
-    let mut client = dial(address, connect);
-    client.accepted();
-    client
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use mqtt_test_support::timing::bound;
 
 use crate::access::broker::{Broker, free_address};
-use crate::access::client::Client;
+use crate::access::client::connected;
 use crate::access::wire::*;
 
 /// The maximum delay of another client's message meanwhile, on a busy machine.
@@ -34,13 +34,6 @@ fn resident_bytes(broker: &Broker) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{}/status", broker.process_id())).unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
     line.trim().strip_suffix(" kB").unwrap().parse::<u64>().unwrap() * 1024
-}
-
-fn connected(address: SocketAddr, connect: &Connect) -> Client {
-    let mut client = Client::dial(address, connect.version);
-    client.send(&connect.bytes());
-    client.accepted();
-    client
 }
 
 /// Runs `hostile` while another pair of clients exchanges messages, each of which must arrive in time. Returns the

@@ -1,11 +1,11 @@
 //! An HTTP server that decides about logins, and that sometimes does not answer.
 
-use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 
 use mqtt_test_support::broker::passwd;
+use mqtt_test_support::http::{read_request, respond};
 use mqtt_test_support::timing::bound;
 use serde_json::{Value, json};
 
@@ -30,33 +30,21 @@ impl Server {
         let shared = server.clone();
         std::thread::spawn(move || {
             let mut held = Vec::new();
-            for stream in listener.incoming() {
-                let mut stream = stream.unwrap();
-                let mut request = Vec::new();
-                // The body is one object, which ends the request.
-                while !request.ends_with(b"}") {
-                    let mut part = [0; 4096];
-                    match stream.read(&mut part) {
-                        Ok(count) if count > 0 => request.extend(&part[..count]),
-                        _ => break,
-                    }
-                }
+            for stream in listener.incoming().flatten() {
+                let Some((_, body)) = read_request(&stream) else { continue };
                 shared.asked.fetch_add(1, Ordering::Relaxed);
                 if shared.hangs.load(Ordering::Relaxed) {
                     held.push(stream);
                     continue;
                 }
-                let request = String::from_utf8(request).unwrap();
-                let asked: Value = serde_json::from_str(request.split_once("\r\n\r\n").unwrap().1).unwrap();
+                let asked: Value = serde_json::from_slice(&body).unwrap();
                 let answer = match asked["user"] == "ann" && asked["password"] == "right" {
                     true => json!({"allow": true, "rules": ["readwrite home/%c/#"]}),
                     false => json!({"allow": false}),
                 };
                 *shared.last.lock().unwrap() = asked;
                 let (status, answer) = shared.fixed.lock().unwrap().clone().unwrap_or((200, answer.to_string()));
-                let length = answer.len();
-                let head = format!("HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n");
-                let _ = write!(stream, "{head}{answer}");
+                respond(stream, &format!("{status} X"), answer);
             }
         });
         server

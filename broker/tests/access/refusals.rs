@@ -1,22 +1,14 @@
 //! Why a client is refused: in the log, in the admin API, and as `mqtt-broker ctl` shows it.
 
-use std::net::SocketAddr;
-
 use mqtt_test_support::broker::passwd;
 use serde_json::Value;
 
 use crate::access::broker::{Broker, free_address};
-use crate::access::client::Client;
+use crate::access::client::dial;
 use crate::access::wire::*;
 
 fn as_ann(connect: Connect, password: &str) -> Connect {
     Connect { user: Some("ann".into()), password: Some(password.into()), ..connect }
-}
-
-fn dial(address: SocketAddr, connect: &Connect) -> Client {
-    let mut client = Client::dial(address, connect.version);
-    client.send(&connect.bytes());
-    client
 }
 
 /// The lines of a log in JSON with this message.

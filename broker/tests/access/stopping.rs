@@ -4,10 +4,12 @@
 use std::fs;
 use std::io::Write as _;
 use std::os::unix::process::ExitStatusExt as _;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::path::Path;
+use std::process::{Command, ExitStatus};
 use std::time::{Duration, Instant};
 
 use mqtt_test_support::broker::program;
+use mqtt_test_support::process::Process;
 use mqtt_test_support::timing::bound;
 
 use crate::access::broker::PATIENCE;
@@ -16,8 +18,8 @@ use crate::access::broker::PATIENCE;
 const SIGTERM_BIT: u64 = 1 << (libc::SIGTERM - 1);
 
 /// Whether the process has a handler for SIGTERM.
-fn listens(process: &Child) -> bool {
-    let status = fs::read_to_string(format!("/proc/{}/status", process.id())).unwrap_or_default();
+fn listens(process: &Process) -> bool {
+    let status = fs::read_to_string(format!("/proc/{}/status", process.process_id().unwrap())).unwrap_or_default();
     let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:"));
     caught.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).is_some_and(|mask| mask & SIGTERM_BIT != 0)
 }
@@ -33,12 +35,17 @@ fn until<T>(what: &str, mut is_so: impl FnMut() -> Option<T>) -> T {
     }
 }
 
-fn terminate(process: &Child) {
-    // SAFETY: `kill` takes no pointer, and the child was not waited for: its id is its own.
-    assert_eq!(unsafe { libc::kill(process.id() as libc::pid_t, libc::SIGTERM) }, 0);
+/// Starts a broker, and waits until it has a handler for SIGTERM.
+fn start(config: &Path) -> Process {
+    let mut command = Command::new(program());
+    command.arg("--config").arg(config);
+    let mut process = Process::new(command, config.with_file_name("log"));
+    process.start().unwrap();
+    until("it listens", || listens(&process).then_some(()));
+    process
 }
 
-fn ended(process: &mut Child) -> ExitStatus {
+fn ended(process: &mut Process) -> ExitStatus {
     until("it ends", || process.try_wait().unwrap())
 }
 
@@ -48,16 +55,8 @@ fn sigterm_is_heard_before_the_configuration_is_read() {
     let folder = tempfile::tempdir().unwrap();
     let config = folder.path().join("broker.yaml");
     assert!(Command::new("mkfifo").arg(&config).status().unwrap().success());
-    let mut process = Command::new(program())
-        .arg("--config")
-        .arg(&config)
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap();
-    until("it listens", || listens(&process).then_some(()));
-    terminate(&process);
+    let mut process = start(&config);
+    process.signal(libc::SIGTERM).unwrap();
     // Only now can it read its configuration.
     let mut writer = fs::OpenOptions::new().write(true).open(&config).unwrap();
     writer.write_all(b"listeners:\n  - url: mqtt://127.0.0.1:0\n    allow_anonymous: true\n").unwrap();
@@ -74,18 +73,10 @@ fn sigterm_at_any_moment_of_the_start_ends_the_process_at_once() {
         let config = folder.path().join("broker.yaml");
         let text = "data_dir: FOLDER/data\nlisteners:\n  - url: mqtt://127.0.0.1:0\n    allow_anonymous: true\n";
         fs::write(&config, text.replace("FOLDER", folder.path().to_str().unwrap())).unwrap();
-        let mut process = Command::new(program())
-            .arg("--config")
-            .arg(&config)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-        until("it listens", || listens(&process).then_some(()));
+        let mut process = start(&config);
         // A little later in each round.
         std::thread::sleep(Duration::from_millis(round * 5));
-        terminate(&process);
+        process.signal(libc::SIGTERM).unwrap();
         let told = Instant::now();
         let status = ended(&mut process);
         assert_eq!((status.code(), status.signal()), (Some(0), None), "in round {round}");

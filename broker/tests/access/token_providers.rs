@@ -1,11 +1,12 @@
 //! Key servers as providers run them: keys rotate, the server is away or has moved, and a proxy is in the way.
 
-use std::io::{BufRead as _, BufReader, Read, Write};
+use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
+use mqtt_test_support::http::{read_request, respond};
 use mqtt_test_support::timing::bound;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -25,8 +26,7 @@ const PUBLIC_HOST: &str = "0.0.0.0";
 type Heads = Arc<Mutex<Vec<String>>>;
 
 fn head(stream: &mut impl Read) -> String {
-    let lines = BufReader::new(stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty());
-    lines.collect::<Vec<_>>().join("\n")
+    read_request(stream).unwrap_or_default().0.join("\n")
 }
 
 /// Serves `keys` at `/keys`, or 503 while there are none, and redirects `/to/LOCATION`, and `/loop` to itself.
@@ -77,9 +77,7 @@ fn answer(stream: &mut (impl Read + Write), keys: &Mutex<String>, heads: &Heads)
         None => "200 OK".to_owned(),
     };
     heads.lock().unwrap().push(head);
-    let length = keys.len();
-    let _ = write!(stream, "HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{keys}");
-    let _ = stream.flush();
+    respond(stream, &status, keys);
 }
 
 /// A proxy for `ann` with the password `p@ss`, whose tunnels all lead to `server`.

@@ -1,14 +1,14 @@
 //! Signed tokens as passwords: keys in a file and on a server, hostile tokens, and what happens when a token expires.
 
-use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::{Arc, Mutex};
 
 use mqtt_test_support::broker::passwd;
+use mqtt_test_support::http::{read_request, respond};
 use serde_json::{Value, json};
 
 use crate::access::broker::{Broker, free_address};
-use crate::access::client::Client;
+use crate::access::client::dial;
 use crate::access::token::{TokenKey, at, key_set};
 use crate::access::wire::*;
 
@@ -21,12 +21,6 @@ fn claims(user: &str, seconds: i64) -> Value {
 fn by_password(version: Version, client_id: &str, user: Option<&str>, password: &str) -> Connect {
     let (user, password) = (user.map(|user| user.as_bytes().to_vec()), Some(password.as_bytes().to_vec()));
     Connect { user, password, ..Connect::clean(version, client_id) }
-}
-
-fn dial(address: SocketAddr, connect: &Connect) -> Client {
-    let mut client = Client::dial(address, connect.version);
-    client.send(&connect.bytes());
-    client
 }
 
 /// Whether the last refusal of a client has these words.
@@ -137,13 +131,10 @@ fn key_server(address: SocketAddr) -> Arc<Mutex<String>> {
     let listener = TcpListener::bind(address).unwrap();
     let keys = served.clone();
     std::thread::spawn(move || {
-        for stream in listener.incoming() {
-            let mut stream = stream.unwrap();
-            let _ = stream.read(&mut [0; 4096]);
+        for stream in listener.incoming().flatten() {
+            read_request(&stream);
             let keys = keys.lock().unwrap().clone();
-            let status = if keys.is_empty() { "500 Down" } else { "200 OK" };
-            let length = keys.len();
-            let _ = write!(stream, "HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{keys}");
+            respond(stream, if keys.is_empty() { "500 Down" } else { "200 OK" }, keys);
         }
     });
     served

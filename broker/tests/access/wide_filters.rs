@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use serde_json::json;
 
 use crate::access::broker::{Broker, free_address};
-use crate::access::client::Client;
+use crate::access::client::{Client, connected};
 use crate::access::token::{TokenKey, key_set};
 use crate::access::wire::*;
 
@@ -20,13 +20,6 @@ fn start(rules: &str, more: &str) -> (Broker, SocketAddr) {
         "node: {{ workers: 2 }}\nauth: {{ acl_file: FOLDER/acl, {more} }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]"
     );
     (Broker::start(folder, &config), address)
-}
-
-fn connected(address: SocketAddr, connect: &Connect) -> Client {
-    let mut client = Client::dial(address, connect.version);
-    client.send(&connect.bytes());
-    client.accepted();
-    client
 }
 
 /// Returns when every worker has the new rules: each looks for them at a CONNECT, and connections go to the workers in turn.

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use mqtt_test_support::broker::passwd;
 use mqtt_test_support::broker::{Broker, free_address};
-use mqtt_test_support::client::Client;
+use mqtt_test_support::client::{Client, dial};
 use mqtt_test_support::cluster::Cluster;
 use mqtt_test_support::numbered::connected;
 use mqtt_test_support::token::{TokenKey, at, key_set};
@@ -21,12 +21,6 @@ fn start(folder: tempfile::TempDir, listener: &str, more: &str) -> (Broker, Sock
     let address = free_address();
     let config = format!("node: {{ workers: 2 }}\nlisteners: [{{ url: 'mqtt://{address}', {listener} }}]\n{more}");
     (Broker::start(folder, &config), address)
-}
-
-fn dial(address: SocketAddr, connect: &Connect) -> Client {
-    let mut client = Client::dial(address, connect.version);
-    client.send(&connect.bytes());
-    client
 }
 
 #[track_caller]

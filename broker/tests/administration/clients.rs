@@ -6,24 +6,12 @@ use std::process::Stdio;
 
 use mqtt_test_support::broker::passwd;
 use mqtt_test_support::broker::{Broker, free_address};
-use mqtt_test_support::client::Client;
+use mqtt_test_support::client::{connected, dial};
 use mqtt_test_support::cluster::Cluster;
 use mqtt_test_support::wire::*;
 use serde_json::{Value, json};
 
 use crate::administration::ctl;
-
-fn dial(address: SocketAddr, connect: &Connect) -> Client {
-    let mut client = Client::dial(address, connect.version);
-    client.send(&connect.bytes());
-    client
-}
-
-fn connected(address: SocketAddr, connect: &Connect) -> Client {
-    let mut client = dial(address, connect);
-    client.accepted();
-    client
-}
 
 /// An answer that lacks nothing.
 fn get(broker: &Broker, path: &str) -> Value {

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use mqtt_test_support::broker::{Broker, free_address};
-use mqtt_test_support::client::Client;
+use mqtt_test_support::client::connected;
 use mqtt_test_support::cluster::Cluster;
 use mqtt_test_support::wire::{Connect, V5};
 use serde_json::{Value, json};
@@ -52,13 +52,6 @@ fn until_copied(broker: &Broker, event: &Value) {
     let sent_at_ms = event["at_ms"].as_u64().unwrap() + 1_000;
     let is_later = |point: &Value| point["complete"] == true && point["at_ms"].as_u64().unwrap() > sent_at_ms;
     broker.until("the event is copied", || items(&get(broker, "history?seconds=60")["points"]).iter().any(is_later));
-}
-
-fn connected(address: SocketAddr, connect: &Connect) -> Client {
-    let mut client = Client::dial(address, V5);
-    client.send(&connect.bytes());
-    client.accepted();
-    client
 }
 
 fn single(more: &str) -> (Broker, SocketAddr) {

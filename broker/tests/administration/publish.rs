@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use mqtt_test_support::broker::{self, Broker, free_address};
-use mqtt_test_support::client::Client;
+use mqtt_test_support::client::{Client, connected};
 use mqtt_test_support::cluster::Cluster;
 use mqtt_test_support::http::Request;
 use mqtt_test_support::token::{TokenKey, at, key_set};
@@ -27,13 +27,6 @@ fn call(admin: SocketAddr, request: &str, authorization: &str, body: &Value) -> 
 
 fn basic(user: &str, password: &str) -> String {
     format!("Basic {}", BASE64_STANDARD.encode(format!("{user}:{password}")))
-}
-
-fn connected(address: SocketAddr, connect: &Connect) -> Client {
-    let mut client = Client::dial(address, V5);
-    client.send(&connect.bytes());
-    client.accepted();
-    client
 }
 
 /// Leaves a persistent session with this subscription.

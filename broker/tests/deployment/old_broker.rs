@@ -3,17 +3,18 @@
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use mqtt_test_support::broker::{PATIENCE, free_address};
 use mqtt_test_support::client::Client;
+use mqtt_test_support::process::KilledOnDrop;
 use mqtt_test_support::wire::*;
 
 /// A Mosquitto on loopback, killed when it is dropped.
 pub(crate) struct Mosquitto {
     pub address: SocketAddr,
-    process: Child,
+    _process: KilledOnDrop,
 }
 
 /// What a proxy does.
@@ -41,7 +42,7 @@ impl Mosquitto {
         let mut command = Command::new("mosquitto");
         command.arg("-c").arg(file).env("PATH", format!("{}:/usr/sbin", std::env::var("PATH").unwrap()));
         let process = command.stderr(Stdio::null()).spawn().expect("mosquitto is installed");
-        let (mosquitto, begun) = (Mosquitto { address, process }, Instant::now());
+        let (mosquitto, begun) = (Mosquitto { address, _process: KilledOnDrop(process) }, Instant::now());
         while TcpStream::connect(address).is_err() {
             assert!(begun.elapsed() < PATIENCE, "mosquitto does not listen");
             std::thread::sleep(Duration::from_millis(20));
@@ -64,13 +65,6 @@ impl Mosquitto {
             }
         });
         address
-    }
-}
-
-impl Drop for Mosquitto {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
     }
 }
 

@@ -2,15 +2,16 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use mqtt_test_support::broker::program;
+use mqtt_test_support::process::KilledOnDrop;
 
 const DEADLINE: Duration = Duration::from_secs(90);
 
 pub(crate) struct Shell {
-    started: Vec<Child>,
+    started: Vec<KilledOnDrop>,
     folder: tempfile::TempDir,
 }
 
@@ -57,7 +58,7 @@ impl Shell {
 
     /// Starts a program that runs until the end of the test, with its output in the file `log`.
     pub(crate) fn start(&mut self, command: &str) {
-        self.started.push(self.command(&format!("exec env {command} >>log 2>&1")).spawn().unwrap());
+        self.started.push(KilledOnDrop(self.command(&format!("exec env {command} >>log 2>&1")).spawn().unwrap()));
     }
 
     /// Repeats a script until it succeeds; returns its output.
@@ -70,15 +71,6 @@ impl Shell {
                 Err(said) => assert!(Instant::now() < deadline, "{script}\nfailed:\n{said}\n{}", self.read("log")),
             }
             std::thread::sleep(Duration::from_millis(100));
-        }
-    }
-}
-
-impl Drop for Shell {
-    fn drop(&mut self) {
-        for child in &mut self.started {
-            let _ = child.kill();
-            let _ = child.wait();
         }
     }
 }

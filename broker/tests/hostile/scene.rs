@@ -217,16 +217,7 @@ pub(crate) fn memory_bytes(node: &Broker) -> u64 {
 
 /// A client past CONNACK.
 pub(crate) fn connected(address: SocketAddr, connect: &Connect) -> Client {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        let mut client = Client::dial(address, connect.version);
-        client.send(&connect.bytes());
-        match client.receive() {
-            Some(answer) if answer.first == 0x20 && answer.body[1] == 0 => return client,
-            refused => assert!(Instant::now() < deadline, "{refused:?}"),
-        }
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    mqtt_test_support::numbered::connected(address, connect).0
 }
 
 /// A client that pings, and publishes to itself at QoS 1, until it is told to end. Whatever is refused fails the test.

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
+use mqtt_test_support::process::KilledOnDrop;
 use serde_json::{Value, json};
 
 use super::scene::*;
@@ -191,15 +192,6 @@ fn ctl_declares_shows_purges_and_deletes_a_queue() {
     assert_eq!(call(&scene.broker, "GET", "jobs", "").0, 404);
 }
 
-struct Killed(Child);
-
-impl Drop for Killed {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 #[test]
 #[ignore = "e2e/test processes"]
 fn ctl_sub_gives_the_history_and_then_live_messages_without_gap_or_repetition() {
@@ -214,7 +206,8 @@ fn ctl_sub_gives_the_history_and_then_live_messages_without_gap_or_repetition() 
             .for_each(|number| publisher.publishes(2, &format!("jobs/{}", number % TOPICS), &[], &number.to_string()));
     };
     publish(0..HISTORY);
-    let mut sub = Killed(ctl(&scene.broker, "sub --queue jobs --since 1h").stdout(Stdio::piped()).spawn().unwrap());
+    let mut sub =
+        KilledOnDrop(ctl(&scene.broker, "sub --queue jobs --since 1h").stdout(Stdio::piped()).spawn().unwrap());
     let (lines, (printed, read)) = (BufReader::new(sub.0.stdout.take().unwrap()).lines(), std::sync::mpsc::channel());
     std::thread::spawn(move || lines.map_while(Result::ok).try_for_each(|line| printed.send(line)));
     let mut next: Vec<usize> = (0..TOPICS).collect();

@@ -1,11 +1,12 @@
 //! A small S3 server on loopback, for what a real one does rarely: it holds parts, loses answers, and has pages of two objects.
 
 use std::collections::BTreeMap;
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 use std::time::Duration;
+
+use mqtt_test_support::http::{read_request, respond};
 
 use super::backup_ctl::Ctl;
 use super::*;
@@ -71,21 +72,17 @@ impl Drop for S3Model {
     }
 }
 
-fn serve(mut client: TcpStream, state: &Mutex<State>) -> Option<()> {
-    let mut input = BufReader::new(&client);
-    let head: Vec<String> = (&mut input).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+fn serve(client: TcpStream, state: &Mutex<State>) -> Option<()> {
+    let (head, body) = read_request(&client)?;
     let header = |start: &str| head.iter().find_map(|line| line.strip_prefix(start));
-    let mut body = vec![0; header("content-length: ").unwrap_or("0").parse().ok()?];
-    input.read_exact(&mut body).ok()?;
     let (method, target) = head.first()?.strip_suffix(" HTTP/1.1")?.split_once(" /bucket")?;
     let target = target.trim_start_matches('/').replace("%2F", "/");
     let (status, body) = state.lock().unwrap().answer(method, &target, header("range: bytes="), body)?;
     while method == "PUT" && state.lock().unwrap().holds_parts {
         thread::sleep(Duration::from_millis(20));
     }
-    let usual = "connection: close\r\netag: \"e\"\r\nlast-modified: Thu, 01 Jan 2026 00:00:00 GMT";
-    let head = format!("HTTP/1.1 {status}\r\n{usual}\r\ncontent-length: {}\r\n\r\n", body.len());
-    client.write_all(&[head.into_bytes(), body].concat()).ok()
+    respond(client, &format!("{status}\r\netag: \"e\"\r\nlast-modified: Thu, 01 Jan 2026 00:00:00 GMT"), body);
+    Some(())
 }
 
 impl State {

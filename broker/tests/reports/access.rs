@@ -11,8 +11,8 @@ use mqtt_test_support::http::websocket_upgrade;
 use mqtt_test_support::timing::bound;
 
 use crate::reports::broker::{Broker, free_address};
-use crate::reports::client::Client;
-use crate::reports::connecting::{as_user, connected, counted, start, start_in};
+use crate::reports::client::{Client, connected};
+use crate::reports::connecting::{as_user, counted, start, start_in};
 use crate::reports::wire::*;
 
 /// eclipse-mosquitto/mosquitto#948 and #1505, emqx/emqx#253, CVE-2017-7652: at the limit on descriptors the broker stops for good.

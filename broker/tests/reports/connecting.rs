@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use mqtt_test_support::timing::bound;
 
 use crate::reports::broker::{Broker, free_address};
-use crate::reports::client::Client;
+use crate::reports::client::{Client, connected};
 use crate::reports::wire::*;
 
 /// A node with two workers and these additional lines of configuration; also returns its address.
@@ -19,14 +19,6 @@ pub(crate) fn start_in(folder: tempfile::TempDir, more: &str) -> (Broker, Socket
     let listeners = format!("listeners: [{{ url: \"mqtt://{address}\", allow_anonymous: true }}]");
     let config = format!("node: {{ workers: 2 }}\n{listeners}\n{more}");
     (Broker::start(folder, &config), address)
-}
-
-/// A client whose CONNECT was accepted.
-pub(crate) fn connected(address: SocketAddr, connect: &Connect) -> Client {
-    let mut client = Client::dial(address, connect.version);
-    client.send(&connect.bytes());
-    client.accepted();
-    client
 }
 
 /// eclipse-mosquitto/mosquitto#1088, iegomez/mosquitto-go-auth#154: a denied publish leaves its client hanging.

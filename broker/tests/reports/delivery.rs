@@ -11,8 +11,8 @@ use mqtt_test_support::cluster::Cluster;
 use mqtt_test_support::timing::bound;
 
 use crate::reports::broker::{Broker, PATIENCE};
-use crate::reports::client::Client;
-use crate::reports::connecting::{connected, counted, start};
+use crate::reports::client::{Client, connected};
+use crate::reports::connecting::{counted, start};
 use crate::reports::wire::*;
 
 /// One node with two workers, or three nodes; and their addresses for clients.

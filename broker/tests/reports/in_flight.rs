@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::reports::connecting::{connected, start};
+use crate::reports::client::connected;
+use crate::reports::connecting::start;
 use crate::reports::delivery::{Brokers, undisturbed};
 use crate::reports::wire::*;
 

@@ -5,8 +5,7 @@ use std::net::SocketAddr;
 
 use mqtt_test_support::cluster::Cluster;
 
-use crate::reports::client::Client;
-use crate::reports::connecting::connected;
+use crate::reports::client::{Client, connected};
 use crate::reports::wire::*;
 
 const DEVICES: usize = 12;

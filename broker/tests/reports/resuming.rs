@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use mqtt_test_support::cluster::Cluster;
 
-use crate::reports::connecting::{connected, start};
+use crate::reports::client::connected;
+use crate::reports::connecting::start;
 use crate::reports::delivery::undisturbed;
 use crate::reports::wire::*;
 

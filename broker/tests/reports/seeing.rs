@@ -14,7 +14,7 @@ use mqtt_test_support::process::Process;
 use serde_json::Value;
 
 use crate::reports::broker::PATIENCE;
-use crate::reports::connecting::connected;
+use crate::reports::client::connected;
 use crate::reports::wire::*;
 
 /// Three nodes of one cluster, by the configuration of `mqtt-broker local`, at addresses of their own.

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use crate::reports::broker::PATIENCE;
-use crate::reports::client::Client;
-use crate::reports::connecting::{connected, counted, start};
+use crate::reports::client::{Client, connected};
+use crate::reports::connecting::{counted, start};
 use crate::reports::delivery::{Brokers, undisturbed};
 use crate::reports::wire::*;
 

@@ -8,7 +8,8 @@ use mqtt_test_support::http::websocket_upgrade;
 use mqtt_test_support::timing::bound;
 
 use crate::reports::broker::{Broker, PATIENCE, free_address};
-use crate::reports::connecting::{connected, start};
+use crate::reports::client::connected;
+use crate::reports::connecting::start;
 use crate::reports::wire::*;
 
 fn dial(address: SocketAddr) -> TcpStream {

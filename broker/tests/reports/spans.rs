@@ -1,11 +1,12 @@
 //! Reports about traces of OpenTelemetry that end at the broker.
 
 use std::collections::BTreeMap;
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::Write as _;
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use mqtt_test_support::http::read_request;
 use mqtt_test_support::timing::bound;
 use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
 use opentelemetry_proto::tonic::common::v1::{KeyValue, any_value::Value};
@@ -13,7 +14,8 @@ use opentelemetry_proto::tonic::trace::v1::span::SpanKind;
 use prost::Message as _;
 
 use crate::reports::broker::{Broker, DISGUISED_LOOPBACK, free_address};
-use crate::reports::connecting::{connected, start};
+use crate::reports::client::connected;
+use crate::reports::connecting::start;
 use crate::reports::seeing::Nodes;
 use crate::reports::wire::*;
 
@@ -71,18 +73,8 @@ impl Collector {
 
     /// Takes one request; `None` when the broker closes the connection.
     fn answer(&self, mut stream: &TcpStream) -> Option<()> {
-        let mut reader = BufReader::new(stream);
-        let (mut head, mut length) = (Vec::new(), 0);
-        loop {
-            let mut line = String::new();
-            reader.read_line(&mut line).ok().filter(|count| *count > 0)?;
-            let line = line.trim_end().to_ascii_lowercase();
-            if line.is_empty() {
-                break;
-            }
-            length = line.strip_prefix("content-length: ").map_or(length, |length| length.parse().unwrap());
-            head.push(line);
-        }
+        let (mut head, body) = read_request(stream)?;
+        head.iter_mut().for_each(|line| line.make_ascii_lowercase());
         // It also stands in for a proxy with the user `ann`, which gets the whole address.
         let is_proxy = head.iter().any(|line| line == "proxy-authorization: basic yw5uonbac3m=");
         let server = if is_proxy { format!("http://{DISGUISED_LOOPBACK}:1") } else { String::new() };
@@ -90,8 +82,6 @@ impl Collector {
         for line in ["content-type: application/x-protobuf", "x-tenant: plant"] {
             assert!(head.iter().any(|known| known == line), "no {line}: {head:?}");
         }
-        let mut body = vec![0; length];
-        reader.read_exact(&mut body).ok()?;
         let mut seen = self.seen.lock().unwrap();
         for of_node in ExportTraceServiceRequest::decode(&body[..]).unwrap().resource_spans {
             let resource = texts(&of_node.resource.unwrap().attributes);

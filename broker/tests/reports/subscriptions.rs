@@ -7,8 +7,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use crate::reports::changes::{Change, Changes, TOPICS, faults};
-use crate::reports::client::{Client, Received};
-use crate::reports::connecting::connected;
+use crate::reports::client::{Client, Received, connected};
 use crate::reports::delivery::{Brokers, undisturbed};
 use crate::reports::wire::*;
 

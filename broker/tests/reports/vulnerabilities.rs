@@ -5,8 +5,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::time::{Duration, Instant};
 
 use crate::reports::broker::{Broker, free_address};
-use crate::reports::client::Client;
-use crate::reports::connecting::{connected, start, start_in};
+use crate::reports::client::{Client, connected};
+use crate::reports::connecting::{start, start_in};
 use crate::reports::sockets::{connected_websocket, frame};
 use crate::reports::wire::*;
 

@@ -9,7 +9,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 
 use mqtt_test_support::broker::{Broker, free_address};
-use mqtt_test_support::client::Client;
+use mqtt_test_support::client::{Client, connected};
 use mqtt_test_support::wire::{Connect, PUBACK, V5};
 use serde_json::Value;
 
@@ -100,13 +100,6 @@ fn until_storage(broker: &Broker, state: &str) {
 fn assert_no_write_failed(broker: &Broker) {
     let log = fs::read_to_string(broker.path("log")).expect("a log");
     assert!(!log.contains("cannot write") && !log.contains("replica stopped"), "{log}");
-}
-
-fn connected(address: SocketAddr, connect: &Connect) -> Client {
-    let mut client = Client::dial(address, V5);
-    client.send(&connect.bytes());
-    client.accepted();
-    client
 }
 
 /// A persistent session with the name of its topic.

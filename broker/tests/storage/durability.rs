@@ -1,11 +1,12 @@
 //! Servers that do not keep what they confirm, at the start or later, and servers that only seem so.
 
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use mqtt_broker::identity::GroupId;
 use mqtt_broker::storage::{Health, Log, Store};
 use mqtt_test_support::broker::{PATIENCE, free_address};
+use mqtt_test_support::process::KilledOnDrop;
 
 use crate::storage::engines::{NODE, append, database, open, run};
 use crate::storage::servers::{Postgres, Redis, Server, programs, until_it_answers};
@@ -63,15 +64,6 @@ fn a_broker_waits_for_a_redis_that_loads_its_data() {
     start.until_ready();
 }
 
-struct Standby(Child);
-
-impl Drop for Standby {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 #[test]
 #[ignore = "e2e/test databases"]
 fn a_postgres_that_returns_without_fsync_is_waited_for_unless_it_commits_as_neon_does() {
@@ -86,7 +78,7 @@ fn a_postgres_that_returns_without_fsync_is_waited_for_unless_it_commits_as_neon
         let folder = tempfile::tempdir().expect("a folder");
         let mut receiver = Command::new(programs().join("pg_receivewal"));
         receiver.args(["--synchronous", "-d", &format!("{}&application_name=walproposer", server.own_url()), "-D"]);
-        let _standby = Standby(receiver.arg(folder.path()).stderr(Stdio::null()).spawn().expect("pg_receivewal"));
+        let _standby = KilledOnDrop(receiver.arg(folder.path()).stderr(Stdio::null()).spawn().expect("pg_receivewal"));
         until_it_answers(server.folder(), || server.ask("SELECT count(flush_lsn) FROM pg_stat_replication") == "1");
         server.set("synchronous_standby_names", "walproposer");
         server.set("fsync", "off");

@@ -2,17 +2,17 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::Child;
 
 use mqtt_broker::identity::GroupId;
 use mqtt_test_support::broker::free_address;
+use mqtt_test_support::process::KilledOnDrop;
 
 use crate::storage::engines::{a_life, append, database, open, place, run};
 use crate::storage::servers::{Postgres, Server as _, log, psql, unprivileged, until_it_answers};
 
 pub(crate) struct Pooler {
     pub address: SocketAddr,
-    process: Child,
+    _process: KilledOnDrop,
     _folder: tempfile::TempDir,
 }
 
@@ -30,9 +30,9 @@ impl Pooler {
         std::fs::write(folder.path().join("users"), "\"mqtt\" \"\"\n").expect("a file");
         let mut command = unprivileged(Path::new("/usr/sbin/pgbouncer"), folder.path());
         let process = command.arg("pgbouncer.ini").stderr(log(folder.path())).spawn();
-        let process = process.expect("pgbouncer: install Debian's package of that name");
+        let _process = KilledOnDrop(process.expect("pgbouncer: install Debian's package of that name"));
         until_it_answers(folder.path(), || psql(&Postgres::url(address), "SELECT 1").is_some());
-        Pooler { address, process, _folder: folder }
+        Pooler { address, _process, _folder: folder }
     }
 
     fn url(&self) -> String {
@@ -41,13 +41,6 @@ impl Pooler {
 
     fn order(&self, command: &str) {
         psql(&format!("postgres://mqtt@{}/pgbouncer", self.address), command).expect(command);
-    }
-}
-
-impl Drop for Pooler {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
     }
 }
 

@@ -1,7 +1,7 @@
 //! Everything names the same version, and what `e2e/release` builds works outside of the checkout.
 
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::Result;
@@ -9,20 +9,12 @@ use mqtt_e2e::command::Program;
 use mqtt_e2e::installation::root;
 use mqtt_e2e::wait::{self, Seen};
 use mqtt_test_support::broker::free_address;
+use mqtt_test_support::process::KilledOnDrop;
 use mqtt_test_support::releases::Release;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const BUILD_DEADLINE: Duration = Duration::from_secs(45 * 60);
 const START_DEADLINE: Duration = Duration::from_secs(30);
-
-struct KilledOnDrop(Child);
-
-impl Drop for KilledOnDrop {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
 
 async fn file_of(archive: &Path, name: &str) -> Result<String> {
     Program::new("tar").args(["--extract", "--to-stdout", "--file"]).args([archive]).args([name]).output().await

@@ -41,6 +41,21 @@ pub struct Message {
     pub payload: Vec<u8>,
 }
 
+/// A connection that has sent this CONNECT, and has not read the answer.
+pub fn dial(address: SocketAddr, connect: &Connect) -> Client {
+    let mut client = Client::dial(address, connect.version);
+    client.send(&connect.bytes());
+    client
+}
+
+/// A connection whose CONNECT the broker has accepted at the first attempt.
+#[track_caller]
+pub fn connected(address: SocketAddr, connect: &Connect) -> Client {
+    let mut client = dial(address, connect);
+    client.accepted();
+    client
+}
+
 impl Client {
     /// A connection on which nothing was sent.
     pub fn dial(address: SocketAddr, version: Version) -> Client {

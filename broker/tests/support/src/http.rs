@@ -1,6 +1,6 @@
-//! HTTP/1.1 without TLS, one request for each connection.
+//! HTTP/1.1 without TLS, one request for each connection: a client, and the parts of a test's own server.
 
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, BufRead as _, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
@@ -78,6 +78,21 @@ impl Response {
         let (head, body) = text.split_once("\r\n\r\n")?;
         Some(Response { status: head.split(' ').nth(1)?.parse().ok()?, body: body.into(), text })
     }
+}
+
+/// Reads a request, and returns the lines of its head and its body; `None` if the connection ends first.
+pub fn read_request(stream: impl Read) -> Option<(Vec<String>, Vec<u8>)> {
+    let mut input = BufReader::new(stream);
+    let head: Vec<String> = (&mut input).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+    let length = head.iter().find_map(|line| line.to_ascii_lowercase().strip_prefix("content-length: ")?.parse().ok());
+    let mut body = vec![0; length.unwrap_or(0)];
+    (!head.is_empty() && input.read_exact(&mut body).is_ok()).then_some((head, body))
+}
+
+/// Answers a request, unless its client has gone. Further header lines may follow the code and the reason in `status`.
+pub fn respond(mut stream: impl Write, status: &str, body: impl AsRef<[u8]>) {
+    let head = format!("HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: {}\r\n\r\n", body.as_ref().len());
+    let _ = stream.write_all(&[head.as_bytes(), body.as_ref()].concat()).and_then(|()| stream.flush());
 }
 
 /// The request that opens a WebSocket at `/mqtt`, with these subprotocols, if any, and further header lines.

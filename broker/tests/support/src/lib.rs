@@ -1,6 +1,6 @@
 //! What several tests of this repository share.
 //!
-//! - The launcher ([`process`]), the allocator of [`ports`], [`http`] requests, and bounds of elapsed time ([`timing`]).
+//! - The launcher ([`process`]), the allocator of [`ports`], [`http`] requests and responses, and bounds of elapsed time ([`timing`]).
 //! - Against a broker process: [`broker`], [`client`] (sends any bytes, also invalid ones), [`mosquitto`], [`authority`],
 //!   [`token`]; a [`cluster`] of them; [`numbered`] messages for a long queue.
 //! - The [`ledger`] of what clients did and saw, against processes and in the simulation.

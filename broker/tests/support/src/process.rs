@@ -13,6 +13,9 @@ pub struct Process {
     child: Option<Child>,
 }
 
+/// A child that is killed when this is dropped, for a test that chooses its input and output itself.
+pub struct KilledOnDrop(pub Child);
+
 impl Process {
     /// Starts nothing yet. The output of every run is appended to `log`.
     pub fn new(command: Command, log: PathBuf) -> Process {
@@ -66,6 +69,12 @@ impl Process {
 impl Drop for Process {
     fn drop(&mut self) {
         let _ = self.kill();
+    }
+}
+
+impl Drop for KilledOnDrop {
+    fn drop(&mut self) {
+        let _ = (self.0.kill(), self.0.wait());
     }
 }
 
