@@ -8,6 +8,7 @@ use kube::{
     Resource,
     runtime::{reflector::store::Writer, watcher},
 };
+use mqtt_admin_api::cluster::{Cluster, Member, MemberState, ShardCounts, Survives};
 use serde_json::json;
 
 mod api_server;
@@ -28,7 +29,6 @@ use crate::{
         plan::{Plan, founding::FoundingStep, plan},
         validate::{ValidBroker, validate},
     },
-    broker_client::{Cluster, Member, MemberState, Shards, Survives},
     kubernetes::{certificate::Certificate, kind::Kind, pod_monitor::PodMonitor, watched::Watched},
     settings::{ListenOn, Settings},
     users::Account,
@@ -214,7 +214,6 @@ pub(crate) fn healthy_cluster(members: i32) -> Cluster {
         survives: Some(Survives { nodes: u32::from(members > 2), zones: None }),
         replication_factor: Some(if members > 2 { 3 } else { 1 }),
         replication_factor_wanted: Some(3),
-        replication_progress: String::new(),
         members: (0..members)
             .map(|ordinal| Member {
                 name: format!("mqtt-{ordinal}"),
@@ -222,13 +221,13 @@ pub(crate) fn healthy_cluster(members: i32) -> Cluster {
                 replicas: 16,
                 shards_led: 5,
                 version: "0.1.0".to_owned(),
-                zone: String::new(),
-                why_not_stop: String::new(),
+                ..Member::default()
             })
             .collect(),
-        shards: Shards { total: 16, under_replicated: 0, without_leader: 0 },
+        shards: ShardCounts { total: 16, under_replicated: 0, without_leader: 0 },
         connections: 12,
         sessions: 4,
+        ..Cluster::default()
     }
 }
 

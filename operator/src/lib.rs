@@ -3,7 +3,7 @@
 //! `api` defines the resources, and `controller` watches them. `broker`, `users`, `queues` and `backups` each look after one kind of
 //! resource, and `kubernetes` has what they share.
 //!
-//! Deliberately absent: the broker crate. The operator uses only the brokers' admin API, so that both can be upgraded
+//! Deliberately absent: the broker crate. The operator uses only the brokers' admin API (`mqtt_admin_api`), so that both can be upgraded
 //! independently.
 
 #[expect(unreachable_pub, reason = "the derive of KubeSchema repeats each type where nobody can reach it")]

@@ -18,6 +18,8 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt, stream};
 use kube::{Resource, ResourceExt};
+use mqtt_admin_api::{cluster::Cluster, message_queues::MessageQueue};
+use mqtt_model::cluster_version::ClusterVersion;
 use tokio::time::sleep;
 
 pub use self::uninstall::release_queues;
@@ -36,7 +38,7 @@ use crate::{
         observe::Observed,
         status::Outcome,
     },
-    broker_client::{Cluster, HeldQueue, LONG_QUEUES_VERSION},
+    broker_client::cluster_version,
     controller::Context,
     kubernetes::{
         event::Event,
@@ -52,7 +54,7 @@ const WAITING_INTERVAL: Duration = Duration::from_secs(2);
 const REMINDER_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The queues that the brokers have, by name.
-type Held = BTreeMap<String, HeldQueue>;
+type Held = BTreeMap<String, MessageQueue>;
 
 /// Makes a round if one is due. Returns the time until the next, if the broker has resources that need one, or its
 /// status has news of queues without a resource.
@@ -64,7 +66,7 @@ pub(crate) async fn look_after(
     context: &Context,
 ) -> Option<Duration> {
     let version = observed.known_cluster().ok().map(|cluster| cluster.cluster_version);
-    let host = Host { names: Names::of(broker), auth: &broker.spec.auth, cluster_version: version };
+    let host = Host { names: Names::of(broker), auth: &broker.spec.auth, version: version.map(cluster_version) };
     let queues = resources(&host.names, context);
     let frozen = frozen(&host.names, outcome);
     let fingerprints: Vec<u64> = queues.iter().map(|queue| fingerprint(&**queue)).collect();
@@ -178,25 +180,25 @@ fn hanging_deletion(QueueState { queue, verdict, .. }: &QueueState) -> Option<Ev
 /// Asks one ready broker that has just answered, so that a dead one delays nothing.
 async fn list(broker: &Names, observed: &Observed, context: &Context) -> Result<(IpAddr, String, Held), Verdict> {
     let cluster = observed.known_cluster().map_err(Verdict::unknown)?;
-    if cluster.cluster_version < LONG_QUEUES_VERSION {
+    if !cluster_version(cluster.cluster_version).has_message_queues() {
         return Err(too_old(broker, cluster));
     }
     let serves = |pod: &String| observed.nodes.get(pod).is_some_and(|node| node.not_ready.is_empty());
     let address = observed.ready_brokers().into_iter().find_map(|(pod, address)| serves(&pod).then_some(address));
     let (address, token) = address.zip(observed.token()).ok_or_else(|| Verdict::unknown("no broker is ready"))?;
-    let held = context.brokers.message_queues(address, &token).await;
+    let held = context.brokers.list_queues(address, &token).await;
     let held = held.map_err(|error| Verdict::unknown(&error.words()))?;
     Ok((address, token, held.into_iter().map(|queue| (queue.name.clone(), queue)).collect()))
 }
 
 fn too_old(broker: &Names, cluster: &Cluster) -> Verdict {
-    let remedy = match cluster.cluster_version_max >= LONG_QUEUES_VERSION {
+    let remedy = match cluster_version(cluster.cluster_version_max).has_message_queues() {
         true => "wait until its upgrade is finalized, or run `kubectl mqtt finalize`",
         false => "upgrade its brokers",
     };
     let (name, version) = (&broker.broker, cluster.cluster_version);
-    let message =
-        format!("{name} has cluster version {version}, and message queues need {LONG_QUEUES_VERSION}: {remedy}");
+    let needed = ClusterVersion::first_with(ClusterVersion::has_message_queues);
+    let message = format!("{name} has cluster version {version}, and message queues need {needed}: {remedy}");
     Verdict::no("ClusterVersionTooOld", message)
 }
 

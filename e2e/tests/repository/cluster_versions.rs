@@ -1,13 +1,14 @@
-//! The broker asks a cluster version for a capability. Only the table of capabilities knows which number has it.
+//! Code asks a cluster version for a capability. Only the table of capabilities knows which number has it.
 
 use std::fs;
 use std::path::PathBuf;
 
 use mqtt_e2e::installation::root;
 
-/// The broker's Rust files, without those of tests and the definition of the versions.
+/// The Rust files of broker and operator, without those of tests and the definition of the versions.
 fn sources() -> Vec<PathBuf> {
-    let (mut paths, mut files) = (vec![root().join("broker/src"), root().join("broker/crates")], Vec::new());
+    let (mut paths, mut files) =
+        (["broker/src", "broker/crates", "operator/src"].map(|folder| root().join(folder)).to_vec(), Vec::new());
     while let Some(path) = paths.pop() {
         if path.ends_with("tests") || path.ends_with("tests.rs") || path.ends_with("model/src/cluster_version.rs") {
             continue;

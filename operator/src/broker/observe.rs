@@ -25,6 +25,7 @@ use kube::{
     api::ListParams,
     runtime::reflector::{ObjectRef, Store},
 };
+use mqtt_admin_api::cluster::Cluster;
 use serde::de::DeserializeOwned;
 
 use crate::{
@@ -35,7 +36,7 @@ use crate::{
         peer_pki::{Kept, admin_token, not_after},
         validate::ValidBroker,
     },
-    broker_client::{BrokerClient, BrokerError, Cluster, Node, Reload, StorageState},
+    broker_client::{BrokerClient, BrokerError, Node, Reload, StorageState},
     kubernetes::{certificate::Certificate, kind::Kind, pod_monitor::PodMonitor, watched::Watched},
     users::TokenIssuer,
 };
@@ -474,11 +475,11 @@ async fn cluster(pods: &[Arc<Pod>], client: &BrokerClient, token: &str) -> Resul
     let (ready, unready): (Vec<_>, Vec<_>) = pods.iter().partition(|pod| is_ready(pod));
     let addresses = |pods: Vec<&Arc<Pod>>| pods.into_iter().filter_map(|pod| address(pod)).collect::<Vec<_>>();
     let (ready, unready) = (addresses(ready), addresses(unready));
-    match client.cluster(&ready, token).await {
+    match client.get_cluster(&ready, token).await {
         Ok(cluster) => Ok(cluster),
         Err(error) if unready.is_empty() => Err(error.to_string()),
         Err(_) => {
-            let cluster = client.cluster(&unready, token).await.map_err(|error| error.to_string())?;
+            let cluster = client.get_cluster(&unready, token).await.map_err(|error| error.to_string())?;
             Ok(Cluster { by_majority: false, ..cluster })
         }
     }
@@ -501,7 +502,7 @@ where
         match answer {
             Ok(answer) => drop(answers.insert(name, answer)),
             // An older version does not know the question.
-            Err(BrokerError::Refused(_, hyper::StatusCode::NOT_FOUND, _)) => {}
+            Err(BrokerError::Refused(_, http::StatusCode::NOT_FOUND, _)) => {}
             Err(error) => drop(errors.insert(name, error.to_string())),
         }
     }

@@ -22,6 +22,7 @@ use k8s_openapi::api::{
     core::v1::{PersistentVolumeClaim, Pod},
 };
 use kube::ResourceExt;
+use mqtt_admin_api::cluster::Cluster;
 use serde_json::json;
 
 use self::{
@@ -41,7 +42,7 @@ use crate::{
         observe::{Observed, is_ready},
         validate::ValidBroker,
     },
-    broker_client::{Cluster, StorageState},
+    broker_client::StorageState,
     kubernetes::content_hash,
     settings::Settings,
 };

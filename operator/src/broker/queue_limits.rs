@@ -6,7 +6,7 @@ use kube::Resource;
 use crate::{
     api::{MqttBroker, Queues, UNLIMITED},
     broker::{cluster_record::ClusterRecord, observe::Observed},
-    broker_client::{LONG_QUEUES_VERSION, QueueLimits},
+    broker_client::{self, QueueLimits},
     controller::Context,
     kubernetes::event::Event,
 };
@@ -58,7 +58,7 @@ fn change(limits: &QueueLimits) -> Event {
 
 /// What to do for longer queues, if the cluster has lower limits than its user may expect.
 fn advice(asked: QueueLimits, cluster_version: u32, unset_is_unlimited: bool) -> Option<Event> {
-    if cluster_version < LONG_QUEUES_VERSION {
+    if !broker_client::cluster_version(cluster_version).has_long_queues() {
         let note = format!(
             "spec.queues has limits above those of cluster version {cluster_version}, whose greatest apply: upgrade the brokers, and \
              finalize the upgrade"

@@ -2,9 +2,10 @@
 //!
 //! Deliberately absent: the moving itself, and any memory. The brokers run a rebalance and remember the last one.
 
-use hyper::StatusCode;
+use http::StatusCode;
 use jiff::{SignedDuration, Timestamp};
 use kube::Resource;
+use mqtt_admin_api::rebalance::{self, Balance, RebalanceRun, RebalanceSettings, RunState};
 
 use crate::{
     api::{MqttBroker, MqttBrokerSpec, MqttBrokerStatus, Rebalance, condition},
@@ -13,19 +14,14 @@ use crate::{
         plan::{Step, ready_since},
         status::Outcome,
     },
-    broker_client::{
-        BrokerError,
-        rebalance::{Balance, Run, RunSettings, RunState},
-    },
+    broker_client::BrokerError,
     controller::Context,
     kubernetes::event::Event,
 };
 
 const THRESHOLD_PERCENT_DEFAULT: i64 = 20;
-const RATE_DEFAULT: i64 = 100;
-const RETURN_SECONDS_DEFAULT: i64 = 30;
 /// A broker may always differ from its share by so many connections.
-const DIFFERENCE_IGNORED: i64 = 2;
+const DIFFERENCE_IGNORED: u64 = 2;
 /// Time for a Service to learn of a ready pod.
 const READY_SECONDS_MIN: i32 = 5;
 /// Pause between two rebalances of the same brokers.
@@ -71,18 +67,18 @@ async fn act(
     context: &Context,
 ) -> Result<(Decision, Option<Event>), BrokerError> {
     let (address, token) = observed.brokers().first().copied().zip(observed.token()).ok_or(BrokerError::NobodyToAsk)?;
-    let balance = context.brokers.balance(address, &token).await?;
+    let balance = context.brokers.ask(address, &token, &rebalance::get_rebalance()).await?;
     let newest_pod = observed.pods.iter().filter_map(|(_, pod)| ready_since(pod)).max();
     let decision = decide(spec, may_move, &balance, newest_pod, observed.at);
     let event = match decision {
         Decision::Begin => {
-            context.brokers.begin_rebalance(address, &token, settings(&spec.rebalance)).await?;
+            context.brokers.send(address, &token, &rebalance::begin_rebalance(&settings(&spec.rebalance))).await?;
             let counts: Vec<String> = balance.nodes.iter().map(|node| node.connections.to_string()).collect();
             let note = format!("the brokers have {} connections, and move the surplus", counts.join("/"));
             Some(Event::normal("Rebalancing", note))
         }
         Decision::Stop => {
-            context.brokers.stop_rebalance(address, &token).await?;
+            context.brokers.send(address, &token, &rebalance::stop_rebalance()).await?;
             None
         }
         Decision::Rest | Decision::Wait => balance.run.as_ref().filter(|run| run.settings.automatic).and_then(result),
@@ -110,7 +106,8 @@ fn decide(
     let wanted = settings(&spec.rebalance);
     if let Some(run) = &balance.run {
         let is_outdated = run.settings.automatic && run.settings != wanted;
-        let Some(ended) = run.ended_at_ms.and_then(|at_ms| Timestamp::from_millisecond(at_ms).ok()) else {
+        let Some(ended) = run.ended_at_ms.and_then(|at_ms| Timestamp::from_millisecond(at_ms.cast_signed()).ok())
+        else {
             return match run.settings.automatic {
                 true if is_outdated || !may_move => Decision::Stop,
                 true => Decision::Wait,
@@ -118,12 +115,14 @@ fn decide(
             };
         };
         let has_changed = is_outdated || newest_pod > Some(ended) || run.before.len() != balance.nodes.len();
-        if !has_changed && (run.state == RunState::Failed || now.duration_since(ended) < PAUSE) {
+        if !has_changed
+            && (matches!(run.state, RunState::Failed | RunState::Unknown) || now.duration_since(ended) < PAUSE)
+        {
             return Decision::Rest;
         }
     }
-    let percent = spec.rebalance.threshold_percent.unwrap_or(THRESHOLD_PERCENT_DEFAULT);
-    let allowed = |share: i64| (share.saturating_mul(percent) / 100).max(DIFFERENCE_IGNORED).unsigned_abs();
+    let percent = spec.rebalance.threshold_percent.unwrap_or(THRESHOLD_PERCENT_DEFAULT).unsigned_abs();
+    let allowed = |share: u64| (share.saturating_mul(percent) / 100).max(DIFFERENCE_IGNORED);
     let is_even = balance.nodes.iter().all(|node| node.connections.abs_diff(node.share) <= allowed(node.share));
     if is_even || !may_move || balance.obstacle.is_some() {
         return Decision::Rest;
@@ -133,22 +132,23 @@ fn decide(
     if newest_pod.is_some_and(|since| now.duration_since(since) < wait) { Decision::Wait } else { Decision::Begin }
 }
 
-fn settings(rebalance: &Rebalance) -> RunSettings {
-    RunSettings {
-        rate: rebalance.rate.unwrap_or(RATE_DEFAULT),
-        return_seconds: rebalance.return_seconds.unwrap_or(RETURN_SECONDS_DEFAULT),
+fn settings(rebalance: &Rebalance) -> RebalanceSettings {
+    let (unset, narrow) = (RebalanceSettings::default(), |number: i64| u32::try_from(number).unwrap_or(u32::MAX));
+    RebalanceSettings {
+        rate: rebalance.rate.map_or(unset.rate, narrow),
+        return_seconds: rebalance.return_seconds.map_or(unset.return_seconds, narrow),
         persistent_only: rebalance.persistent_only == Some(true),
         automatic: true,
     }
 }
 
-fn result(run: &Run) -> Option<Event> {
+fn result(run: &RebalanceRun) -> Option<Event> {
     let note = format!("after {} disconnects, {}", run.disconnects, run.message);
     match run.state {
         RunState::Running => None,
         RunState::Balanced => Some(Event::normal("Rebalanced", note)),
         RunState::Stopped => Some(Event::normal("RebalanceStopped", note)),
-        RunState::Failed => {
+        RunState::Failed | RunState::Unknown => {
             Some(Event::warning("RebalanceFailed", format!("{note}; then run `kubectl mqtt rebalance`")))
         }
     }

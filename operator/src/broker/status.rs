@@ -16,6 +16,7 @@ mod warnings;
 use jiff::Timestamp;
 use k8s_openapi::{api::core::v1::Service, apimachinery::pkg::apis::meta::v1::Time};
 use kube::{Api, Client, ResourceExt, api::Patch, api::PatchParams};
+use mqtt_admin_api::cluster::MemberState;
 use serde_json::json;
 
 use crate::{
@@ -30,7 +31,7 @@ use crate::{
         stored::Stored,
         validate::Invalid,
     },
-    broker_client::{Engine, MemberState, StorageState},
+    broker_client::{Engine, StorageState},
     kubernetes::event::Event,
     settings::Settings,
 };
@@ -110,8 +111,8 @@ pub(crate) fn status_of(
         shards_under_replicated: cluster
             .map(|cluster| i32::try_from(cluster.shards.under_replicated).unwrap_or(i32::MAX)),
         survives: survival::survives(observed).map(|survives| survives.to_string()),
-        connections: cluster.map(|cluster| cluster.connections),
-        sessions: cluster.map(|cluster| cluster.sessions),
+        connections: cluster.map(|cluster| cluster.connections.cast_signed()),
+        sessions: cluster.map(|cluster| cluster.sessions.cast_signed()),
         version: versions(observed).or_else(|| before.and_then(|status| status.version.clone())),
         cluster_version: cluster_version(observed, outcome).or_else(|| before?.cluster_version),
         volume_size: storage::largest(observed.claims.iter().map(|(_, claim)| claim.as_ref())),

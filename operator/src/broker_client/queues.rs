@@ -1,20 +1,18 @@
-//! `spec.queues` in the form of the brokers, which is the same in their configuration file and in their admin API.
+//! `spec.queues` in the form of the brokers, which is the same in their configuration file and in their admin API. Unlike the
+//! types of `mqtt_admin_api`, it leaves out what is unset, so that the file has no nulls.
 
 use serde::{Deserialize, Serialize};
 
 use crate::api::{self, UNLIMITED};
 
-/// The cluster version from which queues may be as large as the disk, and message queues exist.
-pub const LONG_QUEUES_VERSION: u32 = 4;
-
-/// `messages_max` before that version.
+/// `messages_max` before long queues.
 const FORMER_MESSAGES: Former = Former { default: 100_000, max: 10_000_000 };
-/// `bytes_max` before it.
+/// `bytes_max` before them.
 const FORMER_BYTES: Former = Former { default: 64 << 20, max: 128 << 20 };
-/// `per_shard.queue_bytes_max` before it.
+/// `per_shard.queue_bytes_max` before them.
 const FORMER_SHARD_BYTES: Former = Former { default: 256 << 20, max: 2 << 30 };
 
-/// A limit before [`LONG_QUEUES_VERSION`].
+/// A limit before long queues.
 #[derive(Clone, Copy)]
 struct Former {
     default: i64,
@@ -79,7 +77,7 @@ impl QueueLimits {
 
     /// What a cluster of this version can hold, as it reports it: asking for anything else would be repeated without end.
     pub fn for_version(mut self, cluster_version: u32) -> Self {
-        let has_long_queues = cluster_version >= LONG_QUEUES_VERSION;
+        let has_long_queues = super::cluster_version(cluster_version).has_long_queues();
         for (limit, former) in self.of_all_sessions() {
             limit.get_or_insert(if has_long_queues { UNLIMITED } else { former.default });
         }

@@ -2,15 +2,16 @@
 
 use std::{collections::BTreeSet, net::IpAddr, sync::Arc, time::Duration};
 
-use hyper::StatusCode;
+use http::StatusCode;
 use kube::ResourceExt;
+use mqtt_admin_api::message_queues::{Declaration, MessageQueue};
 use tokio::time::Instant;
 
 use super::{
     Held,
     deletions::{self, Deletion},
     finalizer, is_deleted,
-    judge::{Host, Verdict, stores, suspension},
+    judge::{Host, Verdict, groups, stores, suspension},
     leave_queue,
     namespaces::{Namespaces, Phase},
     orphans,
@@ -19,7 +20,7 @@ use super::{
 use crate::{
     api::{MqttQueue, QueueDeletionPolicy},
     broker::observe::Observed,
-    broker_client::{BrokerError, Declaration, HeldQueue},
+    broker_client::BrokerError,
     controller::Context,
 };
 
@@ -175,9 +176,9 @@ impl<'a> Round<'a> {
         }
     }
 
-    async fn declare(&mut self, name: &str, wanted: &Declaration, discard: bool) -> Result<&HeldQueue, Verdict> {
+    async fn declare(&mut self, name: &str, wanted: &Declaration, discard: bool) -> Result<&MessageQueue, Verdict> {
         self.may_change()?;
-        match self.context.brokers.declare_queue(self.address, &self.token, name, wanted, discard).await {
+        match self.context.brokers.declare(self.address, &self.token, name, wanted, discard).await {
             Ok(held) => {
                 self.held.remove(name);
                 Ok(self.held.entry(name.to_owned()).or_insert(held))
@@ -186,8 +187,8 @@ impl<'a> Round<'a> {
                 Err(Verdict::no("Invalid", format!("nothing has changed: {}", error.words())))
             }
             Err(error @ BrokerError::Refused(_, StatusCode::CONFLICT, _)) => {
-                let groups = self.held.get(name).into_iter().flat_map(|held| &held.declaration.groups);
-                let removed = groups.filter(|old| wanted.groups.iter().all(|new| new.name != old.name)).count();
+                let before = self.held.get(name).into_iter().flat_map(|held| groups(&held.declaration));
+                let removed = before.filter(|old| groups(wanted).iter().all(|new| new.name != old.name)).count();
                 let remedy = match removed > 0 && !discard {
                     true => "; to remove a group with its backlog, set deletionPolicy to Discard",
                     false => "",

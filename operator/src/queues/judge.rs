@@ -1,21 +1,23 @@
 //! What the brokers are to have for an `MqttQueue`, or why not. Pure: everybody who may write one anywhere can name any broker.
 
 use kube::ResourceExt;
+use mqtt_admin_api::{
+    message_queues::{self, Declaration, GroupDeclaration, MessageQueue},
+    settings::OverflowPolicy,
+};
+use mqtt_model::cluster_version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 
 use super::Held;
 use crate::{
-    api::{Auth, Group, Keep, MqttQueue, MqttQueueSpec, OWNER_ANNOTATION, Order},
+    api::{Auth, Group, Keep, MqttQueue, MqttQueueSpec, OWNER_ANNOTATION, Order, Overflow},
     broker::names::Names,
-    broker_client::{Declaration, GroupDeclaration, HeldQueue, KeepDeclaration},
     users::{self, Refusal},
 };
 
 /// The only filter of a queue that is to store nothing new. A queue needs one, and keeps its messages when they change.
 const SUSPENDED_FILTER: &str = "$suspended";
 
-/// The cluster version from which a prefetch that is left out follows the pace of each member.
-const ADAPTIVE_PREFETCH_VERSION: u32 = 5;
 /// The number that the brokers show for a prefetch that is left out.
 const UNSET_PREFETCH: i32 = 32;
 
@@ -26,7 +28,7 @@ pub(super) const FULL: &str = "Full";
 pub(super) struct Host<'a> {
     pub names: Names,
     pub auth: &'a Auth,
-    pub cluster_version: Option<u32>,
+    pub version: Option<ClusterVersion>,
 }
 
 /// The parts of a resource that say which queue is its own.
@@ -76,7 +78,7 @@ impl Verdict {
     }
 
     /// That of a queue which is declared as its resource says.
-    pub(super) fn of(held: &HeldQueue) -> Self {
+    pub(super) fn of(held: &MessageQueue) -> Self {
         match held.ready {
             true if held.full == Some(true) => Self::full(&held.declaration),
             true => Self { ready: Some(true), ..Self::no("Storing", "the queue stores every matching message") },
@@ -86,9 +88,9 @@ impl Verdict {
 
     /// A queue that drops its oldest messages still stores every new one, and may be meant to be full.
     fn full(declaration: &Declaration) -> Self {
-        let (ready, effect) = match declaration.overflow.as_str() {
-            "drop_oldest" => (true, "its oldest messages are dropped"),
-            "drop_newest" => (false, "new messages are dropped"),
+        let (ready, effect) = match declaration.overflow {
+            Some(OverflowPolicy::DropOldest) => (true, "its oldest messages are dropped"),
+            Some(OverflowPolicy::DropNewest) => (false, "new messages are dropped"),
             _ => (false, "new messages are refused"),
         };
         let room = match declaration.messages_max.or(declaration.bytes_max) {
@@ -124,18 +126,18 @@ impl Host<'_> {
     }
 
     /// The queue of a resource, if the brokers have it.
-    pub(super) fn own<'a>(&self, queue: &MqttQueue, held: &'a Held) -> Option<&'a HeldQueue> {
+    pub(super) fn own<'a>(&self, queue: &MqttQueue, held: &'a Held) -> Option<&'a MessageQueue> {
         self.queue_of(&Identity::of(queue, &self.names), held)
     }
 
     /// The same for a resource that may be gone.
-    pub(super) fn queue_of<'a>(&self, resource: &Identity, held: &'a Held) -> Option<&'a HeldQueue> {
+    pub(super) fn queue_of<'a>(&self, resource: &Identity, held: &'a Held) -> Option<&'a MessageQueue> {
         let named = held.get(&self.queue_name(&resource.namespace, &resource.name));
         named.filter(|named| named.declaration.owner == self.owner_of(resource, held))
     }
 
     /// The namespace whose resource has declared a queue. All other queues count as the broker's own.
-    pub(super) fn author<'a>(&'a self, held: &'a HeldQueue) -> &'a str {
+    pub(super) fn author<'a>(&'a self, held: &'a MessageQueue) -> &'a str {
         let owner = held.declaration.owner.as_deref().and_then(|owner| owner.split_once('/'));
         let of_resource = owner.filter(|(namespace, name)| held.name == format!("{namespace}.{name}"));
         of_resource.map_or(&self.names.namespace, |(namespace, _)| namespace)
@@ -172,7 +174,7 @@ impl Host<'_> {
         Ok(self.declaration(queue, &namespace, held))
     }
 
-    fn name_taken(&self, namespace: &str, other: &HeldQueue) -> Verdict {
+    fn name_taken(&self, namespace: &str, other: &MessageQueue) -> Verdict {
         let mut message =
             format!("{} has a queue {} of another owner: choose another name", self.names.broker, other.name);
         if namespace == self.names.namespace {
@@ -189,10 +191,10 @@ impl Host<'_> {
         index: usize,
         group: &Group,
         namespace: &str,
-        own: Option<&HeldQueue>,
+        own: Option<&MessageQueue>,
         held: &Held,
     ) -> Result<(), Verdict> {
-        let has_group = |held: &HeldQueue| held.declaration.groups.iter().any(|one| one.name == group.name);
+        let has_group = |held: &MessageQueue| groups(&held.declaration).iter().any(|one| one.name == group.name);
         if !own.is_some_and(has_group) && held.values().any(|other| has_group(other) && self.author(other) != namespace)
         {
             let message = format!(
@@ -204,7 +206,7 @@ impl Host<'_> {
         }
         let Some(name) = &group.dead_letter_queue else { return Ok(()) };
         match held.get(&self.queue_name(namespace, name)) {
-            Some(target) if target.declaration.dead_letters && self.author(target) == namespace => Ok(()),
+            Some(target) if target.declaration.dead_letters == Some(true) && self.author(target) == namespace => Ok(()),
             _ => {
                 let message = format!(
                     "groups[{index}].deadLetterQueue: namespace {namespace} has no MqttQueue {name:?} with deadLetters on {}: make it",
@@ -230,45 +232,58 @@ impl Host<'_> {
             groups,
             deletion_policy: _,
         } = queue.spec.clone();
+        // The schema bounds all numbers, and the brokers refuse the greatest.
+        let narrow = |number: i32| Some(u16::try_from(number).unwrap_or(u16::MAX));
+        let is_adaptive = self.version.is_some_and(ClusterVersion::has_adaptive_prefetch);
         let group =
             |Group { name, order, ack_timeout_seconds, prefetch, deliveries_max, dead_letter_queue, metadata }| {
-                let order = match order {
-                    Order::Topic => "topic",
-                    Order::None => "none",
-                };
-                let dead_letter_queue = dead_letter_queue.map(|name| self.queue_name(namespace, &name));
                 GroupDeclaration {
                     name,
-                    order: order.to_owned(),
-                    ack_timeout_seconds,
-                    prefetch: if prefetch == 0 { UNSET_PREFETCH } else { prefetch },
-                    adaptive_prefetch: prefetch == 0 && self.cluster_version >= Some(ADAPTIVE_PREFETCH_VERSION),
-                    metadata,
-                    deliveries_max,
-                    dead_letter_queue,
+                    order: Some(match order {
+                        Order::Topic => message_queues::Order::Topic,
+                        Order::None => message_queues::Order::None,
+                    }),
+                    ack_timeout_seconds: Some(ack_timeout_seconds.cast_unsigned()),
+                    prefetch: narrow(if prefetch == 0 { UNSET_PREFETCH } else { prefetch }),
+                    adaptive_prefetch: (prefetch == 0 && is_adaptive).then_some(true),
+                    metadata: metadata.then_some(true),
+                    deliveries_max: narrow(deliveries_max),
+                    dead_letter_queue: dead_letter_queue.map(|name| self.queue_name(namespace, &name)),
                 }
             };
+        let [messages_max, bytes_max, seconds, bytes] =
+            [messages_max, bytes_max, seconds, bytes].map(|limit| limit.map(i64::cast_unsigned));
+        // Each key has the value that the brokers answer with, so that the two can be compared.
         Declaration {
             owner: self.owner_of(&Identity::of(queue, &self.names), held),
-            filters,
-            dead_letters,
-            partitions,
-            store_qos0,
+            filters: Some(filters),
+            dead_letters: Some(dead_letters),
+            partitions: narrow(partitions),
+            store_qos0: Some(store_qos0),
             messages_max,
             bytes_max,
-            overflow: overflow.of_broker().to_owned(),
-            keep: KeepDeclaration { seconds, bytes },
-            groups: groups.into_iter().map(group).collect(),
+            overflow: Some(match overflow {
+                Overflow::DropOldest => OverflowPolicy::DropOldest,
+                Overflow::DropNewest => OverflowPolicy::DropNewest,
+                Overflow::Refuse => OverflowPolicy::Refuse,
+            }),
+            keep: Some(message_queues::Keep { seconds, bytes }),
+            groups: Some(groups.into_iter().map(group).collect()),
         }
     }
 }
 
+/// The groups of a queue.
+pub(super) fn groups(declaration: &Declaration) -> &[GroupDeclaration] {
+    declaration.groups.as_deref().unwrap_or_default()
+}
+
 /// The declaration that stops a queue from storing, if it stores.
-pub(super) fn suspension(held: &HeldQueue) -> Option<Declaration> {
-    stores(held).then(|| Declaration { filters: vec![SUSPENDED_FILTER.to_owned()], ..held.declaration.clone() })
+pub(super) fn suspension(held: &MessageQueue) -> Option<Declaration> {
+    stores(held).then(|| Declaration { filters: Some(vec![SUSPENDED_FILTER.to_owned()]), ..held.declaration.clone() })
 }
 
 /// Whether a queue takes messages from publishers.
-pub(super) fn stores(held: &HeldQueue) -> bool {
-    held.declaration.filters.iter().any(|filter| filter != SUSPENDED_FILTER)
+pub(super) fn stores(held: &MessageQueue) -> bool {
+    held.declaration.filters.iter().flatten().any(|filter| filter != SUSPENDED_FILTER)
 }

@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{Api, Client, ResourceExt, api::ListParams};
+use mqtt_admin_api::message_queues::MessageQueue;
 
 use super::{
     Held, is_managed,
@@ -13,7 +14,6 @@ use crate::{
     api::{MqttBroker, MqttQueue},
     backups,
     broker::names::Names,
-    broker_client::HeldQueue,
     controller::Context,
     kubernetes::watched::named_broker,
 };
@@ -60,10 +60,10 @@ pub(super) async fn find(
 }
 
 /// A queue in a report. It has no figures, with which the status would be written again and again.
-pub(super) fn describe(held: &HeldQueue) -> String {
+pub(super) fn describe(held: &MessageQueue) -> String {
     let state = match stores(held) {
         true => "still stores",
-        false if held.declaration.dead_letters => "dead letters",
+        false if held.declaration.dead_letters == Some(true) => "dead letters",
         false => "stores nothing new",
     };
     format!("{} ({state})", held.name)

@@ -9,13 +9,14 @@ use kube::{
     Api, Resource, ResourceExt,
     api::{Patch, PatchParams},
 };
+use mqtt_admin_api::message_queues::{GroupFigures, MessageQueue};
 use serde_json::json;
 
 use super::judge::{FULL, Verdict};
 use crate::{
     api::{GroupStatus, MqttQueue, MqttQueueStatus, QueueColumns, condition},
     broker::{names::OPERATOR, status::whole_seconds},
-    broker_client::{GroupFigures, HeldQueue},
+    broker_client::backlog_path,
     controller::Context,
     kubernetes::{api_error, event::Event},
 };
@@ -32,7 +33,7 @@ pub(super) struct QueueState {
     pub queue: Arc<MqttQueue>,
     pub verdict: Verdict,
     /// Its queue, if the brokers are known to have it.
-    pub held: Option<HeldQueue>,
+    pub held: Option<MessageQueue>,
 }
 
 /// Writes the statuses that say something else. `admin_url` is where readers reach the admin API.
@@ -51,9 +52,13 @@ fn status(
     now: Timestamp,
 ) -> MqttQueueStatus {
     let (held, before) = (held.as_ref(), queue.status.as_ref());
-    let (backlog, members) = (held.and_then(|held| held.backlog), held.and_then(|held| held.members));
+    let (backlog, members) = (signed(held.and_then(|held| held.backlog)), signed(held.and_then(|held| held.members)));
     let column = |figure: Option<i64>| figure.map_or("unknown".to_owned(), |figure| figure.to_string());
-    let groups = held.into_iter().flat_map(|held| held.groups.iter().flatten()).cloned();
+    let group = |GroupFigures { name, backlog, members, .. }| GroupStatus {
+        name,
+        backlog: signed(backlog),
+        members: signed(members),
+    };
     // Names and addresses stay true while the brokers can't be asked.
     let known_before = before.filter(|_| verdict.ready.is_none());
     MqttQueueStatus {
@@ -63,12 +68,16 @@ fn status(
         backlog,
         oldest_message_time: held.and_then(|held| oldest_message_time(held, before, now)),
         members,
-        groups: groups.map(|GroupFigures { name, backlog, members }| GroupStatus { name, backlog, members }).collect(),
+        groups: held.into_iter().flat_map(|held| held.groups.clone()).map(group).collect(),
         backlog_url: admin_url.and_then(|url| {
-            held.map(|held| format!("{url}{}", held.backlog_path())).or_else(|| known_before?.backlog_url.clone())
+            held.map(|held| format!("{url}{}", backlog_path(&held.name))).or_else(|| known_before?.backlog_url.clone())
         }),
         columns: Some(QueueColumns { backlog: column(backlog), members: column(members) }),
     }
+}
+
+fn signed(figure: Option<u64>) -> Option<i64> {
+    figure.map(u64::cast_signed)
 }
 
 fn ready(queue: &MqttQueue, verdict: &Verdict, now: Timestamp) -> Condition {
@@ -93,9 +102,9 @@ fn said(queue: &MqttQueue) -> Option<&Condition> {
 }
 
 /// A time instead of an age, which would have to be written again and again.
-fn oldest_message_time(held: &HeldQueue, before: Option<&MqttQueueStatus>, now: Timestamp) -> Option<Time> {
-    let age = held.oldest_age_seconds.filter(|age| *age > 0.0 || held.backlog > Some(0))?;
-    let time = whole_seconds(now.checked_sub(SignedDuration::try_from_secs_f64(age).ok()?).ok()?);
+fn oldest_message_time(held: &MessageQueue, before: Option<&MqttQueueStatus>, now: Timestamp) -> Option<Time> {
+    let age = held.oldest_age_seconds.filter(|age| *age > 0 || held.backlog > Some(0))?;
+    let time = whole_seconds(now.checked_sub(SignedDuration::from_secs(age.cast_signed())).ok()?);
     let before = before.and_then(|before| before.oldest_message_time.clone());
     Some(before.filter(|before| before.0.duration_since(time).abs() <= TIME_TOLERANCE).unwrap_or(Time(time)))
 }

@@ -8,7 +8,7 @@ use axum::{
     http::StatusCode,
     routing::{get, put},
 };
-use serde_json::{Value, json};
+use mqtt_admin_api::message_queues::{Declaration, MessageQueue, MessageQueueList};
 
 use super::brokers::Shared;
 
@@ -21,17 +21,18 @@ pub(super) struct Catalog {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Queue {
-    declaration: Value,
+    declaration: Declaration,
     pub(super) messages: u64,
 }
 
 impl Queue {
     pub(super) fn stores(&self) -> bool {
-        self.declaration["filters"] != json!(["$suspended"])
+        self.declaration.filters != Some(vec!["$suspended".to_owned()])
     }
 
-    fn view(&self, name: &str) -> Value {
-        json!({"name": name, "declaration": self.declaration, "ready": true, "backlog": self.messages})
+    fn view(&self, name: &str) -> MessageQueue {
+        let (name, declaration) = (name.to_owned(), self.declaration.clone());
+        MessageQueue { name, declaration, ready: true, backlog: Some(self.messages), ..MessageQueue::default() }
     }
 }
 
@@ -41,12 +42,12 @@ pub(super) fn admin_api() -> Router<Shared> {
         .route("/api/v1/message-queues/{name}", put(declare).delete(delete))
 }
 
-async fn list(State(brokers): State<Shared>) -> Json<Value> {
+async fn list(State(brokers): State<Shared>) -> Json<MessageQueueList> {
     let queues = &brokers.lock().unwrap().catalog.queues;
-    Json(json!({"queues": queues.iter().map(|(name, queue)| queue.view(name)).collect::<Vec<_>>()}))
+    Json(MessageQueueList { queues: queues.iter().map(|(name, queue)| queue.view(name)).collect() })
 }
 
-async fn declare(State(brokers): State<Shared>, Path(name): Path<String>, body: String) -> Json<Value> {
+async fn declare(State(brokers): State<Shared>, Path(name): Path<String>, body: String) -> Json<MessageQueue> {
     let catalog = &mut brokers.lock().unwrap().catalog;
     let queue = catalog.queues.entry(name.clone()).or_default();
     queue.declaration = serde_json::from_str(&body).unwrap();

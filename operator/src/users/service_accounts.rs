@@ -1,7 +1,7 @@
 //! Who signs the tokens of ServiceAccounts, and with which keys. The operator copies both from the API server to the brokers, which
 //! therefore have to ask nobody and need no token of their own.
 
-use hyper::Request;
+use http::Request;
 use k8s_openapi::api::core::v1::Secret;
 use kube::Client;
 use serde_json::Value;

@@ -59,7 +59,9 @@ fn max_unavailable(input: &BuildInput<'_>) -> i32 {
     let unsound = lacking(&|pod| is_ready(pod) && !is_blocked(pod));
     let by_brokers = match observed.known_cluster() {
         Ok(cluster) if unfit_to_lose_one(cluster, plan.replicas).is_none() => spare,
-        Ok(cluster) => cluster.survives.and_then(|one| i32::try_from(one.nodes).ok()).unwrap_or(0).min(spare - 1),
+        Ok(cluster) => {
+            cluster.survives.as_ref().and_then(|one| i32::try_from(one.nodes).ok()).unwrap_or(0).min(spare - 1)
+        }
         // A lost answer changes nothing.
         Err(_) if unsound == 0 => present(observed).unwrap_or(0),
         Err(_) => 0,

@@ -4,10 +4,10 @@
 use std::{marker::PhantomData, path::Path};
 
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use mqtt_admin_api::cluster::Cluster;
 
 use super::*;
 use crate::{
-    broker_client::Cluster,
     fixtures::{Draft, healthy_cluster},
     settings::ListenOn,
 };

@@ -4,12 +4,10 @@
 use std::{collections::BTreeMap, sync::Mutex};
 
 use jiff::{SignedDuration, Timestamp};
+use mqtt_admin_api::cluster::MemberState;
 
 use super::Observed;
-use crate::{
-    broker_client::{MemberState, StorageState},
-    mutex::lock,
-};
+use crate::{broker_client::StorageState, mutex::lock};
 
 /// From this on, a silence of the brokers is taken for one that does not end by itself.
 const LONG_SILENCE: SignedDuration = SignedDuration::from_mins(10);

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
+use mqtt_admin_api::cluster::Cluster;
 
 use crate::{
     backups::advice::Advice,
@@ -15,7 +16,7 @@ use crate::{
         cluster_record::ClusterRecord,
         names::{CLUSTER_ID_ANNOTATION, LINEAGE_ANNOTATION, Names},
     },
-    broker_client::{Cluster, Node},
+    broker_client::Node,
 };
 
 /// Where a broker keeps its state: its volume, or its part of a database.

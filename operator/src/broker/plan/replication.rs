@@ -1,6 +1,6 @@
 //! How many copies of each shard there are to be. The brokers change that while they run; no pod is replaced for it.
 
-use crate::broker_client::{Cluster, MemberState};
+use mqtt_admin_api::cluster::{Cluster, MemberState};
 
 /// Copies where the resource names no number, from so many members on.
 const AUTOMATIC: i32 = 3;

@@ -6,7 +6,7 @@
 //! resource is enough to continue. A broker that moves to another place for its state begins there with nothing, so it waits until
 //! everything has three copies. Deliberately absent: the reason why a pod is outdated (`restart`), and what a place is (`places`).
 
-use crate::broker_client::{Cluster, MemberState};
+use mqtt_admin_api::cluster::{Cluster, MemberState};
 
 /// A pod, with the facts that matter for an update.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -171,8 +171,10 @@ fn unfit_to_begin_anew(cluster: &Cluster, name: &str, pods: &[&PodView]) -> Opti
 
 #[cfg(test)]
 mod tests {
+    use mqtt_admin_api::cluster::ShardCounts;
+
     use super::*;
-    use crate::{broker_client::Shards, fixtures::healthy_cluster};
+    use crate::fixtures::healthy_cluster;
 
     fn pod(ordinal: i32, marks: &str) -> PodView {
         PodView {
@@ -194,7 +196,7 @@ mod tests {
             initialised: true,
             failover_ready: true,
             replication_factor: Some(3),
-            shards: Shards { total: 16, ..Shards::default() },
+            shards: ShardCounts { total: 16, ..ShardCounts::default() },
             ..Cluster::default()
         }
     }
@@ -211,7 +213,7 @@ mod tests {
             Cluster { failover_ready: false, failover_reason: "mqtt-1 catches up".to_owned(), ..healthy.clone() };
         let single = Cluster { failover_ready: false, replication_factor: Some(1), ..healthy.clone() };
         let lacking =
-            Cluster { shards: Shards { total: 16, under_replicated: 2, without_leader: 1 }, ..healthy.clone() };
+            Cluster { shards: ShardCounts { total: 16, under_replicated: 2, without_leader: 1 }, ..healthy.clone() };
         let replace = |ordinal: i32| RolloutStep::Replace {
             pod: format!("mqtt-{ordinal}"),
             version: format!("version-{ordinal}"),
@@ -225,7 +227,8 @@ mod tests {
         let joined =
             |count: i32| Cluster { members: healthy_cluster(count).members, by_majority: true, ..healthy.clone() };
         let (three, two) = (joined(3), joined(2));
-        let slow = Cluster { shards: Shards { total: 16, under_replicated: 1, without_leader: 0 }, ..three.clone() };
+        let slow =
+            Cluster { shards: ShardCounts { total: 16, under_replicated: 1, without_leader: 0 }, ..three.clone() };
         let unready_three = Cluster { members: three.members.clone(), by_majority: true, ..unready.clone() };
         let one_copy = Cluster { replication_factor: Some(1), ..three.clone() };
         let wait = |message: &str| RolloutStep::Wait { message: message.to_owned() };

@@ -5,11 +5,9 @@
 //! end, nobody leaves, and the next scale-out starts all members again. Deliberately absent: force. If a member cannot leave, the
 //! scale-in stops, and the status says why.
 
-use crate::{
-    api::REPLICAS_MAX,
-    broker::names::Names,
-    broker_client::{Cluster, MemberState},
-};
+use mqtt_admin_api::cluster::{Cluster, MemberState};
+
+use crate::{api::REPLICAS_MAX, broker::names::Names};
 
 /// The input for the decision.
 #[derive(Clone, Debug)]
@@ -206,8 +204,9 @@ pub(crate) fn leaving(view: &ScaleView<'_>, step: &ScaleStep) -> Option<i32> {
 
 #[cfg(test)]
 mod tests {
+    use mqtt_admin_api::cluster::{Member, ShardCounts};
+
     use super::*;
-    use crate::broker_client::{Member, Shards};
 
     fn names() -> Names {
         Names { broker: "mqtt".to_owned(), namespace: "ns".to_owned() }
@@ -225,7 +224,7 @@ mod tests {
                     ..Member::default()
                 })
                 .collect(),
-            shards: Shards { total: 16, ..Shards::default() },
+            shards: ShardCounts { total: 16, ..ShardCounts::default() },
             ..Cluster::default()
         }
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta, Time};
 use kube::ResourceExt;
+use mqtt_admin_api::cluster::{Cluster, MemberState};
 
 use super::{
     Outcome,
@@ -20,7 +21,7 @@ use crate::{
         plan::{VOLUMES_LOST, places::has_volume},
         resize::{self, Resize},
     },
-    broker_client::{Cluster, MemberState, Node, Reload},
+    broker_client::{Node, Reload},
     kubernetes::event::Event,
 };
 

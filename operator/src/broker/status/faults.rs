@@ -3,9 +3,10 @@
 //! These turn `Degraded` and `Ready`, but never `Available`, and no plan reads them: a rollout may be their remedy.
 
 use jiff::Timestamp;
+use mqtt_admin_api::{monitoring::Severity, node::Fault};
 
 use super::diagnosis::Diagnosis;
-use crate::{broker::observe::Observed, broker_client::Fault};
+use crate::broker::observe::Observed;
 
 const EXPIRED: &str = "CertificateExpired";
 const EXPIRING: &str = "CertificateExpiring";
@@ -21,7 +22,7 @@ const REASONS: [(&str, &str); 5] = [
 
 /// Why new connections fail.
 pub(super) fn critical(observed: &Observed, now: Timestamp) -> Option<Diagnosis> {
-    expired_secrets(observed, now).or_else(|| first(observed, |fault, _| fault.severity == "critical"))
+    expired_secrets(observed, now).or_else(|| first(observed, |fault, _| fault.severity == Severity::Critical))
 }
 
 /// Anything that is wrong already.

@@ -1,9 +1,11 @@
 //! What brokers are short of: space in their stores, memory, and room in the queues of sessions.
 
+use mqtt_admin_api::node::{FillCause, Outlook};
+
 use crate::{
     api::{MqttBroker, MqttBrokerStatus, StoreStatus, condition},
     broker::{names::Names, observe::Observed},
-    broker_client::{Outlook, Space},
+    broker_client::Space,
     kubernetes::event::Event,
 };
 
@@ -100,7 +102,7 @@ fn in_words(outlook: &Outlook, store: &StoreStatus) -> String {
     let queues = &outlook.largest_queues;
     let large = queues.iter().filter(|queue| queue.bytes >= queues[0].bytes / NAMED_PARTS);
     let mut names: Vec<_> =
-        large.map(|queue| format!("{} {:?}", queue.kind.replace('_', " "), one_line(&queue.name))).collect();
+        large.map(|queue| format!("{} {:?}", queue.kind.name().replace('_', " "), one_line(&queue.name))).collect();
     names.sort();
     let names = if names.is_empty() { String::new() } else { format!("; the largest queues are {}", names.join(", ")) };
     format!("{}{when}{}{names}", outlook.when_full, cause(Some(outlook)))
@@ -108,10 +110,12 @@ fn in_words(outlook: &Outlook, store: &StoreStatus) -> String {
 
 /// A clause about what has made a store short, unless that is the growth of its own data.
 pub(super) fn cause(outlook: Option<&Outlook>) -> &'static str {
-    match outlook.map(|outlook| outlook.cause.as_str()) {
-        Some("foreign_data") => "; other files, or a database's overhead and other data, take space there",
-        Some("dead_rows") => "; dead rows take space there, which a long transaction or a replication slot may keep",
-        Some("over_limit") => {
+    match outlook.map(|outlook| outlook.cause) {
+        Some(FillCause::ForeignData) => "; other files, or a database's overhead and other data, take space there",
+        Some(FillCause::DeadRows) => {
+            "; dead rows take space there, which a long transaction or a replication slot may keep"
+        }
+        Some(FillCause::OverLimit) => {
             "; it holds more than its limit, because shards have moved there or it has become smaller"
         }
         _ => "",

@@ -5,16 +5,14 @@
 use std::collections::BTreeMap;
 
 use kube::ResourceExt;
+use mqtt_admin_api::cluster::{Cluster, Member};
 
-use crate::{
-    broker::observe::Observed,
-    broker_client::{Cluster, Member, Survives},
-};
+use crate::{broker::observe::Observed, broker_client::Survives};
 
 /// What may fail now, if the brokers tell.
 pub(super) fn survives(observed: &Observed) -> Option<Survives> {
     let cluster = observed.known_cluster().ok()?;
-    let reported = cluster.survives?;
+    let reported = cluster.survives.as_ref()?;
     let blocked = u32::try_from(observed.blocked_brokers().count()).unwrap_or(u32::MAX);
     let brokers = reported.nodes.saturating_sub(blocked);
     let shared = shared_nodes(cluster, observed);
@@ -42,7 +40,7 @@ pub(super) fn survives(observed: &Observed) -> Option<Survives> {
 pub(super) fn describe(observed: &Observed) -> Option<String> {
     let (cluster, survives) = (observed.known_cluster().ok()?, survives(observed)?);
     let mut words = survives.to_string();
-    if survives.nodes < cluster.survives?.nodes {
+    if survives.nodes < cluster.survives.as_ref()?.nodes {
         for (node, members) in shared_nodes(cluster, observed) {
             let names: Vec<&str> = members.iter().map(|member| member.name.as_str()).collect();
             words.push_str(&format!("; {} share node {node}", names.join(", ")));
@@ -74,7 +72,10 @@ mod tests {
     /// A letter for the node and one for the zone of each member; `-` is an unknown zone.
     fn placed(nodes: &str, zones: &str, reported: Survives) -> Observed {
         let mut observed = nothing();
-        let mut cluster = Cluster { survives: Some(reported), ..healthy_cluster(i32::try_from(nodes.len()).unwrap()) };
+        let mut cluster = Cluster {
+            survives: Some(mqtt_admin_api::cluster::Survives { nodes: reported.nodes, zones: reported.zones }),
+            ..healthy_cluster(i32::try_from(nodes.len()).unwrap())
+        };
         for (((ordinal, node), zone), member) in (0..).zip(nodes.chars()).zip(zones.chars()).zip(&mut cluster.members) {
             let mut pod = pod(ordinal, true, "");
             Arc::make_mut(&mut pod).spec.as_mut().unwrap().node_name = Some(node.to_string());

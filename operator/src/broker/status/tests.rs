@@ -5,6 +5,8 @@ mod waiting;
 
 use std::sync::Arc;
 
+use mqtt_admin_api::cluster::{Cluster, Survives};
+
 use super::*;
 use crate::{
     api::condition,
@@ -12,7 +14,7 @@ use crate::{
         observe::Memory,
         plan::{VOLUMES_LOST, Waiting},
     },
-    broker_client::{Cluster, Node, Reload, Storage, StorageState, Survives},
+    broker_client::{Node, Reload, Storage, StorageState},
     fixtures::{Draft, broker, healthy_cluster, nothing, now, pod, settings},
 };
 

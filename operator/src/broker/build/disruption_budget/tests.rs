@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use jiff::SignedDuration;
+use mqtt_admin_api::cluster::{Cluster, Survives};
 
 use super::*;
 use crate::{
     broker::observe::Memory,
-    broker_client::{Cluster, Node, Storage, StorageState, Survives},
+    broker_client::{Node, Storage, StorageState},
     fixtures::{Draft, healthy_cluster, now, pod},
 };
 

@@ -57,7 +57,7 @@ async fn turning_it_on_begins_a_rebalance_and_touches_no_pod() {
     let mut stage = edited("{enabled: true, rate: 7, persistentOnly: true}", UNEVEN, Value::Null).await;
     assert_eq!(stage.reconcile().await.unwrap(), Action::requeue(RECOVERING_INTERVAL));
     assert_eq!(stage.server.take_writes(), ["mqttbrokers/mqtt/status"]);
-    let settings = json!({"rate": 7, "return_seconds": 30, "persistent_only": true, "automatic": true});
+    let settings = r#"{"rate":7,"return_seconds":30,"persistent_only":true,"automatic":true}"#;
     assert_eq!(stage.balance.lock().unwrap().requests, [format!("POST {settings}")]);
 }
 
