@@ -122,22 +122,21 @@ impl Attempt {
         let worker = workers.get(publishes.count.fetch_add(1, Ordering::Relaxed) % workers.len().max(1));
         let connected = Client::connect(worker, caller, address).await;
         let client = self.client.insert(connected.map_err(Failure::of_connect)?);
-        self.user.clone_from(&client.user);
+        self.user = client.user();
 
         let packet_bytes_max = shared.node.auth.limits().packet_bytes_max as usize;
         let (publication, _room) = publishes.read(body, packet_bytes_max).await?;
         self.topic = Some(publication.topic.clone());
-        let (packet, qos) = (publication.packet(packet_bytes_max)?, publication.qos);
-        drop(publication);
+        let (message, packet_bytes) = publication.into_message(packet_bytes_max)?;
         if let Some(user) = &self.user {
             let acl = shared.node.auth.clone().policy().acl.clone();
             let rate = acl.and_then(|acl| acl.limits_of(user)).unwrap_or_default().rate;
-            if !publishes.rates.admit(user, rate, packet.len() as u64, shared.node.clock.steady_ms()) {
+            if !publishes.rates.admit(user, rate, packet_bytes as u64, shared.node.clock.steady_ms()) {
                 let what = "the user sends more than its limit in the access control list allows; try again later";
                 return Err(Failure(StatusCode::TOO_MANY_REQUESTS, what.to_owned()));
             }
         }
-        client.publish(&packet, qos).await.map_err(Failure::of_publish)
+        client.publish(message).await.map_err(Failure::of_publish)
     }
 
     fn too_late(&self) -> Failure {

@@ -3,21 +3,20 @@
 use axum::http::StatusCode;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use mqtt_model::message::QoS;
+use mqtt_client::{Message, QoS};
 use mqtt_model::protocol::{Packet, PropertiesBuilder, PropertyId, Publish, Version, decode, valid_topic_name};
 use serde::Deserialize;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{MapAccess, Visitor};
 
 use super::Failure;
-use super::client::encoded;
 use crate::large_bodies;
 use crate::limits::TOPIC_LEVELS_MAX;
 
 /// A message that is to be published.
 pub(super) struct Publication {
     pub topic: String,
-    pub qos: QoS,
+    qos: QoS,
     retain: bool,
     payload: Vec<u8>,
     properties: PropertiesBuilder,
@@ -88,9 +87,10 @@ impl Publication {
         })
     }
 
-    /// The encoded PUBLISH, if a client may send it.
-    pub(super) fn packet(&self, bytes_max: usize) -> Result<Vec<u8>, Failure> {
-        let packet = encoded(Packet::Publish(Publish {
+    /// The message and the bytes of its PUBLISH, if a client may send that.
+    pub(super) fn into_message(self, bytes_max: usize) -> Result<(Message, usize), Failure> {
+        let mut packet = Vec::new();
+        let publish = Publish {
             dup: false,
             qos: self.qos,
             retain: self.retain,
@@ -98,7 +98,8 @@ impl Publication {
             packet_id: u16::from(self.qos > QoS::AtMostOnce),
             properties: self.properties.properties(),
             payload: &self.payload,
-        }));
+        };
+        Packet::Publish(publish).encode(Version::V5, &mut packet);
         if packet.len() > bytes_max {
             let what = format!(
                 "the message is too large: its packet has {} bytes, more than the limit of {bytes_max}; publish less, or raise \
@@ -110,7 +111,9 @@ impl Publication {
         if let Err(error) = decode(&packet, Version::V5, bytes_max) {
             return Err(Failure(StatusCode::BAD_REQUEST, format!("the topic or a property is invalid: {error}")));
         }
-        Ok(packet)
+        let Publication { topic, qos, retain, payload, properties } = self;
+        let (payload, properties) = (payload.into(), properties.into_raw().into());
+        Ok((Message { topic, payload, qos, retain, properties }, packet.len()))
     }
 }
 

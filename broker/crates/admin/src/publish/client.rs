@@ -5,14 +5,12 @@ use std::fmt;
 use std::net::IpAddr;
 
 use mqtt_auth::TOKEN_METHOD;
+use mqtt_client::{Connection, Credentials, Error, Event, Message, Options, PublishError, QoS, Reason, ReasonCode};
 use mqtt_frontend::listener::Accepted;
 use mqtt_frontend::listener::requests::USER_PROPERTY;
 use mqtt_frontend::worker::WorkerHandle;
-use mqtt_model::message::QoS;
-use mqtt_model::protocol::{
-    Connect, Disconnect, Packet, Properties, PropertiesBuilder, PropertyId, PropertyValue, ReasonCode, Version, decode,
-};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
+use mqtt_model::protocol::PropertyValue;
+use tokio::io::duplex;
 
 use crate::authorization::Caller;
 
@@ -20,12 +18,7 @@ use crate::authorization::Caller;
 const PIPE_BYTES: usize = 64 << 10;
 
 /// A connection that a worker has accepted.
-pub(super) struct Client {
-    /// As the worker has authenticated it; `None` for an administrator.
-    pub user: Option<String>,
-    stream: DuplexStream,
-    received: Vec<u8>,
-}
+pub(super) struct Client(Connection);
 
 /// An error in CONNACK, an acknowledgement or DISCONNECT.
 pub(super) struct Refusal {
@@ -46,67 +39,60 @@ impl Client {
         };
         let (worker, accepted) = worker.zip(accepted).ok_or_else(Refusal::ended)?;
         worker.accepted.send(accepted).await.map_err(|_| Refusal::ended())?;
-        let mut client = Client { user: None, stream, received: Vec::new() };
-        client.send(&connect_packet(caller)).await;
-        client.answer().await?;
-        Ok(client)
+        // The request gives up before the client would, or would send a PINGREQ of its own.
+        let options = Options { keep_alive_seconds: 0, ..Options::default() };
+        Ok(Client(Connection::open(stream, &options, &credentials(caller)).await?))
     }
 
-    /// Sends an encoded PUBLISH, and returns the reason code of its PUBACK or PUBREC.
-    pub(super) async fn publish(&mut self, packet: &[u8], qos: QoS) -> Result<ReasonCode, Refusal> {
-        self.send(packet).await;
-        if qos == QoS::AtMostOnce {
-            // A refusal would come before the answer.
-            self.send(&encoded(Packet::PingReq)).await;
+    /// The user as whom the worker has authenticated it; `None` for an administrator.
+    pub(super) fn user(&self) -> Option<String> {
+        self.0.accepted().properties().iter().find_map(|(_, value)| match value {
+            PropertyValue::Pair(USER_PROPERTY, user) => Some(user.to_owned()),
+            _ => None,
+        })
+    }
+
+    /// Returns the reason code of the PUBACK or PUBREC.
+    pub(super) async fn publish(&mut self, message: Message) -> Result<ReasonCode, Refusal> {
+        let qos = message.qos;
+        self.0.publish(message, ())?;
+        loop {
+            match self.0.next().await? {
+                // A refusal would come before the answer.
+                Event::Published((), Ok(_)) if qos == QoS::AtMostOnce => self.0.ping(),
+                Event::Pong if qos == QoS::AtMostOnce => return Ok(ReasonCode::SUCCESS),
+                Event::Published((), Ok(reason)) => return Ok(reason),
+                Event::Published((), Err(PublishError::Refused(reason))) => return Err(reason.into()),
+                _ => return Err(Refusal::ended()),
+            }
         }
-        self.answer().await
     }
 
     /// Returns when the worker has ended the session, and with it an exchange of QoS 2.
-    pub(super) async fn disconnect(mut self) {
-        let disconnect = Disconnect { reason: ReasonCode::SUCCESS, properties: Properties::default() };
-        self.send(&encoded(Packet::Disconnect(disconnect))).await;
-        let _ = self.stream.read_to_end(&mut self.received).await;
-    }
-
-    async fn send(&mut self, packet: &[u8]) {
-        // If the worker has closed the connection, its last packet says why.
-        let _ = self.stream.write_all(packet).await;
-    }
-
-    /// The reason code of the next packet, unless it is an error.
-    async fn answer(&mut self) -> Result<ReasonCode, Refusal> {
-        loop {
-            let decoded = decode(&self.received, Version::V5, usize::MAX).map_err(|_| Refusal::ended())?;
-            if let Some((packet, length)) = decoded {
-                let answer = match packet {
-                    Packet::ConnAck(connack) => {
-                        self.user = user_in(connack.properties);
-                        accepted(connack.reason, connack.properties)
-                    }
-                    Packet::PubAck(receipt) | Packet::PubRec(receipt) => accepted(receipt.reason, receipt.properties),
-                    Packet::PingResp => Ok(ReasonCode::SUCCESS),
-                    Packet::Disconnect(disconnect) => Err(Refusal::of(disconnect.reason, disconnect.properties)),
-                    _ => Err(Refusal::ended()),
-                };
-                self.received.drain(..length);
-                return answer;
-            }
-            if !matches!(self.stream.read_buf(&mut self.received).await, Ok(1..)) {
-                return Err(Refusal::ended());
-            }
-        }
+    pub(super) async fn disconnect(self) {
+        let _ = self.0.disconnect().await;
     }
 }
 
 impl Refusal {
-    fn of(reason: ReasonCode, properties: Properties<'_>) -> Refusal {
-        Refusal { reason, words: properties.text(PropertyId::ReasonString).unwrap_or_default().to_owned() }
-    }
-
     fn ended() -> Refusal {
         let words = "this node is ending, or has as many connections as limits.connections_max allows";
         Refusal { reason: ReasonCode::SERVER_UNAVAILABLE, words: words.to_owned() }
+    }
+}
+
+impl From<Reason> for Refusal {
+    fn from(reason: Reason) -> Refusal {
+        Refusal { reason: reason.code, words: reason.text }
+    }
+}
+
+impl From<Error> for Refusal {
+    fn from(error: Error) -> Refusal {
+        match error {
+            Error::Refused(reason) | Error::Disconnected(reason) => reason.into(),
+            _ => Refusal::ended(),
+        }
     }
 }
 
@@ -116,43 +102,15 @@ impl fmt::Display for Refusal {
     }
 }
 
-fn connect_packet(caller: &Caller) -> Vec<u8> {
-    let (mut properties, mut user_name, mut password) = (PropertiesBuilder::new(), None, None);
+fn credentials(caller: &Caller) -> Credentials {
     match caller {
-        Caller::Administrator | Caller::Reader => {}
-        Caller::Password { user, password: given } => (user_name, password) = (Some(&**user), Some(&**given)),
+        Caller::Administrator | Caller::Reader => Credentials::default(),
+        Caller::Password { user, password } => {
+            Credentials { user_name: Some(user.clone()), password: Some(password.to_vec()), authentication: None }
+        }
         Caller::Token(token) => {
-            properties = properties
-                .text(PropertyId::AuthenticationMethod, TOKEN_METHOD)
-                .binary(PropertyId::AuthenticationData, token.as_bytes());
+            let authentication = Some((TOKEN_METHOD.to_owned(), token.as_bytes().to_vec()));
+            Credentials { authentication, ..Credentials::default() }
         }
     }
-    encoded(Packet::Connect(Connect {
-        version: Version::V5,
-        bridge: false,
-        clean_start: true,
-        keep_alive_seconds: 0,
-        properties: properties.properties(),
-        client_id: "",
-        will: None,
-        user_name,
-        password,
-    }))
-}
-
-pub(super) fn encoded(packet: Packet<'_>) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    packet.encode(Version::V5, &mut bytes);
-    bytes
-}
-
-fn accepted(reason: ReasonCode, properties: Properties<'_>) -> Result<ReasonCode, Refusal> {
-    if reason.is_error() { Err(Refusal::of(reason, properties)) } else { Ok(reason) }
-}
-
-fn user_in(properties: Properties<'_>) -> Option<String> {
-    properties.iter().find_map(|(_, value)| match value {
-        PropertyValue::Pair(USER_PROPERTY, user) => Some(user.to_owned()),
-        _ => None,
-    })
 }
