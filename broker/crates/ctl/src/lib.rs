@@ -14,6 +14,7 @@
 mod admin_client;
 mod backup;
 mod bans;
+mod brokers;
 mod choice;
 mod clients;
 mod confirm;
@@ -24,7 +25,7 @@ mod import;
 pub mod limits;
 mod locator;
 mod monitoring;
-mod mqtt_client;
+mod pub_sub;
 mod publish;
 mod queue;
 mod queue_limits;
@@ -38,7 +39,6 @@ mod topics;
 mod why;
 
 use mqtt_runtime::note;
-use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -47,7 +47,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
-use mqtt_model::message::QoS;
+use mqtt_client::{Message, QoS};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -55,11 +55,9 @@ use self::admin_client::AdminClient;
 use self::choice::{first_that_answers, one_that_answers};
 use self::locator::Locator;
 pub use self::locator::{LocalBroker, ReadConfig, host_and_port, reachable};
-use self::mqtt_client::{Brokers, MqttClient};
 pub use self::recover::recover;
 use self::table::{Columns, printable, table, time_of_day};
 use crate::flags::{CtlArguments, Output, Question};
-use mqtt_admin_api::message::MessageProperties;
 use mqtt_runtime::terminal::printable_json;
 
 /// The most items of a page of the API.
@@ -101,23 +99,17 @@ fn run(asked: &CtlArguments, locator: &Locator) -> Result<()> {
         Question::Pub { topic, payload, qos, retain, to } => {
             let payload = publish::payload(payload.as_deref())?;
             let qos = QoS::from_bits(*qos).unwrap_or_default();
-            let mut client = Brokers::of(to, locator)?.connect()?;
-            client.publish(topic, &payload, qos, *retain, false)?;
-            if qos == QoS::ExactlyOnce {
-                client.release()?;
-            }
-            return client.disconnect();
+            return pub_sub::publish(to, locator, Message { retain: *retain, ..Message::new(topic, payload, qos) });
         }
         Question::Backup(arguments) => return backup::run(asked, locator, arguments),
         Question::Import(wanted) => return import::run(asked, locator, wanted),
         Question::Replay(wanted) => return replay::follow(&locator.admin_clients()?, wanted, asked.output),
         Question::Sub { filters, count, seconds, to } => {
             let lasts = seconds.map(Duration::from_secs);
-            return subscribe(asked, Brokers::of(to, locator)?.connect()?, filters, *count, lasts);
+            return pub_sub::subscribe(to, locator, asked.output, filters, *count, lasts);
         }
         Question::Drill { seconds, topic, to } => {
-            let brokers = Brokers::of(to, locator)?;
-            let balance = drill::drill(&brokers, topic, Duration::from_secs(*seconds))?;
+            let balance = drill::drill(to, locator, topic, Duration::from_secs(*seconds))?;
             let said = say(&answer(asked, &balance.to_json(), |all| table(DRILL, &all["results"])));
             return balance.judge().and(said);
         }
@@ -240,34 +232,6 @@ fn pages(broker: &AdminClient, what: &str, query: &str, limit: usize) -> Result<
             }
         }
     }
-}
-
-/// Prints the messages that arrive; in JSON, one line for each.
-fn subscribe(
-    asked: &CtlArguments,
-    mut client: MqttClient,
-    filters: &[String],
-    count: Option<usize>,
-    lasts: Option<Duration>,
-) -> Result<()> {
-    client.subscribe(filters, QoS::AtLeastOnce)?;
-    let (begin, mut arrived) = (Instant::now(), 0);
-    while count.is_none_or(|count| arrived < count) && lasts.is_none_or(|lasts| begin.elapsed() < lasts) {
-        let Some(message) = client.next(&mut BTreeSet::new())? else { continue };
-        arrived += 1;
-        let (topic, payload) = (&message.topic, String::from_utf8_lossy(&message.payload));
-        let line = match asked.output {
-            Output::Json => {
-                let (qos, retain, properties) =
-                    (message.qos, message.retain, MessageProperties::of(&message.properties));
-                json!({ "topic": topic, "payload": payload, "qos": qos, "retain": retain, "properties": properties })
-                    .to_string()
-            }
-            Output::Table => format!("{} {}", printable(topic), printable(&payload)),
-        };
-        say(&format!("{line}\n"))?;
-    }
-    Ok(())
 }
 
 /// What is in a support bundle, by its path below `/api/v1`.

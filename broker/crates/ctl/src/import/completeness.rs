@@ -115,18 +115,18 @@ impl Description {
         let (mut topics, mut bytes, mut count, mut is_unlimited) = (BTreeSet::new(), 0, None::<usize>, false);
         source.connect()?.retained(&["$SYS/#", MOSQUITTO_COUNT], QoS::AtMostOnce, |arrival| {
             if let Arrival::Message(message) = arrival
-                && !is_wanted(message.topic)
+                && !is_wanted(&message.topic)
             {
                 bytes += message.topic.len();
                 ensure!(bytes <= SYS_TOPICS_BYTES_MAX, "$SYS has too many topics");
-                topics.insert(message.topic.to_owned());
+                topics.insert(message.topic.clone());
                 is_unlimited |= message.topic == "$SYS/broker/version"
                     && ["mosquitto", "mqtt-broker"].iter().any(|name| message.payload.starts_with(name.as_bytes()));
                 if [MOSQUITTO_COUNT, "/retained/count", "/retained.count"]
                     .iter()
                     .any(|end| message.topic.ends_with(end))
                 {
-                    count = count.max(str::from_utf8(message.payload).ok().and_then(|text| text.trim().parse().ok()));
+                    count = count.max(str::from_utf8(&message.payload).ok().and_then(|text| text.trim().parse().ok()));
                 }
             }
             Ok(ControlFlow::Continue(()))

@@ -11,8 +11,7 @@ use mqtt_runtime::note;
 use std::ops::ControlFlow;
 
 use anyhow::{Result, bail, ensure};
-use mqtt_model::message::QoS;
-use mqtt_model::protocol::Publish;
+use mqtt_client::{Message, QoS};
 
 use super::source::{Arrival, Source};
 use crate::limits::IMPORT_TOPICS_BYTES_MAX;
@@ -107,9 +106,9 @@ impl Listing {
         let checked = source.connect()?.retained(&filters, QoS::AtMostOnce, |arrival| {
             if let Arrival::Message(message) = arrival
                 && is_listed(&message)
-                && topics.binary_search(&message.topic).is_err()
+                && topics.binary_search(&message.topic.as_str()).is_err()
             {
-                unlisted = Some(message.topic.to_owned());
+                unlisted = Some(message.topic);
             }
             Ok(ControlFlow::Continue(()))
         });
@@ -125,7 +124,7 @@ impl Listing {
         let mut marker = None;
         source.connect()?.retained(&[filter], QoS::AtMostOnce, |arrival| {
             match arrival {
-                Arrival::Message(message) if is_listed(&message) => marker = Some(message.topic.to_owned()),
+                Arrival::Message(message) if is_listed(&message) => marker = Some(message.topic),
                 other => self.add(other)?,
             }
             Ok(if marker.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
@@ -149,9 +148,9 @@ impl Listing {
         Ok(copies > 0 && markers >= copies)
     }
 
-    fn add(&mut self, arrival: Arrival<'_>) -> Result<()> {
+    fn add(&mut self, arrival: Arrival) -> Result<()> {
         match arrival {
-            Arrival::Message(message) if is_listed(&message) => self.add_topic(message.topic)?,
+            Arrival::Message(message) if is_listed(&message) => self.add_topic(&message.topic)?,
             Arrival::Message(_) => {}
             Arrival::Unfit { topic, why } => {
                 self.unfit_count += 1;
@@ -191,8 +190,8 @@ fn narrower(filter: &str, topic: &str, topics: &[&str]) -> Vec<String> {
     filters.filter(|filter| filter.len() <= usize::from(u16::MAX)).take(NARROWER_FILTERS_MAX / 2).collect()
 }
 
-fn is_listed(message: &Publish<'_>) -> bool {
-    is_wanted(message.topic) && !message.payload.is_empty()
+fn is_listed(message: &Message) -> bool {
+    is_wanted(&message.topic) && !message.payload.is_empty()
 }
 
 /// Whether a topic or a filter is outside of `$SYS`, where each broker describes itself.

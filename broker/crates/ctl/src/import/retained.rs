@@ -12,8 +12,8 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use mqtt_model::message::QoS;
-use mqtt_model::protocol::{PropertyId, Publish, Version, parse_filter};
+use mqtt_client::{Message, QoS};
+use mqtt_model::protocol::{PropertyId, Version, parse_filter};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -98,12 +98,12 @@ fn fetch_all<'t>(source: &mut Source<'_>, mut topics: Vec<&'t str>, target: &mut
 }
 
 /// Copies the messages of some topics, and returns the topics for which none has come.
-fn fetch<'t>(subscriber: &mut Subscriber, topics: &[&'t str], target: &mut Target) -> Result<BTreeSet<&'t str>> {
+fn fetch<'t>(subscriber: &mut Subscriber<'_>, topics: &[&'t str], target: &mut Target) -> Result<BTreeSet<&'t str>> {
     let mut missing: BTreeSet<&str> = topics.iter().copied().collect();
     subscriber.retained(topics, QoS::ExactlyOnce, |arrival| {
         if let Arrival::Message(message) = arrival
             && !message.payload.is_empty()
-            && missing.remove(message.topic)
+            && missing.remove(message.topic.as_str())
         {
             target.add(&message)?;
         }
@@ -117,15 +117,15 @@ fn fetch<'t>(subscriber: &mut Subscriber, topics: &[&'t str], target: &mut Targe
 }
 
 impl Target {
-    fn add(&mut self, message: &Publish<'_>) -> Result<()> {
+    fn add(&mut self, message: &Message) -> Result<()> {
         let mut properties = Vec::new();
-        message.properties.forwarded_into(&mut properties);
+        message.properties().forwarded_into(&mut properties);
         let described = json!({
             "topic": message.topic,
-            "payload": STANDARD.encode(message.payload),
+            "payload": STANDARD.encode(&message.payload),
             "qos": message.qos as u8,
             "properties": STANDARD.encode(&properties),
-            "expiry_seconds": message.properties.int(PropertyId::MessageExpiryInterval),
+            "expiry_seconds": message.properties().int(PropertyId::MessageExpiryInterval),
         });
         let (arrived, bytes) = (Instant::now(), message.topic.len() + properties.len() + message.payload.len());
         if !self.batch.is_empty() && self.batch_bytes + bytes > BATCH_BYTES {
