@@ -10,13 +10,15 @@ pub mod requirements;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use mqtt_client::{Options, QoS};
+use mqtt_drill::{Balance, Ledger, Load};
 
 use crate::backlog::{self, AbsentReader};
 use crate::cluster::Cluster;
 use crate::command::is_installed;
 use crate::installation::{BROKER, Installation, NAMESPACE, OPERATOR_NAMESPACE, Pod, example};
-use crate::ledger::{Balance, Ledger, Load};
 use crate::mosquitto::Client;
+use crate::mqtt;
 use crate::progress::Progress;
 use crate::service::{Endpoint, pods_reached};
 
@@ -42,7 +44,19 @@ pub struct Outcome {
 
 /// The load of one ledger in the tests.
 pub fn load(name: &str) -> Load {
-    Load { name: name.into(), publishers: 6, subscribers: 3, per_second: 50, window: 16 }
+    let (timeout, silence_max) = (Duration::from_secs(5), Duration::from_secs(4));
+    Load {
+        name: name.into(),
+        topic: name.into(),
+        qos: QoS::AtLeastOnce,
+        publishers: 6,
+        subscribers: 3,
+        per_second: 50,
+        options: Options { window: 16, timeout, silence_max, ..mqtt::options("", false) },
+        publishers_keep_sessions: false,
+        // Connecting again would hide a message that a living broker never acknowledges.
+        acknowledgement_timeout: None,
+    }
 }
 
 /// The same for the brokers of `cargo demo`, which are not optimised.
@@ -192,7 +206,7 @@ async fn judge(
     progress: &Progress,
     event: &'static str,
     mosquitto: Option<(usize, usize)>,
-    ledger: Ledger,
+    ledger: Ledger<Endpoint>,
 ) -> Result<Outcome> {
     let ledger = ledger.settle(TRAFFIC_DEADLINE).await?;
     if let Some((acknowledged, received)) = mosquitto {

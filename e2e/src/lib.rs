@@ -1,8 +1,8 @@
 //! A local Kubernetes cluster of three nodes, the demo, and everything that the end-to-end tests need.
 //!
 //! [`demo`] runs the demo; an [`installation`] is the operator and the example on a [`cluster`]; a [`resource`] is any
-//! `MqttBroker`; [`ledger`], [`backlog`] and [`mosquitto`] are clients that count messages; [`command`] and [`wait`] are the tools
-//! for all of these.
+//! `MqttBroker`; [`backlog`] and [`mosquitto`] are clients that count messages, like the ledger of `mqtt-drill`; [`command`] and
+//! [`wait`] are the tools for all of these.
 //!
 //! Deliberately absent: the code of the broker and the operator. The tests use them like users do, through their
 //! images, the chart, `kubectl` and sockets.
@@ -17,7 +17,6 @@ pub mod kind;
 
 pub mod audit;
 pub mod backlog;
-pub mod ledger;
 pub mod mosquitto;
 
 pub mod mqtt;

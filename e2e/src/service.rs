@@ -3,16 +3,18 @@
 //! Deliberately absent: the protocol on these connections.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
+use mqtt_client::{Connector, Credentials, Transport};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 
 use crate::cluster::Cluster;
-use crate::mqtt::User;
+use crate::mqtt::{self, User};
 
 /// How long a pod may take to accept a connection; a dead one never does.
 const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
@@ -51,13 +53,13 @@ impl Endpoint {
         std::thread::Builder::new()
             .name("dial".into())
             // If the receiver is gone, the socket is simply closed.
-            .spawn(move || drop(answer.send(endpoint.dial())))
+            .spawn(move || drop(answer.send(endpoint.connect_from_this_thread())))
             .context("starting a thread to connect from")?;
         let stream = wait.await.map_err(|_| anyhow!("the connecting thread died"))??;
         Ok(TcpStream::from_std(stream)?)
     }
 
-    fn dial(&self) -> Result<std::net::TcpStream> {
+    fn connect_from_this_thread(&self) -> Result<std::net::TcpStream> {
         if let Some(path) = &self.namespace {
             enter_network_namespace(path).with_context(|| format!("entering {}", path.display()))?;
         }
@@ -66,6 +68,16 @@ impl Endpoint {
         stream.set_nodelay(true)?;
         stream.set_nonblocking(true)?;
         Ok(stream)
+    }
+}
+
+impl Connector for Endpoint {
+    async fn dial(&self, _: usize) -> io::Result<Box<dyn Transport>> {
+        Ok(Box::new(self.connect().await.map_err(|error| io::Error::other(format!("{error:#}")))?))
+    }
+
+    fn credentials(&self) -> io::Result<Credentials> {
+        Ok(mqtt::credentials(self.user()))
     }
 }
 

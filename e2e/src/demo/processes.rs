@@ -6,6 +6,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use mqtt_drill::Ledger;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::process::{Child, Command};
@@ -13,7 +14,6 @@ use tokio::task::JoinSet;
 
 use super::{FOUND_DEADLINE, Outcome, RECOVERY_DEADLINE, TRAFFIC_DEADLINE, back_end_is_away, judge, light_load};
 use crate::command::Program;
-use crate::ledger::Ledger;
 use crate::progress::Progress;
 use crate::service::Endpoint;
 use crate::wait;

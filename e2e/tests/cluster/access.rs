@@ -3,17 +3,17 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
+use mqtt_client::{Connection, Transport};
 use mqtt_e2e::cluster::Cluster;
 use mqtt_e2e::command::Program;
-use mqtt_e2e::mqtt::{Connection, Packet, User};
+use mqtt_e2e::mqtt::{self, User};
 use mqtt_e2e::resource::Resource;
 use mqtt_e2e::service::Endpoint;
 use mqtt_e2e::wait::{self, seen};
 use mqtt_e2e::web_socket;
 use serde_json::{Value, json};
-use tokio::io::{AsyncRead, AsyncWrite, Join};
 use tokio::process::{Child, ChildStdin, ChildStdout};
 
 use super::TRAFFIC_DEADLINE;
@@ -36,14 +36,14 @@ struct Doors<'a> {
 
 /// A connection through OpenSSL's client, which stops with it.
 struct Tls {
-    mqtt: Connection<Join<ChildStdout, ChildStdin>>,
+    mqtt: Connection,
     _client: Child,
 }
 
 pub(crate) async fn clients_come_in_by_every_door(cluster: &Cluster) -> Result<()> {
     let doors = Doors::open(cluster).await?;
     let mut subscriber = doors.tls("listener").await?;
-    subscriber.mqtt.subscribe("home/#").await?;
+    mqtt::subscribe(&mut subscriber.mqtt, "home/#").await?;
 
     doors.publish(ANN, &["-m", "by TCP"]).await?;
     ensure!(next_message(&mut subscriber.mqtt).await? == "by TCP");
@@ -255,9 +255,8 @@ impl<'a> Doors<'a> {
     /// A TLS connection with a verified certificate.
     async fn tls(&self, id: &str) -> Result<Tls> {
         let (output, input, client) = self.openssl("mqtts")?;
-        let opening = Connection::open(Some(ANN), tokio::io::join(output, input), id, true);
-        let (mqtt, _) =
-            tokio::time::timeout(MESSAGE_DEADLINE, opening).await.context("the broker does not answer")??;
+        let opening = mqtt::open(Some(ANN), tokio::io::join(output, input), id);
+        let mqtt = tokio::time::timeout(MESSAGE_DEADLINE, opening).await.context("the broker does not answer")??;
         Ok(Tls { mqtt, _client: client })
     }
 
@@ -298,28 +297,16 @@ impl<'a> Doors<'a> {
     }
 }
 
-async fn publish<S: AsyncRead + AsyncWrite + Unpin>(stream: S, payload: &str) -> Result<()> {
+async fn publish(stream: impl Transport, payload: &str) -> Result<()> {
     let exchange = async {
-        let (mut connection, _) = Connection::open(Some(ANN), stream, payload, true).await?;
-        connection.publish(1, false, "home/door", payload.as_bytes()).await?;
-        match connection.receive().await? {
-            Packet::Acknowledged(1) => connection.close().await,
-            other => bail!("the broker answered PUBLISH with {other:?}"),
-        }
+        let mut connection = mqtt::open(Some(ANN), stream, payload).await?;
+        mqtt::publish(&mut connection, "home/door", payload).await?;
+        Ok(connection.disconnect().await?)
     };
     tokio::time::timeout(MESSAGE_DEADLINE, exchange).await.with_context(|| format!("publishing {payload}"))?
 }
 
-async fn next_message<S: AsyncRead + AsyncWrite + Unpin>(connection: &mut Connection<S>) -> Result<Bytes> {
-    let next = async {
-        loop {
-            if let Packet::Message { id, payload } = connection.receive().await? {
-                if let Some(id) = id {
-                    connection.acknowledge(id).await?;
-                }
-                return Ok(payload);
-            }
-        }
-    };
+async fn next_message(connection: &mut Connection) -> Result<Bytes> {
+    let next = async { Ok(mqtt::receive(connection).await?.payload) };
     tokio::time::timeout(MESSAGE_DEADLINE, next).await.context("no message came")?
 }

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use mqtt_drill::Ledger;
 use mqtt_e2e::cluster::Cluster;
 use mqtt_e2e::demo;
-use mqtt_e2e::ledger::Ledger;
 use mqtt_e2e::resource::Resource;
 use mqtt_e2e::wait::{self, seen};
 use serde_json::json;

@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use mqtt_e2e::cluster::Cluster;
-use mqtt_e2e::mqtt::{Connection, Packet};
+use mqtt_e2e::mqtt;
 use mqtt_e2e::resource::Resource;
 use mqtt_e2e::service::Endpoint;
 use mqtt_e2e::wait::{self, Seen};
@@ -67,19 +67,18 @@ pub(crate) async fn clients_and_brokers_find_their_way_by_ipv6_alone(cluster: &C
 async fn exchange(endpoint: &Endpoint, payload: &str) -> Result<()> {
     let connect = async |client_id: &str| {
         wait::until("a client can connect", TRAFFIC_DEADLINE, async || {
-            let opening = Connection::open(endpoint.user(), endpoint.connect().await?, client_id, true);
-            Ok(Seen::Yes(tokio::time::timeout(MESSAGE_DEADLINE, opening).await??.0))
+            let opening = mqtt::open(endpoint.user(), endpoint.connect().await?, client_id);
+            Ok(Seen::Yes(tokio::time::timeout(MESSAGE_DEADLINE, opening).await??))
         })
         .await
     };
     let (mut subscriber, mut publisher) = (connect("subscriber").await?, connect("publisher").await?);
     let arrives = async {
-        subscriber.subscribe("home/door").await?;
-        publisher.publish(1, false, "home/door", payload.as_bytes()).await?;
-        match subscriber.receive().await? {
-            Packet::Message { payload: received, .. } if received == payload.as_bytes() => Ok(()),
-            other => bail!("instead of '{payload}' came {other:?}"),
-        }
+        mqtt::subscribe(&mut subscriber, "home/door").await?;
+        mqtt::publish(&mut publisher, "home/door", payload).await?;
+        let message = mqtt::receive(&mut subscriber).await?;
+        ensure!(message.payload == payload, "instead of '{payload}' came {message:?}");
+        Ok(())
     };
     tokio::time::timeout(MESSAGE_DEADLINE, arrives).await.with_context(|| format!("'{payload}' does not arrive"))?
 }

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use mqtt_drill::Ledger;
 use mqtt_e2e::cluster::Cluster;
 use mqtt_e2e::demo;
-use mqtt_e2e::ledger::Ledger;
 use mqtt_e2e::resource::Resource;
 use serde_json::{Value, json};
 use tokio::time::Instant;

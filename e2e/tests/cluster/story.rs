@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use mqtt_drill::Ledger;
 use mqtt_e2e::cluster::Cluster;
 use mqtt_e2e::demo;
 use mqtt_e2e::installation::{Installation, NAMESPACE, Pod};
-use mqtt_e2e::ledger::Ledger;
 use mqtt_e2e::progress::Progress;
 use mqtt_e2e::wait::{self, seen};
 use serde_json::json;

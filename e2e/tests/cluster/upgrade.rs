@@ -5,12 +5,12 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use mqtt_drill::Ledger;
 use mqtt_e2e::cluster::Cluster;
 use mqtt_e2e::command::Program;
 use mqtt_e2e::demo;
 use mqtt_e2e::documents::blocks;
 use mqtt_e2e::installation::{Installation, NAMESPACE, OPERATOR_NAMESPACE, root};
-use mqtt_e2e::ledger::Ledger;
 use mqtt_e2e::resource::Resource;
 use mqtt_e2e::wait::{self, seen};
 use mqtt_test_support::releases::{CLUSTER_VERSION, Release};

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use mqtt_client::Connection;
 use mqtt_e2e::cluster::Cluster;
-use mqtt_e2e::mqtt::Connection;
+use mqtt_e2e::mqtt;
 use mqtt_e2e::resource::Resource;
 use mqtt_e2e::service::Endpoint;
 use mqtt_e2e::wait::{self, Seen};
@@ -78,7 +79,7 @@ pub(crate) async fn a_user_comes_and_goes_while_the_brokers_run(cluster: &Cluste
         .deadline(timed(DELETED_DEADLINE))
         .output()
         .await?;
-    let ended = async { while open.receive().await.is_ok() {} };
+    let ended = async { while open.next().await.is_ok() {} };
     tokio::time::timeout(timed(USABLE_DEADLINE), ended).await.context("a deleted user stays connected")?;
     if connect(&endpoint, "third").await.is_ok() {
         bail!("a deleted user can connect");
@@ -112,7 +113,7 @@ pub(crate) async fn a_service_account_logs_in_with_its_token(cluster: &Cluster) 
         bail!("a token for another audience is accepted");
     }
     cluster.kubectl(["delete", "mqttuser", "billing", "-n", SIDE, "--timeout=10s"]).output().await?;
-    let ended = async { while open.receive().await.is_ok() {} };
+    let ended = async { while open.next().await.is_ok() {} };
     tokio::time::timeout(USABLE_DEADLINE, ended).await.context("a deleted user stays connected")?;
     side::delete(cluster).await
 }
@@ -169,9 +170,8 @@ pub(crate) async fn one_more_of_many_users_can_connect_soon(cluster: &Cluster) -
 }
 
 async fn connect(endpoint: &Endpoint, client_id: &str) -> Result<Connection> {
-    let opening = Connection::open(endpoint.user(), endpoint.connect().await?, client_id, true);
-    let (connection, _) = tokio::time::timeout(TRAFFIC_DEADLINE, opening).await??;
-    Ok(connection)
+    let opening = mqtt::open(endpoint.user(), endpoint.connect().await?, client_id);
+    tokio::time::timeout(TRAFFIC_DEADLINE, opening).await?
 }
 
 async fn apply(cluster: &Cluster, name: &str, broker: &str, spec: Value) -> Result<()> {

@@ -5,7 +5,9 @@ use std::net::SocketAddr;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use mqtt_e2e::ledger::{Ledger, Load};
+use mqtt_client::Options;
+use mqtt_drill::{Ledger, Load};
+use mqtt_e2e::demo;
 use mqtt_e2e::service::Endpoint;
 use mqtt_test_support::ports::free_address;
 
@@ -46,7 +48,8 @@ impl Drop for Mosquitto {
 }
 
 fn load(name: &str) -> Load {
-    Load { name: name.into(), publishers: 2, subscribers: 2, per_second: 200, window: 8 }
+    let load = demo::load(name);
+    Load { publishers: 2, subscribers: 2, per_second: 200, options: Options { window: 8, ..load.options }, ..load }
 }
 
 #[tokio::test]
