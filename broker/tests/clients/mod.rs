@@ -5,6 +5,7 @@
 //! what was queued; a client with a will dies, and the will arrives.
 
 mod examples;
+mod own_client;
 mod rumqttc_round;
 
 use std::io::{Read as _, Write as _};

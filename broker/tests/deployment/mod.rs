@@ -6,5 +6,5 @@ mod import_users;
 mod limited_broker;
 mod local;
 mod manual;
-mod old_broker;
+pub(crate) mod old_broker;
 mod shell;
