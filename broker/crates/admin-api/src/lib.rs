@@ -40,3 +40,6 @@ pub use client::{Client, Connection, Dial, Error};
 pub use operation::{Refusal, Request, Verbatim};
 pub use page::{Page, Paging};
 pub use strict::{Object, strict};
+
+#[cfg(test)]
+mod tests;

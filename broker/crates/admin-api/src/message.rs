@@ -112,3 +112,15 @@ impl MessageProperties {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_that_is_cut_within_a_character_stays_text() {
+        let shown = Payload::of("aü".as_bytes(), 2);
+        assert_eq!((shown.payload_bytes, shown.payload.as_deref()), (3, Some("a")));
+        assert_eq!(Payload::of(b"a\xc3", 2).payload_base64.as_deref(), Some("YcM="));
+    }
+}

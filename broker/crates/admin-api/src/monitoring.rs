@@ -154,6 +154,18 @@ pub struct Finding {
     pub queue: Option<String>,
 }
 
+impl Finding {
+    /// A finding about no node, client or queue in particular.
+    pub fn new(kind: &str, severity: Severity, what: String, next_step: impl Into<String>) -> Finding {
+        Finding { kind: kind.to_owned(), severity, what, next_step: next_step.into(), ..Finding::default() }
+    }
+
+    /// The same finding, about this node.
+    pub fn on(self, node: &str) -> Finding {
+        Finding { node: Some(node.to_owned()), ..self }
+    }
+}
+
 enumeration! {
     /// How bad a finding or an event is.
     Severity {

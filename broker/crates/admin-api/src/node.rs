@@ -258,6 +258,13 @@ pub struct Fault {
     pub next_step: String,
 }
 
+impl Fault {
+    /// Whether clients are not served because of it.
+    pub fn is_critical(&self) -> bool {
+        self.severity == Severity::Critical
+    }
+}
+
 /// The kinds of [`Fault`] that this release has.
 pub const FAULT_KINDS: [&str; 5] = [
     "certificate_expired",

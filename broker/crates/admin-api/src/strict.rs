@@ -14,31 +14,43 @@ use crate::openapi;
 /// Reads JSON, and refuses the keys and the values of enumerations that the schema of `T` does not have.
 ///
 /// # Errors
-/// Those, and if the JSON is no `T`.
+/// Those, and if the JSON is no `T`. The error begins with the place, such as `groups[0].order`.
 pub fn strict<T: DeserializeOwned + JsonSchema>(json: &[u8]) -> Result<T, Error> {
-    check(&openapi::inline_schema::<T>(), &serde_json::from_slice(json)?)?;
-    serde_json::from_slice(json)
+    check(&openapi::inline_schema::<T>(), &parse(json)?, "")?;
+    parse(json)
 }
 
-fn check(schema: &Value, value: &Value) -> Result<(), Error> {
+fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, Error> {
+    let mut format = serde_json::Deserializer::from_slice(json);
+    let value = serde_path_to_error::deserialize(&mut format).map_err(Error::custom)?;
+    format.end().map(|()| value)
+}
+
+fn check(schema: &Value, value: &Value, place: &str) -> Result<(), Error> {
     // The choices are those of an `Option`, and only its content has keys or values.
-    schema["anyOf"].as_array().into_iter().flatten().try_for_each(|choice| check(choice, value))?;
+    schema["anyOf"].as_array().into_iter().flatten().try_for_each(|choice| check(choice, value, place))?;
     match (value, &schema["enum"], &schema["properties"]) {
         (Value::String(text), Value::Array(known), _) if !known.contains(value) => {
-            Err(unknown("variant", text, known.iter().filter_map(Value::as_str)))
+            Err(unknown(place, "variant", text, known.iter().filter_map(Value::as_str)))
         }
         (Value::Object(fields), _, Value::Object(known)) => fields.iter().try_for_each(|(key, field)| {
-            check(known.get(key).ok_or_else(|| unknown("field", key, known.keys().map(String::as_str)))?, field)
+            let place = if place.is_empty() { key.clone() } else { format!("{place}.{key}") };
+            let schema =
+                known.get(key).ok_or_else(|| unknown(&place, "field", key, known.keys().map(String::as_str)))?;
+            check(schema, field, &place)
         }),
-        (Value::Array(items), ..) => items.iter().try_for_each(|item| check(&schema["items"], item)),
+        (Value::Array(items), ..) => items
+            .iter()
+            .enumerate()
+            .try_for_each(|(index, item)| check(&schema["items"], item, &format!("{place}[{index}]"))),
         _ => Ok(()),
     }
 }
 
 /// In the words of serde.
-fn unknown<'a>(what: &str, name: &str, known: impl Iterator<Item = &'a str>) -> Error {
+fn unknown<'a>(place: &str, what: &str, name: &str, known: impl Iterator<Item = &'a str>) -> Error {
     let known: Vec<String> = known.map(|name| format!("`{name}`")).collect();
-    Error::custom(format!("unknown {what} `{name}`, expected one of {}", known.join(", ")))
+    Error::custom(format!("{place}: unknown {what} `{name}`, expected one of {}", known.join(", ")))
 }
 
 /// A `T` that is read only from a JSON object: serde would also read a struct from a list of its values.
@@ -73,8 +85,14 @@ mod tests {
     #[test]
     fn the_server_refuses_what_a_client_ignores() {
         for (ban, error) in [
-            (r#"{"kind": "user", "colour": 1}"#, "unknown field `colour`, expected one of `created_at_ms`, "),
-            (r#"{"kind": "zone"}"#, "unknown variant `zone`, expected one of `client_id`, `user`, `address`"),
+            (
+                r#"{"kind": "user", "colour": 1}"#,
+                "bans[0].colour: unknown field `colour`, expected one of `created_at_ms`, ",
+            ),
+            (
+                r#"{"kind": "zone"}"#,
+                "bans[0].kind: unknown variant `zone`, expected one of `client_id`, `user`, `address`",
+            ),
         ] {
             let json = format!(r#"{{"bans": [{ban}]}}"#);
             serde_json::from_str::<BanPage>(&json).unwrap();

@@ -11,54 +11,27 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router};
+use mqtt_admin_api::bans::{self, BanPage, Banned, NewBan};
 use mqtt_cluster::node::api::ClusterRequest;
 use mqtt_cluster::node::bans::{BanFailure, BanRequest};
 use mqtt_shard::ban::{Ban, BanError, BanKind};
-use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde::Deserialize as _;
+use serde_json::{Map, Value};
 use tokio::sync::oneshot;
 
 use super::members::ask_cluster;
 use super::message_queues::position::Times;
-use super::{Audited, Shared, refuse};
+use super::pages::{PagingQuery, bounded};
+use super::{Shared, refuse};
+use crate::audit::Audited;
 use crate::limits::ADMIN_PAGE_MAX;
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new().route("/bans", get(list).post(add).delete(remove)).route("/ban-count", get(count::of_cluster))
 }
 
-/// The query of `GET`.
-#[derive(Deserialize)]
-struct Page {
-    /// `KIND:VALUE`.
-    #[serde(default)]
-    after: String,
-    limit: Option<usize>,
-}
-
-/// The body of `POST`.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct NewBan {
-    kind: String,
-    value: String,
-    reason: Option<String>,
-    seconds: Option<u32>,
-}
-
-/// The query that names a ban.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Named {
-    kind: BanKind,
-    value: String,
-}
-
-async fn list(
-    State(shared): State<Arc<Shared>>,
-    page: Result<Query<Page>, QueryRejection>,
-) -> Result<Response, Response> {
-    let page = page.ok().map(|Query(Page { after, limit })| (after, limit.unwrap_or(ADMIN_PAGE_MAX)));
-    let Some((after, limit @ 1..=ADMIN_PAGE_MAX)) = page else {
+async fn list(State(shared): State<Arc<Shared>>, paging: PagingQuery) -> Result<Json<BanPage>, Response> {
+    let Ok((after, limit)) = bounded(paging) else {
         let what = format!("write ?after=NEXT&limit=N, with a limit from 1 to {ADMIN_PAGE_MAX}");
         return Err(refuse(StatusCode::BAD_REQUEST, &what));
     };
@@ -66,9 +39,9 @@ async fn list(
     let rest = &all[all.partition_point(|ban| (ban.kind.name(), &*ban.value) <= after)..];
     let next = (rest.len() > limit).then(|| format!("{}:{}", rest[limit - 1].kind.name(), rest[limit - 1].value));
     let times = Times::of(&shared.node.clock);
-    let bans: Vec<Ban> = rest.iter().take(limit).map(|ban| in_wall_time(ban.clone(), times)).collect();
+    let bans = rest.iter().take(limit).map(|ban| shown(ban.clone(), times)).collect();
     // A majority has confirmed the list, so nothing is ever missing.
-    Ok(Json(json!({ "bans": bans, "next": next, "missing": [] })).into_response())
+    Ok(Json(BanPage { bans, next, missing: Vec::new() }))
 }
 
 async fn add(State(shared): State<Arc<Shared>>, body: Bytes) -> Response {
@@ -78,15 +51,22 @@ async fn add(State(shared): State<Arc<Shared>>, body: Bytes) -> Response {
     };
     let action = Audited(seconds.map_or_else(|| ban.to_string(), |seconds| format!("{ban}, for {seconds} s")));
     let added = ask(&shared, |answer| BanRequest::Add(ban, seconds, answer)).await;
-    (Extension(action), added.map(|ban| Json(in_wall_time(ban, Times::of(&shared.node.clock))))).into_response()
+    (Extension(action), added.map(|ban| Json(shown(ban, Times::of(&shared.node.clock))))).into_response()
 }
 
-async fn remove(State(shared): State<Arc<Shared>>, named: Result<Query<Named>, QueryRejection>) -> Response {
-    let Ok(Query(Named { kind, value })) = named else { return unnamed() };
+async fn remove(State(shared): State<Arc<Shared>>, banned: BannedQuery) -> Response {
+    let Some((kind, Banned { value, .. })) = read_query(banned) else { return unnamed() };
     // What cannot be banned is not banned.
     let Ok(value) = kind.canonical(&value) else { return refusal(BanError::Unknown.into()) };
     let removed = ask(&shared, |answer| BanRequest::Remove(kind, value, answer)).await;
     removed.map(|()| StatusCode::NO_CONTENT).into_response()
+}
+
+type BannedQuery = Result<Query<Banned>, QueryRejection>;
+
+/// The query, if this release has its kind.
+fn read_query(query: BannedQuery) -> Option<(BanKind, Banned)> {
+    query.ok().and_then(|Query(banned)| Some((BanKind::named(banned.kind.name())?, banned)))
 }
 
 fn unnamed() -> Response {
@@ -96,14 +76,16 @@ fn unnamed() -> Response {
 /// The ban that a body asks for, without its times, and for how many seconds.
 fn read(body: &[u8]) -> Result<(Ban, Option<u32>), BanError> {
     // By way of an object, since serde would also take an array for a struct.
-    let new = serde_json::from_slice::<Map<String, Value>>(body).and_then(|keys| serde_json::from_value(keys.into()));
-    let NewBan { kind, value, reason, seconds } = new.map_err(|error| {
+    let keys = serde_json::from_slice::<Map<String, Value>>(body).map(Value::Object);
+    let new = keys.and_then(|mut keys| Ok((NewBan::deserialize(&keys)?, keys["kind"].take())));
+    let (NewBan { kind: _, value, reason, seconds }, kind) = new.map_err(|error| {
         BanError::Invalid(format!(
             "the body must have \"kind\" and \"value\", and may have \"reason\" and \"seconds\": {error}"
         ))
     })?;
-    let unknown = || BanError::Invalid(format!("kind: {kind:?}: choose client_id, user or address"));
-    let kind = BanKind::named(&kind).ok_or_else(unknown)?;
+    // The type does not keep the text of an unknown kind.
+    let unknown = || BanError::Invalid(format!("kind: {kind}: choose client_id, user or address"));
+    let kind = kind.as_str().and_then(BanKind::named).ok_or_else(unknown)?;
     if seconds == Some(0) {
         return Err(BanError::Invalid(
             "seconds: 0: give at least 1, or leave it out for a ban without an end".to_owned(),
@@ -113,9 +95,18 @@ fn read(body: &[u8]) -> Result<(Ban, Option<u32>), BanError> {
     Ok((Ban { kind, value: value.into(), reason, created_at_ms: 0, expires_at_ms: None }.checked()?, seconds))
 }
 
-fn in_wall_time(ban: Ban, times: Times) -> Ban {
-    let expires_at_ms = ban.expires_at_ms.map(|at_ms| times.wall_at_ms(at_ms));
-    Ban { created_at_ms: times.wall_at_ms(ban.created_at_ms), expires_at_ms, ..ban }
+fn shown(Ban { kind, value, reason, created_at_ms, expires_at_ms }: Ban, times: Times) -> bans::Ban {
+    bans::Ban {
+        kind: match kind {
+            BanKind::ClientId => bans::BanKind::ClientId,
+            BanKind::User => bans::BanKind::User,
+            BanKind::Address => bans::BanKind::Address,
+        },
+        value: value.to_string(),
+        reason: reason.to_string(),
+        created_at_ms: times.wall_at_ms(created_at_ms),
+        expires_at_ms: expires_at_ms.map(|at_ms| times.wall_at_ms(at_ms)),
+    }
 }
 
 async fn ask<T>(

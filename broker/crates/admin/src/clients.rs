@@ -10,15 +10,14 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use axum::{Json, Router};
+use mqtt_admin_api::clients::{ConnectedClient, KnownClient, LastDisconnect, OfClient, Scope, Scoped, ScopedClient};
 use mqtt_frontend::worker::{ClientOrder, ClientsWanted};
 use mqtt_model::identity::ShardId;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 pub(super) use self::listing::own_by_id;
-use super::members::{Gathered, List, Part, Question, Scope, gather, gather_within, text};
+use super::members::{Gathered, List, Part, Question, gather, gather_within};
 use super::{Shared, refusals, refuse};
-use crate::limits::ADMIN_PAGE_MAX;
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new()
@@ -28,42 +27,7 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
         .route("/refusals", get(refusals::list))
 }
 
-/// The query `?after=ID&limit=N`, for lists that are ordered by a text.
-#[derive(Deserialize)]
-pub(super) struct Page {
-    #[serde(default)]
-    pub after: String,
-    pub limit: Option<usize>,
-    #[serde(default)]
-    pub search: String,
-}
-
-impl Page {
-    /// The page and its size, within the limit.
-    #[expect(clippy::result_large_err, reason = "the error is the answer")]
-    pub(super) fn bounded(page: Result<Query<Page>, QueryRejection>) -> Result<(Page, usize), Response> {
-        let page = page.ok().map(|Query(page)| page);
-        let page = page.and_then(|page| Some((size(page.limit)?, page))).map(|(size, page)| (page, size));
-        page.ok_or_else(|| {
-            let what = format!("write ?after=LAST&limit=N, with a limit from 1 to {ADMIN_PAGE_MAX}");
-            refuse(StatusCode::BAD_REQUEST, &what)
-        })
-    }
-}
-
-/// The size of a page; `None` if it is beyond the limit.
-pub(super) fn size(limit: Option<usize>) -> Option<usize> {
-    Some(limit.unwrap_or(ADMIN_PAGE_MAX)).filter(|limit| (1..=ADMIN_PAGE_MAX).contains(limit))
-}
-
 pub(super) type ClientId = Result<Path<String>, PathRejection>;
-
-/// The query `?scope=node` or `?scope=cluster`.
-#[derive(Deserialize)]
-pub(super) struct Scoped {
-    #[serde(default)]
-    pub scope: Scope,
-}
 
 pub(super) type ScopeQuery = Result<Query<Scoped>, QueryRejection>;
 
@@ -71,15 +35,9 @@ pub(super) fn unknown_scope() -> Response {
     refuse(StatusCode::BAD_REQUEST, "write ?scope=node for this node's clients, or ?scope=cluster for all")
 }
 
-pub(super) const BY_CLIENT: List = List::by(|item| text(item, "client_id"));
+pub(super) const BY_CLIENT: List<ConnectedClient> = List::by(|client| client.client_id.clone());
 
-/// The query `?client_id=ID`.
-#[derive(Deserialize)]
-struct Named {
-    client_id: String,
-}
-
-type NamedQuery = Result<Query<Named>, QueryRejection>;
+type NamedQuery = Result<Query<OfClient>, QueryRejection>;
 
 fn unnamed() -> Response {
     refuse(StatusCode::BAD_REQUEST, "write ?client_id=ID; GET /api/v1/clients lists the clients")
@@ -91,35 +49,28 @@ async fn describe_by_path(State(shared): State<Arc<Shared>>, client_id: ClientId
 }
 
 async fn describe_by_query(State(shared): State<Arc<Shared>>, named: NamedQuery) -> Response {
-    let Ok(Query(Named { client_id })) = named else { return unnamed() };
+    let Ok(Query(OfClient { client_id })) = named else { return unnamed() };
     describe(&shared, client_id).await.into_response()
 }
 
 /// Everything that is known of one client id: where it is connected, its stored session, its last disconnect and its refusals.
-async fn describe(shared: &Arc<Shared>, client_id: String) -> Result<Json<Value>, Response> {
+async fn describe(shared: &Arc<Shared>, client_id: String) -> Result<Json<KnownClient>, Response> {
     let wanted = ClientsWanted { client_id: Some(client_id.clone()), limit: 1, ..ClientsWanted::default() };
     let refused = refusals::Wanted { client_id: Some(client_id.clone()), ..Default::default() };
     let ended = Question::Traffic(MemberQuestion::LastDisconnect(client_id.clone()));
-    let (mut clients, sessions, refusals, ends) = tokio::try_join!(
+    let (mut clients, mut sessions, refusals, mut ends) = tokio::try_join!(
         gather(shared, Question::Clients(wanted), 1, BY_CLIENT),
-        gather(shared, Question::Session(client_id.clone()), 1, BY_CLIENT),
+        gather(shared, Question::Session(client_id.clone()), 1, List::unordered()),
         refusals::find(shared, refused, REFUSALS_SHOWN),
-        gather(shared, ended, 1, refusals::NEWEST_FIRST),
+        gather(shared, ended, 1, List::by(|end: &LastDisconnect| refusals::newest_first(end.at_ms))),
     )?;
-    clients.items.iter_mut().for_each(listing::complete);
     let shard = sessions.items.is_empty().then(|| silent_shard(shared, &client_id, &sessions.missing)).flatten();
     let mut missing = [clients.missing, sessions.missing, refusals.missing, ends.missing].concat();
     missing.sort();
     missing.dedup();
     missing.extend(shard.map(|shard| format!("shard {}", shard.0)));
-    Ok(Json(json!({
-        "client_id": client_id,
-        "client": clients.items.first(),
-        "session": sessions.items.first(),
-        "last_disconnect": ends.items.first(),
-        "refusals": refusals.items,
-        "missing": missing,
-    })))
+    let (client, session, last_disconnect) = (clients.items.pop(), sessions.items.pop(), ends.items.pop());
+    Ok(Json(KnownClient { client_id, client, session, last_disconnect, refusals: refusals.items, missing }))
 }
 
 /// The shard of a client id, unless its leader is known and not among the `missing` nodes. Only that leader knows the session.
@@ -137,17 +88,25 @@ const REFUSALS_SHOWN: usize = 50;
 
 async fn disconnect_by_path(State(shared): State<Arc<Shared>>, client_id: ClientId, scope: ScopeQuery) -> Response {
     let Ok(Path(client_id)) = client_id else { return not_utf8() };
-    disconnect(&shared, client_id, scope).await
-}
-
-async fn disconnect_by_query(State(shared): State<Arc<Shared>>, named: NamedQuery, scope: ScopeQuery) -> Response {
-    let Ok(Query(Named { client_id })) = named else { return unnamed() };
-    disconnect(&shared, client_id, scope).await
-}
-
-async fn disconnect(shared: &Arc<Shared>, client_id: String, scope: ScopeQuery) -> Response {
     let Ok(Query(Scoped { scope })) = scope else { return unknown_scope() };
-    match gather_within(scope, shared, Question::Disconnect(client_id), 1, BY_CLIENT).await {
+    disconnect(&shared, ScopedClient { client_id, scope }).await
+}
+
+async fn disconnect_by_query(
+    State(shared): State<Arc<Shared>>,
+    named: NamedQuery,
+    query: Result<Query<ScopedClient>, QueryRejection>,
+) -> Response {
+    match query {
+        Ok(Query(client)) => disconnect(&shared, client).await,
+        Err(_) if named.is_err() => unnamed(),
+        Err(_) => unknown_scope(),
+    }
+}
+
+async fn disconnect(shared: &Arc<Shared>, ScopedClient { client_id, scope }: ScopedClient) -> Response {
+    let scope = scope.unwrap_or_default();
+    match gather_within::<OfClient>(scope, shared, Question::Disconnect(client_id), 1, List::unordered()).await {
         Ok(Gathered { items, .. }) if !items.is_empty() => StatusCode::NO_CONTENT.into_response(),
         Ok(Gathered { missing, .. }) if !missing.is_empty() => {
             let what = format!(
@@ -199,14 +158,11 @@ pub(super) async fn answer(shared: &Arc<Shared>, question: MemberQuestion) -> Re
 }
 
 /// An item with the text by which its list is ordered and paged. Only members see that text in the item.
-#[derive(Serialize)]
+#[derive(Serialize, Deserialize)]
 pub(super) struct Placed<T> {
+    /// Empty from a member of an older release.
+    #[serde(default)]
     pub place: String,
     #[serde(flatten)]
     pub item: T,
-}
-
-/// Removes what [`Placed`] has added.
-pub(super) fn remove_place(item: &mut Value) {
-    item.as_object_mut().and_then(|fields| fields.remove("place"));
 }

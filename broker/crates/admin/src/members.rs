@@ -10,14 +10,18 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::http::StatusCode;
-use axum::response::{IntoResponse as _, Response};
+use axum::response::Response;
 use bytes::Bytes;
+use mqtt_admin_api::Page;
+use mqtt_admin_api::bans::Banned;
+use mqtt_admin_api::clients::{OfClient, Scope};
 use mqtt_cluster::node::api::{ClusterRequest, Inquiry};
 use mqtt_frontend::client_log::TraceWanted;
 use mqtt_frontend::worker::{AdminRequest, ClientsWanted, UserConnections};
 use mqtt_shard::{SharedGroup, SharedGroups, Subscribers, Subscriptions};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
@@ -62,13 +66,13 @@ pub(super) enum Question {
     /// See [`proofs::MemberQuestion`].
     Proofs(proofs::MemberQuestion),
     /// How many of its clients this ban would disconnect.
-    BanCount(bans::Named),
+    BanCount(Banned),
 }
 
-/// The answer of one node.
+/// The answer of one node. Its items are JSON until whoever has asked reads them.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Part {
-    items: Vec<Value>,
+pub(super) struct Part<T = Value> {
+    items: Vec<T>,
     /// The node has more items, which follow the last one.
     cut: bool,
 }
@@ -88,83 +92,102 @@ impl Part {
         let cut = items.len() < count;
         Part { items, cut }
     }
+
+    /// Reads the items, each with the name of its node as `node`. `None` if one of them is no `T`.
+    fn read<T: DeserializeOwned>(self, node: &str) -> Option<Part<T>> {
+        let items = self.items.into_iter().map(|mut item| {
+            if let Value::Object(fields) = &mut item {
+                fields.insert("node".to_owned(), node.into());
+            }
+            serde_json::from_value(item).ok()
+        });
+        Some(Part { items: items.collect::<Option<_>>()?, cut: self.cut })
+    }
+}
+
+/// An item that holds the whole answer of a node.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Answered<T> {
+    #[serde(skip_serializing)]
+    pub node: String,
+    pub answer: T,
+}
+
+impl<T: Serialize> Answered<T> {
+    pub(super) fn part(answer: T) -> Part {
+        Part::of(vec![Answered { node: String::new(), answer }], 1)
+    }
 }
 
 /// What all nodes know together.
-#[derive(Debug, Default, PartialEq)]
-pub(super) struct Gathered {
-    /// Ordered, each with the name of its node as `node`.
-    pub items: Vec<Value>,
+pub(super) struct Gathered<T> {
+    /// Ordered.
+    pub items: Vec<T>,
     /// Where the next page begins; `None` on the last.
     pub next: Option<String>,
-    /// The members that did not answer.
+    /// The members that gave no answer, or one that cannot be read.
     pub missing: Vec<String>,
 }
 
-impl Gathered {
+impl<T> Gathered<T> {
     /// The answer to a request for a list.
-    pub(super) fn respond(self, what: &str) -> Response {
-        Json(json!({ what: self.items, "next": self.next, "missing": self.missing })).into_response()
+    pub(super) fn page<P: Page>(self, show: impl FnMut(T) -> P::Item) -> Json<P> {
+        Json(P::new(self.items.into_iter().map(show).collect(), self.next, self.missing))
+    }
+}
+
+impl<T> Default for Gathered<T> {
+    fn default() -> Gathered<T> {
+        Gathered { items: Vec::new(), next: None, missing: Vec::new() }
     }
 }
 
 /// How the lists of several nodes become one.
-#[derive(Clone, Copy)]
-pub(super) struct List {
+pub(super) struct List<T> {
     /// By what it is ordered; also what its `next` is.
-    pub key: fn(&Value) -> String,
-    /// Adds what another node knows of the same item; `None` if each item is of one node, which is then named in it.
-    pub join: Option<fn(&mut Value, &Value)>,
+    pub key: fn(&T) -> String,
+    /// Adds what another node knows of the same item; `None` if each item is of one node.
+    pub join: Option<fn(&mut T, &T)>,
 }
 
-impl List {
+impl<T> List<T> {
     /// A list of items that are each of one node.
-    pub(super) const fn by(key: fn(&Value) -> String) -> List {
+    pub(super) const fn by(key: fn(&T) -> String) -> List<T> {
         List { key, join: None }
+    }
+
+    /// A list whose order does not matter.
+    pub(super) const fn unordered() -> List<T> {
+        List::by(|_| String::new())
     }
 }
 
-/// The text at a key of an item.
-pub(super) fn text(item: &Value, key: &str) -> String {
-    item[key].as_str().unwrap_or_default().to_owned()
-}
-
-/// The nodes that a request is about.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Scope {
-    #[default]
-    Cluster,
-    /// Only the node that is asked.
-    Node,
-}
-
 /// Asks all nodes; gives the first `limit` items.
-pub(super) async fn gather(
+pub(super) async fn gather<T: DeserializeOwned>(
     shared: &Arc<Shared>,
     question: Question,
     limit: usize,
-    list: List,
-) -> Result<Gathered, Response> {
+    list: List<T>,
+) -> Result<Gathered<T>, Response> {
     gather_within(Scope::Cluster, shared, question, limit, list).await
 }
 
 /// Like [`gather`], for the nodes of `scope`.
-pub(super) async fn gather_within(
+pub(super) async fn gather_within<T: DeserializeOwned>(
     scope: Scope,
     shared: &Arc<Shared>,
     question: Question,
     limit: usize,
-    list: List,
-) -> Result<Gathered, Response> {
+    list: List<T>,
+) -> Result<Gathered<T>, Response> {
     let encoded = serde_json::to_vec(&question).unwrap_or_default();
     let others = async { if scope == Scope::Cluster { ask_others(shared, encoded).await } else { Vec::new() } };
     let (own, others) = tokio::join!(answer(shared, question), others);
     let own_name = shared.node.cluster.status.borrow().name.clone();
-    let (mut parts, mut missing) = (vec![(own_name, own?)], Vec::new());
-    for (name, part) in others {
-        match part {
-            Some(part) => parts.push((name, part)),
+    let (mut parts, mut missing) = (Vec::new(), Vec::new());
+    for (name, part) in [(own_name, Some(own?))].into_iter().chain(others) {
+        match part.and_then(|part| part.read(&name)) {
+            Some(part) => parts.push(part),
             None => missing.push(name),
         }
     }
@@ -172,11 +195,11 @@ pub(super) async fn gather_within(
     Ok(Gathered { items, next, missing })
 }
 
-/// The items of one other member, if it answers.
-pub(super) async fn ask_member(shared: &Shared, name: &str, question: &Question) -> Option<Vec<Value>> {
-    let (name, question) = (name.to_owned(), Bytes::from(serde_json::to_vec(question).ok()?));
+/// The only item of one other member, if it answers.
+pub(super) async fn ask_member<T: DeserializeOwned>(shared: &Shared, member: &str, question: &Question) -> Option<T> {
+    let (name, question) = (member.to_owned(), Bytes::from(serde_json::to_vec(question).ok()?));
     let answer = ask_cluster(shared, |answer| ClusterRequest::AskMember { name, question, answer }).await.ok()??;
-    serde_json::from_slice::<Part>(&answer).ok().map(|part| part.items)
+    serde_json::from_slice::<Part>(&answer).ok()?.read(member)?.items.pop()
 }
 
 /// Every other member, with its answer if there is one.
@@ -196,18 +219,10 @@ async fn ask_others(shared: &Shared, question: Vec<u8>) -> Vec<(String, Option<P
 }
 
 /// Makes one page of the pages of all nodes. What a node has left out follows its last item, so nothing beyond that is complete.
-fn merge(parts: Vec<(String, Part)>, limit: usize, List { key, join }: List) -> (Vec<Value>, Option<String>) {
-    let ends = parts.iter().filter(|(_, part)| part.cut).filter_map(|(_, part)| part.items.last());
-    let complete_to = ends.map(key).min();
-    let mut items: Vec<(String, Value)> = Vec::new();
-    for (name, part) in parts {
-        for mut item in part.items {
-            if let (Value::Object(fields), None) = (&mut item, join) {
-                fields.insert("node".to_owned(), name.clone().into());
-            }
-            items.push((key(&item), item));
-        }
-    }
+fn merge<T>(parts: Vec<Part<T>>, limit: usize, List { key, join }: List<T>) -> (Vec<T>, Option<String>) {
+    let complete_to = parts.iter().filter(|part| part.cut).filter_map(|part| part.items.last()).map(key).min();
+    let mut items: Vec<(String, T)> =
+        parts.into_iter().flat_map(|part| part.items).map(|item| (key(&item), item)).collect();
     items.sort_by(|left, right| left.0.cmp(&right.0));
     if let Some(join) = join {
         items.dedup_by(|next, kept| {
@@ -258,7 +273,7 @@ async fn answer(shared: &Arc<Shared>, question: Question) -> Result<Part, Respon
         Question::Proofs(question) => Ok(proofs::answer(shared, question).await),
         Question::Rebalance(question) => rebalance::answer(shared, question).await,
         Question::BanCount(ban) => bans::count::of_node(shared, ban).await,
-        Question::Node => Ok(Part::of(vec![node::Figures::of(shared)], 1)),
+        Question::Node => Ok(Part::of(vec![node::figures(shared)], 1)),
         Question::Clients(wanted) => clients::own_by_id(shared, wanted).await,
         Question::Users { after, limit } => {
             let ask = |answer| AdminRequest::Users { after: after.clone(), count: limit + 1, answer };
@@ -276,7 +291,7 @@ async fn answer(shared: &Arc<Shared>, question: Question) -> Result<Part, Respon
         Question::Disconnect(client_id) => {
             let ask = |answer| AdminRequest::Disconnect { client_id: client_id.clone(), answer };
             let done = ask_workers(shared, ask).await?.contains(&true);
-            Ok(Part::of(done.then_some(json!({ "client_id": client_id })).into_iter().collect(), 1))
+            Ok(Part::of(done.then_some(OfClient { client_id }).into_iter().collect(), 1))
         }
         Question::Subscriptions(wanted) => {
             let limit = wanted.count;
@@ -375,14 +390,13 @@ mod tests {
         for (limit, of_node) in [(1, 1), (3, 2), (4, 10), (100, 7), (100, 100)] {
             let (mut after, mut seen) = (String::new(), Vec::new());
             loop {
-                let part = |(node, numbers): (usize, &Vec<u32>)| {
+                let part = |numbers: &Vec<u32>| {
                     let left = numbers.iter().map(named).filter(|name| *name > after);
-                    (node.to_string(), Part::of(left.map(|name| json!({ "name": name })).collect(), of_node))
+                    Part::of(left.collect(), of_node).read::<String>("node").unwrap()
                 };
-                let parts = nodes.iter().enumerate().map(part).collect();
-                let (items, next) = merge(parts, limit, List::by(|item| text(item, "name")));
+                let (items, next) = merge(nodes.iter().map(part).collect(), limit, List::by(String::clone));
                 assert!(items.len() <= limit);
-                seen.extend(items.iter().map(|item| text(item, "name")));
+                seen.extend(items);
                 match next {
                     Some(next) => after = next,
                     None => break,

@@ -17,15 +17,14 @@ use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use futures_util::future::join_all;
+use mqtt_admin_api::message_queues::{Backlog, Discard, MessageQueue, MessageQueueList, OfGroup};
+use mqtt_admin_api::strict;
 use mqtt_cluster::node::api::{QueueError, QueueRequest};
 use mqtt_shard::message_queue::{CatalogError, Declaration, DeclaredQueue};
-use serde::Deserialize;
-use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use self::access::Access;
-use self::declaration::QueueBody;
-use self::description::{Description, group_backlog, messages};
+use self::description::{group_backlog, messages};
 use super::{Name, Shared, refuse};
 use crate::limits::{ADMIN_REQUEST_WAIT, QUEUE_POLL_INTERVAL};
 
@@ -35,27 +34,13 @@ pub(super) struct Failure(StatusCode, String);
 
 type Parameters<T> = Result<Query<T>, QueryRejection>;
 
-/// Unknown parameters are refused everywhere: with a misspelt one, a request would do more than was meant.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Discard {
-    #[serde(default)]
-    discard: bool,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct OfGroup {
-    group: Option<String>,
-}
-
-pub(super) async fn list(State(shared): State<Arc<Shared>>) -> Result<Json<Value>, Failure> {
+pub(super) async fn list(State(shared): State<Arc<Shared>>) -> Result<Json<MessageQueueList>, Failure> {
     let access = Access::open(&shared).await?;
     let queues = join_all(access.catalog.queues.values().map(|queue| access.describe(queue))).await;
-    Ok(Json(json!({ "queues": queues })))
+    Ok(Json(MessageQueueList { queues }))
 }
 
-pub(super) async fn describe(State(shared): State<Arc<Shared>>, name: Name) -> Result<Json<Description>, Failure> {
+pub(super) async fn describe(State(shared): State<Arc<Shared>>, name: Name) -> Result<Json<MessageQueue>, Failure> {
     let (Path(name), access) = (name?, Access::open(&shared).await?);
     Ok(Json(access.describe(access.queue(&name)?).await))
 }
@@ -65,7 +50,7 @@ pub(super) async fn backlog(
     State(shared): State<Arc<Shared>>,
     name: Name,
     parameters: Parameters<OfGroup>,
-) -> Result<Json<Value>, Failure> {
+) -> Result<Json<Backlog>, Failure> {
     let (Path(name), Query(OfGroup { group }), access) = (name?, parameters?, Access::open(&shared).await?);
     let queue = access.queue(&name)?;
     let group = group.map(|group| group_of(queue, &group)).transpose()?;
@@ -74,7 +59,7 @@ pub(super) async fn backlog(
         Some(group) => group_backlog(&partitions, &group).ok_or_else(|| Failure::not_ready(queue))?,
         None => partitions.iter().map(|partition| partition.backlog).sum(),
     };
-    Ok(Json(json!({ "backlog": backlog })))
+    Ok(Json(Backlog { backlog }))
 }
 
 pub(super) async fn declare(
@@ -82,11 +67,13 @@ pub(super) async fn declare(
     name: Name,
     parameters: Parameters<Discard>,
     body: Bytes,
-) -> Result<Json<Description>, Failure> {
+) -> Result<Json<MessageQueue>, Failure> {
     let (Path(name), Query(Discard { discard })) = (name?, parameters?);
-    let (Json(body), access) = (Json::<QueueBody>::from_bytes(&body)?, Access::open(&shared).await?);
+    let (body, access) =
+        (strict(&body).map_err(|error| Failure::of_body(&error.to_string()))?, Access::open(&shared).await?);
     let known = access.catalog.queues.get(name.as_str());
-    let declaration = body.into_declaration(&name, known.map(|known| &known.declaration));
+    let declaration =
+        declaration::with_defaults(body, &name, known.map(|known| &known.declaration)).map_err(Failure::wrong)?;
     declaration.check().map_err(CatalogError::Invalid)?;
     if let Some(known) = known.filter(|_| !discard) {
         check_losses(&access, known, &declaration).await?;
@@ -167,6 +154,10 @@ impl Failure {
         Failure(StatusCode::BAD_REQUEST, what)
     }
 
+    fn of_body(cause: &str) -> Failure {
+        Failure::wrong(format!("{cause}; GET /api/v1/openapi.json describes the body"))
+    }
+
     fn gone(what: String) -> Failure {
         Failure(StatusCode::GONE, what)
     }
@@ -220,7 +211,7 @@ impl From<QueryRejection> for Failure {
 
 impl From<JsonRejection> for Failure {
     fn from(rejection: JsonRejection) -> Failure {
-        Failure::wrong(format!("{}; GET /api/v1/openapi.json describes the body", cause(&rejection.body_text())))
+        Failure::of_body(cause(&rejection.body_text()))
     }
 }
 

@@ -107,11 +107,11 @@ impl Snapshot {
             ("clients_waiting", "Clients that wait to connect to this node", shared.clients_waiting() as i64),
             ("peers_linked", "Other nodes that this node has a link to", status.linked as i64),
             ("shards", "Shards of the cluster", i64::from(status.shards)),
-            ("shards_under_replicated", "Shards with a replica missing or behind", shards.under_replicated as i64),
+            ("shards_under_replicated", "Shards with a replica missing or behind", shards.under_replicated.into()),
             (
                 "shards_without_leader",
                 "Shards without a leader; all while this node has no contact with a majority",
-                shards.without_leader as i64,
+                shards.without_leader.into(),
             ),
             (
                 "replicas_damaged",

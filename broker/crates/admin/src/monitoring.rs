@@ -22,25 +22,27 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use axum::Router;
 use axum::response::Response;
 use axum::routing::get;
+use mqtt_admin_api::monitoring::{EventKind, Severity};
+use mqtt_admin_api::node::Outlook;
+use mqtt_admin_api::settings::Report;
 use mqtt_cluster::control::status::Status;
 use mqtt_runtime::clock::Clock;
 use mqtt_runtime::mutex::lock;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 pub(super) use self::events::AdminRequest;
 use self::facts::NodeFacts;
 use self::history::{Held, Period, Samples};
-use self::journal::{Happening, Journal, Kind, Severity};
+use self::journal::{Happening, Journal};
 pub(super) use self::limits::FILL_WARNING_PERCENT;
-pub(super) use self::outlook::StoreOutlook;
-pub(super) use self::service::Fault;
+pub(super) use self::outlook::queue_words;
+pub(super) use self::service::faults;
 use self::trends::Trends;
 pub(super) use self::watch::watch;
 use super::Shared;
-use super::members::{List, Part, Question, gather, text};
-use mqtt_admin_api::settings::Report;
+use super::members::{Answered, List, Part, Question, gather};
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new()
@@ -72,7 +74,7 @@ impl Monitor {
             Memory { journal, samples: Samples::new(name), trends: Trends::default(), reload_errors: Vec::new() };
         let monitor = Monitor { name: name.to_owned(), clock, memory: Mutex::new(memory) };
         let what = format!("{name} has started, version {}", env!("CARGO_PKG_VERSION"));
-        monitor.record(Happening::new(Kind::NodeStarted, Severity::Info, what));
+        monitor.record(Happening::new(EventKind::NodeStarted, Severity::Info, what));
         Arc::new(monitor)
     }
 
@@ -88,8 +90,8 @@ impl Monitor {
     }
 
     /// The outlook of the store in this status.
-    pub(super) fn outlook(&self, status: &Status) -> StoreOutlook {
-        StoreOutlook::of(status, &self.memory().trends.fill_rate, self.clock.steady_ms())
+    pub(super) fn outlook(&self, status: &Status) -> Outlook {
+        outlook::of(status, &self.memory().trends.fill_rate, self.clock.steady_ms())
     }
 
     fn record(&self, happening: Happening) {
@@ -110,7 +112,7 @@ pub(super) enum MemberQuestion {
     /// Its share of each step.
     History(Period),
     /// The events that it knows.
-    Events { since_ms: u64, kind: Option<Kind> },
+    Events { since_ms: u64, kind: Option<EventKind> },
     /// It shall keep these events, which outlive their node that way.
     Keep(Vec<Value>),
     /// The samples of any node that it has beyond these.
@@ -120,17 +122,16 @@ pub(super) enum MemberQuestion {
 /// What this node knows, as one item.
 pub(super) async fn answer(shared: &Arc<Shared>, question: MemberQuestion) -> Result<Part, Response> {
     let monitor = &shared.node.monitor;
-    let answer = match question {
-        MemberQuestion::Facts => json!(NodeFacts::of(shared)),
-        MemberQuestion::History(period) => json!(monitor.memory().samples.shares(period)),
-        MemberQuestion::Samples(held) => json!(monitor.memory().samples.beyond(&held)),
-        MemberQuestion::Events { since_ms, kind } => json!(monitor.memory().journal.since(since_ms, kind)),
+    Ok(match question {
+        MemberQuestion::Facts => Answered::part(NodeFacts::of(shared)),
+        MemberQuestion::History(period) => Answered::part(monitor.memory().samples.shares(period)),
+        MemberQuestion::Samples(held) => Answered::part(monitor.memory().samples.beyond(&held)),
+        MemberQuestion::Events { since_ms, kind } => Answered::part(monitor.memory().journal.since(since_ms, kind)),
         MemberQuestion::Keep(events) => {
             monitor.memory().journal.keep(journal::readable(events));
-            Value::Null
+            Answered::part(())
         }
-    };
-    Ok(Part::of(vec![json!({ "answer": answer })], 1))
+    })
 }
 
 /// What the nodes have answered, by name, and the names of the others.
@@ -140,17 +141,12 @@ struct Answers<T> {
 }
 
 async fn ask_all<T: DeserializeOwned>(shared: &Arc<Shared>, question: MemberQuestion) -> Answers<T> {
-    let by_node = List::by(|item| text(item, "node"));
+    let by_node = List::by(|item: &Answered<T>| item.node.clone());
     // Only this node's own answer could be an error, and `answer` has none.
-    let gathered = gather(shared, Question::Monitoring(question), usize::MAX, by_node).await.unwrap_or_default();
-    let mut answers = Answers { given: Vec::new(), missing: gathered.missing };
-    for mut item in gathered.items {
-        let node = text(&item, "node");
-        match serde_json::from_value(item["answer"].take()) {
-            Ok(answer) => answers.given.push((node, answer)),
-            Err(_) => answers.missing.push(node),
-        }
+    let mut gathered = gather(shared, Question::Monitoring(question), usize::MAX, by_node).await.unwrap_or_default();
+    gathered.missing.sort();
+    Answers {
+        given: gathered.items.into_iter().map(|item| (item.node, item.answer)).collect(),
+        missing: gathered.missing,
     }
-    answers.missing.sort();
-    answers
 }

@@ -127,8 +127,8 @@ impl Reader {
     async fn read(&mut self, shared: &Shared, name: &str, follows: bool) -> Option<()> {
         let checksums = if self.is_at_end { Vec::new() } else { verified(shared).checksums() };
         let question = Question::Proofs(MemberQuestion { after: self.position, checksums, follows });
-        let items = ask_member(shared, name, &question).await?;
-        let page: Page = postcard::from_bytes(&STANDARD.decode(items.first()?.as_str()?).ok()?).ok()?;
+        let encoded: String = ask_member(shared, name, &question).await?;
+        let page: Page = postcard::from_bytes(&STANDARD.decode(encoded).ok()?).ok()?;
         *self = Reader { position: page.next, is_at_end: !page.has_more };
         passwords(shared).map(|passwords| shared.node.auth.checker().learn(page, &passwords))
     }

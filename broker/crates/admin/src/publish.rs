@@ -18,8 +18,8 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::post;
 use axum::{Extension, Json, Router};
+use mqtt_admin_api::publish::Acknowledged;
 use mqtt_model::protocol::ReasonCode;
-use serde_json::json;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
@@ -28,7 +28,8 @@ use self::client::{Client, Refusal};
 use self::rates::Rates;
 use super::authorization::{BASIC_CHALLENGE, Caller};
 use super::server::RequestAddress;
-use super::{Audited, Shared, Unproven, refuse};
+use super::{Shared, refuse};
+use crate::audit::{Audited, Unproven};
 use crate::limits::{ADMIN_BODY_BYTES_MAX, ADMIN_EXCHANGE, CLIENT_LOG_TEXT_BYTES_MAX, LARGEST_PACKET_BYTES};
 
 /// The path below `/api/v1`.
@@ -96,7 +97,7 @@ async fn publish(
         let _ = timeout(END_WAIT, client.disconnect()).await;
     }
     let mut response = match result {
-        Ok(reason) => Json(json!({ "reason_code": reason.0 })).into_response(),
+        Ok(reason) => Json(Acknowledged { reason_code: reason.0 }).into_response(),
         Err(failure) => failure.respond(&caller),
     };
     response.extensions_mut().insert(attempt.audited());

@@ -16,90 +16,68 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use axum::{Json, Router};
-use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use mqtt_admin_api::rebalance::{Balance, NodeShare, RebalanceSettings};
+use mqtt_admin_api::strict;
+use serde_json::{Map, Value};
 
 use self::nodes::Nodes;
 pub(super) use self::nodes::{MemberQuestion, answer};
 pub(super) use self::run::OwnRun;
 use super::{Shared, refuse};
-use crate::limits::{
-    REBALANCE_RATE_DEFAULT, REBALANCE_RATE_MAX, REBALANCE_RETURN_SECONDS_DEFAULT, REBALANCE_RETURN_SECONDS_MAX,
-};
+use crate::limits::{REBALANCE_RATE_MAX, REBALANCE_RETURN_SECONDS_MAX};
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new().route("/rebalance", get(show).post(begin).delete(stop))
 }
 
-/// The body of `POST`.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct Settings {
-    /// Disconnects per second, in the whole cluster.
-    rate: u32,
-    /// How long a round waits for its clients.
-    return_seconds: u32,
-    persistent_only: bool,
-    /// Marks the rebalances of the operator, which stops no others.
-    automatic: bool,
-}
-
-impl Default for Settings {
-    fn default() -> Settings {
-        let (rate, return_seconds) = (REBALANCE_RATE_DEFAULT, REBALANCE_RETURN_SECONDS_DEFAULT);
-        Settings { rate, return_seconds, persistent_only: false, automatic: false }
+fn read_settings(body: &[u8]) -> Result<RebalanceSettings, String> {
+    if body.is_empty() {
+        return Ok(RebalanceSettings::default());
     }
-}
-
-impl Settings {
-    fn read(body: &[u8]) -> Result<Settings, String> {
-        if body.is_empty() {
-            return Ok(Settings::default());
+    // By way of an object, since serde would also take an array for a struct.
+    let keys = serde_json::from_slice::<Map<String, Value>>(body);
+    let settings: RebalanceSettings = keys
+        .and_then(|keys| strict(Value::Object(keys).to_string().as_bytes()))
+        .map_err(|error| format!("the body must be empty, or an object such as {{\"rate\": 100}}: {error}"))?;
+    for (key, value, max) in [
+        ("rate", settings.rate, REBALANCE_RATE_MAX),
+        ("return_seconds", settings.return_seconds, REBALANCE_RETURN_SECONDS_MAX),
+    ] {
+        if !(1..=max).contains(&value) {
+            return Err(format!("{key}: {value}: give a number from 1 to {max}"));
         }
-        // By way of an object, since serde would also take an array for a struct.
-        let keys = serde_json::from_slice::<Map<String, Value>>(body);
-        let settings: Settings = keys
-            .and_then(|keys| serde_json::from_value(keys.into()))
-            .map_err(|error| format!("the body must be empty, or an object such as {{\"rate\": 100}}: {error}"))?;
-        for (key, value, max) in [
-            ("rate", settings.rate, REBALANCE_RATE_MAX),
-            ("return_seconds", settings.return_seconds, REBALANCE_RETURN_SECONDS_MAX),
-        ] {
-            if !(1..=max).contains(&value) {
-                return Err(format!("{key}: {value}: give a number from 1 to {max}"));
-            }
-        }
-        Ok(settings)
     }
+    Ok(settings)
 }
 
-async fn show(State(shared): State<Arc<Shared>>) -> Result<Json<Value>, Response> {
+async fn show(State(shared): State<Arc<Shared>>) -> Result<Json<Balance>, Response> {
     Ok(describe(&Nodes::ask(&shared, MemberQuestion::Count).await?))
 }
 
 async fn begin(State(shared): State<Arc<Shared>>, body: Bytes) -> Result<Response, Response> {
-    let settings = Settings::read(&body).map_err(|what| refuse(StatusCode::BAD_REQUEST, &what))?;
+    let settings = read_settings(&body).map_err(|what| refuse(StatusCode::BAD_REQUEST, &what))?;
     let mut nodes = Nodes::ask(&shared, MemberQuestion::Count).await?;
     nodes.run = Some(run::begin(&shared, settings, &nodes).map_err(|what| refuse(StatusCode::CONFLICT, &what))?);
     Ok((StatusCode::ACCEPTED, describe(&nodes)).into_response())
 }
 
-async fn stop(State(shared): State<Arc<Shared>>) -> Result<Json<Value>, Response> {
+async fn stop(State(shared): State<Arc<Shared>>) -> Result<Json<Balance>, Response> {
     Ok(describe(&Nodes::ask(&shared, MemberQuestion::Stop).await?))
 }
 
-fn describe(nodes: &Nodes) -> Json<Value> {
+fn describe(nodes: &Nodes) -> Json<Balance> {
     let Nodes { names, counts, missing, obstacle, run, .. } = nodes;
     let rows = names.iter().zip(counts).zip(rounds::shares(counts));
-    let rows = rows.map(|((node, count), share)| json!({ "node": node, "connections": count, "share": share }));
-    Json(json!({
-        "nodes": rows.collect::<Vec<_>>(),
-        "balanced": missing.is_empty() && rounds::is_balanced(counts),
-        "surplus": rounds::surplus(counts),
-        "obstacle": obstacle,
-        "run": run,
-        "missing": missing,
-    }))
+    Json(Balance {
+        nodes: rows
+            .map(|((node, count), share)| NodeShare { node: node.clone(), connections: *count, share })
+            .collect(),
+        balanced: missing.is_empty() && rounds::is_balanced(counts),
+        surplus: rounds::surplus(counts),
+        obstacle: obstacle.clone(),
+        run: run.clone(),
+        missing: missing.clone(),
+    })
 }
 
 #[cfg(test)]
@@ -108,8 +86,11 @@ mod tests {
 
     #[test]
     fn settings_have_defaults_and_limits() {
-        assert_eq!(Settings::read(b""), Ok(Settings::default()));
-        assert_eq!(Settings::read(br#"{"rate": 10000}"#), Ok(Settings { rate: 10_000, ..Settings::default() }));
+        assert_eq!(read_settings(b""), Ok(RebalanceSettings::default()));
+        assert_eq!(
+            read_settings(br#"{"rate": 10000}"#),
+            Ok(RebalanceSettings { rate: 10_000, ..RebalanceSettings::default() })
+        );
         for (body, words) in [
             (r#"{"rate": 0}"#, "rate: 0: give a number from 1 to 10000"),
             (r#"{"rate": 10001}"#, "rate: 10001"),
@@ -117,7 +98,7 @@ mod tests {
             (r#"{"speed": 1}"#, "unknown field `speed`"),
             ("[]", "an object"),
         ] {
-            let error = Settings::read(body.as_bytes()).unwrap_err();
+            let error = read_settings(body.as_bytes()).unwrap_err();
             assert!(error.contains(words), "{body}: {error}");
         }
     }

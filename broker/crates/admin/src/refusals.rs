@@ -1,19 +1,22 @@
 //! `GET /api/v1/refusals`: what clients were refused last, and why. What several nodes have refused alike is one item.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::convert::identity;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::Response;
+use mqtt_admin_api::clients::{ClientRefusal, RefusalPage, RefusalQuery};
 use mqtt_frontend::client_log::Refusal;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
-use super::clients::{MemberQuestion, Page, Placed, remove_place};
-use super::members::{Gathered, List, Part, Question, gather, text};
+use super::clients::{MemberQuestion, Placed};
+use super::members::{Gathered, List, Part, Question, gather};
+use super::pages::{PagingQuery, bounded};
 use super::{Shared, refuse};
 
 /// The refusals that are asked for.
@@ -29,37 +32,35 @@ pub(super) struct Wanted {
     pub digests: Option<BTreeSet<u64>>,
 }
 
-/// The query `?client_id=ID&address=IP`.
-#[derive(Deserialize)]
-pub(super) struct Asked {
-    client_id: Option<String>,
-    address: Option<IpAddr>,
+/// The place of a time in a list that begins with the newest.
+pub(super) fn newest_first(at_ms: u64) -> String {
+    format!("{:020}", u64::MAX - at_ms)
 }
 
-pub(super) const NEWEST_FIRST: List = List::by(place);
-
-/// Members of an older release give no place.
-fn place(item: &Value) -> String {
-    let by_time = || format!("{:020}", u64::MAX - item["at_ms"].as_u64().unwrap_or_default());
-    item["place"].as_str().map_or_else(by_time, str::to_owned)
+fn place(refusal: &Placed<ClientRefusal>) -> String {
+    if refusal.place.is_empty() { newest_first(refusal.item.at_ms) } else { refusal.place.clone() }
 }
 
 pub(super) async fn list(
     State(shared): State<Arc<Shared>>,
-    asked: Result<Query<Asked>, QueryRejection>,
-    page: Result<Query<Page>, QueryRejection>,
-) -> Result<Response, Response> {
-    let Ok(Query(Asked { client_id, address })) = asked else {
+    paging: PagingQuery,
+    query: Result<Query<RefusalQuery>, QueryRejection>,
+) -> Result<Json<RefusalPage>, Response> {
+    let (after, limit) = bounded(paging)?;
+    let Ok(Query(RefusalQuery { client_id, address, search, .. })) = query else {
         let what = "write ?client_id=ID&address=IP, both optional, with an address that has no port";
         return Err(refuse(StatusCode::BAD_REQUEST, what));
     };
-    let (Page { after, search, .. }, limit) = Page::bounded(page)?;
     let wanted = Wanted { client_id, address, search, after, digests: None };
-    Ok(find(&shared, wanted, limit).await?.respond("refusals"))
+    Ok(find(&shared, wanted, limit).await?.page(identity))
 }
 
 /// A page of the refusals of all nodes. Each stands where its latest occurrence belongs.
-pub(super) async fn find(shared: &Arc<Shared>, wanted: Wanted, limit: usize) -> Result<Gathered, Response> {
+pub(super) async fn find(
+    shared: &Arc<Shared>,
+    wanted: Wanted,
+    limit: usize,
+) -> Result<Gathered<ClientRefusal>, Response> {
     // Each node may have each of them.
     let count = limit * shared.node.cluster.status.borrow().members.len().max(1);
     let after = wanted.after.clone();
@@ -70,12 +71,15 @@ pub(super) async fn find(shared: &Arc<Shared>, wanted: Wanted, limit: usize) -> 
         }
         wanted => Question::Traffic(MemberQuestion::Refusals { wanted, limit: count }),
     };
-    let Gathered { mut items, next, mut missing } = gather(shared, question, count, NEWEST_FIRST).await?;
+    let Gathered { mut items, next, mut missing } = gather(shared, question, count, List::by(place)).await?;
     if !items.is_empty() && (next.is_some() || !after.is_empty()) {
         // Other nodes may have the same refusals beyond this page, or before it.
-        let wanted = Wanted { digests: Some(items.iter().map(digest_of_item).collect()), ..Wanted::default() };
+        let wanted = Wanted {
+            digests: Some(items.iter().map(|placed| digest(texts(&placed.item))).collect()),
+            ..Wanted::default()
+        };
         let question = Question::Traffic(MemberQuestion::Refusals { wanted, limit: count });
-        let alike = gather(shared, question, usize::MAX, NEWEST_FIRST).await?;
+        let alike = gather(shared, question, usize::MAX, List::by(place)).await?;
         items.extend(alike.items);
         missing.extend(alike.missing);
         missing.sort();
@@ -84,46 +88,40 @@ pub(super) async fn find(shared: &Arc<Shared>, wanted: Wanted, limit: usize) -> 
     let mut items = join(items);
     items.retain(|item| place(item) > after && next.as_ref().is_none_or(|next| place(item) <= *next));
     let next = if items.len() > limit { Some(place(&items[limit - 1])) } else { next };
-    items.truncate(limit);
-    items.iter_mut().for_each(remove_place);
-    Ok(Gathered { items, next, missing })
+    Ok(Gathered { items: items.into_iter().take(limit).map(|placed| placed.item).collect(), next, missing })
 }
 
 /// Makes one item of equal refusals: the latest, with the `times` of all and their `nodes`. Newest first.
-fn join(mut items: Vec<Value>) -> Vec<Value> {
+fn join(mut items: Vec<Placed<ClientRefusal>>) -> Vec<Placed<ClientRefusal>> {
     items.sort_by_cached_key(place);
     let (mut joined, mut known) = (Vec::new(), BTreeMap::new());
-    for item in items {
-        let identity = (IDENTITY.map(|key| text(&item, key)), text(&item, "event"));
-        let (node, times) = (text(&item, "node"), item["times"].as_u64().unwrap_or_default());
-        let at = *known.entry(identity).or_insert_with(|| {
-            joined.push((item, BTreeMap::new()));
+    for placed in items {
+        let alike = (texts(&placed.item).map(str::to_owned), placed.item.event.clone());
+        let (node, times) = (placed.item.node.clone(), placed.item.times);
+        let at = *known.entry(alike).or_insert_with(|| {
+            joined.push((placed, BTreeMap::new()));
             joined.len() - 1
         });
         // A node that was asked twice counts once.
         joined[at].1.entry(node).or_insert(times);
     }
-    let total = |(mut item, by_node): (Value, BTreeMap<String, u64>)| {
-        if let Value::Object(fields) = &mut item {
-            fields.insert("times".to_owned(), by_node.values().sum::<u64>().into());
-            fields.insert("nodes".to_owned(), json!(by_node.keys().collect::<Vec<_>>()));
-        }
-        item
+    let total = |(mut placed, by_node): (Placed<ClientRefusal>, BTreeMap<String, u64>)| {
+        placed.item.times = by_node.values().sum();
+        placed.item.nodes = by_node.into_keys().collect();
+        placed
     };
     joined.into_iter().map(total).collect()
 }
 
 /// Refusals of the same event are equal if these are.
-const IDENTITY: [&str; 5] = ["client_id", "address", "user", "topic", "why"];
+fn texts(ClientRefusal { client_id, address, user, topic, why, .. }: &ClientRefusal) -> [&str; 5] {
+    [client_id, address.as_deref().unwrap_or_default(), user, topic, why]
+}
 
-/// A short name for the texts of [`IDENTITY`] that is the same on all nodes (FNV-1a). A collision only makes an answer longer.
+/// A short name for the [`texts`] of a refusal that is the same on all nodes (FNV-1a). A collision only makes an answer longer.
 fn digest(texts: [&str; 5]) -> u64 {
     let bytes = texts.into_iter().flat_map(|text| text.bytes().chain([0]));
     bytes.fold(0xcbf2_9ce4_8422_2325, |digest, byte| (digest ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
-}
-
-fn digest_of_item(item: &Value) -> u64 {
-    digest(IDENTITY.map(|key| item[key].as_str().unwrap_or_default()))
 }
 
 /// What this node has refused, newest first.

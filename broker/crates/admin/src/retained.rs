@@ -11,13 +11,14 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use axum::{Json, Router};
+use mqtt_admin_api::retained::{Retained, RetainedPage, RetainedQuery};
 use mqtt_cluster::node::api::ClusterRequest;
 use mqtt_model::message::Message;
 use mqtt_model::protocol::{parse_filter, valid_topic_name};
-use serde::{Deserialize, Serialize};
 
 pub(super) use self::matching::Search;
 use super::members::ask_cluster;
+use super::pages::size;
 use super::{Shared, large_bodies, refuse};
 use crate::limits::{ADMIN_PAGE_MAX, RETAINED_BODY_BYTES_MAX};
 
@@ -31,61 +32,33 @@ pub(super) fn routes() -> Router<Arc<Shared>> {
         .route("/retained/{topic}", get(payload).delete(end))
 }
 
-#[derive(Deserialize)]
-pub(super) struct Page {
-    #[serde(default = "everything")]
-    filter: String,
-    after: Option<String>,
-    #[serde(default = "page_max")]
-    limit: usize,
-}
-
 fn everything() -> String {
     "#".to_owned()
 }
 
-pub(super) fn page_max() -> usize {
-    ADMIN_PAGE_MAX
-}
-
-#[derive(Serialize)]
-struct Retained {
-    retained: Vec<RetainedMessage>,
-    /// The value of `after` for the next page; absent on the last.
-    next: Option<Arc<str>>,
-}
-
-#[derive(Serialize)]
-struct RetainedMessage {
-    topic: Arc<str>,
-    qos: u8,
-    payload_bytes: usize,
-    /// Milliseconds since the Unix epoch; absent if the message does not expire.
-    expires_at_ms: Option<u64>,
-}
-
 /// Lists the messages that a subscriber with this filter would get: `#` does not match `$`-topics ([MQTT-4.7.2-1]).
-pub(super) async fn list(State(shared): State<Arc<Shared>>, page: Result<Query<Page>, QueryRejection>) -> Response {
-    let page = page.ok().map(|Query(page)| page);
-    let page = page.filter(|page| (1..=ADMIN_PAGE_MAX).contains(&page.limit) && plain(&page.filter));
-    let Some(Page { filter, after, limit }) = page else {
+pub(super) async fn list(
+    State(shared): State<Arc<Shared>>,
+    query: Result<Query<RetainedQuery>, QueryRejection>,
+) -> Result<Json<RetainedPage>, Response> {
+    let query = query
+        .ok()
+        .and_then(|Query(query)| Some((query.filter.unwrap_or_else(everything), query.after, size(query.limit)?)));
+    let Some((filter, after, limit)) = query.filter(|(filter, ..)| plain(filter)) else {
         let what = format!(
             "write ?filter=FILTER&after=TOPIC&limit=N, with a topic filter and a limit from 1 to {ADMIN_PAGE_MAX}"
         );
-        return refuse(StatusCode::BAD_REQUEST, &what);
+        return Err(refuse(StatusCode::BAD_REQUEST, &what));
     };
     let mqtt_shard::Page { messages, next } =
-        match read(&shared, filter, after.filter(|after| !after.is_empty()), limit).await {
-            Ok(page) => page,
-            Err(refusal) => return refusal,
-        };
-    let retained = messages.into_iter().map(|message| RetainedMessage {
-        topic: message.topic.clone(),
+        read(&shared, filter, Some(after).filter(|after| !after.is_empty()), limit).await?;
+    let retained = messages.into_iter().map(|message| Retained {
+        topic: message.topic.to_string(),
         qos: message.qos as u8,
         payload_bytes: message.payload.len(),
         expires_at_ms: message.expires_at_ms.map(|at_ms| shared.node.clock.wall_at_ms(at_ms)),
     });
-    Json(Retained { retained: retained.collect(), next }).into_response()
+    Ok(Json(RetainedPage { retained: retained.collect(), next: next.as_deref().map(str::to_owned) }))
 }
 
 /// Whether this is a topic filter, but not one of a shared subscription, which gets no retained messages.

@@ -12,6 +12,7 @@ use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{delete, get, post};
+use mqtt_admin_api::clients::OfClient;
 use mqtt_cluster::node::api::{ClusterRequest, SessionRequest};
 use mqtt_shard::{AbsentWanted, SessionsWanted};
 use serde::de::DeserializeOwned;
@@ -63,8 +64,7 @@ pub(super) async fn answer(shared: &Arc<Shared>, question: MemberQuestion) -> Re
 
 /// The answers of all nodes that have one.
 async fn ask_leaders<T: DeserializeOwned>(shared: &Arc<Shared>, question: MemberQuestion) -> Result<Vec<T>, Response> {
-    let gathered = gather(shared, Question::Sessions(question), usize::MAX, List::by(|_| String::new())).await?;
-    Ok(gathered.items.into_iter().filter_map(|item| serde_json::from_value(item).ok()).collect())
+    Ok(gather(shared, Question::Sessions(question), usize::MAX, List::unordered()).await?.items)
 }
 
 async fn ask_host<T>(
@@ -74,19 +74,13 @@ async fn ask_host<T>(
     ask_cluster(shared, |answer| ClusterRequest::SessionQueues(request(answer))).await
 }
 
-/// The query `?client_id=ID`.
-#[derive(Deserialize)]
-struct Named {
-    client_id: String,
-}
-
 async fn end_by_path(State(shared): State<Arc<Shared>>, client_id: Result<Path<String>, PathRejection>) -> Response {
     let Ok(Path(client_id)) = client_id else { return not_utf8() };
     end(&shared, client_id).await
 }
 
-async fn end_by_query(State(shared): State<Arc<Shared>>, query: Result<Query<Named>, QueryRejection>) -> Response {
-    let Ok(Query(Named { client_id })) = query else { return unnamed() };
+async fn end_by_query(State(shared): State<Arc<Shared>>, query: Result<Query<OfClient>, QueryRejection>) -> Response {
+    let Ok(Query(OfClient { client_id })) = query else { return unnamed() };
     // The command would wait for a majority however long it takes, and end the session when nobody expects it any more.
     let mut status = shared.node.cluster.status.clone();
     let is_in_contact = timeout(MEMBER_ANSWER_WAIT, status.wait_for(has_contact)).await.is_ok();

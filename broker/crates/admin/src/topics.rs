@@ -23,7 +23,7 @@ use mqtt_frontend::worker::TopicOrder;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::members::{Gathered, List, Part, Question, ask_cluster, gather, text};
+use super::members::{Answered, Gathered, List, Part, Question, ask_cluster, gather};
 use super::{Shared, refuse};
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
@@ -52,25 +52,18 @@ pub(super) enum MemberQuestion {
     Names { prefix: String, after: BTreeMap<String, String> },
 }
 
-/// The whole answer of a node, as the only item of its list.
-#[derive(Serialize, Deserialize)]
-struct Answered<T> {
-    answer: T,
-}
-
 /// What this node knows.
 pub(super) async fn answer(shared: &Arc<Shared>, question: MemberQuestion) -> Result<Part, Response> {
-    fn part(answer: impl Serialize) -> Part {
-        Part::of(vec![Answered { answer }], 1)
-    }
     Ok(match question {
-        MemberQuestion::Levels { prefix, after, count } => part(tree::of_node(shared, prefix, after, count).await?),
-        MemberQuestion::Topic(topic) => part(value::of_node(shared, &topic).await?),
-        MemberQuestion::Busiest(order) => part(busiest::of_node(shared, order).await?),
-        MemberQuestion::Names { prefix, after } => part(scan::of_node(shared, prefix, after).await?),
+        MemberQuestion::Levels { prefix, after, count } => {
+            Answered::part(tree::of_node(shared, prefix, after, count).await?)
+        }
+        MemberQuestion::Topic(topic) => Answered::part(value::of_node(shared, &topic).await?),
+        MemberQuestion::Busiest(order) => Answered::part(busiest::of_node(shared, order).await?),
+        MemberQuestion::Names { prefix, after } => Answered::part(scan::of_node(shared, prefix, after).await?),
         MemberQuestion::Retained(search) => {
             let ask = |answer| ClusterRequest::LedRetained(RetainedRequest::Search(search, answer));
-            part(ask_cluster(shared, ask).await?)
+            Answered::part(ask_cluster(shared, ask).await?)
         }
     })
 }
@@ -85,16 +78,9 @@ pub(super) async fn ask_nodes<T: DeserializeOwned>(
                     says which nodes to start";
         return Err(refuse(StatusCode::SERVICE_UNAVAILABLE, what));
     }
-    let by_node = List::by(|item| text(item, "node"));
-    let Gathered { items, mut missing, .. } = gather(shared, Question::Topics(question), usize::MAX, by_node).await?;
-    let mut answers = Vec::new();
-    for item in items {
-        match Answered::<T>::deserialize(&item) {
-            Ok(Answered { answer }) => answers.push(answer),
-            Err(_) => missing.push(text(&item, "node")),
-        }
-    }
-    Ok((answers, missing))
+    let by_node = List::by(|item: &Answered<T>| item.node.clone());
+    let Gathered { items, missing, .. } = gather(shared, Question::Topics(question), usize::MAX, by_node).await?;
+    Ok((items.into_iter().map(|item| item.answer).collect(), missing))
 }
 
 /// A rate without digits that mean nothing.

@@ -1,30 +1,24 @@
 //! `GET /api/v1/users`: how many connections each user has to all nodes together.
 
+use std::convert::identity;
 use std::sync::Arc;
 
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
+use axum::Json;
+use axum::extract::State;
 use axum::response::Response;
-use serde_json::Value;
+use mqtt_admin_api::subscriptions::{User, UserPage};
 
 use super::Shared;
-use super::clients::Page;
-use super::members::{List, Question, gather, text};
+use super::members::{List, Question, gather};
+use super::pages::{PagingQuery, bounded};
 
-pub(super) async fn list(State(shared): State<Arc<Shared>>, page: Result<Query<Page>, QueryRejection>) -> Response {
-    let (Page { after, .. }, limit) = match Page::bounded(page) {
-        Ok(bounded) => bounded,
-        Err(refusal) => return refusal,
-    };
-    let list = List { key: |item| text(item, "user"), join: Some(add) };
-    match gather(&shared, Question::Users { after, limit }, limit, list).await {
-        Ok(found) => found.respond("users"),
-        Err(refusal) => refusal,
-    }
+pub(super) async fn list(State(shared): State<Arc<Shared>>, paging: PagingQuery) -> Result<Json<UserPage>, Response> {
+    let (after, limit) = bounded(paging)?;
+    let list = List::<User> { key: |user| user.user.clone(), join: Some(add) };
+    Ok(gather(&shared, Question::Users { after, limit }, limit, list).await?.page(identity))
 }
 
 /// The clients of a user are connected to several nodes.
-fn add(known: &mut Value, other: &Value) {
-    let [here, there] = [&*known, other].map(|item| item["connections"].as_u64().unwrap_or_default());
-    known["connections"] = here.saturating_add(there).into();
+fn add(known: &mut User, other: &User) {
+    known.connections = known.connections.saturating_add(other.connections);
 }

@@ -1,4 +1,4 @@
-//! Configuration keys, the admin API, the resources and the chart's values, from files that other tests keep current.
+//! Configuration keys, the admin API, the resources and the chart's values, from the OpenAPI document and from files that other tests keep current.
 
 use serde_json::Value;
 
@@ -26,19 +26,12 @@ pub(super) fn add(interface: &mut Interface) {
 }
 
 fn add_admin_api(interface: &mut Interface) {
-    let mut document = yaml("broker/crates/admin/src/openapi.yaml");
-    for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/crates/admin/src/openapi")).unwrap() {
-        let part = yaml(&format!("broker/crates/admin/src/openapi/{}", file.unwrap().file_name().display()));
-        members(&part["paths"]).for_each(|(path, operations)| document["paths"][path] = operations.clone());
-        for (name, schema) in members(&part["components"]["schemas"]) {
-            document["components"]["schemas"][name] = schema.clone();
-        }
-    }
+    let document = mqtt_admin_api::openapi::document();
     for (path, operations) in members(&document["paths"]) {
-        for (method, operation) in members(operations).filter(|(method, _)| *method != "parameters") {
+        for (method, operation) in members(operations) {
             let route = format!("route {} /api/v1{path}", method.to_uppercase());
-            for parameter in items(&operation["parameters"]) {
-                interface.add(format!("{route} query {}", resolved(&document, parameter)["name"].as_str().unwrap()));
+            for parameter in items(&operation["parameters"]).filter(|parameter| parameter["in"] == "query") {
+                interface.add(format!("{route} query {}", parameter["name"].as_str().unwrap()));
             }
             let answers = members(&operation["responses"]).filter(|(status, _)| *status != "default");
             let bodies = answers.map(|(status, answer)| (status.as_str(), answer));

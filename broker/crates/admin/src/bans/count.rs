@@ -4,35 +4,42 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::response::Response;
+use mqtt_admin_api::bans::{BanCount, Banned};
 use mqtt_frontend::worker::{AdminRequest, ClientOrder, ClientSearch, ClientsWanted, ConnectedClient};
 use mqtt_shard::ban::{BanKind, Network};
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 
-use super::{Named, unnamed};
+use super::{BannedQuery, read_query, unnamed};
 use crate::Shared;
-use crate::members::{List, Part, Question, ask_workers, gather, text};
+use crate::members::{List, Part, Question, ask_workers, gather};
 
 /// Clients that a worker describes at a time, while its other work waits.
 const STEP_CLIENTS: usize = 2_048;
 
-pub(super) async fn of_cluster(
-    State(shared): State<Arc<Shared>>,
-    named: Result<Query<Named>, QueryRejection>,
-) -> Result<Json<Value>, Response> {
-    let Query(Named { kind, value }) = named.map_err(|_| unnamed())?;
-    // What cannot be banned names nobody.
-    let invalid = kind.canonical(&value).err().map(|error| error.to_string());
-    let by_node = List::by(|item| text(item, "node"));
-    let nodes = gather(&shared, Question::BanCount(Named { kind, value }), usize::MAX, by_node).await?;
-    let sum = |key: &str| nodes.items.iter().filter_map(|node| node[key].as_u64()).sum::<u64>();
-    let (count, connected) = (sum("count"), sum("connected"));
-    Ok(Json(json!({ "count": count, "connected": connected, "invalid": invalid, "missing": nodes.missing })))
+/// The answer of one node.
+#[derive(Serialize, Deserialize)]
+struct Counted {
+    count: u64,
+    connected: u64,
 }
 
-pub(crate) async fn of_node(shared: &Shared, Named { kind, value }: Named) -> Result<Part, Response> {
+pub(super) async fn of_cluster(
+    State(shared): State<Arc<Shared>>,
+    banned: BannedQuery,
+) -> Result<Json<BanCount>, Response> {
+    let (kind, banned) = read_query(banned).ok_or_else(unnamed)?;
+    // What cannot be banned names nobody.
+    let invalid = kind.canonical(&banned.value).err().map(|error| error.to_string());
+    let nodes = gather::<Counted>(&shared, Question::BanCount(banned), usize::MAX, List::unordered()).await?;
+    let sum = |figure: fn(&Counted) -> u64| nodes.items.iter().map(figure).sum();
+    let (count, connected) = (sum(|node| node.count), sum(|node| node.connected));
+    Ok(Json(BanCount { count, connected, invalid, missing: nodes.missing }))
+}
+
+pub(crate) async fn of_node(shared: &Shared, Banned { kind, value }: Banned) -> Result<Part, Response> {
+    let kind = BanKind::named(kind.name()).ok_or_else(unnamed)?;
     let network = Network::parse(&value);
     let is_named = |client: &ConnectedClient| match kind {
         BanKind::ClientId => client.client_id == value,
@@ -52,7 +59,7 @@ pub(crate) async fn of_node(shared: &Shared, Named { kind, value }: Named) -> Re
             connected += 1;
         }
         if !parts.iter().any(|part| part.has_more_slots) {
-            return Ok(Part::of(vec![json!({ "count": count, "connected": connected })], 1));
+            return Ok(Part::of(vec![Counted { count, connected }], 1));
         }
         search.slots = search.slots.end..search.slots.end + STEP_CLIENTS;
     }

@@ -1,63 +1,55 @@
 //! `GET /api/v1/clients`: the connected clients of all nodes with their traffic, by client id or the busiest first.
 
+use std::convert::identity;
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::Response;
+use mqtt_admin_api::clients::{ClientPage, ClientQuery, ClientSort, ConnectedClient};
 use mqtt_frontend::limits::SEARCH_SLOTS_MAX;
-use mqtt_frontend::worker::{AdminRequest, ClientOrder, ClientSearch, ClientTraffic, ClientsWanted, MeteredClient};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use mqtt_frontend::worker::{AdminRequest, ClientOrder, ClientSearch, ClientsWanted, MeteredClient};
 
-use super::{BY_CLIENT, MemberQuestion, Page, Placed, ScopeQuery, Scoped, remove_place, unknown_scope};
-use crate::members::{List, Part, Question, ask_workers, gather_within, text};
+use super::{BY_CLIENT, MemberQuestion, Placed, ScopeQuery, unknown_scope};
+use crate::members::{List, Part, Question, ask_workers, gather_within};
+use crate::pages::{PagingQuery, bounded};
 use crate::{Shared, refuse};
-
-/// The query `?sort=KEY`.
-#[derive(Deserialize)]
-pub(super) struct Sorted {
-    #[serde(default)]
-    sort: ClientOrder,
-}
 
 pub(super) async fn list(
     State(shared): State<Arc<Shared>>,
     scope: ScopeQuery,
-    sorted: Result<Query<Sorted>, QueryRejection>,
-    page: Result<Query<Page>, QueryRejection>,
-) -> Result<Response, Response> {
-    let Query(Scoped { scope }) = scope.map_err(|_| unknown_scope())?;
-    let Ok(Query(Sorted { sort: order })) = sorted else {
+    paging: PagingQuery,
+    query: Result<Query<ClientQuery>, QueryRejection>,
+) -> Result<Json<ClientPage>, Response> {
+    // Each part of the query has an error of its own.
+    let scope = scope.map_err(|_| unknown_scope())?.scope.unwrap_or_default();
+    let (after, limit) = bounded(paging)?;
+    let Ok(Query(ClientQuery { search, sort, .. })) = query else {
         let what = "write ?sort= with client_id, received_per_second, bytes_received_per_second, sent_per_second, \
                     bytes_sent_per_second, waiting, subscriptions or connected_at_ms";
         return Err(refuse(StatusCode::BAD_REQUEST, what));
     };
-    let (Page { after, search, .. }, limit) = Page::bounded(page)?;
     let wanted = ClientsWanted { search, limit, ..ClientsWanted::default() };
-    let (question, list) = match order {
-        // Members of an older release answer this, too.
-        ClientOrder::ClientId => (Question::Clients(ClientsWanted { after, ..wanted }), BY_CLIENT),
-        _ => {
-            let after = after.split_once(':').and_then(|(rank, id)| Some((rank.parse().ok()?, id.to_owned())));
-            (Question::Traffic(MemberQuestion::Sorted { wanted, order, after }), List::by(|item| text(item, "place")))
+    let order = match sort {
+        None | Some(ClientSort::ClientId) => {
+            // Members of an older release answer this, too.
+            let question = Question::Clients(ClientsWanted { after, ..wanted });
+            return Ok(gather_within(scope, &shared, question, limit, BY_CLIENT).await?.page(identity));
         }
+        Some(ClientSort::ReceivedPerSecond) => ClientOrder::ReceivedPerSecond,
+        Some(ClientSort::BytesReceivedPerSecond) => ClientOrder::BytesReceivedPerSecond,
+        Some(ClientSort::SentPerSecond) => ClientOrder::SentPerSecond,
+        Some(ClientSort::BytesSentPerSecond) => ClientOrder::BytesSentPerSecond,
+        Some(ClientSort::Waiting) => ClientOrder::Waiting,
+        Some(ClientSort::Subscriptions) => ClientOrder::Subscriptions,
+        Some(ClientSort::ConnectedAtMs) => ClientOrder::ConnectedAtMs,
     };
-    let mut clients = gather_within(scope, &shared, question, limit, list).await?;
-    clients.items.iter_mut().for_each(complete);
-    Ok(clients.respond("clients"))
-}
-
-/// Gives a client the keys of the API. What a member of an older release does not count is null.
-pub(super) fn complete(client: &mut Value) {
-    remove_place(client);
-    if let Value::Object(fields) = client
-        && !fields.contains_key("messages_received")
-        && let Value::Object(traffic) = json!(ClientTraffic::default())
-    {
-        fields.extend(traffic.into_iter().map(|(key, _)| (key, Value::Null)));
-    }
+    let after = after.split_once(':').and_then(|(rank, id)| Some((rank.parse().ok()?, id.to_owned())));
+    let question = Question::Traffic(MemberQuestion::Sorted { wanted, order, after });
+    let by_place = List::by(|client: &Placed<ConnectedClient>| client.place.clone());
+    Ok(gather_within(scope, &shared, question, limit, by_place).await?.page(|client| client.item))
 }
 
 /// This node's clients, ordered by client id.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use futures_util::future::join_all;
+use mqtt_admin_api::message_queues::MessageQueue;
 use mqtt_cluster::node::api::{ClusterRequest, QueueError, QueueRequest};
 use mqtt_shard::Outcome;
 use mqtt_shard::message_queue::{
@@ -14,7 +15,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
 use super::Failure;
-use super::description::Description;
+use super::description::describe;
 use super::position::Times;
 use crate::Shared;
 use crate::limits::{ADMIN_REQUEST_WAIT, QUEUE_PARTITION_WAIT, QUEUE_REQUEST_WAIT};
@@ -72,8 +73,8 @@ impl<'s> Access<'s> {
         Ok(answer.ok_or_else(|| Failure::unavailable("the cluster gave no answer in time, and may yet do it"))??)
     }
 
-    pub(super) async fn describe(&self, queue: &DeclaredQueue) -> Description {
-        Description::of(queue, self.statuses(queue).await, self.times(), self.fills_store(queue))
+    pub(super) async fn describe(&self, queue: &DeclaredQueue) -> MessageQueue {
+        describe(queue, self.statuses(queue).await, self.times(), self.fills_store(queue))
     }
 
     /// Whether this node's store is at its limit, with this queue among the largest. A partition that drops for it cannot tell.

@@ -8,49 +8,33 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use futures_util::future::join_all;
+use mqtt_admin_api::message_queues::{MessageQueue, OfGroup, Purged, Redriven, Seek, Until};
 use mqtt_shard::message_queue::{Change, DeclaredQueue, PartitionId, PartitionStatus, Query as PartitionQuery, Start};
-use serde::Deserialize;
-use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::access::{Access, Unanswered, partitions};
-use super::description::Description;
 use super::position::{Cursor, Position};
-use super::{Failure, OfGroup, Parameters, group_of};
+use super::{Failure, Parameters, group_of};
 use crate::limits::{QUEUE_POLL_INTERVAL, QUEUE_WORK_TIME};
 use crate::{Name, Shared};
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields, expecting = "an object with the key to")]
-struct Seek {
-    to: String,
-    /// Whether the group gives up the unfinished messages before the position.
-    discard: Option<bool>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Until {
-    until: Option<String>,
-}
 
 pub(crate) async fn purge(
     State(shared): State<Arc<Shared>>,
     name: Name,
     parameters: Parameters<OfGroup>,
-) -> Result<Json<Value>, Failure> {
+) -> Result<Json<Purged>, Failure> {
     let (Path(name), Query(OfGroup { group }), access) = (name?, parameters?, Access::open(&shared).await?);
     let queue = access.queue(&name)?;
     let group = group.map(|group| group_of(queue, &group)).transpose()?;
     let purged = change_all(&access, queue, partitions(queue).map(|_| Change::Purge(group.clone())).collect()).await?;
-    Ok(Json(json!({ "purged": purged })))
+    Ok(Json(Purged { purged }))
 }
 
 pub(crate) async fn seek(
     State(shared): State<Arc<Shared>>,
     names: Result<Path<(String, String)>, PathRejection>,
     body: Bytes,
-) -> Result<Json<Description>, Failure> {
+) -> Result<Json<MessageQueue>, Failure> {
     let (Path((name, group)), Json(Seek { to, discard })) = (names?, Json::from_bytes(&body)?);
     let access = Access::open(&shared).await?;
     let queue = access.queue(&name)?;
@@ -93,7 +77,7 @@ pub(crate) async fn redrive(
     State(shared): State<Arc<Shared>>,
     name: Name,
     parameters: Parameters<Until>,
-) -> Result<Json<Value>, Failure> {
+) -> Result<Json<Redriven>, Failure> {
     let (Path(name), Query(Until { until }), access) = (name?, parameters?, Access::open(&shared).await?);
     let until = until.map(|until| Cursor::parse("until", &until)).transpose()?;
     let queue = until.as_ref().map_or_else(|| access.queue(&name), |until| until.queue(&access, &name))?;
@@ -107,7 +91,7 @@ pub(crate) async fn redrive(
     let moves = statuses.iter().zip(&until.offsets).map(|(status, end)| redrive_partition(&access, status, *end));
     let (redriven, remaining): (Vec<u64>, Vec<u64>) = join_all(moves).await.into_iter().unzip();
     let (redriven, remaining): (u64, u64) = (redriven.iter().sum(), remaining.iter().sum());
-    Ok(Json(json!({ "redriven": redriven, "remaining": remaining, "until": until.to_string() })))
+    Ok(Json(Redriven { redriven, remaining, until: until.to_string() }))
 }
 
 /// Returns how many messages below `end` have moved, and how many remain at most.

@@ -1,110 +1,66 @@
 //! A queue as the API shows it: its declaration, and the figures of its partitions as one. A figure is absent unless every partition
 //! has contributed to it.
 
-use std::sync::Arc;
-
+use mqtt_admin_api::message_queues::{GroupFigures, MessageQueue};
 use mqtt_shard::message_queue::{DeclaredQueue, GroupStatus, PartitionStatus};
-use serde::Serialize;
 
 use super::access::Unanswered;
-use super::declaration::QueueBody;
+use super::declaration;
 use super::position::Times;
 
 /// A partition that has overflowed stays full until it has room for one part in so many more: it drops many messages at a time.
 const FULL_PARTS: u64 = 8;
 
-#[derive(Debug, Serialize)]
-pub(crate) struct Description {
-    name: Arc<str>,
-    declaration: QueueBody,
-    /// Every matching message that is published from now on is stored.
-    pub(super) ready: bool,
-    /// Why not.
-    reason: Option<String>,
-    /// Some partition has no room for further messages, so `overflow` decides.
-    full: Option<bool>,
-    backlog: Option<u64>,
-    messages: Option<u64>,
-    bytes: Option<u64>,
-    /// Also absent without a backlog.
-    oldest_age_seconds: Option<u64>,
-    members: Option<u64>,
-    /// Also absent while no partition grows.
-    seconds_until_full: Option<u64>,
-    refused: Option<u64>,
-    dropped: Option<u64>,
-    expired: Option<u64>,
-    groups: Vec<GroupDescription>,
-}
-
-#[derive(Debug, Serialize)]
-struct GroupDescription {
-    name: Arc<str>,
-    backlog: Option<u64>,
-    waiting: Option<u64>,
-    in_flight: Option<u64>,
-    members: Option<u64>,
-    oldest_age_seconds: Option<u64>,
-    acknowledged: Option<u64>,
-    failed: Option<u64>,
-    dead_lettered: Option<u64>,
-    discarded: Option<u64>,
-}
-
-impl Description {
-    pub(super) fn of(
-        queue: &DeclaredQueue,
-        answers: Result<Vec<PartitionStatus>, Unanswered>,
-        times: Times,
-        fills_store: bool,
-    ) -> Description {
-        let reason = match &answers {
-            Ok(partitions) => partitions.iter().find_map(|partition| why_not_ready(queue, partition)),
-            Err(Unanswered(why)) => Some(why.clone()),
-        };
-        let all = answers.as_deref().ok();
-        let sum = |figure: fn(&PartitionStatus) -> u64| all.map(|all| all.iter().map(figure).sum());
-        let least = |figure: fn(&PartitionStatus) -> Option<u64>| all?.iter().filter_map(figure).min();
-        let groups = queue.declaration.groups.iter();
-        let groups: Vec<_> = groups.map(|group| GroupDescription::of(&group.name, all, times)).collect();
-        Description {
-            name: queue.declaration.name.clone(),
-            declaration: QueueBody::of(&queue.declaration),
-            ready: reason.is_none(),
-            reason,
-            full: all.map(|all| all.iter().any(|one| is_full(one) || (fills_store && one.dropped > 0))),
-            backlog: sum(|partition| partition.backlog),
-            messages: all.map(messages),
-            bytes: sum(|partition| partition.bytes),
-            oldest_age_seconds: least(|partition| partition.oldest_at_ms).map(|at_ms| times.age_seconds(at_ms)),
-            members: all.and(groups.iter().map(|group| group.members).sum()),
-            seconds_until_full: least(|partition| partition.seconds_until_full),
-            refused: sum(|partition| partition.refused),
-            dropped: sum(|partition| partition.dropped),
-            expired: sum(|partition| partition.expired),
-            groups,
-        }
+pub(super) fn describe(
+    queue: &DeclaredQueue,
+    answers: Result<Vec<PartitionStatus>, Unanswered>,
+    times: Times,
+    fills_store: bool,
+) -> MessageQueue {
+    let reason = match &answers {
+        Ok(partitions) => partitions.iter().find_map(|partition| why_not_ready(queue, partition)),
+        Err(Unanswered(why)) => Some(why.clone()),
+    };
+    let all = answers.as_deref().ok();
+    let sum = |figure: fn(&PartitionStatus) -> u64| all.map(|all| all.iter().map(figure).sum());
+    let least = |figure: fn(&PartitionStatus) -> Option<u64>| all?.iter().filter_map(figure).min();
+    let groups = queue.declaration.groups.iter();
+    let groups: Vec<_> = groups.map(|group| group_figures(&group.name, all, times)).collect();
+    MessageQueue {
+        name: queue.declaration.name.to_string(),
+        declaration: declaration::shown(&queue.declaration),
+        ready: reason.is_none(),
+        reason,
+        full: all.map(|all| all.iter().any(|one| is_full(one) || (fills_store && one.dropped > 0))),
+        backlog: sum(|partition| partition.backlog),
+        messages: all.map(messages),
+        bytes: sum(|partition| partition.bytes),
+        oldest_age_seconds: least(|partition| partition.oldest_at_ms).map(|at_ms| times.age_seconds(at_ms)),
+        members: all.and(groups.iter().map(|group| group.members).sum()),
+        seconds_until_full: least(|partition| partition.seconds_until_full),
+        refused: sum(|partition| partition.refused),
+        dropped: sum(|partition| partition.dropped),
+        expired: sum(|partition| partition.expired),
+        groups,
     }
 }
 
-impl GroupDescription {
-    fn of(name: &Arc<str>, partitions: Option<&[PartitionStatus]>, times: Times) -> GroupDescription {
-        let parts = partitions.and_then(|partitions| parts(partitions, name));
-        let sum = |figure: fn(&GroupStatus) -> u64| Some(parts.as_ref()?.iter().copied().map(figure).sum());
-        let oldest_at_ms = parts.iter().flatten().filter_map(|part| part.oldest_at_ms).min();
-        GroupDescription {
-            name: name.clone(),
-            backlog: partitions.and_then(|partitions| group_backlog(partitions, name)),
-            waiting: sum(|part| part.waiting),
-            in_flight: sum(|part| part.in_flight),
-            // Each member joins every partition.
-            members: parts.iter().flatten().map(|part| part.members).max(),
-            oldest_age_seconds: oldest_at_ms.map(|at_ms| times.age_seconds(at_ms)),
-            acknowledged: sum(|part| part.acknowledged),
-            failed: sum(|part| part.failed),
-            dead_lettered: sum(|part| part.dead_lettered),
-            discarded: sum(|part| part.discarded),
-        }
+fn group_figures(name: &str, partitions: Option<&[PartitionStatus]>, times: Times) -> GroupFigures {
+    let parts = partitions.and_then(|partitions| parts(partitions, name));
+    let sum = |figure: fn(&GroupStatus) -> u64| Some(parts.as_ref()?.iter().copied().map(figure).sum());
+    let oldest_at_ms = parts.iter().flatten().filter_map(|part| part.oldest_at_ms).min();
+    GroupFigures {
+        name: name.to_string(),
+        backlog: partitions.and_then(|partitions| group_backlog(partitions, name)),
+        waiting: sum(|part| part.waiting),
+        in_flight: sum(|part| part.in_flight),
+        // Each member joins every partition.
+        members: parts.iter().flatten().map(|part| part.members).max(),
+        oldest_age_seconds: oldest_at_ms.map(|at_ms| times.age_seconds(at_ms)),
+        acknowledged: sum(|part| part.acknowledged),
+        failed: sum(|part| part.failed),
+        dead_lettered: sum(|part| part.dead_lettered),
+        discarded: sum(|part| part.discarded),
     }
 }
 

@@ -8,61 +8,16 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{self, Path, State};
-use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD;
 use futures_util::future::join_all;
+use mqtt_admin_api::message::Payload;
+use mqtt_admin_api::message_queues::{self as api, FailedIn, QueuedMessages, ReadQuery};
 use mqtt_shard::message_queue::{DeclaredQueue, MessagePage, Origin, PartitionId, Query, QueuedMessage, Start};
-use serde::{Deserialize, Serialize};
 
 use super::access::{Access, partitions};
 use super::position::{Cursor, Position, Times};
 use super::{Failure, Parameters, group_of};
 use crate::limits::{ADMIN_PAGE_MAX, QUEUE_ANSWER_BYTES_MAX, QUEUE_WORK_TIME};
 use crate::{Name, Shared};
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Wanted {
-    #[serde(default)]
-    group: String,
-    #[serde(default)]
-    since: String,
-    /// It has precedence over `since`, so a client may keep that in its URL.
-    #[serde(default)]
-    after: String,
-    limit: Option<usize>,
-}
-
-#[derive(Serialize)]
-pub(crate) struct Messages {
-    messages: Vec<ShownMessage>,
-    next: String,
-    /// Whether the queue has stored more already. If not, `next` gives what it stores later.
-    more: bool,
-}
-
-#[derive(Serialize)]
-struct ShownMessage {
-    id: String,
-    stored_at_ms: u64,
-    topic: Arc<str>,
-    qos: u8,
-    retain: bool,
-    expires_at_ms: Option<u64>,
-    payload_bytes: usize,
-    /// If it is text.
-    payload: Option<String>,
-    /// Otherwise.
-    payload_base64: Option<String>,
-    /// For a dead letter, also one that was redriven.
-    failed_in: Option<FailedIn>,
-}
-
-#[derive(Serialize)]
-struct FailedIn {
-    queue: Arc<str>,
-    group: Arc<str>,
-}
 
 /// What was read of a partition and is not in the answer yet.
 struct Reader {
@@ -76,8 +31,8 @@ struct Reader {
 pub(crate) async fn read(
     State(shared): State<Arc<Shared>>,
     name: Name,
-    parameters: Parameters<Wanted>,
-) -> Result<Json<Messages>, Failure> {
+    parameters: Parameters<ReadQuery>,
+) -> Result<Json<QueuedMessages>, Failure> {
     let (Path(name), extract::Query(wanted)) = (name?, parameters?);
     let limit = wanted.limit.unwrap_or(ADMIN_PAGE_MAX);
     if !(1..=ADMIN_PAGE_MAX).contains(&limit) {
@@ -101,8 +56,8 @@ pub(crate) async fn read(
     }
     let messages = merge(&access, &mut readers, limit, read).await;
     let times = access.times();
-    Ok(Json(Messages {
-        messages: messages.into_iter().map(|message| ShownMessage::of(message, times)).collect(),
+    Ok(Json(QueuedMessages {
+        messages: messages.into_iter().map(|message| shown(message, times)).collect(),
         next: Cursor::new(&access, queue, readers.iter().map(Reader::offset).collect()).to_string(),
         more: readers.iter().any(|reader| reader.offset() < reader.end),
     }))
@@ -112,7 +67,7 @@ pub(crate) async fn read(
 async fn begin<'a>(
     access: &'a Access<'_>,
     name: &str,
-    wanted: &Wanted,
+    wanted: &ReadQuery,
 ) -> Result<(&'a DeclaredQueue, Vec<Start>, bool), Failure> {
     if !wanted.after.is_empty() {
         let cursor = Cursor::parse("after", &wanted.after)?;
@@ -183,24 +138,17 @@ impl Reader {
     }
 }
 
-impl ShownMessage {
-    fn of(queued: QueuedMessage, times: Times) -> ShownMessage {
-        let Origin { id, stored_at_ms } = queued.origin();
-        let QueuedMessage { message, failed_in, .. } = queued;
-        // JSON needs six bytes for most control characters.
-        let is_text = |text: &&str| text.bytes().all(|byte| byte >= b' ' || b"\t\n\r".contains(&byte));
-        let text = str::from_utf8(&message.payload).ok().filter(is_text);
-        ShownMessage {
-            id: id.to_string(),
-            stored_at_ms,
-            topic: message.topic.clone(),
-            qos: message.qos as u8,
-            retain: message.retain,
-            expires_at_ms: message.expires_at_ms.map(|at_ms| times.wall_at_ms(at_ms)),
-            payload_bytes: message.payload.len(),
-            payload: text.map(str::to_owned),
-            payload_base64: text.is_none().then(|| BASE64_STANDARD.encode(&message.payload)),
-            failed_in: failed_in.map(|(queue, group)| FailedIn { queue, group }),
-        }
+fn shown(queued: QueuedMessage, times: Times) -> api::QueuedMessage {
+    let Origin { id, stored_at_ms } = queued.origin();
+    let QueuedMessage { message, failed_in, .. } = queued;
+    api::QueuedMessage {
+        id: id.to_string(),
+        stored_at_ms,
+        topic: message.topic.to_string(),
+        qos: message.qos as u8,
+        retain: message.retain,
+        expires_at_ms: message.expires_at_ms.map(|at_ms| times.wall_at_ms(at_ms)),
+        payload: Payload::of(&message.payload, usize::MAX),
+        failed_in: failed_in.map(|(queue, group)| FailedIn { queue: queue.to_string(), group: group.to_string() }),
     }
 }

@@ -3,16 +3,17 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use mqtt_admin_api::node::Outlook;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
 use prometheus_client::metrics::MetricType::Gauge;
 use prometheus_client::metrics::gauge::ConstGauge;
 
 use crate::Shared;
-use crate::monitoring::{FILL_WARNING_PERCENT, StoreOutlook};
+use crate::monitoring::{FILL_WARNING_PERCENT, queue_words};
 
 #[derive(Debug)]
-pub(super) struct Metrics(StoreOutlook);
+pub(super) struct Metrics(Outlook);
 
 impl Metrics {
     pub(super) fn of(shared: &Shared) -> Metrics {
@@ -38,7 +39,7 @@ impl Collector for Metrics {
         let plain = |name: &str| name.replace(|letter: char| letter.is_control() || matches!(letter, '"' | '\\'), "?");
         let queues = self.0.largest_queues.iter().rev();
         let queues: BTreeMap<_, _> =
-            queues.map(|queue| ((queue.kind.words(), plain(&queue.name)), queue.bytes)).collect();
+            queues.map(|queue| ((queue_words(queue.kind), plain(&queue.name)), queue.bytes)).collect();
         let help = "Size of the five largest queues by kind and name, while the store is at least 80 % full";
         let mut family = encoder.encode_descriptor("storage_largest_queue_bytes", help, None, Gauge)?;
         for ((kind, name), bytes) in &queues {

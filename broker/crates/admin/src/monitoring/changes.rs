@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::replace;
 
+use mqtt_admin_api::monitoring::EventKind;
+use mqtt_admin_api::monitoring::Severity::{Critical, Info, Warning};
 use mqtt_cluster::control::state::MemberState;
 use mqtt_cluster::control::status::Status;
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_storage::Health;
 
-use super::journal::Severity::{Critical, Info, Warning};
-use super::journal::{Happening, Kind};
+use super::journal::Happening;
 use super::limits::{FILL_WARNING_PERCENT, MAJORITY_AWAITED_MS, MAJORITY_LOST_MS};
 use crate::cluster::has_contact;
 
@@ -66,7 +67,8 @@ impl Changes {
         if has_contact(status) || status.members.len() < 2 {
             self.cut_off_since_ms = None;
             let what = format!("{name} has contact with a majority again");
-            return replace(&mut self.is_majority_lost, false).then(|| Happening::new(Kind::MajorityBack, Info, what));
+            return replace(&mut self.is_majority_lost, false)
+                .then(|| Happening::new(EventKind::MajorityBack, Info, what));
         }
         let patience_ms = if self.cluster.is_some() { MAJORITY_LOST_MS } else { MAJORITY_AWAITED_MS };
         if *steady_ms < *self.cut_off_since_ms.get_or_insert(*steady_ms) + patience_ms
@@ -76,7 +78,7 @@ impl Changes {
         }
         let silent = if silent.is_empty() { String::new() } else { format!("; no answer from {}", silent.join(", ")) };
         let what = format!("{name} has no contact with a majority and refuses clients{silent}");
-        Some(Happening::new(Kind::MajorityLost, Critical, what))
+        Some(Happening::new(EventKind::MajorityLost, Critical, what))
     }
 
     fn of_presence(&mut self, Look { status, silent, draining, .. }: &Look) -> Vec<Happening> {
@@ -92,8 +94,10 @@ impl Changes {
             // Who is away when this node starts was lost before.
             let is_news = self.cluster.is_some() || self.is_majority_lost;
             let happening = match (was_lost, is_lost) {
-                (false, true) if is_news => Happening::new(Kind::NodeLost, Warning, format!("{name} does not answer")),
-                (true, false) => Happening::new(Kind::NodeBack, Info, format!("{name} is back")),
+                (false, true) if is_news => {
+                    Happening::new(EventKind::NodeLost, Warning, format!("{name} does not answer"))
+                }
+                (true, false) => Happening::new(EventKind::NodeBack, Info, format!("{name} is back")),
                 _ => continue,
             };
             happened.push(happening.about(name));
@@ -113,11 +117,11 @@ impl Changes {
         let tell = |kind, name: &String, verb| {
             Happening::new(kind, Info, format!("{name} has {verb} the cluster")).about(name)
         };
-        let joined = members.difference(&before).map(|name| tell(Kind::MemberJoined, name, "joined"));
-        let left = before.difference(&members).map(|name| tell(Kind::MemberLeft, name, "left"));
+        let joined = members.difference(&before).map(|name| tell(EventKind::MemberJoined, name, "joined"));
+        let left = before.difference(&members).map(|name| tell(EventKind::MemberLeft, name, "left"));
         let raised = (status.cluster_version > version).then(|| {
             let what = format!("The cluster version was raised to {}", status.cluster_version.number());
-            Happening::new(Kind::VersionRaised, Info, what)
+            Happening::new(EventKind::VersionRaised, Info, what)
         });
         joined.chain(left).chain(raised).collect()
     }
@@ -127,7 +131,7 @@ fn of_node(before: &Look, now: &Look) -> Vec<Happening> {
     let (mut happened, name) = (Vec::new(), &now.status.name);
     let mut tell = |kind, severity, what: String| happened.push(Happening::new(kind, severity, what));
     if now.status.draining && !before.status.draining {
-        tell(Kind::Drain, Info, format!("{name} drains: it hands over its shards and asks its clients to go"));
+        tell(EventKind::Drain, Info, format!("{name} drains: it hands over its shards and asks its clients to go"));
     }
     if now.status.storage != before.status.storage {
         let (severity, state) = match &now.status.storage {
@@ -136,17 +140,17 @@ fn of_node(before: &Look, now: &Look) -> Vec<Happening> {
             Health::Short(reason) => (Warning, format!("accepts no writes for now: {reason}")),
             Health::Failed(reason) => (Critical, format!("has failed: {reason}")),
         };
-        tell(Kind::Storage, severity, format!("The store of {name} {state}"));
+        tell(EventKind::Storage, severity, format!("The store of {name} {state}"));
     }
     if before.status.fill.percent < FILL_WARNING_PERCENT && now.status.fill.percent >= FILL_WARNING_PERCENT {
-        tell(Kind::Storage, Warning, format!("The store of {name} is {FILL_WARNING_PERCENT} % full or more"));
+        tell(EventKind::Storage, Warning, format!("The store of {name} is {FILL_WARNING_PERCENT} % full or more"));
     }
     for (group, replica) in now.status.damaged.iter().filter(|(group, _)| !before.status.damaged.contains_key(group)) {
-        tell(Kind::Storage, Warning, format!("The replica of {group} on {name} is damaged: {}", replica.reason));
+        tell(EventKind::Storage, Warning, format!("The replica of {group} on {name} is damaged: {}", replica.reason));
     }
     match (before.is_memory_scarce, now.is_memory_scarce) {
-        (false, true) => tell(Kind::Memory, Warning, format!("{name} is short of memory and refuses work")),
-        (true, false) => tell(Kind::Memory, Info, format!("{name} has had enough memory for a minute")),
+        (false, true) => tell(EventKind::Memory, Warning, format!("{name} is short of memory and refuses work")),
+        (true, false) => tell(EventKind::Memory, Info, format!("{name} has had enough memory for a minute")),
         _ => {}
     }
     happened
@@ -158,11 +162,11 @@ fn of_counters(before: &Look, now: &Look) -> Vec<Happening> {
         let last = now.status.overflows.last.as_ref().filter(|_| *reason == QUEUE_FULL);
         let session = last.map(|last| format!(", among them that of {}", last.client_id)).unwrap_or_default();
         let what = format!("Messages were dropped. {reason}{session}");
-        Some(Happening::new(Kind::MessagesDropped, Warning, what).times(times))
+        Some(Happening::new(EventKind::MessagesDropped, Warning, what).times(times))
     });
     let lost = (now.probe_lost > before.probe_lost).then(|| {
         let what = "A message of the probe was acknowledged and is gone".to_owned();
-        Happening::new(Kind::ProbeLost, Critical, what).times(now.probe_lost - before.probe_lost)
+        Happening::new(EventKind::ProbeLost, Critical, what).times(now.probe_lost - before.probe_lost)
     });
     dropped.chain(lost).collect()
 }

@@ -9,7 +9,7 @@ use super::MemberQuestion;
 use super::history::{Copies, Share};
 use super::limits::{COPIED_SAMPLES_MAX, LOOK_INTERVAL};
 use crate::Shared;
-use crate::members::{Question, ask_member};
+use crate::members::{Answered, Question, ask_member};
 
 /// Runs until the process ends.
 pub(super) async fn copy_samples(shared: &Shared) {
@@ -54,6 +54,5 @@ async fn copy_from(shared: &Shared, name: &str) -> Option<()> {
 }
 
 async fn ask<T: DeserializeOwned>(shared: &Shared, name: &str, question: MemberQuestion) -> Option<T> {
-    let mut item = ask_member(shared, name, &Question::Monitoring(question)).await?.pop()?;
-    serde_json::from_value(item.get_mut("answer")?.take()).ok()
+    ask_member(shared, name, &Question::Monitoring(question)).await.map(|item: Answered<T>| item.answer)
 }

@@ -8,55 +8,64 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse as _, Response};
-use serde::Deserialize;
+use mqtt_admin_api::monitoring::{ClusterEvent, EventKind, EventPage, EventQuery, Severity};
+use mqtt_admin_api::settings::Report;
 use serde_json::{Value, json};
 
 use super::actions::Action;
-use super::journal::{self, Event, Happening, Kind, Severity};
+use super::journal::{self, Event, Happening};
 use super::limits::SAME_EVENT_MS;
 use super::{MemberQuestion, ask_all};
 use crate::limits::ADMIN_PAGE_MAX;
 use crate::{Shared, refuse};
-use mqtt_admin_api::settings::Report;
 
 /// Requests that change nothing, or that programs send all the time.
 const ROUTINE: [&str; 2] = ["/api/v1/config/check", "/api/v1/publish"];
 
-#[derive(Deserialize)]
-pub(super) struct Asked {
-    seconds: Option<std::num::NonZeroU32>,
-    kind: Option<Kind>,
-    #[serde(default)]
-    after: String,
-    limit: Option<usize>,
-}
-
-pub(super) async fn list(State(shared): State<Arc<Shared>>, asked: Result<Query<Asked>, QueryRejection>) -> Response {
+pub(super) async fn list(
+    State(shared): State<Arc<Shared>>,
+    asked: Result<Query<EventQuery>, QueryRejection>,
+) -> Response {
     let wrong = |why: String| {
         let usage = "write ?seconds=N&kind=KIND&after=NEXT&limit=N, all optional";
         refuse(StatusCode::BAD_REQUEST, &format!("{why}; {usage}, with a limit from 1 to {ADMIN_PAGE_MAX}"))
     };
-    let Asked { seconds, kind, after, limit } = match asked {
+    let EventQuery { seconds, kind, after, limit } = match asked {
         Ok(Query(asked)) => asked,
         Err(rejection) => return wrong(rejection.body_text()),
     };
+    let kind = match kind.map(|kind| serde_json::from_value::<EventKind>(kind.into())).transpose() {
+        Ok(kind) => kind,
+        Err(error) => return wrong(format!("kind: {error}")),
+    };
+    if seconds == Some(0) {
+        return wrong("seconds: 0 is out of range".to_owned());
+    }
     let limit = limit.unwrap_or(ADMIN_PAGE_MAX);
     if !(1..=ADMIN_PAGE_MAX).contains(&limit) {
         return wrong(format!("limit: {limit} is out of range"));
     }
     let now_ms = shared.node.clock.wall_ms();
-    let since_ms = seconds.map_or(0, |seconds| now_ms.saturating_sub(u64::from(seconds.get()) * 1_000));
+    let since_ms = seconds.map_or(0, |seconds| now_ms.saturating_sub(u64::from(seconds) * 1_000));
     // The first sight of an event may be a little older than the others.
     let (mut events, missing) = of_all_nodes(&shared, since_ms.saturating_sub(SAME_EVENT_MS), kind).await;
     events = journal::merge(events);
-    events.retain(|event| event.at_ms >= since_ms && event.cursor() > after);
-    let next = (events.len() > limit).then(|| events[limit - 1].cursor());
-    events.truncate(limit);
-    Json(json!({ "events": events, "next": next, "missing": missing })).into_response()
+    events.retain(|event| event.at_ms >= since_ms && journal::cursor(event) > after);
+    let next = (events.len() > limit).then(|| journal::cursor(&events[limit - 1]));
+    Json(EventPage { events: events.into_iter().take(limit).map(shown).collect(), next, missing }).into_response()
+}
+
+fn shown(Event { id, at_ms, first_at_ms, node, seen_by, kind, severity, what, times }: Event) -> ClusterEvent {
+    let kind = json!(kind).as_str().unwrap_or_default().to_owned();
+    ClusterEvent { id, at_ms, first_at_ms, node, seen_by, kind, severity, what, times }
 }
 
 /// The events of the nodes that answer, with all their copies, and the names of the other nodes.
-pub(super) async fn of_all_nodes(shared: &Arc<Shared>, since_ms: u64, kind: Option<Kind>) -> (Vec<Event>, Vec<String>) {
+pub(super) async fn of_all_nodes(
+    shared: &Arc<Shared>,
+    since_ms: u64,
+    kind: Option<EventKind>,
+) -> (Vec<Event>, Vec<String>) {
     let answers = ask_all::<Vec<Value>>(shared, MemberQuestion::Events { since_ms, kind }).await;
     (answers.given.into_iter().flat_map(|(_, events)| journal::readable(events)).collect(), answers.missing)
 }
@@ -83,7 +92,7 @@ impl AdminRequest<'_> {
                 _ => "its sender may not do that",
             };
             let what = format!("An admin request from {from} was denied: {why}");
-            return Some(Happening::new(Kind::AdminDenied, Severity::Warning, what));
+            return Some(Happening::new(EventKind::AdminDenied, Severity::Warning, what));
         }
         if status.is_client_error() || ROUTINE.contains(&path) {
             return None;
@@ -95,7 +104,7 @@ impl AdminRequest<'_> {
             None => format!("{from} sent {method} {path}"),
         };
         Some(Happening::new(
-            Kind::AdminAction,
+            EventKind::AdminAction,
             if status.is_success() { Severity::Info } else { Severity::Warning },
             what,
         ))
@@ -105,7 +114,7 @@ impl AdminRequest<'_> {
 pub(super) fn of_reload(report: &Report) -> Happening {
     if !report.failed.is_empty() {
         let what = format!("A reload has failed, the previous setting stays in force: {}", report.failed.join("; "));
-        return Happening::new(Kind::ReloadFailed, Severity::Warning, what);
+        return Happening::new(EventKind::ReloadFailed, Severity::Warning, what);
     }
     let list = |words: &str, keys: &[String]| match keys {
         [] => String::new(),
@@ -113,7 +122,7 @@ pub(super) fn of_reload(report: &Report) -> Happening {
     };
     let (reloaded, waiting) =
         (list(": ", &report.reloaded), list("; a restart is needed for ", &report.restart_needed));
-    Happening::new(Kind::Reload, Severity::Info, format!("The settings were reloaded{reloaded}{waiting}"))
+    Happening::new(EventKind::Reload, Severity::Info, format!("The settings were reloaded{reloaded}{waiting}"))
 }
 
 #[cfg(test)]
@@ -122,7 +131,7 @@ mod tests {
 
     #[test]
     fn every_request_that_becomes_an_event_has_words() {
-        for (path, method, _) in crate::openapi::tests::operations() {
+        for (path, method, _) in crate::tests::document::operations() {
             let reads = method == "GET" || path == crate::backup::PARTS;
             let path = format!("/api/v1{path}");
             let words = Action { method: &method.parse().unwrap(), path: &path, query: "" }.words(None);

@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
+use mqtt_admin_api::monitoring;
+use mqtt_admin_api::node::{Fault, Outlook};
 use mqtt_cluster::control::status::{Stage, Status};
 use mqtt_storage::{Fill, Health};
 use serde::{Deserialize, Serialize};
@@ -12,9 +14,8 @@ use serde::{Deserialize, Serialize};
 use super::history::{self, Period};
 use super::journal::shortened;
 use super::limits::{NAMED_MAX, PROBE_LOSS_SHOWN_MS, QUEUE_FULL_SHOWN_MS};
-use super::outlook::StoreOutlook;
-use super::verdict::{Verdict, judge};
-use super::{Fault, MemberQuestion, ask_all, watch};
+use super::verdict::judge;
+use super::{MemberQuestion, ask_all, outlook, watch};
 use crate::Shared;
 use crate::health::why_not_ready;
 
@@ -52,7 +53,7 @@ pub(super) struct NodeFacts {
     pub reload_errors: Vec<String>,
     pub store: Store,
     pub fill_percent: u64,
-    pub outlook: StoreOutlook,
+    pub outlook: Outlook,
     pub size_is_unknown: bool,
     /// Its damaged replicas in words, and whether one of them cannot be rebuilt.
     pub damaged: Vec<String>,
@@ -105,7 +106,7 @@ pub(super) struct MemberFacts {
     pub connections: u64,
 }
 
-pub(super) async fn health(State(shared): State<Arc<Shared>>) -> Json<Verdict> {
+pub(super) async fn health(State(shared): State<Arc<Shared>>) -> Json<monitoring::Health> {
     let (answers, (points, _)) = tokio::join!(
         ask_all::<NodeFacts>(&shared, MemberQuestion::Facts),
         history::of_all_nodes(&shared, Period::last(BACKLOG_SECONDS, shared.node.clock.wall_ms())),
@@ -125,7 +126,7 @@ impl NodeFacts {
         let (status, steady_ms) = (node.cluster.status.borrow().clone(), node.clock.steady_ms());
         let overflow = status.overflows.last.as_ref();
         let overflow = overflow.filter(|last| node.clock.wall_ms() < last.at_ms + QUEUE_FULL_SHOWN_MS);
-        let faults = Fault::all(shared);
+        let faults = super::faults(shared);
         // Links read their files when they are made, not with the other settings.
         let of_peers = node
             .peer_files
@@ -159,7 +160,7 @@ impl NodeFacts {
                 Health::Failed(reason) => Store::Failed(reason.clone()),
             },
             fill_percent: status.fill.percent,
-            outlook: StoreOutlook::of(&status, &trends.fill_rate, steady_ms),
+            outlook: outlook::of(&status, &trends.fill_rate, steady_ms),
             size_is_unknown: status.fill.size_bytes == 0 && status.fill != Fill::default(),
             damaged: status.describe_damaged().take(NAMED_MAX).collect(),
             damage_is_stuck: status.damaged.values().any(|replica| replica.stage == Stage::Stuck),

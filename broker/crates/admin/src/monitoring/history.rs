@@ -9,13 +9,12 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
+use mqtt_admin_api::monitoring::{History, HistoryPoint, HistoryQuery};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
-use super::limits::{
-    COPIED_SAMPLES_MAX, HISTORY_NODES_MAX, HISTORY_POINTS_MAX, HISTORY_SECONDS_MAX, SAMPLE_DELAY_MS, SAMPLE_MS,
-};
+use super::limits::{COPIED_SAMPLES_MAX, HISTORY_NODES_MAX, HISTORY_POINTS_MAX, SAMPLE_DELAY_MS, SAMPLE_MS};
 use super::{MemberQuestion, ask_all};
+use crate::limits::{HISTORY_SECONDS_DEFAULT, HISTORY_SECONDS_MAX};
 use crate::{Shared, refuse};
 
 /// Messages received, sent and dropped, CONNECT packets refused, bytes received and sent.
@@ -73,39 +72,21 @@ pub(crate) struct Period {
     step_ms: u64,
 }
 
-#[derive(Debug, Default, PartialEq, Serialize)]
-pub(super) struct Point {
-    at_ms: u64,
-    /// Every node that was a member has contributed for all of the step.
-    complete: bool,
-    clients: Option<u64>,
-    received_per_second: Option<f64>,
-    sent_per_second: Option<f64>,
-    dropped_per_second: Option<f64>,
-    refused_per_second: Option<f64>,
-    bytes_received_per_second: Option<f64>,
-    bytes_sent_per_second: Option<f64>,
-    /// Known if the leader of every shard has contributed.
-    pub queued_messages: Option<u64>,
-}
-
-#[derive(Deserialize)]
-pub(super) struct Asked {
-    seconds: Option<u64>,
-}
-
-pub(super) async fn list(State(shared): State<Arc<Shared>>, asked: Result<Query<Asked>, QueryRejection>) -> Response {
-    let seconds = asked.ok().map(|Query(asked)| asked.seconds.unwrap_or(3_600));
+pub(super) async fn list(
+    State(shared): State<Arc<Shared>>,
+    asked: Result<Query<HistoryQuery>, QueryRejection>,
+) -> Response {
+    let seconds = asked.ok().map(|Query(asked)| asked.seconds.unwrap_or(HISTORY_SECONDS_DEFAULT));
     let Some(seconds) = seconds.filter(|seconds| (1..=HISTORY_SECONDS_MAX).contains(seconds)) else {
         return refuse(StatusCode::BAD_REQUEST, &format!("write ?seconds=N, from 1 to {HISTORY_SECONDS_MAX}"));
     };
     let period = Period::last(seconds, shared.node.clock.wall_ms());
     let (points, missing) = of_all_nodes(&shared, period).await;
-    Json(json!({ "step_seconds": period.step_ms / 1_000, "points": points, "missing": missing })).into_response()
+    Json(History { step_seconds: period.step_ms / 1_000, points, missing }).into_response()
 }
 
 /// The points of a period, and the nodes that have not answered.
-pub(super) async fn of_all_nodes(shared: &Arc<Shared>, period: Period) -> (Vec<Point>, Vec<String>) {
+pub(super) async fn of_all_nodes(shared: &Arc<Shared>, period: Period) -> (Vec<HistoryPoint>, Vec<String>) {
     let answers = ask_all::<Vec<Share>>(shared, MemberQuestion::History(period)).await;
     let points = shared.node.monitor.memory().samples.points(period, answers.given);
     (points, answers.missing)
@@ -194,7 +175,7 @@ impl Samples {
     }
 
     /// Adds up what the nodes have `answered`, and the copies where those cover more of a step.
-    fn points(&self, period: Period, mut answered: Vec<(String, Vec<Share>)>) -> Vec<Point> {
+    fn points(&self, period: Period, mut answered: Vec<(String, Vec<Share>)>) -> Vec<HistoryPoint> {
         // This node's own answer has no name until its log is read.
         answered.retain(|(name, _)| !name.is_empty());
         answered.extend(self.rings.iter().map(|(name, ring)| (name.clone(), period.shares(ring))));
@@ -253,44 +234,42 @@ impl Period {
     }
 
     /// A point for each step from the first that any node knows.
-    fn points(self, shares: impl Iterator<Item = Share>) -> Vec<Point> {
+    fn points(self, shares: impl Iterator<Item = Share>) -> Vec<HistoryPoint> {
         let mut by_step = BTreeMap::<u64, Vec<Share>>::new();
         shares.for_each(|share| by_step.entry(share.at_ms).or_default().push(share));
         let first_ms = by_step.keys().next().copied().unwrap_or(u64::MAX);
         let begins = (self.from_ms..self.to_ms).step_by(self.step_ms as usize);
         let steps = begins.map(|begin_ms| (begin_ms, self.end_of(begin_ms + 1))).filter(|(_, end)| *end >= first_ms);
         let point = |(begin_ms, at_ms): (u64, u64)| match by_step.get(&at_ms) {
-            Some(shares) => Point::of(at_ms, (at_ms - begin_ms) / SAMPLE_MS, shares),
-            None => Point { at_ms, ..Point::default() },
+            Some(shares) => point_of(at_ms, (at_ms - begin_ms) / SAMPLE_MS, shares),
+            None => HistoryPoint { at_ms, ..HistoryPoint::default() },
         };
         steps.map(point).collect()
     }
 }
 
-impl Point {
-    fn of(at_ms: u64, samples: u64, shares: &[Share]) -> Point {
-        let sum = |level: fn(&Levels) -> u64| shares.iter().map(|share| level(&share.levels)).sum::<u64>();
-        let most = |level: fn(&Levels) -> u16| shares.iter().map(|share| u64::from(level(&share.levels))).max();
-        let rate = |at: usize| {
-            let seconds = |share: &Share| (u64::from(share.samples.max(1)) * SAMPLE_MS / 1_000) as f64;
-            let rate: f64 = shares.iter().map(|share| share.counts[at] as f64 / seconds(share)).sum();
-            Some((rate * 1_000.0).round() / 1_000.0)
-        };
-        let whole = shares.iter().filter(|share| share.is_whole && u64::from(share.samples) >= samples).count();
-        let led = sum(|levels| levels.shards_led.into());
-        Point {
-            at_ms,
-            complete: whole == shares.len() && Some(whole as u64) >= most(|levels| levels.members),
-            clients: Some(sum(|levels| levels.clients)),
-            received_per_second: rate(0),
-            sent_per_second: rate(1),
-            dropped_per_second: rate(2),
-            refused_per_second: rate(3),
-            bytes_received_per_second: rate(4),
-            bytes_sent_per_second: rate(5),
-            queued_messages: (led > 0 && Some(led) == most(|levels| levels.shards))
-                .then(|| sum(|levels| levels.queued_messages)),
-        }
+fn point_of(at_ms: u64, samples: u64, shares: &[Share]) -> HistoryPoint {
+    let sum = |level: fn(&Levels) -> u64| shares.iter().map(|share| level(&share.levels)).sum::<u64>();
+    let most = |level: fn(&Levels) -> u16| shares.iter().map(|share| u64::from(level(&share.levels))).max();
+    let rate = |at: usize| {
+        let seconds = |share: &Share| (u64::from(share.samples.max(1)) * SAMPLE_MS / 1_000) as f64;
+        let rate: f64 = shares.iter().map(|share| share.counts[at] as f64 / seconds(share)).sum();
+        Some((rate * 1_000.0).round() / 1_000.0)
+    };
+    let whole = shares.iter().filter(|share| share.is_whole && u64::from(share.samples) >= samples).count();
+    let led = sum(|levels| levels.shards_led.into());
+    HistoryPoint {
+        at_ms,
+        complete: whole == shares.len() && Some(whole as u64) >= most(|levels| levels.members),
+        clients: Some(sum(|levels| levels.clients)),
+        received_per_second: rate(0),
+        sent_per_second: rate(1),
+        dropped_per_second: rate(2),
+        refused_per_second: rate(3),
+        bytes_received_per_second: rate(4),
+        bytes_sent_per_second: rate(5),
+        queued_messages: (led > 0 && Some(led) == most(|levels| levels.shards))
+            .then(|| sum(|levels| levels.queued_messages)),
     }
 }
 
@@ -310,7 +289,7 @@ mod tests {
         node
     }
 
-    fn points(seconds: u64, last_sample: u64, nodes: &[Samples]) -> Vec<Point> {
+    fn points(seconds: u64, last_sample: u64, nodes: &[Samples]) -> Vec<HistoryPoint> {
         let period = Period::last(seconds, last_sample * SAMPLE_MS + SAMPLE_DELAY_MS);
         period.points(nodes.iter().flat_map(|node| node.shares(period)))
     }

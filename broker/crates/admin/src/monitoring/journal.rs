@@ -5,52 +5,21 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
+use mqtt_admin_api::monitoring::{ClusterEvent, EventKind, Severity};
 use serde_json::Value;
 
 use super::limits::{EVENTS_PER_KIND_MAX, REPEAT_GAP_MS, REPEAT_SPAN_MS, SAME_EVENT_MS, TEXT_BYTES_MAX};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Kind {
-    NodeStarted,
-    NodeLost,
-    NodeBack,
-    MajorityLost,
-    MajorityBack,
-    MemberJoined,
-    MemberLeft,
-    Drain,
-    VersionRaised,
-    Reload,
-    ReloadFailed,
-    AdminAction,
-    AdminDenied,
-    MessagesDropped,
-    Storage,
-    Memory,
-    ProbeLost,
-}
-
-impl Kind {
-    /// Whether every node sees such an event for itself.
-    fn is_seen_by_all(self) -> bool {
-        matches!(self, Kind::NodeLost | Kind::NodeBack | Kind::MemberJoined | Kind::MemberLeft | Kind::VersionRaised)
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Severity {
-    Info,
-    Warning,
-    Critical,
+/// Whether every node sees such an event for itself.
+fn is_seen_by_all(kind: EventKind) -> bool {
+    use EventKind::{MemberJoined, MemberLeft, NodeBack, NodeLost, VersionRaised};
+    matches!(kind, NodeLost | NodeBack | MemberJoined | MemberLeft | VersionRaised)
 }
 
 /// What becomes an event, or counts in one.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Happening {
-    pub kind: Kind,
+    pub kind: EventKind,
     pub severity: Severity,
     pub what: String,
     /// The node that it is about, unless that is this one.
@@ -59,7 +28,7 @@ pub(super) struct Happening {
 }
 
 impl Happening {
-    pub(super) fn new(kind: Kind, severity: Severity, what: String) -> Happening {
+    pub(super) fn new(kind: EventKind, severity: Severity, what: String) -> Happening {
         Happening { kind, severity, what, node: None, times: 1 }
     }
 
@@ -72,28 +41,12 @@ impl Happening {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Event {
-    /// Stays the same while `times` grows.
-    pub id: String,
-    /// When it happened last.
-    pub at_ms: u64,
-    pub first_at_ms: u64,
-    /// The node that it is about.
-    pub node: String,
-    /// The node that has recorded it.
-    pub seen_by: String,
-    pub kind: Kind,
-    pub severity: Severity,
-    pub what: String,
-    pub times: u64,
-}
+/// An event of a kind that this release has.
+pub(super) type Event = ClusterEvent<EventKind>;
 
-impl Event {
-    /// Its place in a list that begins with the newest.
-    pub(super) fn cursor(&self) -> String {
-        format!("{:020}-{}", u64::MAX - self.at_ms, self.id)
-    }
+/// The place of an event in a list that begins with the newest.
+pub(super) fn cursor(event: &Event) -> String {
+    format!("{:020}-{}", u64::MAX - event.at_ms, event.id)
 }
 
 pub(super) struct Journal {
@@ -101,7 +54,7 @@ pub(super) struct Journal {
     /// Tells this process from earlier ones of the node.
     started_ms: u64,
     recorded: u64,
-    kept: BTreeMap<Kind, Vec<Kept>>,
+    kept: BTreeMap<EventKind, Vec<Kept>>,
 }
 
 struct Kept {
@@ -125,7 +78,7 @@ impl Journal {
                 && at_ms < event.first_at_ms + REPEAT_SPAN_MS
         };
         let repeated = self.kept.entry(kind).or_default().iter_mut().find(is_repeated);
-        if let Some(Kept { event, is_news }) = repeated.filter(|_| !kind.is_seen_by_all()) {
+        if let Some(Kept { event, is_news }) = repeated.filter(|_| !is_seen_by_all(kind)) {
             (event.at_ms, event.times, *is_news) = (at_ms, event.times.saturating_add(times), true);
             return;
         }
@@ -153,7 +106,7 @@ impl Journal {
         all.filter_map(|kept| std::mem::take(&mut kept.is_news).then(|| kept.event.clone())).collect()
     }
 
-    pub(super) fn since(&self, since_ms: u64, kind: Option<Kind>) -> Vec<&Event> {
+    pub(super) fn since(&self, since_ms: u64, kind: Option<EventKind>) -> Vec<&Event> {
         let events = self.kept.values().flatten().map(|kept| &kept.event);
         events.filter(|event| event.at_ms >= since_ms && kind.is_none_or(|kind| kind == event.kind)).collect()
     }
@@ -169,9 +122,12 @@ impl Journal {
     }
 }
 
-/// The events among these; a newer release may have kinds that this one does not know.
+/// The events among these; a newer release may have kinds and severities that this one does not know.
 pub(super) fn readable(events: Vec<Value>) -> impl Iterator<Item = Event> {
-    events.into_iter().filter_map(|event| serde_json::from_value(event).ok())
+    events
+        .into_iter()
+        .filter_map(|event| serde_json::from_value::<Event>(event).ok())
+        .filter(|event| event.severity != Severity::Unknown)
 }
 
 /// One list of what several nodes know, newest first. Of copies, the latest counts; of what several have seen, the first.
@@ -181,7 +137,7 @@ pub(super) fn merge(mut events: Vec<Event>) -> Vec<Event> {
     events.sort_by_key(|event| event.at_ms);
     let mut witnesses = BTreeMap::<String, (u64, BTreeSet<String>)>::new();
     events.retain(|event| {
-        if !event.kind.is_seen_by_all() {
+        if !is_seen_by_all(event.kind) {
             return true;
         }
         let (first_ms, nodes) = witnesses.entry(event.what.clone()).or_default();
@@ -193,7 +149,7 @@ pub(super) fn merge(mut events: Vec<Event>) -> Vec<Event> {
         nodes.insert(event.seen_by.clone());
         is_new
     });
-    events.sort_by_cached_key(Event::cursor);
+    events.sort_by_cached_key(cursor);
     events
 }
 
@@ -207,7 +163,7 @@ pub(super) fn shortened(text: &str) -> String {
 mod tests {
     use super::*;
 
-    fn happening(kind: Kind, what: &str) -> Happening {
+    fn happening(kind: EventKind, what: &str) -> Happening {
         Happening::new(kind, Severity::Info, what.to_owned())
     }
 
@@ -219,23 +175,25 @@ mod tests {
     #[test]
     fn a_flood_of_one_kind_is_bounded_and_pushes_out_no_other() {
         let mut journal = Journal::new("a", 0);
-        journal.record(happening(Kind::Reload, "reloaded"), 1);
+        journal.record(happening(EventKind::Reload, "reloaded"), 1);
         for number in 0..3 * EVENTS_PER_KIND_MAX as u64 {
-            journal
-                .record(happening(Kind::AdminDenied, &format!("{number} {}", "ü".repeat(TEXT_BYTES_MAX))), 2 + number);
+            journal.record(
+                happening(EventKind::AdminDenied, &format!("{number} {}", "ü".repeat(TEXT_BYTES_MAX))),
+                2 + number,
+            );
         }
-        let denied = journal.since(0, Some(Kind::AdminDenied));
+        let denied = journal.since(0, Some(EventKind::AdminDenied));
         assert_eq!(denied.len(), EVENTS_PER_KIND_MAX);
         assert!(denied.iter().all(|event| event.at_ms > 2 * EVENTS_PER_KIND_MAX as u64));
         assert!(denied.iter().all(|event| event.what.len() <= TEXT_BYTES_MAX + "…".len()));
-        assert_eq!(journal.since(0, Some(Kind::Reload)).len(), 1);
+        assert_eq!(journal.since(0, Some(EventKind::Reload)).len(), 1);
     }
 
     #[test]
     fn repetitions_count_in_one_event_until_they_pause_or_have_lasted_long() {
         let mut journal = Journal::new("a", 0);
         for at_ms in (0..=REPEAT_SPAN_MS).step_by(30_000).chain([REPEAT_SPAN_MS + REPEAT_GAP_MS]) {
-            journal.record(happening(Kind::MessagesDropped, "slow").times(2), at_ms);
+            journal.record(happening(EventKind::MessagesDropped, "slow").times(2), at_ms);
         }
         let times: Vec<u64> = merged(&[&journal]).into_iter().map(|(.., times)| times).collect();
         assert_eq!(times, [2, 2, 40]);
@@ -244,10 +202,10 @@ mod tests {
     #[test]
     fn a_copy_is_shown_once_and_outlives_its_node() {
         let (mut a, mut b) = (Journal::new("a", 0), Journal::new("b", 0));
-        a.record(happening(Kind::AdminAction, "purge"), 1);
+        a.record(happening(EventKind::AdminAction, "purge"), 1);
         b.keep(a.take_news().into_iter());
         assert!(a.take_news().is_empty() && b.take_news().is_empty());
-        a.record(happening(Kind::AdminAction, "purge"), 2);
+        a.record(happening(EventKind::AdminAction, "purge"), 2);
         assert_eq!(merged(&[&b, &a]), [(2, "purge".to_owned(), 2)]);
         b.keep(a.take_news().into_iter());
         assert_eq!(merged(&[&b]), [(2, "purge".to_owned(), 2)]);
@@ -257,8 +215,8 @@ mod tests {
     fn what_several_nodes_have_seen_is_shown_once_for_each_time_that_it_happened() {
         let (mut a, mut b) = (Journal::new("a", 0), Journal::new("b", 0));
         for at_ms in [1_000, 5_000] {
-            a.record(happening(Kind::NodeLost, "c is lost").about("c"), at_ms);
-            b.record(happening(Kind::NodeLost, "c is lost").about("c"), at_ms + 300);
+            a.record(happening(EventKind::NodeLost, "c is lost").about("c"), at_ms);
+            b.record(happening(EventKind::NodeLost, "c is lost").about("c"), at_ms + 300);
         }
         assert_eq!(merged(&[&a, &b]), [5_000, 1_000].map(|at_ms| (at_ms, "c is lost".to_owned(), 1)));
     }

@@ -23,8 +23,6 @@ pub(super) const MAJORITY_AWAITED_MS: u64 = 15_000;
 pub(super) const SAMPLE_MS: u64 = 10_000;
 /// How long the other nodes may need for a sample.
 pub(super) const SAMPLE_DELAY_MS: u64 = 1_000;
-/// How far the history goes back.
-pub(super) const HISTORY_SECONDS_MAX: u64 = 86_400;
 /// Nodes of which a node keeps samples. At the limit, it copies none of a further node until those of another have aged out.
 pub(super) const HISTORY_NODES_MAX: usize = 32;
 /// Samples that are copied with one answer.

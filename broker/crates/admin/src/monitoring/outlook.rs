@@ -2,76 +2,53 @@
 
 use std::collections::VecDeque;
 
-use mqtt_cluster::control::status::{FillCause, Status};
-use mqtt_shard::Overflow;
+use mqtt_admin_api::node::{self, FillCause, LargeQueue, QueueKind};
+use mqtt_admin_api::settings::OverflowPolicy;
+use mqtt_cluster::control::status::{self, Status};
 use mqtt_shard::space::{Outlook, QueueName};
-use serde::{Deserialize, Serialize};
 
 use super::journal::shortened;
 use super::limits::{FILL_STEP_PARTS, FILL_STEPS_MAX, FILL_WARNING_PERCENT, NAMED_MAX};
-
-/// The outlook of a store as the API shows it.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct StoreOutlook {
-    pub cause: FillCause,
-    /// What happens to messages at 100 %: `dropped`, `refused`, or `dropped or refused`.
-    pub when_full: String,
-    /// `None` unless the queues grow, and will reach their limit first.
-    pub seconds_until_full: Option<u64>,
-    /// The largest first.
-    pub largest_queues: Vec<NamedQueue>,
-}
-
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct NamedQueue {
-    pub kind: QueueKind,
-    pub name: String,
-    pub bytes: u64,
-    pub overflow: Overflow,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum QueueKind {
-    Session,
-    MessageQueue,
-}
+use crate::queue_limits::shown_overflow;
 
 /// The last steps by which the room that is left has fallen: their times and that room. Steps of a size, unlike a span of time, suit
 /// both a store that fills in seconds and one that fills in weeks.
 #[derive(Default)]
 pub(super) struct FillRate(VecDeque<(u64, u64)>);
 
-impl StoreOutlook {
-    pub(super) fn of(status: &Status, rate: &FillRate, steady_ms: u64) -> StoreOutlook {
-        let (outlook, cause) = (status.outlook.as_ref(), status.fill_cause);
-        let largest = outlook.into_iter().flat_map(|outlook| &outlook.largest).take(NAMED_MAX).map(|queue| {
-            let (kind, name) = match &queue.name {
-                QueueName::Session(client_id) => (QueueKind::Session, client_id),
-                QueueName::MessageQueue(name) => (QueueKind::MessageQueue, name),
-            };
-            NamedQueue { kind, name: shortened(name), bytes: queue.bytes, overflow: queue.overflow }
-        });
-        let largest_queues: Vec<NamedQueue> = largest.collect();
-        let by_queues = outlook.filter(|outlook| outlook.percent >= status.fill.percent.min(FILL_WARNING_PERCENT));
-        let when_full = match by_queues {
-            _ if status.fill.is_full => "refused",
-            Some(_) => fate(&largest_queues),
-            None if cause == FillCause::DeadRows => "refused",
-            None => "dropped or refused",
+pub(super) fn of(status: &Status, rate: &FillRate, steady_ms: u64) -> node::Outlook {
+    let outlook = status.outlook.as_ref();
+    let cause = match status.fill_cause {
+        status::FillCause::Queues => FillCause::Queues,
+        status::FillCause::OverLimit => FillCause::OverLimit,
+        status::FillCause::ForeignData => FillCause::ForeignData,
+        status::FillCause::DeadRows => FillCause::DeadRows,
+        status::FillCause::OwnData => FillCause::OwnData,
+    };
+    let largest = outlook.into_iter().flat_map(|outlook| &outlook.largest).take(NAMED_MAX).map(|queue| {
+        let (kind, name) = match &queue.name {
+            QueueName::Session(client_id) => (QueueKind::Session, client_id),
+            QueueName::MessageQueue(name) => (QueueKind::MessageQueue, name),
         };
-        let seconds_until_full = by_queues.and_then(|outlook| rate.seconds_until_full(steady_ms, outlook));
-        StoreOutlook { cause, when_full: when_full.to_owned(), seconds_until_full, largest_queues }
-    }
+        LargeQueue { kind, name: shortened(name), bytes: queue.bytes, overflow: shown_overflow(queue.overflow) }
+    });
+    let largest_queues: Vec<LargeQueue> = largest.collect();
+    let by_queues = outlook.filter(|outlook| outlook.percent >= status.fill.percent.min(FILL_WARNING_PERCENT));
+    let when_full = match by_queues {
+        _ if status.fill.is_full => "refused",
+        Some(_) => fate(&largest_queues),
+        None if cause == FillCause::DeadRows => "refused",
+        None => "dropped or refused",
+    };
+    let seconds_until_full = by_queues.and_then(|outlook| rate.seconds_until_full(steady_ms, outlook));
+    node::Outlook { cause, when_full: when_full.to_owned(), seconds_until_full, largest_queues }
 }
 
-impl QueueKind {
-    pub(crate) fn words(self) -> &'static str {
-        match self {
-            QueueKind::Session => "session",
-            QueueKind::MessageQueue => "message queue",
-        }
+pub(crate) fn queue_words(kind: QueueKind) -> &'static str {
+    match kind {
+        QueueKind::Session => "session",
+        QueueKind::MessageQueue => "message queue",
+        QueueKind::Unknown => "queue",
     }
 }
 
@@ -100,9 +77,9 @@ impl FillRate {
 }
 
 /// What the policies of the queues that pay first do to messages.
-fn fate(largest: &[NamedQueue]) -> &'static str {
+fn fate(largest: &[LargeQueue]) -> &'static str {
     let paying = || largest.iter().filter(|queue| queue.bytes >= largest[0].bytes / 2);
-    let refuses = |queue: &NamedQueue| queue.overflow == Overflow::Refuse;
+    let refuses = |queue: &LargeQueue| queue.overflow == OverflowPolicy::Refuse;
     match (paying().any(refuses), paying().all(refuses)) {
         (_, true) => "refused",
         (true, false) => "dropped or refused",
@@ -134,9 +111,12 @@ mod tests {
 
     #[test]
     fn the_policies_of_the_largest_queues_say_what_happens() {
-        let queue = |(bytes, overflow)| NamedQueue { kind: QueueKind::Session, name: String::new(), bytes, overflow };
-        assert_eq!(fate(&[(90, Overflow::DropOldest), (1, Overflow::Refuse)].map(queue)), "dropped");
-        assert_eq!(fate(&[(90, Overflow::Refuse), (1, Overflow::DropOldest)].map(queue)), "refused");
-        assert_eq!(fate(&[(90, Overflow::Refuse), (80, Overflow::DropNewest)].map(queue)), "dropped or refused");
+        let queue = |(bytes, overflow)| LargeQueue { kind: QueueKind::Session, name: String::new(), bytes, overflow };
+        assert_eq!(fate(&[(90, OverflowPolicy::DropOldest), (1, OverflowPolicy::Refuse)].map(queue)), "dropped");
+        assert_eq!(fate(&[(90, OverflowPolicy::Refuse), (1, OverflowPolicy::DropOldest)].map(queue)), "refused");
+        assert_eq!(
+            fate(&[(90, OverflowPolicy::Refuse), (80, OverflowPolicy::DropNewest)].map(queue)),
+            "dropped or refused"
+        );
     }
 }

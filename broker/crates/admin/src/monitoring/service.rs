@@ -8,67 +8,45 @@ mod refusals;
 
 use std::sync::atomic::Ordering;
 
+use mqtt_admin_api::monitoring::Severity;
+use mqtt_admin_api::node::{FAULT_KINDS, Fault};
 use mqtt_runtime::pem;
 use mqtt_runtime::x509::validity::Validity;
-use serde::{Deserialize, Serialize};
 
 use self::refusals::Connected;
-use super::journal::Severity;
 use super::watch;
 use crate::Shared;
 
-/// A finding of a node about itself. Its words have no running figures, since the operator writes them into a status.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Fault {
-    pub kind: String,
-    pub(super) severity: Severity,
-    pub what: String,
-    pub next_step: String,
+/// The faults that this node has now.
+pub(crate) fn faults(shared: &Shared) -> Vec<Fault> {
+    let (node, mut faults) = (&shared.node, Vec::new());
+    let (name, now) = (&node.monitor.name, (node.clock.wall_ms() / 1000).cast_signed());
+    let clients = watch::levels(shared).clients;
+    let others_have_clients =
+        node.cluster.status.borrow().members.iter().any(|member| member.name != *name && member.connections > 0);
+    for listener in &node.listener_states {
+        let place = format!("listener {} of {name}", listener.url);
+        faults.extend(listener.tls.iter().flat_map(|tls| certificates::faults(&place, &tls.validities(), now)));
+        // The listener also counts the connections that it is about to refuse.
+        let here = listener.connections.load(Ordering::Relaxed).min(clients) as usize;
+        let connected = Connected { here, anywhere: clients > 0 || others_have_clients };
+        faults.extend(refusals::fault(&place, &node.client_log.tally(&listener.url), connected));
+    }
+    // The next link is made with what the files have then. A file that cannot be read is told as a failed reload.
+    if let Some(files) = &node.peer_files {
+        let [chain, authorities] =
+            [&files.cert_file, &files.ca_file].map(|file| pem::certificates(file).unwrap_or_default());
+        let validities = [Validity::of_chain(&chain), Validity::of_authorities(&authorities)].concat();
+        faults.extend(certificates::faults(&format!("the peer links of {name}"), &validities, now));
+    }
+    faults.extend(probe(shared));
+    faults
 }
 
-impl Fault {
-    pub(crate) const KINDS: [&str; 5] = [
-        certificates::EXPIRED,
-        certificates::NOT_YET_VALID,
-        certificates::EXPIRING,
-        refusals::REFUSED,
-        PROBE_UNANSWERED,
-    ];
-
-    /// The faults that this node has now.
-    pub(crate) fn all(shared: &Shared) -> Vec<Fault> {
-        let (node, mut faults) = (&shared.node, Vec::new());
-        let (name, now) = (&node.monitor.name, (node.clock.wall_ms() / 1000).cast_signed());
-        let clients = watch::levels(shared).clients;
-        let others_have_clients =
-            node.cluster.status.borrow().members.iter().any(|member| member.name != *name && member.connections > 0);
-        for listener in &node.listener_states {
-            let place = format!("listener {} of {name}", listener.url);
-            faults.extend(listener.tls.iter().flat_map(|tls| certificates::faults(&place, &tls.validities(), now)));
-            // The listener also counts the connections that it is about to refuse.
-            let here = listener.connections.load(Ordering::Relaxed).min(clients) as usize;
-            let connected = Connected { here, anywhere: clients > 0 || others_have_clients };
-            faults.extend(refusals::fault(&place, &node.client_log.tally(&listener.url), connected));
-        }
-        // The next link is made with what the files have then. A file that cannot be read is told as a failed reload.
-        if let Some(files) = &node.peer_files {
-            let [chain, authorities] =
-                [&files.cert_file, &files.ca_file].map(|file| pem::certificates(file).unwrap_or_default());
-            let validities = [Validity::of_chain(&chain), Validity::of_authorities(&authorities)].concat();
-            faults.extend(certificates::faults(&format!("the peer links of {name}"), &validities, now));
-        }
-        faults.extend(probe(shared));
-        faults
-    }
-
-    pub(crate) fn is_critical(&self) -> bool {
-        self.severity == Severity::Critical
-    }
-
-    fn new(kind: &str, is_critical: bool, what: String, next_step: &str) -> Fault {
-        let severity = if is_critical { Severity::Critical } else { Severity::Warning };
-        Fault { kind: kind.to_owned(), severity, what, next_step: next_step.to_owned() }
-    }
+fn new_fault(kind: &str, is_critical: bool, what: String, next_step: &str) -> Fault {
+    debug_assert!(FAULT_KINDS.contains(&kind), "the API and the metrics lack the fault {kind}");
+    let severity = if is_critical { Severity::Critical } else { Severity::Warning };
+    Fault { kind: kind.to_owned(), severity, what, next_step: next_step.to_owned() }
 }
 
 const PROBE_UNANSWERED: &str = "probe_unanswered";
@@ -79,5 +57,5 @@ fn probe(shared: &Shared) -> Option<Fault> {
     let what = format!("A shard has not stored the last two messages of the probe of {}.", status.name);
     let next_step = "Messages of clients may wait or be refused too. `GET /api/v1/shards` names the leaders: check their stores and logs.";
     let is_failing = shared.node.probe.findings().failing_shards > 0;
-    (is_failing && !is_explained).then(|| Fault::new(PROBE_UNANSWERED, false, what, next_step))
+    (is_failing && !is_explained).then(|| new_fault(PROBE_UNANSWERED, false, what, next_step))
 }

@@ -3,101 +3,16 @@
 mod of_node;
 mod of_store;
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use serde::Serialize;
+use mqtt_admin_api::monitoring::Severity::{Critical, Warning};
+use mqtt_admin_api::monitoring::{Finding, Health, HealthStatus, NodeHealth, NodeState, Totals};
 
 use super::facts::{ClusterFacts, Facts, MemberFacts, NodeFacts};
-use super::journal::Severity::{self, Critical, Warning};
 use super::limits::{CLIENTS_WAITING_MIN, LEADERLESS_CRITICAL_MS};
 use super::trends::recent_growth;
 
-#[derive(Debug, Serialize)]
-pub(super) struct Verdict {
-    status: Status,
-    summary: String,
-    /// The node that answers.
-    node: String,
-    /// Some node that has answered has contact with a majority.
-    by_majority: bool,
-    totals: Totals,
-    nodes: Vec<Node>,
-    /// The worst first.
-    findings: Vec<Finding>,
-    missing: Vec<String>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-enum Status {
-    Ok,
-    Warning,
-    Critical,
-    Unknown,
-}
-
-/// `None` is unknown.
-#[derive(Debug, Default, PartialEq, Eq, Serialize)]
-struct Totals {
-    clients: Option<u64>,
-    sessions: Option<u64>,
-    queued_messages: Option<u64>,
-    retained_messages: Option<u64>,
-}
-
-#[derive(Debug, Serialize)]
-struct Node {
-    name: String,
-    state: State,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-enum State {
-    Active,
-    Joining,
-    CatchingUp,
-    Draining,
-    Leaving,
-    /// It answers, and refuses clients.
-    NotReady,
-    /// The majority has given up waiting for it.
-    Unreachable,
-    /// It does not answer, and no majority says that it is gone.
-    Unknown,
-}
-
-#[derive(Debug, Serialize)]
-struct Finding {
-    kind: String,
-    severity: Severity,
-    what: String,
-    next_step: String,
-    node: Option<String>,
-    client_id: Option<String>,
-    queue: Option<String>,
-}
-
-impl Finding {
-    fn new(kind: &str, severity: Severity, what: String, next_step: impl Into<String>) -> Finding {
-        Finding {
-            kind: kind.to_owned(),
-            severity,
-            what,
-            next_step: next_step.into(),
-            node: None,
-            client_id: None,
-            queue: None,
-        }
-    }
-
-    fn on(self, node: &str) -> Finding {
-        Finding { node: Some(node.to_owned()), ..self }
-    }
-}
-
-pub(super) fn judge(facts: &Facts) -> Verdict {
+pub(super) fn judge(facts: &Facts) -> Health {
     // A node that drains or starts has an old view, but may reach one that has not.
     let mut own_first = facts.nodes.get(&facts.node).into_iter().chain(facts.nodes.values());
     let cluster = own_first.find_map(|node| node.cluster.as_ref());
@@ -113,12 +28,12 @@ pub(super) fn judge(facts: &Facts) -> Verdict {
     // Several nodes may name the same queue or client id.
     let mut told = BTreeSet::new();
     findings.retain(|finding| told.insert(finding.what.clone()));
-    findings.sort_by_key(|finding| Reverse(finding.severity));
+    findings.sort_by_key(|finding| finding.severity != Critical);
     let status = match (cluster, findings.first().map(|finding| finding.severity)) {
-        (None, _) => Status::Unknown,
-        (_, None) => Status::Ok,
-        (_, Some(Critical)) => Status::Critical,
-        (_, Some(_)) => Status::Warning,
+        (None, _) => HealthStatus::Unknown,
+        (_, None) => HealthStatus::Ok,
+        (_, Some(Critical)) => HealthStatus::Critical,
+        (_, Some(_)) => HealthStatus::Warning,
     };
     let summary = match &findings[..] {
         [] => format!("All is well. {}", cluster.map(failover).unwrap_or_default()),
@@ -126,7 +41,7 @@ pub(super) fn judge(facts: &Facts) -> Verdict {
         [worst, others @ ..] => format!("{} (and {} more)", worst.what, others.len()),
     };
     let (node, missing) = (facts.node.clone(), facts.missing.clone());
-    Verdict { status, summary, node, by_majority: cluster.is_some(), totals, nodes, findings, missing }
+    Health { status, summary, node, by_majority: cluster.is_some(), totals, nodes, findings, missing }
 }
 
 fn waiting_clients(facts: &Facts) -> Option<Finding> {
@@ -159,11 +74,13 @@ fn totals(facts: &Facts, cluster: &ClusterFacts) -> Totals {
     }
 }
 
-fn without_majority(facts: &Facts) -> (Vec<Node>, Vec<Finding>) {
-    let answering =
-        facts.nodes.iter().map(|(name, node)| (name, if node.draining { State::Draining } else { State::NotReady }));
-    let all = answering.chain(facts.missing.iter().map(|name| (name, State::Unknown)));
-    let mut nodes: Vec<Node> = all.map(|(name, state)| Node { name: name.clone(), state }).collect();
+fn without_majority(facts: &Facts) -> (Vec<NodeHealth>, Vec<Finding>) {
+    let answering = facts
+        .nodes
+        .iter()
+        .map(|(name, node)| (name, if node.draining { NodeState::Draining } else { NodeState::NotReady }));
+    let all = answering.chain(facts.missing.iter().map(|name| (name, NodeState::Unknown)));
+    let mut nodes: Vec<NodeHealth> = all.map(|(name, state)| NodeHealth { name: name.clone(), state }).collect();
     nodes.sort_by(|left, right| left.name.cmp(&right.name));
     let (name, own) = (&facts.node, facts.nodes.get(&facts.node));
     let finding = if facts.missing.len() * 2 >= nodes.len() {
@@ -197,13 +114,13 @@ fn without_majority(facts: &Facts) -> (Vec<Node>, Vec<Finding>) {
     (nodes, vec![finding])
 }
 
-fn with_majority(facts: &Facts, cluster: &ClusterFacts) -> (Vec<Node>, Vec<Finding>) {
+fn with_majority(facts: &Facts, cluster: &ClusterFacts) -> (Vec<NodeHealth>, Vec<Finding>) {
     let (mut nodes, mut findings) = (Vec::new(), Vec::new());
     for member in &cluster.members {
         let answer = facts.nodes.get(&member.name);
         let state = state(member, answer);
         findings.extend(of_member(cluster, member, state, answer.map_or("", |answer| &answer.not_ready)));
-        nodes.push(Node { name: member.name.clone(), state });
+        nodes.push(NodeHealth { name: member.name.clone(), state });
     }
     let ClusterFacts { shards, without_leader, under_replicated, .. } = *cluster;
     if without_leader > 0 {
@@ -222,21 +139,21 @@ fn with_majority(facts: &Facts, cluster: &ClusterFacts) -> (Vec<Node>, Vec<Findi
     (nodes, findings)
 }
 
-fn state(member: &MemberFacts, answer: Option<&NodeFacts>) -> State {
+fn state(member: &MemberFacts, answer: Option<&NodeFacts>) -> NodeState {
     match (member.state.as_str(), answer) {
         // The majority cannot tell a drained node from a dead one.
-        (_, Some(answer)) if answer.draining => State::Draining,
-        ("unreachable", None) => State::Unreachable,
-        (_, None) => State::Unknown,
-        ("leaving", _) => State::Leaving,
-        ("joining", _) => State::Joining,
-        (_, Some(answer)) if answer.cluster.is_none() => State::NotReady,
-        _ if !member.catching_up.is_empty() => State::CatchingUp,
-        _ => State::Active,
+        (_, Some(answer)) if answer.draining => NodeState::Draining,
+        ("unreachable", None) => NodeState::Unreachable,
+        (_, None) => NodeState::Unknown,
+        ("leaving", _) => NodeState::Leaving,
+        ("joining", _) => NodeState::Joining,
+        (_, Some(answer)) if answer.cluster.is_none() => NodeState::NotReady,
+        _ if !member.catching_up.is_empty() => NodeState::CatchingUp,
+        _ => NodeState::Active,
     }
 }
 
-fn of_member(cluster: &ClusterFacts, member: &MemberFacts, state: State, not_ready: &str) -> Option<Finding> {
+fn of_member(cluster: &ClusterFacts, member: &MemberFacts, state: NodeState, not_ready: &str) -> Option<Finding> {
     let name = &member.name;
     let others = match (cluster.without_leader, cluster.survives) {
         (0, 0) => " The others serve the clients; none of them may fail now.",
@@ -244,32 +161,32 @@ fn of_member(cluster: &ClusterFacts, member: &MemberFacts, state: State, not_rea
         _ => "",
     };
     let (kind, what, next_step) = match state {
-        State::Active | State::Leaving => return None,
-        State::Unreachable => (
+        NodeState::Active | NodeState::Leaving => return None,
+        NodeState::Unreachable => (
             "node_unreachable",
             format!("{name} does not answer.{others}"),
             format!(
                 "Start {name}, or mend its network. If its disk is gone, start it with an empty one: it is rebuilt."
             ),
         ),
-        State::Unknown => (
+        NodeState::Unknown => (
             "node_silent",
             format!("{name} has not answered, so its health is unknown."),
             format!(
                 "Ask again in a few seconds: it may just have failed, or run an older release. Else read the log of {name}."
             ),
         ),
-        State::Draining => (
+        NodeState::Draining => (
             "node_draining",
             format!("{name} drains and takes no clients.{others}"),
             format!("Stop {name} for its maintenance, or restart it to have it serve again."),
         ),
-        State::CatchingUp => (
+        NodeState::CatchingUp => (
             "node_catching_up",
             format!("{name} is catching up: it {}.", member.catching_up),
             "Wait, and stop no other node meanwhile.".to_owned(),
         ),
-        State::Joining | State::NotReady => (
+        NodeState::Joining | NodeState::NotReady => (
             "node_not_ready",
             format!("{name} is not ready: it {}.", if not_ready.is_empty() { "joins" } else { not_ready }),
             format!("Wait if it has just started; else read the log of {name}."),

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use mqtt_admin_api::monitoring::EventKind;
+use mqtt_admin_api::node::Figures;
 use mqtt_cluster::node::api::{ClusterRequest, QueueRequest};
 use mqtt_frontend::client_log::Happened;
 use mqtt_frontend::worker::Counters;
@@ -13,13 +15,12 @@ use tokio::time::sleep;
 use super::changes::{Changes, Look, QUEUE_FULL};
 use super::copies::copy_samples;
 use super::history::Levels;
-use super::journal::Kind;
 use super::limits::{FIGHT_REFUSALS_MAX, LOOK_INTERVAL, SAMPLE_MS};
 use super::trends::Takeovers;
 use super::{MemberQuestion, ask_all, events};
 use crate::Shared;
 use crate::cluster::has_contact;
-use crate::members::{List, Question, ask_cluster, gather, text};
+use crate::members::{List, Question, ask_cluster, gather};
 
 /// Runs until the process ends. Each part may wait for a silent member without delaying the others.
 pub(crate) async fn watch(shared: Arc<Shared>) {
@@ -48,17 +49,17 @@ async fn look_for_events(shared: &Arc<Shared>) {
             node.monitor.memory().trends.fill_rate.note(look.steady_ms, outlook);
         }
         if changes.needs_answers(&look.status) {
-            let by_node = List::by(|item| text(item, "node"));
+            let by_node = List::by(|figures: &Figures| figures.node.clone());
             let answers = gather(shared, Question::Node, usize::MAX, by_node).await.unwrap_or_default();
-            let draining = answers.items.iter().filter(|figures| figures["draining"] == true);
-            (look.draining, look.silent) = (draining.map(|figures| text(figures, "node")).collect(), answers.missing);
+            let draining = answers.items.into_iter().filter(|figures| figures.draining);
+            (look.draining, look.silent) = (draining.map(|figures| figures.node).collect(), answers.missing);
         }
         let (steady_ms, is_leaderless) = (look.steady_ms, has_contact(&look.status) && look.status.without_leader > 0);
         let happened = changes.look(look);
         let mut memory = node.monitor.memory();
         let trends = &mut memory.trends;
         trends.leaderless_since_ms = is_leaderless.then(|| trends.leaderless_since_ms.unwrap_or(steady_ms));
-        if happened.iter().any(|happening| happening.kind == Kind::ProbeLost) {
+        if happened.iter().any(|happening| happening.kind == EventKind::ProbeLost) {
             trends.probe_lost_at_ms = Some(steady_ms);
         }
         happened.into_iter().for_each(|happening| memory.journal.record(happening, node.clock.wall_ms()));

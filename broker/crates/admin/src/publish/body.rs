@@ -3,11 +3,10 @@
 use axum::http::StatusCode;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use mqtt_admin_api::Object;
+use mqtt_admin_api::publish::{self, PublishedProperties, PublishedUserProperty};
 use mqtt_client::{Message, QoS};
 use mqtt_model::protocol::{Packet, PropertiesBuilder, PropertyId, Publish, Version, decode, valid_topic_name};
-use serde::Deserialize;
-use serde::de::value::MapAccessDeserializer;
-use serde::de::{MapAccess, Visitor};
 
 use super::Failure;
 use crate::large_bodies;
@@ -22,47 +21,13 @@ pub(super) struct Publication {
     properties: PropertiesBuilder,
 }
 
-/// A key that is `null` counts as left out, as in the messages that the API shows.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Given {
-    topic: String,
-    payload: Option<String>,
-    payload_base64: Option<String>,
-    qos: Option<u8>,
-    retain: Option<bool>,
-    expiry_seconds: Option<u32>,
-    properties: Option<Object<GivenProperties>>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct GivenProperties {
-    payload_format_indicator: Option<u8>,
-    content_type: Option<String>,
-    response_topic: Option<String>,
-    correlation_data_base64: Option<String>,
-    user_properties: Option<Vec<Object<UserProperty>>>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct UserProperty {
-    name: String,
-    value: String,
-}
-
-/// Only a JSON object: serde would also read a struct from a list of its values.
-#[derive(Default)]
-struct Object<T>(T);
-
 impl Publication {
     pub(super) fn parse(body: &[u8]) -> Result<Publication, Failure> {
         Publication::read(body).map_err(|what| Failure(StatusCode::BAD_REQUEST, what))
     }
 
     fn read(body: &[u8]) -> Result<Publication, String> {
-        let Object::<Given>(given) = large_bodies::json(body).map_err(|error| {
+        let Object::<publish::Publication>(given) = large_bodies::json(body).map_err(|error| {
             // It may quote a whole payload.
             let error: String = error.to_string().chars().take(300).collect();
             format!(r#"the body is no message: {error}; send {{"topic": "a/b", "payload": "TEXT", "qos": 1, "retain": false}}"#)
@@ -74,7 +39,7 @@ impl Publication {
             (None, Some(text)) => from_base64("payload_base64", &text)?,
             (Some(_), Some(_)) => return Err("the body has payload and payload_base64; send one of them".to_owned()),
         };
-        let mut properties = given.properties.unwrap_or_default().0.build()?;
+        let mut properties = build(given.properties.unwrap_or_default())?;
         if let Some(seconds) = given.expiry_seconds {
             properties = properties.int(PropertyId::MessageExpiryInterval, seconds);
         }
@@ -117,35 +82,33 @@ impl Publication {
     }
 }
 
-impl GivenProperties {
-    fn build(self) -> Result<PropertiesBuilder, String> {
-        let mut built = PropertiesBuilder::new();
-        match self.payload_format_indicator {
-            None => {}
-            Some(format @ (0 | 1)) => built = built.int(PropertyId::PayloadFormatIndicator, format.into()),
-            Some(format) => {
-                return Err(format!("payload_format_indicator is {format}; write 0 for bytes or 1 for UTF-8"));
-            }
+fn build(given: PublishedProperties) -> Result<PropertiesBuilder, String> {
+    let mut built = PropertiesBuilder::new();
+    match given.payload_format_indicator {
+        None => {}
+        Some(format @ (0 | 1)) => built = built.int(PropertyId::PayloadFormatIndicator, format.into()),
+        Some(format) => {
+            return Err(format!("payload_format_indicator is {format}; write 0 for bytes or 1 for UTF-8"));
         }
-        if let Some(text) = self.content_type {
-            check_length("content_type", text.len())?;
-            built = built.text(PropertyId::ContentType, &text);
-        }
-        if let Some(topic) = self.response_topic {
-            check_topic("response_topic", &topic)?;
-            built = built.text(PropertyId::ResponseTopic, &topic);
-        }
-        if let Some(text) = self.correlation_data_base64 {
-            let data = from_base64("correlation_data_base64", &text)?;
-            check_length("the correlation data", data.len())?;
-            built = built.binary(PropertyId::CorrelationData, &data);
-        }
-        for Object(UserProperty { name, value }) in self.user_properties.unwrap_or_default() {
-            check_length("the name or value of a user property", name.len().max(value.len()))?;
-            built = built.user(&name, &value);
-        }
-        Ok(built)
     }
+    if let Some(text) = given.content_type {
+        check_length("content_type", text.len())?;
+        built = built.text(PropertyId::ContentType, &text);
+    }
+    if let Some(topic) = given.response_topic {
+        check_topic("response_topic", &topic)?;
+        built = built.text(PropertyId::ResponseTopic, &topic);
+    }
+    if let Some(text) = given.correlation_data_base64 {
+        let data = from_base64("correlation_data_base64", &text)?;
+        check_length("the correlation data", data.len())?;
+        built = built.binary(PropertyId::CorrelationData, &data);
+    }
+    for PublishedUserProperty { name, value } in given.user_properties.unwrap_or_default() {
+        check_length("the name or value of a user property", name.len().max(value.len()))?;
+        built = built.user(&name, &value);
+    }
+    Ok(built)
 }
 
 fn check_topic(key: &str, topic: &str) -> Result<(), String> {
@@ -168,24 +131,4 @@ fn check_length(key: &str, bytes: usize) -> Result<(), String> {
 
 fn from_base64(key: &str, text: &str) -> Result<Vec<u8>, String> {
     BASE64_STANDARD.decode(text).map_err(|error| format!("{key} is no base64 with padding: {error}"))
-}
-
-impl<'de, T: Deserialize<'de>> Deserialize<'de> for Object<T> {
-    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Object<T>, D::Error> {
-        struct Fields<T>(std::marker::PhantomData<T>);
-
-        impl<'de, T: Deserialize<'de>> Visitor<'de> for Fields<T> {
-            type Value = T;
-
-            fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                f.write_str("an object")
-            }
-
-            fn visit_map<A: MapAccess<'de>>(self, fields: A) -> Result<T, A::Error> {
-                T::deserialize(MapAccessDeserializer::new(fields))
-            }
-        }
-
-        deserializer.deserialize_map(Fields(std::marker::PhantomData)).map(Object)
-    }
 }

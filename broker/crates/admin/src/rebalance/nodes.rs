@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use axum::response::Response;
+use mqtt_admin_api::rebalance::{RebalanceRun, RunState};
 use mqtt_cluster::control::state::MemberState;
 use mqtt_frontend::worker::{AdminRequest, CandidatesWanted, RebalanceRequest};
 use serde::{Deserialize, Serialize};
 
-use super::run::{Run, RunState};
 use crate::limits::SEARCH_SLOTS_MAX;
-use crate::members::{Gathered, List, Part, Question, ask_workers, gather, text};
+use crate::members::{Gathered, List, Part, Question, ask_workers, gather};
 use crate::{Shared, health};
 
 /// A question that every node answers with one [`Report`].
@@ -33,7 +33,7 @@ struct Report {
     /// Because of this question.
     disconnected: u64,
     not_ready: Option<String>,
-    run: Option<Run>,
+    run: Option<RebalanceRun>,
 }
 
 /// The reports of all nodes.
@@ -47,21 +47,17 @@ pub(super) struct Nodes {
     /// Why no client may be moved now.
     pub obstacle: Option<String>,
     /// The oldest rebalance that runs, or else the one that has ended last.
-    pub run: Option<Run>,
+    pub run: Option<RebalanceRun>,
 }
 
 impl Nodes {
     pub(super) async fn ask(shared: &Arc<Shared>, question: MemberQuestion) -> Result<Nodes, Response> {
-        let by_name = List::by(|item| text(item, "node"));
-        let Gathered { items, mut missing, .. } =
+        let by_name = List::by(|report: &Report| report.node.clone());
+        let Gathered { items: mut reports, mut missing, .. } =
             gather(shared, Question::Rebalance(question), usize::MAX, by_name).await?;
-        let mut reports = Vec::new();
-        for item in &items {
-            match Report::deserialize(item) {
-                Ok(report) => reports.push(report),
-                Err(_) => missing.push(text(item, "node")),
-            }
-        }
+        // A rebalance in a state of a newer release may still be moving clients.
+        let is_unclear = |report: &mut Report| report.run.as_ref().is_some_and(|run| run.state == RunState::Unknown);
+        missing.extend(reports.extract_if(.., is_unclear).map(|report| report.node));
         let runs = || reports.iter().filter_map(|report| report.run.as_ref());
         let running = runs().filter(|run| run.state == RunState::Running).min_by_key(|run| run.started_at_ms);
         Ok(Nodes {

@@ -1,16 +1,14 @@
 //! A rebalance that this node runs: each round disconnects some clients at the allowed rate, and waits until they are back.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use mqtt_admin_api::rebalance::{RebalanceRun, RebalanceSettings, RunState};
 use mqtt_frontend::worker::CandidatesWanted;
 use mqtt_runtime::mutex::lock;
-use serde::{Deserialize, Serialize};
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep};
 
-use super::Settings;
 use super::nodes::{MemberQuestion, Nodes};
 use super::rounds::{Rounds, is_balanced, noise, surplus};
 use crate::Shared;
@@ -26,62 +24,35 @@ const CANDIDATES_WAIT: Duration = Duration::from_secs(3);
 
 const REMEDY: &str = "try again when `mqtt-broker ctl status` shows all nodes ready";
 
-/// A rebalance, as the API shows it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Run {
-    /// The node that runs it.
-    node: String,
-    pub state: RunState,
-    /// Why it has ended.
-    message: String,
-    settings: Settings,
-    pub started_at_ms: u64,
-    pub ended_at_ms: Option<u64>,
-    /// The connections of each node at its start.
-    before: BTreeMap<String, u64>,
-    disconnects: u64,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum RunState {
-    Running,
-    Balanced,
-    /// By a request, or by a change of the cluster.
-    Stopped,
-    /// Because of the clients or their load balancer, so another attempt would fail too.
-    Failed,
-}
-
 /// The last rebalance that this node has begun, and its task.
 #[derive(Default)]
-pub(crate) struct OwnRun(Mutex<Option<(Run, AbortHandle)>>);
+pub(crate) struct OwnRun(Mutex<Option<(RebalanceRun, AbortHandle)>>);
 
 /// The last state of a rebalance, and its message.
 type End = (RunState, String);
 
 struct Task {
     shared: Arc<Shared>,
-    settings: Settings,
+    settings: RebalanceSettings,
     own_name: String,
     /// All nodes at the start.
     names: Vec<String>,
 }
 
 /// Begins a rebalance, or says why not.
-pub(super) fn begin(shared: &Arc<Shared>, settings: Settings, nodes: &Nodes) -> Result<Run, String> {
+pub(super) fn begin(shared: &Arc<Shared>, settings: RebalanceSettings, nodes: &Nodes) -> Result<RebalanceRun, String> {
     if let Some(obstacle) = &nodes.obstacle {
         return Err(format!("no client is moved while {obstacle}; {REMEDY}"));
     }
     let own_name = shared.node.cluster.status.borrow().name.clone();
     let mut own = lock(&shared.rebalance.0);
     let running = nodes.run.iter().chain(own.iter().map(|(run, _)| run)).find(|run| run.state == RunState::Running);
-    if let Some(Run { node, .. }) = running {
+    if let Some(RebalanceRun { node, .. }) = running {
         return Err(format!("{node} already runs a rebalance; wait for it, or use `mqtt-broker ctl rebalance --stop`"));
     }
     // Runs are ordered by their times, and the clocks of the nodes differ.
     let earliest_ms = nodes.run.as_ref().and_then(|last| last.ended_at_ms).unwrap_or_default() + 1;
-    let run = Run {
+    let run = RebalanceRun {
         node: own_name.clone(),
         state: RunState::Running,
         message: String::new(),
@@ -101,7 +72,7 @@ pub(super) fn begin(shared: &Arc<Shared>, settings: Settings, nodes: &Nodes) -> 
 }
 
 impl OwnRun {
-    pub(super) fn last(&self) -> Option<Run> {
+    pub(super) fn last(&self) -> Option<RebalanceRun> {
         lock(&self.0).as_ref().map(|(run, _)| run.clone())
     }
 
@@ -166,7 +137,7 @@ impl Task {
 
     /// Has each node disconnect its quota, and counts the clients. Those that have connected since `progress_at` go last.
     async fn disconnect(&self, quotas: &[u64], progress_at: Instant) -> Result<u64, End> {
-        let Settings { rate, persistent_only, .. } = self.settings;
+        let RebalanceSettings { rate, persistent_only, .. } = self.settings;
         let mut disconnected = 0;
         for (node, mut quota) in self.names.iter().zip(quotas.iter().copied()) {
             while quota > 0 {
@@ -216,7 +187,7 @@ impl Task {
         match (&nodes.obstacle, &nodes.run) {
             (Some(obstacle), _) => Err(stopped(obstacle)),
             _ if nodes.names != self.names => Err(stopped("a node has joined or left")),
-            (_, Some(Run { node, .. })) if *node != self.own_name => {
+            (_, Some(RebalanceRun { node, .. })) if *node != self.own_name => {
                 Err((RunState::Stopped, format!("{node} has begun a rebalance at the same time")))
             }
             _ => Ok(nodes),

@@ -12,19 +12,20 @@ use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::future::join_all;
+use mqtt_admin_api::retained::{CountQuery, Matching, RetainedCount};
+use mqtt_admin_api::sessions::Deleted;
 use mqtt_cluster::node::api::ClusterRequest;
 use mqtt_cluster::node::retained::{RetainedSearch, Searched};
 use mqtt_model::identity::ShardId;
 use mqtt_shard::RetainedPosition;
-use serde::Deserialize;
-use serde_json::json;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{everything, plain};
+use crate::audit::Audited;
 use crate::limits::{RETAINED_DELETE_TIME, RETAINED_DELETES_MAX, RETAINED_REQUEST_WAIT, RETAINED_SEARCH_WAIT};
 use crate::members::ask_cluster;
 use crate::topics::{MemberQuestion, ask_nodes};
-use crate::{Audited, Shared, refuse};
+use crate::{Shared, refuse};
 
 /// The pause before shards are asked again that have no leader.
 const LEADER_PAUSE: Duration = Duration::from_millis(100);
@@ -33,14 +34,10 @@ const NO_ANSWER: &str = "a shard has not answered in time; see `mqtt-broker ctl 
 const NO_MAJORITY: &str =
     "this node is not in touch with a majority of the cluster; `mqtt-broker ctl status` says which nodes to start";
 
-#[derive(Deserialize)]
-pub(super) struct Wanted {
-    filter: Option<String>,
-}
-
-type Asked = Result<Query<Wanted>, QueryRejection>;
-
-pub(super) async fn count(State(shared): State<Arc<Shared>>, wanted: Asked) -> Response {
+pub(super) async fn count(
+    State(shared): State<Arc<Shared>>,
+    wanted: Result<Query<CountQuery>, QueryRejection>,
+) -> Response {
     let filter = wanted.ok().map(|Query(wanted)| wanted.filter.unwrap_or_else(everything));
     let Some(filter) = filter.filter(|filter| plain(filter)) else {
         return refuse(StatusCode::BAD_REQUEST, "write ?filter=FILTER, with a percent-encoded topic filter: # is %23");
@@ -56,7 +53,7 @@ pub(super) async fn count(State(shared): State<Arc<Shared>>, wanted: Asked) -> R
         }
     };
     match timeout(RETAINED_REQUEST_WAIT, counted).await.unwrap_or_else(|_| Err(NO_ANSWER.to_owned())) {
-        Ok(count) => Json(json!({ "count": count })).into_response(),
+        Ok(count) => Json(RetainedCount { count }).into_response(),
         Err(why) => {
             refuse(StatusCode::SERVICE_UNAVAILABLE, &format!("the number of retained messages is unknown: {why}"))
         }
@@ -64,15 +61,18 @@ pub(super) async fn count(State(shared): State<Arc<Shared>>, wanted: Asked) -> R
 }
 
 /// Deletes for a while. Subscribers are not told.
-pub(super) async fn end(State(shared): State<Arc<Shared>>, wanted: Asked) -> Response {
-    let Some(filter) = wanted.ok().and_then(|Query(wanted)| wanted.filter).filter(|filter| plain(filter)) else {
+pub(super) async fn end(
+    State(shared): State<Arc<Shared>>,
+    wanted: Result<Query<Matching>, QueryRejection>,
+) -> Response {
+    let Some(filter) = wanted.ok().map(|Query(wanted)| wanted.filter).filter(|filter| plain(filter)) else {
         let what = "say which retained messages to delete: write ?filter=FILTER, with a percent-encoded topic filter: # is %23";
         return refuse(StatusCode::BAD_REQUEST, what);
     };
     let (mut search, mut deleted) = (Search::new(&shared, filter, true), 0);
     let ended = timeout(RETAINED_REQUEST_WAIT, delete_some(&mut search, &mut deleted)).await;
     let mut response = match ended.unwrap_or_else(|_| Err(NO_ANSWER.to_owned())) {
-        Ok(more) => Json(json!({ "deleted": deleted, "more": more })).into_response(),
+        Ok(more) => Json(Deleted { deleted, more }).into_response(),
         Err(why) => {
             let what = format!("at least {deleted} retained messages are deleted, and others may be left: {why}");
             refuse(StatusCode::SERVICE_UNAVAILABLE, &what)

@@ -9,32 +9,14 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use futures_util::future::join_all;
+use mqtt_admin_api::retained::{NewRetained, RetainedBatch};
 use mqtt_cluster::node::api::ClusterRequest;
 use mqtt_model::message::{Message, MessageFields, QoS};
 use mqtt_model::protocol::{Packet, Properties, Publish, Version, decode, valid_topic_name};
-use serde::Deserialize;
 
 use crate::limits::{ADMIN_PAGE_MAX, LARGEST_PACKET_BYTES};
 use crate::members::ask_cluster;
 use crate::{Shared, large_bodies, refuse};
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Batch {
-    retained: Vec<Given>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Given {
-    topic: String,
-    payload: String,
-    #[serde(default)]
-    qos: u8,
-    #[serde(default)]
-    properties: String,
-    expiry_seconds: Option<u32>,
-}
 
 pub(crate) async fn store(State(shared): State<Arc<Shared>>, body: Bytes) -> Response {
     let Some(now_ms) = shared.node.clock.known_cluster_ms() else {
@@ -63,7 +45,7 @@ pub(crate) async fn store(State(shared): State<Arc<Shared>>, body: Bytes) -> Res
 
 /// The messages of a body, if all are valid.
 fn messages(body: &[u8], now_ms: u64) -> Result<Vec<Message>, String> {
-    let Batch { retained } = large_bodies::json(body).map_err(|error| {
+    let RetainedBatch { retained } = large_bodies::json(body).map_err(|error| {
         format!(r#"the body is no list of messages: {error}; send {{"retained": [{{"topic": "a", "payload": "BASE64", "qos": 1}}]}}"#)
     })?;
     if retained.len() > ADMIN_PAGE_MAX {
@@ -73,7 +55,7 @@ fn messages(body: &[u8], now_ms: u64) -> Result<Vec<Message>, String> {
     retained.into_iter().enumerate().map(checked).collect()
 }
 
-fn message(given: Given, now_ms: u64) -> Result<Message, String> {
+fn message(given: NewRetained, now_ms: u64) -> Result<Message, String> {
     let topic = given.topic.as_str();
     if !valid_topic_name(topic) || topic.len() > usize::from(u16::MAX) || topic.split('/').next() == Some("$SYS") {
         return Err("the topic is invalid; write a topic name without wildcards, outside of $SYS".to_owned());

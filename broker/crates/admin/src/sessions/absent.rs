@@ -10,34 +10,25 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
+use mqtt_admin_api::sessions::{self, AbsentQuery, Deleted};
 use mqtt_cluster::node::api::SessionRequest;
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ShardId;
 use mqtt_shard::{AbsentSessions, AbsentWanted};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::{MemberQuestion, ask_host, ask_leaders};
-use crate::{Audited, Shared, refuse};
+use crate::audit::Audited;
+use crate::limits::PATTERN_LENGTH_MAX;
+use crate::{Shared, refuse};
 
 /// Client ids that a count names.
 const EXAMPLES_MAX: usize = 5;
-/// Characters of a pattern, which is compared with every absent session.
-const PATTERN_LENGTH_MAX: usize = 256;
 /// A node searches so often within the longest absence, within the following bounds.
 const SEARCHES_PER_ABSENCE: u32 = 20;
 const SEARCH_INTERVAL_MIN: Duration = Duration::from_secs(1);
 const SEARCH_INTERVAL_MAX: Duration = Duration::from_secs(60);
-
-/// A misspelt key is refused, because it would select more sessions than were meant.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Selection {
-    absent_seconds: u32,
-    client_id: Option<String>,
-    as_of: Option<u64>,
-}
 
 /// What one node has found.
 #[derive(Serialize, Deserialize)]
@@ -48,32 +39,33 @@ pub(super) struct Found {
 
 pub(super) async fn count(
     State(shared): State<Arc<Shared>>,
-    query: Result<Query<Selection>, QueryRejection>,
-) -> Result<Json<Value>, Response> {
+    query: Result<Query<AbsentQuery>, QueryRejection>,
+) -> Result<Json<sessions::AbsentSessions>, Response> {
     let (wanted, as_of) = read_selection(&shared, query)?;
     let found = find_everywhere(&shared, AbsentWanted { counts_all: true, ..wanted }).await?;
     let sum = |figure: fn(&AbsentSessions) -> usize| found.iter().map(figure).sum::<usize>();
-    let mut examples: Vec<_> = found.iter().flat_map(|part| &part.batch).map(|(client_id, _)| client_id).collect();
+    let mut examples: Vec<_> =
+        found.iter().flat_map(|part| &part.batch).map(|(client_id, _)| client_id.to_string()).collect();
     examples.sort();
     examples.truncate(EXAMPLES_MAX);
-    Ok(Json(json!({
-        "count": sum(|part| part.count),
-        "queued_messages": sum(|part| part.queued_messages),
-        "queued_bytes": sum(|part| part.queued_bytes),
-        "examples": examples,
-        "as_of": as_of,
-    })))
+    Ok(Json(sessions::AbsentSessions {
+        count: sum(|part| part.count),
+        queued_messages: sum(|part| part.queued_messages),
+        queued_bytes: sum(|part| part.queued_bytes),
+        examples,
+        as_of,
+    }))
 }
 
 pub(super) async fn delete(
     State(shared): State<Arc<Shared>>,
-    query: Result<Query<Selection>, QueryRejection>,
+    query: Result<Query<AbsentQuery>, QueryRejection>,
 ) -> Result<Response, Response> {
     let found = find_everywhere(&shared, read_selection(&shared, query)?.0).await?;
     let more = found.iter().any(AbsentSessions::is_batch_full);
     let batch = found.into_iter().flat_map(|part| part.batch).collect();
     let deleted = ask_host(&shared, |answer| SessionRequest::DeleteAbsent(batch, answer)).await?;
-    let mut response = Json(json!({ "deleted": deleted, "more": more })).into_response();
+    let mut response = Json(Deleted { deleted, more }).into_response();
     response.extensions_mut().insert(Audited(format!("deleted {deleted} of the absent sessions")));
     Ok(response)
 }
@@ -146,7 +138,7 @@ async fn find_everywhere(shared: &Arc<Shared>, wanted: AbsentWanted) -> Result<V
 #[expect(clippy::result_large_err, reason = "the error is the answer")]
 fn read_selection(
     shared: &Shared,
-    query: Result<Query<Selection>, QueryRejection>,
+    query: Result<Query<AbsentQuery>, QueryRejection>,
 ) -> Result<(AbsentWanted, u64), Response> {
     let fits = |pattern: &String| (1..=PATTERN_LENGTH_MAX).contains(&pattern.chars().count());
     let Some(Query(selection)) = query.ok().filter(|query| query.client_id.as_ref().is_none_or(fits)) else {

@@ -7,27 +7,18 @@ use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
-use axum::response::{IntoResponse as _, Response};
+use axum::response::Response;
+use mqtt_admin_api::sessions::{Session, SessionPage, SessionQuery, SessionSort};
 use mqtt_cluster::node::api::{ClusterRequest, LedSessions, SessionRequest};
 use mqtt_model::identity::ShardId;
-use mqtt_shard::{ListedSession, SessionList, SessionOrder, SessionsWanted};
-use serde::Deserialize;
+use mqtt_shard::{ListedSession, SessionList, SessionOrder, SessionsWanted, StoredSession};
 use serde_json::json;
 
 use super::{MemberQuestion, ask_host, ask_leaders};
-use crate::clients::size;
 use crate::limits::ADMIN_PAGE_MAX;
 use crate::members::ask_cluster;
+use crate::pages::size;
 use crate::{Shared, refuse};
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub(super) struct Listing {
-    search: String,
-    sort: SessionOrder,
-    after: String,
-    limit: Option<usize>,
-}
 
 /// Sessions with their ranks, and the shards whose sessions are not among them.
 struct Found {
@@ -37,15 +28,22 @@ struct Found {
 
 pub(super) async fn list(
     State(shared): State<Arc<Shared>>,
-    query: Result<Query<Listing>, QueryRejection>,
-) -> Result<Response, Response> {
+    query: Result<Query<SessionQuery>, QueryRejection>,
+) -> Result<Json<SessionPage>, Response> {
     let query = query.ok().and_then(|Query(query)| Some((size(query.limit)?, query)));
-    let Some((limit, Listing { search, sort: order, after, .. })) = query else {
+    let Some((limit, SessionQuery { search, sort, after, .. })) = query else {
         let what = format!(
             "write ?search=TEXT&sort=KEY&after=NEXT&limit=N, with a limit from 1 to {ADMIN_PAGE_MAX}; sort is client_id, \
              queued_messages, queued_bytes, dropped_messages or oldest_message_at_ms"
         );
         return Err(refuse(StatusCode::BAD_REQUEST, &what));
+    };
+    let order = match sort.unwrap_or(SessionSort::ClientId) {
+        SessionSort::ClientId => SessionOrder::ClientId,
+        SessionSort::QueuedMessages => SessionOrder::QueuedMessages,
+        SessionSort::QueuedBytes => SessionOrder::QueuedBytes,
+        SessionSort::DroppedMessages => SessionOrder::DroppedMessages,
+        SessionSort::OldestMessageAtMs => SessionOrder::OldestMessageAtMs,
     };
     let Some(after) = read_cursor(order, &after) else {
         let what =
@@ -61,15 +59,15 @@ pub(super) async fn list(
     // A shard may have changed its leader during the search.
     let mut seen = BTreeSet::new();
     sessions.retain(|(_, session)| seen.insert(session.stored.client_id.clone()));
-    let sessions: Vec<_> = sessions.into_iter().map(|(_, session)| by_wall_clock(&shared, session)).collect();
+    let sessions: Vec<_> = sessions.into_iter().map(|(_, session)| shown(&shared, session)).collect();
     let missing: Vec<String> = missing.iter().map(|shard| format!("shard {}", shard.0)).collect();
-    Ok(Json(json!({ "sessions": sessions, "next": next, "missing": missing })).into_response())
+    Ok(Json(SessionPage { sessions, next, missing }))
 }
 
 /// The stored session of a client id, if this node leads its shard.
-pub(crate) async fn stored_session(shared: &Shared, client_id: String) -> Result<Option<ListedSession>, Response> {
+pub(crate) async fn stored_session(shared: &Shared, client_id: String) -> Result<Option<Session>, Response> {
     let session = ask_host(shared, |answer| SessionRequest::Describe(client_id.into(), answer)).await?;
-    Ok(session.map(|session| by_wall_clock(shared, session)))
+    Ok(session.map(|session| shown(shared, session)))
 }
 
 async fn find(shared: &Arc<Shared>, wanted: SessionsWanted) -> Result<Found, Response> {
@@ -97,8 +95,33 @@ async fn find(shared: &Arc<Shared>, wanted: SessionsWanted) -> Result<Found, Res
     Ok(found)
 }
 
-fn by_wall_clock(shared: &Shared, session: ListedSession) -> ListedSession {
-    ListedSession { expires_at_ms: session.expires_at_ms.map(|at_ms| shared.node.clock.wall_at_ms(at_ms)), ..session }
+fn shown(shared: &Shared, ListedSession { stored, expires_at_ms }: ListedSession) -> Session {
+    let StoredSession {
+        client_id,
+        connected,
+        session_expiry_seconds,
+        subscriptions,
+        queued_messages,
+        queued_bytes,
+        oldest_message_at_ms,
+        dropped_messages,
+        waits_for,
+        queue_class,
+    } = stored;
+    Session {
+        client_id: client_id.to_string(),
+        connected,
+        session_expiry_seconds,
+        expires_at_ms: expires_at_ms.map(|at_ms| shared.node.clock.wall_at_ms(at_ms)),
+        subscriptions,
+        queued_messages,
+        queued_bytes,
+        oldest_message_at_ms,
+        dropped_messages,
+        // The shard does not export this type, whose values have the names of the API.
+        waits_for: serde_json::from_value(json!(waits_for)).unwrap_or_default(),
+        queue_class,
+    }
 }
 
 /// The `next` of a page that ends with this session.

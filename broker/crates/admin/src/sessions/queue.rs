@@ -7,17 +7,21 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
+use mqtt_admin_api::clients::OfClient;
+use mqtt_admin_api::sessions::{
+    DropQuery, Dropped, SessionMessage, SessionMessagePage, SessionMessageQuery, SessionPurged,
+};
 use mqtt_cluster::node::api::{Peek, SessionRequest};
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::{Outcome, PeekedMessage, QueuePlace, QueuedId, Removal};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
-use super::{MemberQuestion, Named, ask_host, ask_leaders, no_session, unnamed};
-use crate::clients::size;
+use super::{MemberQuestion, ask_host, ask_leaders, no_session, unnamed};
+use crate::audit::Audited;
 use crate::limits::{ADMIN_PAGE_MAX, MEMBER_ANSWER_BYTES_MAX};
-use crate::message::ShownMessage;
-use crate::{Audited, Shared, refuse};
+use crate::message::show;
+use crate::pages::size;
+use crate::{Shared, refuse};
 
 /// Bytes of each payload on a page of messages.
 const PAYLOAD_BYTES_MAX: usize = 4 << 10;
@@ -34,37 +38,15 @@ pub(crate) struct MessagesWanted {
 /// The answer of that leader; without a page if there is no such session.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Peeked {
-    page: Option<MessagePage>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct MessagePage {
-    messages: Vec<Value>,
-    next: Option<String>,
-    queued_messages: usize,
-}
-
-#[derive(Deserialize)]
-pub(super) struct PeekQuery {
-    client_id: String,
-    #[serde(default)]
-    after: String,
-    limit: Option<usize>,
-    id: Option<String>,
-}
-
-#[derive(Deserialize)]
-pub(super) struct DropQuery {
-    client_id: String,
-    id: Option<String>,
+    page: Option<SessionMessagePage>,
 }
 
 pub(super) async fn peek(
     State(shared): State<Arc<Shared>>,
-    query: Result<Query<PeekQuery>, QueryRejection>,
+    query: Result<Query<SessionMessageQuery>, QueryRejection>,
 ) -> Result<Response, Response> {
     let query = query.ok().and_then(|Query(query)| Some((size(query.limit)?, query)));
-    let Some((count, PeekQuery { client_id, after, id, .. })) = query else {
+    let Some((count, SessionMessageQuery { client_id, after, id, .. })) = query else {
         let what = format!("write ?client_id=ID&after=NEXT&limit=N, with a limit from 1 to {ADMIN_PAGE_MAX}");
         return Err(refuse(StatusCode::BAD_REQUEST, &what));
     };
@@ -76,12 +58,12 @@ pub(super) async fn peek(
     };
     let wanted = MessagesWanted { client_id, from: id.place, count: 1, payload_bytes_max: usize::MAX };
     let page = ask_leader(&shared, wanted).await?;
-    if page.messages.first().is_none_or(|first| first["id"] != id.to_string()) {
+    if page.messages.first().is_none_or(|first| first.id != id.to_string()) {
         let what =
             format!("message {id} has left the queue, or has moved up and has a new id; list the messages again");
         return Err(refuse(StatusCode::NOT_FOUND, &what));
     }
-    Ok(Json(MessagePage { next: None, ..page }).into_response())
+    Ok(Json(SessionMessagePage { next: None, ..page }).into_response())
 }
 
 pub(super) async fn drop_first(
@@ -96,16 +78,17 @@ pub(super) async fn drop_first(
                 format!("message {id} is not the first of the queue, and nothing is dropped; list the messages again");
             Err(refuse(StatusCode::CONFLICT, &what))
         }
-        (dropped, _) => Ok(removed("dropped", dropped)),
+        (dropped, _) => Ok(removed("dropped", dropped, Dropped { dropped })),
     }
 }
 
 pub(super) async fn purge(
     State(shared): State<Arc<Shared>>,
-    query: Result<Query<Named>, QueryRejection>,
+    query: Result<Query<OfClient>, QueryRejection>,
 ) -> Result<Response, Response> {
-    let Ok(Query(Named { client_id })) = query else { return Err(unnamed()) };
-    Ok(removed("purged", remove(&shared, client_id, Removal::All).await?))
+    let Ok(Query(OfClient { client_id })) = query else { return Err(unnamed()) };
+    let purged = remove(&shared, client_id, Removal::All).await?;
+    Ok(removed("purged", purged, SessionPurged { purged }))
 }
 
 /// Reads a queue, if this node leads its shard.
@@ -119,9 +102,9 @@ pub(super) async fn read(shared: &Shared, wanted: MessagesWanted) -> Result<Opti
         };
     let (mut messages, mut bytes, clock) = (Vec::new(), 0, &shared.node.clock);
     for PeekedMessage { id, message, stored_at_ms, in_flight } in &found {
-        let mut shown = json!(ShownMessage::of(message, Some(*stored_at_ms), payload_bytes_max, clock));
-        (shown["id"], shown["in_flight"]) = (id.to_string().into(), (*in_flight).into());
-        bytes += shown.to_string().len();
+        let message = show(message, Some(*stored_at_ms), payload_bytes_max, clock);
+        let shown = SessionMessage { id: id.to_string(), in_flight: *in_flight, message };
+        bytes += serde_json::to_vec(&shown).map_or(0, |encoded| encoded.len());
         if bytes > MEMBER_ANSWER_BYTES_MAX && !messages.is_empty() {
             break;
         }
@@ -129,10 +112,10 @@ pub(super) async fn read(shared: &Shared, wanted: MessagesWanted) -> Result<Opti
     }
     let last = found[..messages.len()].last().filter(|_| has_more || messages.len() < found.len());
     let next = last.map(|last| last.id.to_string());
-    Ok(Some(Peeked { page: Some(MessagePage { messages, next, queued_messages }) }))
+    Ok(Some(Peeked { page: Some(SessionMessagePage { messages, next, queued_messages }) }))
 }
 
-async fn ask_leader(shared: &Arc<Shared>, wanted: MessagesWanted) -> Result<MessagePage, Response> {
+async fn ask_leader(shared: &Arc<Shared>, wanted: MessagesWanted) -> Result<SessionMessagePage, Response> {
     let Some(Peeked { page }) = ask_leaders(shared, MemberQuestion::Peek(wanted)).await?.pop() else {
         let what = "no leader of the session's shard has answered, and nothing is changed; try again, or see in `mqtt-broker ctl \
                     status` which nodes to start or upgrade";
@@ -161,10 +144,10 @@ async fn remove(shared: &Arc<Shared>, client_id: String, removal: Removal) -> Re
     }
 }
 
-fn removed(key: &str, count: Option<u64>) -> Response {
-    let mut response = Json(json!({ key: count })).into_response();
+fn removed(verb: &str, count: Option<u64>, answer: impl Serialize) -> Response {
+    let mut response = Json(answer).into_response();
     if let Some(count) = count {
-        response.extensions_mut().insert(Audited(format!("{key} {count} of the session's messages")));
+        response.extensions_mut().insert(Audited(format!("{verb} {count} of the session's messages")));
     }
     response
 }

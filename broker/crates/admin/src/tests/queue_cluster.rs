@@ -6,6 +6,7 @@ use std::sync::MutexGuard;
 
 use mqtt_cluster::node::api::{QueueError, QueueRequest};
 use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_runtime::mutex::lock;
 use mqtt_shard::Outcome;
 use mqtt_shard::message_queue::{
     Catalog, Change, GroupStatus, MessageId, MessagePage, PartitionId, PartitionStatus, Query, QueryAnswer,

@@ -103,3 +103,20 @@ async fn absent_sessions_are_deleted_only_by_a_clear_request_that_all_shards_ans
     let older = start(Status { cluster_version: ClusterVersion::V4, ..healthy() }, None).await;
     assert_eq!(ask(older, "DELETE /api/v1/absent-sessions?absent_seconds=1", "").await.0, 409);
 }
+
+#[tokio::test]
+async fn stored_sessions_are_listed_page_by_page_and_ended() {
+    let address = start(healthy(), None).await;
+    let (code, body) = ask(address, "GET /api/v1/sessions?limit=2", "").await;
+    let page: serde_json::Value = serde_json::from_str(&body).unwrap();
+    assert_eq!((code, &page["next"]), (200, &"b".into()), "{body}");
+    assert_eq!(page["sessions"][0]["client_id"], "a");
+    assert_eq!(page["sessions"][1]["queued_messages"], 2);
+    assert_eq!(page["missing"], serde_json::json!(["shard 3"]));
+    let (_, body) = ask(address, "GET /api/v1/sessions?after=b", "").await;
+    let page: serde_json::Value = serde_json::from_str(&body).unwrap();
+    assert_eq!((page["sessions"].as_array().unwrap().len(), page["next"].is_null()), (1, true), "{body}");
+    assert_eq!(ask(address, "GET /api/v1/sessions?limit=0", "").await.0, 400);
+    assert_eq!(ask(address, "DELETE /api/v1/sessions/a", "").await.0, 204);
+    assert_eq!(ask(address, "DELETE /api/v1/sessions/z", "").await.0, 404);
+}

@@ -8,45 +8,39 @@ use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
-use axum::response::{IntoResponse as _, Response};
+use axum::response::Response;
+use mqtt_admin_api::topics::{BusiestQuery, BusiestTopics, BusyTopic, TopicSort};
 use mqtt_frontend::worker::{AdminRequest, TopicOrder, TopicRate, TopicsRequest};
-use serde::Deserialize;
-use serde_json::{Value, json};
 
 use super::{MemberQuestion, ask_nodes, rounded};
 use crate::limits::{ADMIN_PAGE_MAX, MEMBER_ANSWER_BYTES_MAX};
 use crate::members::ask_workers;
-use crate::retained::page_max;
+use crate::pages::size;
 use crate::{Shared, refuse};
 
 type Rates = Vec<(Arc<str>, TopicRate)>;
 
-#[derive(Deserialize)]
-pub(super) struct Wanted {
-    #[serde(default)]
-    sort: TopicOrder,
-    #[serde(default = "page_max")]
-    limit: usize,
-}
-
 pub(super) async fn list(
     State(shared): State<Arc<Shared>>,
-    wanted: Result<Query<Wanted>, QueryRejection>,
-) -> Result<Response, Response> {
-    let wanted = wanted.ok().map(|Query(wanted)| wanted).filter(|wanted| (1..=ADMIN_PAGE_MAX).contains(&wanted.limit));
-    let Some(Wanted { sort, limit }) = wanted else {
+    wanted: Result<Query<BusiestQuery>, QueryRejection>,
+) -> Result<Json<BusiestTopics>, Response> {
+    let Some((sort, limit)) = wanted.ok().and_then(|Query(wanted)| Some((wanted.sort, size(wanted.limit)?))) else {
         let what = format!(
             "write ?sort=messages_per_second or ?sort=bytes_per_second, and &limit=N with a limit from 1 to {ADMIN_PAGE_MAX}"
         );
         return Err(refuse(StatusCode::BAD_REQUEST, &what));
     };
-    let (lists, missing) = ask_nodes::<Rates>(&shared, MemberQuestion::Busiest(sort)).await?;
-    let shown = |(topic, rate): (Arc<str>, TopicRate)| {
-        let [messages, bytes] = [rate.messages_per_second, rate.bytes_per_second].map(rounded);
-        json!({ "topic": topic, "messages_per_second": messages, "bytes_per_second": bytes })
+    let sort = match sort {
+        None | Some(TopicSort::MessagesPerSecond) => TopicOrder::MessagesPerSecond,
+        Some(TopicSort::BytesPerSecond) => TopicOrder::BytesPerSecond,
     };
-    let topics: Vec<Value> = first(lists, sort, limit).into_iter().map(shown).collect();
-    Ok(Json(json!({ "topics": topics, "missing": missing })).into_response())
+    let (lists, missing) = ask_nodes::<Rates>(&shared, MemberQuestion::Busiest(sort)).await?;
+    let shown = |(topic, rate): (Arc<str>, TopicRate)| BusyTopic {
+        topic: topic.to_string(),
+        messages_per_second: rounded(rate.messages_per_second),
+        bytes_per_second: rounded(rate.bytes_per_second),
+    };
+    Ok(Json(BusiestTopics { topics: first(lists, sort, limit).into_iter().map(shown).collect(), missing }))
 }
 
 pub(super) async fn of_node(shared: &Shared, order: TopicOrder) -> Result<Rates, Response> {

@@ -7,31 +7,22 @@ use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use axum::{Extension, Json};
+use mqtt_admin_api::topics::{FoundTopic, FoundTopics, SearchQuery};
 use mqtt_model::protocol::parse_filter;
 use mqtt_model::trie::{LevelList, LevelPage, Trie};
-use serde::Deserialize;
-use serde_json::{Value, json};
 
 use super::scan::{Scanner, Sighting};
 use crate::limits::ADMIN_PAGE_MAX;
-use crate::retained::page_max;
+use crate::pages::size;
 use crate::{Shared, refuse};
-
-#[derive(Deserialize)]
-pub(super) struct Wanted {
-    #[serde(default)]
-    text: String,
-    after: Option<String>,
-    #[serde(default = "page_max")]
-    limit: usize,
-}
 
 pub(super) async fn list(
     State(shared): State<Arc<Shared>>,
     Extension(scanner): Extension<Arc<Scanner>>,
-    wanted: Result<Query<Wanted>, QueryRejection>,
-) -> Result<Json<Value>, Response> {
-    let Ok(Query(Wanted { text, after, limit: limit @ 1..=ADMIN_PAGE_MAX })) = wanted else {
+    wanted: Result<Query<SearchQuery>, QueryRejection>,
+) -> Result<Json<FoundTopics>, Response> {
+    let wanted = wanted.ok().and_then(|Query(wanted)| Some((size(wanted.limit)?, wanted)));
+    let Some((limit, SearchQuery { text, after, .. })) = wanted else {
         let what = format!("write ?text=TEXT&after=NEXT&limit=N, with a limit from 1 to {ADMIN_PAGE_MAX}");
         return Err(refuse(StatusCode::BAD_REQUEST, &what));
     };
@@ -45,7 +36,8 @@ pub(super) async fn list(
         filter.for_each_match(topic, |_, ()| matches = true);
         matches
     };
-    let (mut count, mut page) = (0, LevelPage::<bool>::new(after.as_deref(), limit));
+    let (mut count, mut page) =
+        (0, LevelPage::<bool>::new(Some(after.as_str()).filter(|after| !after.is_empty()), limit));
     let visit = |sighting: Sighting<'_>| {
         if (sighting.is_first || sighting.is_retained) && is_wanted(sighting.topic) {
             count += u64::from(sighting.is_first);
@@ -56,14 +48,8 @@ pub(super) async fn list(
     };
     let coverage = scanner.scan(&shared, &text[..wildcard.unwrap_or(0)], visit).await?;
     let LevelList { levels, end } = page.into_list(|is_retained| is_retained);
-    let topics: Vec<Value> =
-        levels.iter().map(|(topic, retained)| json!({ "topic": topic, "retained": retained })).collect();
-    let next = end.and(levels.last()).map(|(topic, _)| topic);
-    Ok(Json(json!({
-        "topics": topics,
-        "count": count,
-        "next": next,
-        "missing": coverage.missing,
-        "complete": coverage.is_complete,
-    })))
+    let next = end.and(levels.last()).map(|(topic, _)| topic.clone());
+    let topics = levels.into_iter().map(|(topic, retained)| FoundTopic { topic, retained }).collect();
+    let missing = coverage.missing.into_iter().collect();
+    Ok(Json(FoundTopics { topics, count, next, missing, complete: coverage.is_complete }))
 }

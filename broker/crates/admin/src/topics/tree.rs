@@ -9,6 +9,8 @@ use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
+use mqtt_admin_api::message::Message as ShownMessage;
+use mqtt_admin_api::topics::{TopicLevel, TopicTree, TreeQuery};
 use mqtt_cluster::node::api::ClusterRequest;
 use mqtt_cluster::node::retained::RetainedRequest;
 use mqtt_frontend::worker::{AdminRequest, SeenTopic, TopicsRequest};
@@ -19,7 +21,6 @@ use mqtt_model::trie::levels::split_level;
 use mqtt_model::trie::{LevelList, LevelPage};
 use mqtt_runtime::clock::Clock;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::value::{Published, join_workers};
@@ -27,9 +28,9 @@ use super::{MemberQuestion, ask_nodes, rounded};
 use crate::limits::{
     ADMIN_PAGE_MAX, MEMBER_ANSWER_BYTES_MAX, MEMBER_ANSWER_WAIT, SEEN_PAYLOAD_BYTES_MAX, TREE_PAYLOAD_BYTES_MAX,
 };
-use crate::members::{ask_cluster, ask_workers, text};
-use crate::message::ShownMessage;
-use crate::retained::page_max;
+use crate::members::{ask_cluster, ask_workers};
+use crate::message::show;
+use crate::pages::size;
 use crate::{Shared, refuse};
 
 /// First levels with `$` whose retained messages are searched and counted.
@@ -49,8 +50,7 @@ pub(super) struct NodeLevels {
 #[derive(Default, Serialize, Deserialize)]
 struct Level {
     has_children: bool,
-    /// The schema `Message`.
-    retained: Option<Value>,
+    retained: Option<ShownMessage>,
     published: Option<Published>,
 }
 
@@ -68,7 +68,7 @@ impl OwnLevel {
             if message.properties.len() > SEEN_PAYLOAD_BYTES_MAX {
                 message.fields_mut().properties = Bytes::new();
             }
-            json!(ShownMessage::of(&message, None, TREE_PAYLOAD_BYTES_MAX, clock))
+            show(&message, None, TREE_PAYLOAD_BYTES_MAX, clock)
         });
         let published = self.seen.map(|seen| Published::of(&seen, TREE_PAYLOAD_BYTES_MAX, clock));
         Level { has_children: self.has_children, retained, published }
@@ -82,23 +82,21 @@ impl Level {
         self.published = self.published.take().into_iter().chain(other.published).reduce(Published::join);
     }
 
-    /// The schema `TopicLevel`; `None` if all that is left is the memory of a deleted retained message.
-    fn into_item(self, prefix: &str, name: &str) -> Option<Value> {
+    /// `None` if all that is left is the memory of a deleted retained message.
+    fn into_item(self, prefix: &str, name: &str) -> Option<TopicLevel> {
         let Level { has_children, mut retained, published } = self;
         let is_retained = retained.is_some();
         if let (Some(published), Some(retained)) = (&published, &mut retained) {
             published.date(retained);
         }
         let message = published.as_ref().and_then(Published::unretained).cloned().or(retained);
-        (has_children || message.is_some()).then(|| {
-            json!({
-                "name": name,
-                "topic": format!("{prefix}{name}"),
-                "has_children": has_children,
-                "retained": is_retained,
-                "message": message,
-                "messages_per_second": rounded(published.map_or(0.0, |published| published.messages_per_second)),
-            })
+        (has_children || message.is_some()).then(|| TopicLevel {
+            name: name.to_owned(),
+            topic: format!("{prefix}{name}"),
+            has_children,
+            retained: is_retained,
+            message,
+            messages_per_second: rounded(published.map_or(0.0, |published| published.messages_per_second)),
         })
     }
 }
@@ -143,24 +141,20 @@ pub(super) async fn of_node(
     Ok(NodeLevels { list: LevelList { levels, end }, shards, is_complete })
 }
 
-#[derive(Deserialize)]
+/// A query within its limits.
 pub(super) struct Wanted {
-    #[serde(default)]
     pub prefix: String,
-    #[serde(default)]
     after: String,
-    #[serde(default = "page_max")]
     pub limit: usize,
 }
 
 impl Wanted {
     #[expect(clippy::result_large_err, reason = "the error is the answer")]
-    pub(super) fn checked(wanted: Result<Query<Wanted>, QueryRejection>) -> Result<Wanted, Response> {
-        let is_valid = |Wanted { prefix, limit, .. }: &Wanted| {
-            (1..=ADMIN_PAGE_MAX).contains(limit)
-                && (prefix.is_empty() || prefix.ends_with('/') && valid_topic_name(prefix))
-        };
-        let Some(wanted) = wanted.ok().map(|Query(wanted)| wanted).filter(is_valid) else {
+    pub(super) fn checked(wanted: Result<Query<TreeQuery>, QueryRejection>) -> Result<Wanted, Response> {
+        let is_valid =
+            |Wanted { prefix, .. }: &Wanted| prefix.is_empty() || prefix.ends_with('/') && valid_topic_name(prefix);
+        let bounded = |Query(TreeQuery { prefix, after, limit })| Some(Wanted { prefix, after, limit: size(limit)? });
+        let Some(wanted) = wanted.ok().and_then(bounded).filter(is_valid) else {
             let what = format!(
                 "write ?prefix=PREFIX&after=NEXT&limit=N, with a prefix that is empty or ends with / and has no wildcards, and a \
                  limit from 1 to {ADMIN_PAGE_MAX}"
@@ -181,18 +175,9 @@ pub(super) fn next_page<T>(LevelList { levels, end }: &LevelList<T>) -> Option<S
     end.as_ref().and(levels.last()).map(|(name, _)| if name.is_empty() { "/".to_owned() } else { name.clone() })
 }
 
-/// The answer to a request.
-#[derive(Serialize)]
-struct Tree {
-    topics: Vec<Value>,
-    next: Option<String>,
-    missing: Vec<String>,
-    complete: bool,
-}
-
 pub(super) async fn list(
     State(shared): State<Arc<Shared>>,
-    wanted: Result<Query<Wanted>, QueryRejection>,
+    wanted: Result<Query<TreeQuery>, QueryRejection>,
 ) -> Result<Response, Response> {
     let mut wanted = Wanted::checked(wanted)?;
     let begun = Instant::now();
@@ -210,11 +195,11 @@ pub(super) async fn list(
 pub(super) async fn dollar_roots(shared: &Arc<Shared>) -> Result<(Vec<String>, bool), Response> {
     // `$` follows `#`, with which no topic begins.
     let tree = read(shared, &Wanted { prefix: String::new(), after: "#".to_owned(), limit: DOLLAR_ROOTS_MAX }).await?;
-    let names = tree.topics.iter().map(|level| text(level, "name")).filter(|name| name.starts_with('$')).collect();
+    let names = tree.topics.into_iter().map(|level| level.name).filter(|name| name.starts_with('$')).collect();
     Ok((names, tree.next.is_none_or(|next| !next.starts_with('$'))))
 }
 
-async fn read(shared: &Arc<Shared>, wanted: &Wanted) -> Result<Tree, Response> {
+async fn read(shared: &Arc<Shared>, wanted: &Wanted) -> Result<TopicTree, Response> {
     let (Wanted { prefix, limit, .. }, after) = (wanted, wanted.after_level());
     let question = MemberQuestion::Levels { prefix: prefix.clone(), after: after.map(str::to_owned), count: *limit };
     let (answers, mut missing) = ask_nodes::<NodeLevels>(shared, question).await?;
@@ -229,5 +214,5 @@ async fn read(shared: &Arc<Shared>, wanted: &Wanted) -> Result<Tree, Response> {
     let list = page.into_list(|level| level);
     let next = next_page(&list);
     let topics = list.levels.into_iter().filter_map(|(name, level)| level.into_item(prefix, &name)).collect();
-    Ok(Tree { topics, next, complete: complete && missing.is_empty(), missing })
+    Ok(TopicTree { topics, next, complete: complete && missing.is_empty(), missing })
 }

@@ -6,58 +6,59 @@ use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
-use axum::response::{IntoResponse as _, Response};
+use axum::response::Response;
+use mqtt_admin_api::message::Message;
+use mqtt_admin_api::topics::{OfTopic, TopicValue};
 use mqtt_frontend::worker::{AdminRequest, SeenTopic, TopicsRequest};
 use mqtt_model::protocol::valid_topic_name;
 use mqtt_runtime::clock::Clock;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 use super::{MemberQuestion, ask_nodes, rounded};
 use crate::limits::SEEN_PAYLOAD_BYTES_MAX;
 use crate::members::ask_workers;
-use crate::message::ShownMessage;
+use crate::message::show;
 use crate::{Shared, refuse, retained};
 
 /// What was last published to a topic on one node, or on several.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Published {
-    /// The schema `Message`.
-    message: Value,
+    message: Message,
     pub messages_per_second: f64,
 }
 
 impl Published {
     /// Shows at most `bytes_max` of the payload.
     pub(super) fn of(seen: &SeenTopic, bytes_max: usize, clock: &Clock) -> Published {
-        let mut message = ShownMessage::of(&seen.message, Some(seen.at_ms), bytes_max, clock);
+        let mut message = show(&seen.message, Some(seen.at_ms), bytes_max, clock);
         message.truncated |= seen.payload_bytes > seen.message.payload.len();
         message.payload.payload_bytes = seen.payload_bytes;
         message.expires_at_ms = seen.expiry_seconds.map(|seconds| seen.at_ms + u64::from(seconds) * 1000);
-        Published { message: json!(message), messages_per_second: seen.rate.messages_per_second }
+        Published { message, messages_per_second: seen.rate.messages_per_second }
     }
 
     /// Adds what another node knows.
     pub(super) fn join(mut self, other: Published) -> Published {
         self.messages_per_second += other.messages_per_second;
-        if other.message["at_ms"].as_u64() > self.message["at_ms"].as_u64() {
+        if other.message.at_ms > self.message.at_ms {
             self.message = other.message;
         }
         self
     }
 
     /// The message, unless it had the RETAIN flag. Then the shard knows better: it may have been deleted or replaced since.
-    pub(super) fn unretained(&self) -> Option<&Value> {
-        Some(&self.message).filter(|message| message["retain"] != true)
+    pub(super) fn unretained(&self) -> Option<&Message> {
+        Some(&self.message).filter(|message| !message.retain)
     }
 
     /// Gives a retained message, which is stored without its time, that of this message if they look the same.
-    pub(super) fn date(&self, retained: &mut Value) {
-        let is_alike = |key: &str| retained[key] == self.message[key];
+    pub(super) fn date(&self, retained: &mut Message) {
+        let own = &self.message;
         // Payloads that are cut may be cut at different places.
-        let has_payload = self.message["truncated"] == true || (is_alike("payload") && is_alike("payload_base64"));
-        if has_payload && ["retain", "publisher", "payload_bytes"].into_iter().all(is_alike) {
-            retained["at_ms"] = self.message["at_ms"].clone();
+        let has_payload = retained.payload == own.payload
+            || (own.truncated && retained.payload.payload_bytes == own.payload.payload_bytes);
+        if has_payload && retained.retain == own.retain && retained.publisher == own.publisher {
+            retained.at_ms = own.at_ms;
         }
     }
 }
@@ -75,15 +76,10 @@ pub(super) async fn of_node(shared: &Shared, topic: &str) -> Result<Option<Publi
     Ok(seen.map(|seen| Published::of(&seen, usize::MAX, &shared.node.clock)))
 }
 
-#[derive(Deserialize)]
-pub(super) struct Wanted {
-    topic: String,
-}
-
 pub(super) async fn describe(
     State(shared): State<Arc<Shared>>,
-    wanted: Result<Query<Wanted>, QueryRejection>,
-) -> Result<Response, Response> {
+    wanted: Result<Query<OfTopic>, QueryRejection>,
+) -> Result<Json<TopicValue>, Response> {
     let Some(topic) = wanted.ok().map(|Query(wanted)| wanted.topic).filter(|topic| valid_topic_name(topic)) else {
         let what = "write ?topic=TOPIC, with a percent-encoded topic name without wildcards";
         return Err(refuse(StatusCode::BAD_REQUEST, what));
@@ -94,18 +90,12 @@ pub(super) async fn describe(
     let stored = page.messages.pop();
     let published = published.into_iter().flatten().reduce(Published::join);
     let retained = |bytes_max| {
-        let mut shown = json!(ShownMessage::of(stored.as_ref()?, None, bytes_max, &shared.node.clock));
+        let mut shown = show(stored.as_ref()?, None, bytes_max, &shared.node.clock);
         published.iter().for_each(|published| published.date(&mut shown));
         Some(shown)
     };
     let latest = published.as_ref().and_then(Published::unretained).cloned();
     let latest = latest.or_else(|| retained(SEEN_PAYLOAD_BYTES_MAX));
-    Ok(Json(json!({
-        "topic": topic,
-        "latest": latest,
-        "retained": retained(usize::MAX),
-        "messages_per_second": rounded(published.as_ref().map_or(0.0, |published| published.messages_per_second)),
-        "missing": missing,
-    }))
-    .into_response())
+    let messages_per_second = rounded(published.as_ref().map_or(0.0, |published| published.messages_per_second));
+    Ok(Json(TopicValue { topic, latest, retained: retained(usize::MAX), messages_per_second, missing }))
 }

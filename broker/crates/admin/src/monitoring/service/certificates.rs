@@ -1,17 +1,18 @@
 //! Certificates and revocation lists that are not valid, or not for much longer.
 
 use jiff::Timestamp;
+use mqtt_admin_api::node::Fault;
 use mqtt_runtime::x509::validity::{Role, Validity};
 
-use super::Fault;
+use super::new_fault;
 use crate::monitoring::journal::shortened;
 use crate::monitoring::limits::{
     CERTIFICATE_LIFE_PARTS, CERTIFICATE_WARNING_SECONDS_MAX, CERTIFICATE_WARNING_SECONDS_MIN, NAMED_MAX,
 };
 
-pub(super) const EXPIRED: &str = "certificate_expired";
-pub(super) const NOT_YET_VALID: &str = "certificate_not_yet_valid";
-pub(super) const EXPIRING: &str = "certificate_expiring";
+const EXPIRED: &str = "certificate_expired";
+const NOT_YET_VALID: &str = "certificate_not_yet_valid";
+const EXPIRING: &str = "certificate_expiring";
 
 /// The worst faults among all that one listener, or the links, use.
 pub(super) fn faults(place: &str, all: &[Validity], now: i64) -> Vec<Fault> {
@@ -56,7 +57,7 @@ fn fault(place: &str, validity: &Validity, now: i64) -> Option<Fault> {
     let date = Timestamp::from_second(date).unwrap_or(Timestamp::MAX).strftime("%Y-%m-%d %H:%M:%S UTC");
     let effect = if kind == EXPIRING { "" } else { effect };
     let what = format!("The {thing} {:?} for {place} {state} {date}.{effect}", shortened(&validity.name));
-    Some(Fault::new(kind, kind != EXPIRING && matches!(role, Role::Leaf | Role::Issuer), what, next_step))
+    Some(new_fault(kind, kind != EXPIRING && matches!(role, Role::Leaf | Role::Issuer), what, next_step))
 }
 
 #[cfg(test)]

@@ -3,13 +3,14 @@
 //! A share of attempts would not tell: a healthy fleet stays connected and makes none, while one device with a wrong password makes
 //! them all day. So refusals that may be a client's own fault are weighed by clients, against those that are served.
 
+use mqtt_admin_api::node::Fault;
 use mqtt_frontend::client_log::Tally;
 
-use super::Fault;
+use super::new_fault;
 use crate::monitoring::journal::shortened;
 use crate::monitoring::limits::{FLEET_CLIENTS_MIN, REFUSALS_MIN, REFUSED_CLIENTS_MAX, UNCHECKED_REFUSALS_MIN};
 
-pub(super) const REFUSED: &str = "connections_refused";
+const REFUSED: &str = "connections_refused";
 
 /// The clients that are connected now.
 #[derive(Clone, Copy)]
@@ -39,7 +40,7 @@ pub(super) fn fault(place: &str, tally: &Tally, connected: Connected) -> Option<
     };
     let is_critical = (is_unchecked && tally.admitted == 0) || (may_be_fleet && serves_nobody);
     let what = format!("Most new connections to {place} are refused: {}.", shortened(&tally.why));
-    Some(Fault::new(REFUSED, is_critical, what, next_step))
+    Some(new_fault(REFUSED, is_critical, what, next_step))
 }
 
 #[cfg(test)]

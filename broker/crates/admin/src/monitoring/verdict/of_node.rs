@@ -1,8 +1,10 @@
 //! The findings that follow from what one node says of itself, with or without a majority.
 
-use super::{Finding, of_store};
+use mqtt_admin_api::monitoring::Finding;
+use mqtt_admin_api::monitoring::Severity::{Critical, Warning};
+
+use super::of_store;
 use crate::monitoring::facts::NodeFacts;
-use crate::monitoring::journal::Severity::{Critical, Warning};
 use crate::monitoring::journal::shortened;
 
 pub(super) fn findings(name: &str, node: &NodeFacts) -> Vec<Finding> {

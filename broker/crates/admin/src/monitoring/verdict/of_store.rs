@@ -1,13 +1,13 @@
 //! The findings about the store of one node.
 
-use mqtt_cluster::control::status::FillCause;
+use mqtt_admin_api::monitoring::Finding;
+use mqtt_admin_api::monitoring::Severity::{self, Critical, Warning};
+use mqtt_admin_api::node::{FillCause, LargeQueue, Outlook, QueueKind};
 use mqtt_runtime::progress::size;
 
-use super::Finding;
 use crate::monitoring::facts::{NodeFacts, Store};
-use crate::monitoring::journal::Severity::{self, Critical, Warning};
 use crate::monitoring::limits::FILL_WARNING_PERCENT;
-use crate::monitoring::outlook::{NamedQueue, QueueKind, StoreOutlook};
+use crate::monitoring::outlook::queue_words;
 
 const UNAVAILABLE: &str = "storage_unavailable";
 
@@ -48,7 +48,7 @@ pub(super) fn unknown_size(node: &NodeFacts) -> Option<Finding> {
     node.size_is_unknown.then(|| Finding::new("storage_size_unknown", Warning, what.to_owned(), next_step))
 }
 
-fn filling(percent: u64, outlook: &StoreOutlook) -> String {
+fn filling(percent: u64, outlook: &Outlook) -> String {
     let when = match outlook.seconds_until_full {
         _ if percent >= 100 => String::new(),
         Some(seconds) => format!(" at 100 %, in about {}", duration(seconds)),
@@ -61,11 +61,11 @@ fn filling(percent: u64, outlook: &StoreOutlook) -> String {
     }
 }
 
-fn shortage(kind: &'static str, severity: Severity, state: &str, outlook: &StoreOutlook) -> Finding {
+fn shortage(kind: &'static str, severity: Severity, state: &str, outlook: &Outlook) -> Finding {
     let make_room = "Enlarge it, let subscribers take their queues, or delete sessions (`mqtt-broker ctl session prune`) or retained \
                      messages.";
     let (cause, next_step) = match outlook.cause {
-        FillCause::Queues | FillCause::OwnData => ("", make_room),
+        FillCause::Queues | FillCause::OwnData | FillCause::Unknown => ("", make_room),
         FillCause::OverLimit => (
             " It holds more than its limit, because shards have moved there or were restored, or it has become smaller.",
             make_room,
@@ -79,7 +79,7 @@ fn shortage(kind: &'static str, severity: Severity, state: &str, outlook: &Store
             "End the long transaction or the replication slot that holds back VACUUM; the node goes on by itself.",
         ),
     };
-    let describe = |queue: &NamedQueue| format!("{} {} ({})", queue.kind.words(), queue.name, size(queue.bytes));
+    let describe = |queue: &LargeQueue| format!("{} {} ({})", queue_words(queue.kind), queue.name, size(queue.bytes));
     let queues = outlook.largest_queues.iter().map(describe).collect::<Vec<_>>().join(", ");
     let queues = if queues.is_empty() { queues } else { format!(" Largest queues: {queues}.") };
     let largest = outlook.largest_queues.first().filter(|_| outlook.cause == FillCause::Queues);

@@ -32,12 +32,12 @@ fn evict(cluster: &mut ClusterFacts, member: usize) {
     (cluster.under_replicated, cluster.survives) = (3, 0);
 }
 
-fn kinds(verdict: &Verdict) -> (Status, Vec<&str>) {
+fn kinds(verdict: &Health) -> (HealthStatus, Vec<&str>) {
     assert!(verdict.findings.iter().all(|finding| !finding.next_step.is_empty()));
     (verdict.status, verdict.findings.iter().map(|finding| finding.kind.as_str()).collect())
 }
 
-fn states(verdict: &Verdict) -> Vec<State> {
+fn states(verdict: &Health) -> Vec<NodeState> {
     verdict.nodes.iter().map(|node| node.state).collect()
 }
 
@@ -45,7 +45,7 @@ fn states(verdict: &Verdict) -> Vec<State> {
 fn a_cluster_and_a_single_node_are_well_and_say_what_they_survive() {
     for (names, words) in [("abc", "Survives the loss of one node"), ("a", "Single node: no failover")] {
         let verdict = judge(&healthy(names, |_| ()));
-        assert_eq!((verdict.status, verdict.summary), (Status::Ok, format!("All is well. {words}")));
+        assert_eq!((verdict.status, verdict.summary), (HealthStatus::Ok, format!("All is well. {words}")));
         assert_eq!(verdict.totals.retained_messages, Some(names.len() as u64));
     }
 }
@@ -55,18 +55,24 @@ fn without_a_majority_nothing_is_known_and_the_silent_are_named() {
     let mut facts = silence(healthy("abc", |_| ()), "bc");
     facts.nodes.insert("a".into(), NodeFacts { fill_percent: 90, ..NodeFacts::default() });
     let verdict = judge(&facts);
-    assert_eq!(kinds(&verdict), (Status::Unknown, vec!["no_majority", "storage_filling"]));
+    assert_eq!(kinds(&verdict), (HealthStatus::Unknown, vec!["no_majority", "storage_filling"]));
     assert_eq!((verdict.by_majority, &verdict.totals), (false, &Totals::default()));
-    assert_eq!(states(&verdict), [State::NotReady, State::Unknown, State::Unknown]);
+    assert_eq!(states(&verdict), [NodeState::NotReady, NodeState::Unknown, NodeState::Unknown]);
     assert!(verdict.summary.contains("no answer from b, c"), "{}", verdict.summary);
 }
 
 #[test]
 fn one_lost_node_is_a_warning_and_its_shards_count_only_once_others_lead_them() {
     let just_now = judge(&silence(healthy("abc", |_| ()), "c"));
-    assert_eq!((kinds(&just_now), just_now.totals.queued_messages), ((Status::Warning, vec!["node_silent"]), None));
+    assert_eq!(
+        (kinds(&just_now), just_now.totals.queued_messages),
+        ((HealthStatus::Warning, vec!["node_silent"]), None)
+    );
     let later = judge(&silence(healthy("abc", |cluster| evict(cluster, 2)), "c"));
-    assert_eq!((kinds(&later), later.totals.queued_messages), ((Status::Warning, vec!["node_unreachable"]), Some(2)));
+    assert_eq!(
+        (kinds(&later), later.totals.queued_messages),
+        ((HealthStatus::Warning, vec!["node_unreachable"]), Some(2))
+    );
     assert_eq!(later.summary, "c does not answer. The others serve the clients; none of them may fail now.");
 }
 
@@ -75,22 +81,22 @@ fn a_drained_node_is_not_unreachable_and_answers_with_the_view_of_another() {
     let mut facts = healthy("abc", |cluster| evict(cluster, 0));
     facts.nodes.insert("a".into(), NodeFacts { draining: true, ..NodeFacts::default() });
     let verdict = judge(&facts);
-    assert_eq!((kinds(&verdict), verdict.by_majority), ((Status::Warning, vec!["node_draining"]), true));
-    assert_eq!(states(&verdict), [State::Draining, State::Active, State::Active]);
+    assert_eq!((kinds(&verdict), verdict.by_majority), ((HealthStatus::Warning, vec!["node_draining"]), true));
+    assert_eq!(states(&verdict), [NodeState::Draining, NodeState::Active, NodeState::Active]);
 }
 
 #[test]
 fn each_fault_of_the_cluster_is_found() {
     type Fault = fn(&mut ClusterFacts);
-    let faults: [(Fault, Status, &str); 4] = [
-        (|cluster| cluster.without_leader = 1, Status::Warning, "shards_without_leader"),
+    let faults: [(Fault, HealthStatus, &str); 4] = [
+        (|cluster| cluster.without_leader = 1, HealthStatus::Warning, "shards_without_leader"),
         (
             |cluster| (cluster.without_leader, cluster.leaderless_ms) = (1, LEADERLESS_CRITICAL_MS),
-            Status::Critical,
+            HealthStatus::Critical,
             "shards_without_leader",
         ),
-        (|cluster| cluster.under_replicated = 1, Status::Warning, "under_replicated"),
-        (|cluster| cluster.members[1].catching_up = "lacks entries".into(), Status::Warning, "node_catching_up"),
+        (|cluster| cluster.under_replicated = 1, HealthStatus::Warning, "under_replicated"),
+        (|cluster| cluster.members[1].catching_up = "lacks entries".into(), HealthStatus::Warning, "node_catching_up"),
     ];
     for (fault, status, kind) in faults {
         assert_eq!(kinds(&judge(&healthy("abc", fault))), (status, vec![kind]));
@@ -100,28 +106,28 @@ fn each_fault_of_the_cluster_is_found() {
 #[test]
 fn each_fault_of_another_node_is_found() {
     type Fault = fn(&mut NodeFacts);
-    let faults: [(Fault, Status, &str); 17] = [
-        (|node| node.size_is_unknown = true, Status::Warning, "storage_size_unknown"),
-        (|node| node.cluster = None, Status::Warning, "node_not_ready"),
-        (|node| node.reload_errors = vec!["acl".into()], Status::Warning, "reload_failed"),
-        (|node| node.fill_percent = 80, Status::Warning, "storage_filling"),
-        (|node| node.store = Store::Full, Status::Critical, "storage_full"),
-        (|node| node.store = Store::Short("away".into()), Status::Warning, "storage_unavailable"),
-        (|node| node.store = Store::Failed("sync".into()), Status::Critical, "storage_failed"),
-        (|node| node.damaged = vec!["shard 1".into()], Status::Warning, "replica_damaged"),
+    let faults: [(Fault, HealthStatus, &str); 17] = [
+        (|node| node.size_is_unknown = true, HealthStatus::Warning, "storage_size_unknown"),
+        (|node| node.cluster = None, HealthStatus::Warning, "node_not_ready"),
+        (|node| node.reload_errors = vec!["acl".into()], HealthStatus::Warning, "reload_failed"),
+        (|node| node.fill_percent = 80, HealthStatus::Warning, "storage_filling"),
+        (|node| node.store = Store::Full, HealthStatus::Critical, "storage_full"),
+        (|node| node.store = Store::Short("away".into()), HealthStatus::Warning, "storage_unavailable"),
+        (|node| node.store = Store::Failed("sync".into()), HealthStatus::Critical, "storage_failed"),
+        (|node| node.damaged = vec!["shard 1".into()], HealthStatus::Warning, "replica_damaged"),
         (
             |node| (node.damaged, node.damage_is_stuck) = (vec!["shard 1".into()], true),
-            Status::Critical,
+            HealthStatus::Critical,
             "replica_damaged",
         ),
-        (|node| node.memory_scarce = true, Status::Warning, "memory_scarce"),
-        (|node| node.clients_waiting = 50, Status::Warning, "clients_waiting"),
-        (|node| node.probe_lost = true, Status::Critical, "probe_lost"),
-        (|node| node.full_session = Some("x".into()), Status::Warning, "queue_full"),
-        (|node| node.full_queues = vec!["q".into()], Status::Warning, "queue_full"),
-        (|node| node.growing_queues = vec!["q".into()], Status::Warning, "backlog_growing"),
-        (|node| node.queued_messages = 5_000, Status::Warning, "backlog_growing"),
-        (|node| node.fights = vec!["x".into()], Status::Warning, "client_id_fight"),
+        (|node| node.memory_scarce = true, HealthStatus::Warning, "memory_scarce"),
+        (|node| node.clients_waiting = 50, HealthStatus::Warning, "clients_waiting"),
+        (|node| node.probe_lost = true, HealthStatus::Critical, "probe_lost"),
+        (|node| node.full_session = Some("x".into()), HealthStatus::Warning, "queue_full"),
+        (|node| node.full_queues = vec!["q".into()], HealthStatus::Warning, "queue_full"),
+        (|node| node.growing_queues = vec!["q".into()], HealthStatus::Warning, "backlog_growing"),
+        (|node| node.queued_messages = 5_000, HealthStatus::Warning, "backlog_growing"),
+        (|node| node.fights = vec!["x".into()], HealthStatus::Warning, "client_id_fight"),
     ];
     for (fault, status, kind) in faults {
         let mut facts = Facts { backlogs: vec![3], ..healthy("abc", |_| ()) };
@@ -136,7 +142,7 @@ fn the_worst_finding_comes_first_and_what_several_nodes_say_comes_once() {
     facts.nodes.values_mut().for_each(|node| node.fights = vec!["twin".into()]);
     facts.nodes.get_mut("c").unwrap().store = Store::Full;
     let verdict = judge(&facts);
-    assert_eq!(kinds(&verdict), (Status::Critical, vec!["storage_full", "client_id_fight"]));
+    assert_eq!(kinds(&verdict), (HealthStatus::Critical, vec!["storage_full", "client_id_fight"]));
     assert!(verdict.summary.starts_with("The store of c is full") && verdict.summary.ends_with("(and 1 more)"));
 }
 
@@ -144,5 +150,5 @@ fn the_worst_finding_comes_first_and_what_several_nodes_say_comes_once() {
 fn it_is_critical_if_most_stores_accept_no_writes() {
     let mut facts = healthy("abc", |_| ());
     facts.nodes.values_mut().skip(1).for_each(|node| node.store = Store::Short("away".into()));
-    assert_eq!(kinds(&judge(&facts)), (Status::Critical, vec!["storage_unavailable"; 2]));
+    assert_eq!(kinds(&judge(&facts)), (HealthStatus::Critical, vec!["storage_unavailable"; 2]));
 }
