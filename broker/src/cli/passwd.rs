@@ -2,7 +2,6 @@
 
 mod user_list;
 
-use mqtt_runtime::note;
 use std::fs::{self, OpenOptions};
 use std::io::{self, BufRead as _, IsTerminal as _, Read as _, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
@@ -11,11 +10,12 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 use mqtt_auth::{generate_password, hash_password, without_user, without_users};
 use mqtt_runtime::bounded_file;
+use mqtt_runtime::note;
+use mqtt_runtime::terminal;
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
 use crate::cli::{GenerateFor, PasswdArguments};
 use crate::limits::{USERS_BYTES_MAX, VALUE_FILE_BYTES_MAX};
-use mqtt_runtime::terminal;
 
 /// Adds, changes or removes the user. The password comes from standard input; a terminal does not show it.
 ///

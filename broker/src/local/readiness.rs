@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+use mqtt_admin_api::cluster::{Cluster, get_cluster};
 use mqtt_admin_api::{Client, Request};
-use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use super::files::Node;
@@ -53,24 +53,23 @@ async fn ask(file: &Path, nodes: usize) -> Result<()> {
     let token = AdminTokens::read(&admin)?.write.load().as_deref().cloned();
     let client = Client::new(mqtt_ctl::reachable(admin.listen), token);
     client.send(&Request::<()>::get("/readyz")).await?;
-    judge(&client.ask(&Request::get("/api/v1/cluster")).await?, nodes)
+    judge(&client.ask(&get_cluster()).await?, nodes)
 }
 
 /// Whether a cluster of so many nodes is ready, by one node's description of it.
-fn judge(cluster: &Value, nodes: usize) -> Result<()> {
-    ensure!(cluster["by_majority"] == true, "it has no contact with a majority");
-    let leaderless = &cluster["shards"]["without_leader"];
-    ensure!(*leaderless == 0, "{leaderless} shards have no leader");
+fn judge(cluster: &Cluster, nodes: usize) -> Result<()> {
+    ensure!(cluster.by_majority, "it has no contact with a majority");
+    let leaderless = cluster.shards.without_leader;
+    ensure!(leaderless == 0, "{leaderless} shards have no leader");
     // To kill a node is the first thing that people try.
-    let is_replicated = nodes >= 3 && cluster["replication_factor_wanted"] != 1;
-    let reason = cluster["failover_reason"].as_str().unwrap_or_default();
-    ensure!(!is_replicated || cluster["failover_ready"] == true, "no node may fail yet: {reason}");
+    let is_replicated = nodes >= 3 && cluster.replication_factor_wanted != Some(1);
+    ensure!(!is_replicated || cluster.failover_ready, "no node may fail yet: {}", cluster.failover_reason);
     Ok(())
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use mqtt_admin_api::cluster::ShardCounts;
 
     use super::*;
 
@@ -84,11 +83,11 @@ mod tests {
             (1, true, 10, 3, false, false),
             (2, false, 0, 3, false, false),
         ] {
-            let cluster = json!({
-                "by_majority": by_majority, "shards": {"without_leader": without_leader},
-                "replication_factor_wanted": factor, "failover_ready": failover_ready,
-            });
-            assert_eq!(judge(&cluster, nodes).is_ok(), is_ready, "{nodes} nodes: {cluster}");
+            let (shards, replication_factor_wanted) =
+                (ShardCounts { without_leader, ..Default::default() }, Some(factor));
+            let cluster =
+                Cluster { by_majority, shards, replication_factor_wanted, failover_ready, ..Default::default() };
+            assert_eq!(judge(&cluster, nodes).is_ok(), is_ready, "{nodes} nodes: {cluster:?}");
         }
     }
 }

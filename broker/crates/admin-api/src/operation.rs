@@ -127,6 +127,13 @@ impl<A> Request<A> {
     }
 }
 
+impl<A> Verbatim<A> {
+    /// The JSON of the items of the list under this key.
+    pub fn json_items(&self, key: &str) -> &[Value] {
+        self.json.get(key).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+    }
+}
+
 impl<A> Deref for Verbatim<A> {
     type Target = A;
 

@@ -142,3 +142,18 @@ pub struct NewRetained {
     #[schemars(range(max = u32::MAX))]
     pub expiry_seconds: Option<u32>,
 }
+
+/// No page lacks a shard: the request fails instead.
+impl crate::Page for RetainedPage {
+    type Item = Retained;
+
+    const KEY: &str = "retained";
+
+    fn new(retained: Vec<Retained>, next: Option<String>, _: Vec<String>) -> RetainedPage {
+        RetainedPage { retained, next }
+    }
+
+    fn into_parts(self) -> (Vec<Retained>, Option<String>, Vec<String>) {
+        (self.retained, self.next, Vec::new())
+    }
+}

@@ -6,12 +6,15 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, anyhow};
 use bytes::Bytes;
 use hyper::StatusCode;
-use mqtt_admin_api::{Client, Error, Request};
-use mqtt_runtime::bounded_file;
+use mqtt_admin_api::limits::ADMIN_PAGE_MAX;
+use mqtt_admin_api::{Client, Error, Page, Request, Verbatim};
 use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
 use mqtt_runtime::terminal::printable;
+use mqtt_runtime::{bounded_file, note};
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::json;
+
+use crate::output::tell_missing;
 
 /// An error response of a broker.
 #[derive(Debug, thiserror::Error)]
@@ -32,35 +35,44 @@ pub(crate) struct AdminClient {
 
 impl AdminClient {
     /// Sends a request, and reads its answer.
-    pub(crate) fn request<A: DeserializeOwned + Send>(&self, request: &Request<A>) -> Result<A> {
-        let client = self.client()?;
-        block_on(client.ask(request))?.map_err(|error| self.explain(error))
+    pub(crate) fn ask<A: DeserializeOwned + Send>(&self, request: Request<A>) -> Result<A> {
+        block_on(self.client()?.ask(&request))?.map_err(|error| self.explain(error))
     }
 
-    /// Sends a request, and returns the body of its answer.
-    pub(crate) fn send<A>(&self, request: &Request<A>) -> Result<Bytes> {
-        let client = self.client()?;
-        block_on(client.send(request))?.map_err(|error| self.explain(error))
-    }
-
-    /// Sends a request with this body, which may be null.
-    pub(crate) fn ask(&self, method: &str, path: &str, body: &Value) -> Result<Value> {
-        self.request(&untyped(method, path, if body.is_null() { String::new() } else { body.to_string() })?)
-    }
-
-    /// Asks for a page of the messages of a queue.
-    pub(crate) fn read_messages(&self, path: &str) -> Result<Value> {
-        self.ask("GET", path, &Value::Null)
+    /// The same for an answer that `--output json` prints.
+    pub(crate) fn verbatim<A: DeserializeOwned + Send>(&self, request: Request<A>) -> Result<Verbatim<A>> {
+        self.ask(request.verbatim())
     }
 
     /// Sends a request whose answer is no JSON.
-    pub(crate) fn text(&self, method: &str, path: &str, _: &Value) -> Result<String> {
-        Ok(String::from_utf8(self.send(&untyped(method, path, "")?)?.into())?)
+    pub(crate) fn send(&self, request: Request<()>) -> Result<Bytes> {
+        block_on(self.client()?.send(&request))?.map_err(|error| self.explain(error))
     }
 
-    /// Posts bytes, and returns those of the answer.
-    pub(crate) fn post_bytes(&self, path: &str, body: &[u8]) -> Result<Bytes> {
-        self.send(&untyped("POST", path, body.to_vec())?)
+    /// Reads up to `limit` items of a list, as one page. `request` gets the `after` and the `limit` of each page.
+    pub(crate) fn list<P: Page + DeserializeOwned + Send>(
+        &self,
+        limit: usize,
+        request: impl Fn(String, Option<usize>) -> Request<P>,
+    ) -> Result<Verbatim<P>> {
+        let (mut items, mut json_items, mut after) = (Vec::new(), Vec::new(), String::new());
+        loop {
+            let page = self.verbatim(request(after, page_limit(limit - items.len())))?;
+            json_items.extend_from_slice(page.json_items(P::KEY));
+            let (more, next, missing) = page.answer.into_parts();
+            items.extend(more);
+            match next {
+                Some(next) if items.len() < limit => after = next,
+                _ => {
+                    tell_missing(&missing);
+                    if next.is_some() {
+                        note!("there are more than {limit}; --limit shows more");
+                    }
+                    let json = json!({ P::KEY: json_items, "next": next, "missing": page.json.get("missing") });
+                    return Ok(Verbatim { answer: P::new(items, next, missing), json });
+                }
+            }
+        }
     }
 
     fn client(&self) -> Result<Client> {
@@ -87,10 +99,14 @@ impl AdminClient {
     }
 }
 
-fn untyped(method: &str, path: &str, body: impl Into<Bytes>) -> Result<Request<Value>> {
-    let mut request = Request::get(path).with_body(body);
-    request.method = method.parse()?;
-    Ok(request)
+/// Whether a broker has refused a request for good, as an older release does with an operation that it lacks.
+pub(crate) fn is_final(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<Refusal>().is_some_and(|refusal| !refusal.is_temporary)
+}
+
+/// The `limit` of a page, while so many items are still wanted.
+pub(crate) fn page_limit(wanted: usize) -> Option<usize> {
+    Some(wanted.min(ADMIN_PAGE_MAX))
 }
 
 /// Runs a request on a thread of its own, since the caller may be within another runtime.

@@ -18,19 +18,19 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use mqtt_backup::Keys;
+use mqtt_backup::identity_file;
 
 use self::place::{Place, Stored};
 use self::report::Report;
-use super::{answer, say};
 use crate::flags::{BackupAction, BackupArguments, CtlArguments};
 use crate::locator::Locator;
-use mqtt_backup::identity_file;
+use crate::output::{answer, say};
 
 pub(super) fn run(asked: &CtlArguments, locator: &Locator, arguments: &BackupArguments) -> Result<()> {
     let done = interruption::during(arguments.summary.clone(), || act(locator, arguments));
     let saved = arguments.summary.as_ref().map_or(Ok(()), |file| report::save(file, &done));
     let report = done?;
-    let text = answer(asked, &report.json, |_| report.text.clone());
+    let text = answer(asked, &report.json, || report.text.clone());
     let said = if report.is_beside_backup { Ok(io::stderr().write_all(text.as_bytes())?) } else { say(&text) };
     saved.and(said)
 }

@@ -4,7 +4,8 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use serde_json::Value;
+use mqtt_admin_api::Request;
+use mqtt_admin_api::node::get_node;
 use tokio::time::Instant;
 
 use crate::admin_client::{AdminClient, Refusal};
@@ -31,7 +32,7 @@ pub(super) fn first_that_answers(mut brokers: Vec<AdminClient>) -> Result<AdminC
     }
     let mut errors = Vec::new();
     for broker in brokers {
-        match broker.ask("GET", "/api/v1/node", &Value::Null) {
+        match broker.ask(get_node()) {
             Ok(_) => return Ok(broker),
             Err(error) => errors.push(format!("{}: {error:#}", broker.address)),
         }
@@ -62,7 +63,7 @@ fn ask_readiness(broker: AdminClient) -> mpsc::Receiver<Readiness> {
     let (tell, answer) = mpsc::channel();
     // Without a thread, the broker counts as silent.
     let _ = std::thread::Builder::new().spawn(move || {
-        tell.send(match broker.text("GET", "/readyz", &Value::Null) {
+        tell.send(match broker.send(Request::get("/readyz")) {
             Ok(_) => Readiness::Ready,
             Err(error) if error.is::<Refusal>() => Readiness::Unready,
             Err(_) => Readiness::Silent,

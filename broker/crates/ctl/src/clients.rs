@@ -1,16 +1,22 @@
-//! `mqtt-broker ctl top` and `ctl refusals`, and the columns of `ctl clients`.
+//! `mqtt-broker ctl clients`, `ctl disconnect`, `ctl top` and `ctl refusals`.
 
-use std::io::{IsTerminal as _, stdout};
+use std::io::{IsTerminal as _, Write as _, stdout};
 use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use serde_json::Value;
+use mqtt_admin_api::Verbatim;
+use mqtt_admin_api::clients::{
+    ClientQuery, ClientRefusal, ClientSort, RefusalQuery, Scoped, disconnect_client_by_path, list_clients,
+    list_refusals,
+};
+use mqtt_admin_api::topics::{BusiestQuery, TopicSort, list_busiest_topics};
+use mqtt_runtime::terminal::printable;
 
-use super::table::{Columns, table};
-use super::{answer, encoded, pages, say, tell_missing};
 use crate::admin_client::AdminClient;
 use crate::flags::{ClientQuestion, CtlArguments, Output, RefusalsArguments, TopArguments, TopOrder};
+use crate::output::{answer, say, say_line, tell_missing};
+use crate::table::ago;
 
 /// Moves the cursor to the top of an empty screen.
 const CLEAR: &str = "\u{1b}[H\u{1b}[2J";
@@ -23,102 +29,118 @@ pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &ClientQ
     }
 }
 
+pub(crate) fn list(asked: &CtlArguments, broker: &AdminClient, search: Option<&str>, limit: usize) -> Result<String> {
+    let query = ClientQuery { search: search.unwrap_or_default().to_owned(), ..ClientQuery::default() };
+    let found = broker.list(limit, |after, limit| list_clients(&ClientQuery { after, limit, ..query.clone() }))?;
+    Ok(answer(asked, &found.json, || {
+        table!(&found.clients, |client| [
+            ("CLIENT", client.client_id),
+            ("USER", client.user),
+            ("ADDRESS", client.address),
+            ("NODE", client.node),
+            ("LISTENER", client.listener),
+            ("SUBSCRIPTIONS", client.subscriptions),
+            ("WAITING", client.waiting),
+            ("IN/S", client.received_per_second),
+            ("OUT/S", client.sent_per_second),
+            ("CONNECTED", client.connected_at_ms.map(ago)),
+        ])
+    }))
+}
+
+pub(crate) fn disconnect(broker: &AdminClient, client_id: &str) -> Result<String> {
+    // In the path, where brokers of older releases expect it.
+    broker.ask(disconnect_client_by_path(client_id, &Scoped::default()))?;
+    Ok(format!("{} is disconnected; its session continues\n", printable(client_id)))
+}
+
+/// All nodes that have refused it in this way.
+pub(crate) fn nodes_of(refusal: &ClientRefusal) -> String {
+    if refusal.nodes.is_empty() { refusal.node.clone() } else { refusal.nodes.join(",") }
+}
+
+/// The busiest clients or topics as a table, and the members that are missing in it.
+type Ranking = Verbatim<(String, Vec<String>)>;
+
 #[expect(clippy::disallowed_methods, reason = "this process has nothing else to do")]
 fn top(asked: &CtlArguments, broker: &AdminClient, wanted: &TopArguments) -> Result<String> {
-    let (path, what, columns) = match wanted.topics {
-        true => ("topics/busiest", "topics", TOP_TOPIC),
-        false => ("clients", "clients", TOP_CLIENT),
-    };
-    let path = format!("/api/v1/{path}?sort={}&limit={}", sort_key(wanted)?, wanted.limit);
-    let mut found = broker.ask("GET", &path, &Value::Null)?;
-    let Some(seconds) = wanted.watch else {
-        tell_missing(&found);
-        return Ok(answer(asked, &found, |found| table(columns, &found[what])));
-    };
     loop {
-        match asked.output {
-            Output::Json => say(&format!("{found}\n"))?,
-            Output::Table if stdout().is_terminal() => {
-                // Not by `say`, which is for text that must not control the terminal.
-                let _ = std::io::Write::write_all(&mut stdout(), CLEAR.as_bytes());
-                say(&table(columns, &found[what]))?;
-            }
-            Output::Table => say(&format!("{}\n", table(columns, &found[what])))?,
+        let Verbatim { answer: (table, missing), json } =
+            if wanted.topics { top_topics(broker, wanted) } else { top_clients(broker, wanted) }?;
+        let Some(seconds) = wanted.watch else {
+            tell_missing(&missing);
+            return Ok(answer(asked, &json, || table));
+        };
+        if asked.output == Output::Table && stdout().is_terminal() {
+            // Not by `say`, which is for text that must not control the terminal.
+            let _ = stdout().write_all(CLEAR.as_bytes());
+            say(&table)?;
+        } else {
+            say_line(asked.output, &json, || table)?;
         }
-        tell_missing(&found);
+        tell_missing(&missing);
         sleep(Duration::from_secs(seconds));
-        found = broker.ask("GET", &path, &Value::Null)?;
     }
 }
 
-fn sort_key(wanted: &TopArguments) -> Result<&'static str> {
-    Ok(match (wanted.topics, wanted.sort) {
-        (true, TopOrder::Messages) => "messages_per_second",
-        (true, TopOrder::Bytes) => "bytes_per_second",
-        (true, _) => bail!("this order is one of clients; with --topics, give --sort messages or --sort bytes"),
-        (false, TopOrder::Messages) => "received_per_second",
-        (false, TopOrder::Bytes) => "bytes_received_per_second",
-        (false, TopOrder::Sent) => "sent_per_second",
-        (false, TopOrder::BytesSent) => "bytes_sent_per_second",
-        (false, TopOrder::Waiting) => "waiting",
-        (false, TopOrder::Subscriptions) => "subscriptions",
-    })
+fn top_clients(broker: &AdminClient, wanted: &TopArguments) -> Result<Ranking> {
+    let sort = match wanted.sort {
+        TopOrder::Messages => ClientSort::ReceivedPerSecond,
+        TopOrder::Bytes => ClientSort::BytesReceivedPerSecond,
+        TopOrder::Sent => ClientSort::SentPerSecond,
+        TopOrder::BytesSent => ClientSort::BytesSentPerSecond,
+        TopOrder::Waiting => ClientSort::Waiting,
+        TopOrder::Subscriptions => ClientSort::Subscriptions,
+    };
+    let query = ClientQuery { sort: Some(sort), limit: Some(wanted.limit.into()), ..ClientQuery::default() };
+    let Verbatim { answer: found, json } = broker.verbatim(list_clients(&query))?;
+    let table = table!(&found.clients, |client| [
+        ("CLIENT", client.client_id),
+        ("IN/S", client.received_per_second),
+        ("BYTES IN/S", client.bytes_received_per_second),
+        ("OUT/S", client.sent_per_second),
+        ("BYTES OUT/S", client.bytes_sent_per_second),
+        ("WAITING", client.waiting),
+        ("SUBSCRIPTIONS", client.subscriptions),
+        ("USER", client.user),
+        ("ADDRESS", client.address),
+        ("NODE", client.node),
+    ]);
+    Ok(Verbatim { answer: (table, found.missing), json })
+}
+
+fn top_topics(broker: &AdminClient, wanted: &TopArguments) -> Result<Ranking> {
+    let sort = match wanted.sort {
+        TopOrder::Messages => TopicSort::MessagesPerSecond,
+        TopOrder::Bytes => TopicSort::BytesPerSecond,
+        _ => bail!("this order is one of clients; with --topics, give --sort messages or --sort bytes"),
+    };
+    let query = BusiestQuery { sort: Some(sort), limit: Some(wanted.limit.into()) };
+    let Verbatim { answer: found, json } = broker.verbatim(list_busiest_topics(&query))?;
+    let table = table!(&found.topics, |topic| [
+        ("TOPIC", topic.topic),
+        ("MESSAGES/S", topic.messages_per_second),
+        ("BYTES/S", topic.bytes_per_second),
+    ]);
+    Ok(Verbatim { answer: (table, found.missing), json })
 }
 
 fn refusals(asked: &CtlArguments, broker: &AdminClient, wanted: &RefusalsArguments) -> Result<String> {
-    let address = wanted.address.map(|address| address.to_string());
-    let named = |(key, value): (&str, &Option<String>)| Some(format!("{key}={}", encoded(value.as_ref()?)));
-    let query = [("search", &wanted.search), ("client_id", &wanted.client), ("address", &address)];
-    let query: Vec<String> = query.into_iter().filter_map(named).collect();
-    let found = pages(broker, "refusals", &query.join("&"), wanted.limit)?;
-    Ok(answer(asked, &found, |found| refusal_table(REFUSAL, &found["refusals"])))
+    let found = broker.list(wanted.limit, |after, limit| {
+        let (client_id, search) = (wanted.client.clone(), wanted.search.clone().unwrap_or_default());
+        list_refusals(&RefusalQuery { client_id, address: wanted.address, search, after, limit })
+    })?;
+    Ok(answer(asked, &found.json, || {
+        table!(&found.refusals, |refusal| [
+            ("AGO", ago(refusal.at_ms)),
+            ("TIMES", refusal.times),
+            ("CLIENT", refusal.client_id),
+            ("USER", refusal.user),
+            ("ADDRESS", refusal.address),
+            ("NODE", nodes_of(refusal)),
+            ("EVENT", refusal.event),
+            ("TOPIC", refusal.topic),
+            ("WHY", refusal.why),
+        ])
+    }))
 }
-
-/// A table of refusals, in which `node` names all nodes of each.
-pub(super) fn refusal_table(columns: Columns, refusals: &Value) -> String {
-    let mut refusals = refusals.clone();
-    for refusal in refusals.as_array_mut().into_iter().flatten() {
-        if let Some(nodes) = refusal["nodes"].as_array() {
-            refusal["node"] = nodes.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(",").into();
-        }
-    }
-    table(columns, &refusals)
-}
-
-pub(super) const CLIENT: Columns = &[
-    ("CLIENT", "client_id"),
-    ("USER", "user"),
-    ("ADDRESS", "address"),
-    ("NODE", "node"),
-    ("LISTENER", "listener"),
-    ("SUBSCRIPTIONS", "subscriptions"),
-    ("WAITING", "waiting"),
-    ("IN/S", "received_per_second"),
-    ("OUT/S", "sent_per_second"),
-    ("CONNECTED", "connected_at_ms"),
-];
-const TOP_CLIENT: Columns = &[
-    ("CLIENT", "client_id"),
-    ("IN/S", "received_per_second"),
-    ("BYTES IN/S", "bytes_received_per_second"),
-    ("OUT/S", "sent_per_second"),
-    ("BYTES OUT/S", "bytes_sent_per_second"),
-    ("WAITING", "waiting"),
-    ("SUBSCRIPTIONS", "subscriptions"),
-    ("USER", "user"),
-    ("ADDRESS", "address"),
-    ("NODE", "node"),
-];
-const TOP_TOPIC: Columns =
-    &[("TOPIC", "topic"), ("MESSAGES/S", "messages_per_second"), ("BYTES/S", "bytes_per_second")];
-const REFUSAL: Columns = &[
-    ("AGO", "at_ms"),
-    ("TIMES", "times"),
-    ("CLIENT", "client_id"),
-    ("USER", "user"),
-    ("ADDRESS", "address"),
-    ("NODE", "node"),
-    ("EVENT", "event"),
-    ("TOPIC", "topic"),
-    ("WHY", "why"),
-];

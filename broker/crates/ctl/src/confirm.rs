@@ -3,7 +3,6 @@
 use std::io::{IsTerminal as _, stdin};
 
 use anyhow::{Result, bail, ensure};
-
 use mqtt_runtime::terminal::prompt;
 
 /// Returns once the user has agreed to `action`, such as `delete 3 retained messages`, by `--yes` or at the terminal.

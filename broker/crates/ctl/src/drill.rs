@@ -47,6 +47,17 @@ impl Balances {
         json!({ "results": results.collect::<Vec<_>>() })
     }
 
+    pub(super) fn table(&self) -> String {
+        table!(self.0.iter().zip(1_u8..), |(balance, qos)| [
+            ("QOS", qos),
+            ("ACKNOWLEDGED", balance.acknowledged),
+            ("RECEIVED", balance.received.iter().sum::<usize>()),
+            ("LOST", balance.lost),
+            ("TWICE", balance.repeated),
+            ("LONGEST PAUSE (S)", balance.longest_pause.as_millis() as f64 / 1000.0),
+        ])
+    }
+
     /// An error if the cluster has broken its promise.
     pub(super) fn judge(&self) -> Result<()> {
         for (&Balance { lost, repeated, sessions_lost, .. }, qos) in self.0.iter().zip(1..) {

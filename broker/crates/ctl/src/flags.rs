@@ -15,6 +15,7 @@ mod topics;
 use std::path::PathBuf;
 
 use clap::{ArgMatches, Args, FromArgMatches, Subcommand};
+use serde::de::DeserializeOwned;
 
 pub use self::backup::{BackupAction, BackupArguments};
 pub use self::bans::*;
@@ -23,6 +24,7 @@ pub use self::import::{ImportArguments, ImportFiles, ImportSource, MosquittoFile
 pub use self::monitoring::*;
 pub use self::publish::*;
 pub use self::queue::{DeclarationFlags, DeclareArguments, QueueQuestion, Replay};
+
 #[doc(hidden)]
 pub use self::rebalance::RebalanceArguments;
 pub use self::sessions::*;
@@ -284,6 +286,11 @@ pub struct SubscriptionsOf {
     /// Those that match this topic
     #[arg(long)]
     pub topic: Option<String>,
+}
+
+/// The value of an enumeration of the admin API that a flag names.
+pub(crate) fn variant<T: DeserializeOwned>(name: &str) -> serde_json::Result<T> {
+    serde_json::from_value(name.into())
 }
 
 fn at_least_one(text: &str) -> Result<usize, String> {

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use anyhow::Result;
 use jiff::Timestamp;
+use mqtt_admin_api::monitoring::{ClusterEvent, EventQuery, HistoryPoint, HistoryQuery, get_history, list_events};
 use mqtt_runtime::progress::size;
-use serde_json::{Value, json};
+use mqtt_runtime::terminal::printable;
 use tokio::time::Instant;
 
-use super::table::{Columns, printable, table};
-use super::{PAGE, answer, encoded, pages, say, tell_missing};
 use crate::admin_client::AdminClient;
 use crate::flags::{CtlArguments, MonitoringQuestion, Output};
+use crate::output::{answer, say_line, tell_missing};
 
 /// Pause between two questions of `--follow`.
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
@@ -22,51 +22,48 @@ const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &MonitoringQuestion) -> Result<String> {
     match question {
         MonitoringQuestion::Events { since, kind, follow: follows, seconds, limit } => {
-            let since = since.map(|seconds| format!("seconds={seconds}"));
-            let kind = kind.as_ref().map(|kind| format!("kind={}", encoded(kind)));
-            let query = since.into_iter().chain(kind).collect::<Vec<_>>().join("&");
+            let query = EventQuery { seconds: *since, kind: kind.clone(), ..EventQuery::default() };
             if *follows {
-                return follow(asked, broker, &query, *limit, seconds.map(Duration::from_secs)).map(|()| String::new());
+                follow(asked.output, broker, &query, *limit, seconds.map(Duration::from_secs))?;
+                return Ok(String::new());
             }
-            Ok(answer(asked, &pages(broker, "events", &query, *limit)?, |found| {
-                table(EVENT, &items(&found["events"]).iter().rev().map(event_row).collect())
-            }))
+            let found =
+                broker.list(*limit, |after, limit| list_events(&EventQuery { after, limit, ..query.clone() }))?;
+            Ok(answer(asked, &found.json, || events(&found.events)))
         }
         MonitoringQuestion::History { since } => {
-            let history = broker.ask("GET", &format!("/api/v1/history?seconds={since}"), &Value::Null)?;
-            tell_missing(&history);
-            Ok(answer(asked, &history, |history| match items(&history["points"]) {
+            let history = broker.verbatim(get_history(&HistoryQuery { seconds: Some((*since).into()) }))?;
+            tell_missing(&history.missing);
+            Ok(answer(asked, &history.json, || match &history.points[..] {
                 [] => "there is no history yet: the broker has only just started\n".to_owned(),
-                points => table(POINT, &points.iter().map(point_row).collect()),
+                all => points(all),
             }))
         }
     }
 }
 
-/// Prints each event when it appears, and again when it has been repeated.
+/// Prints the last `limit` events, then each when it appears, and again when it has been repeated.
 #[expect(clippy::disallowed_methods, reason = "this process has nothing else to do")]
 fn follow(
-    asked: &CtlArguments,
+    output: Output,
     broker: &AdminClient,
-    query: &str,
-    limit: usize,
+    query: &EventQuery,
+    mut limit: usize,
     lasts: Option<Duration>,
 ) -> Result<()> {
-    let (begin, mut shown, mut missing, mut limit) = (Instant::now(), BTreeSet::new(), Value::Null, limit);
-    let state = |event: &Value| format!("{} {}", event["id"], event["times"]);
+    let (begin, mut shown, mut missing) = (Instant::now(), BTreeSet::new(), Vec::new());
+    let state = |event: &ClusterEvent| (event.id.clone(), event.times);
     loop {
-        let page = broker.ask("GET", &format!("/api/v1/events?{query}&limit={PAGE}"), &Value::Null)?;
-        if std::mem::replace(&mut missing, page["missing"].clone()) != missing {
-            tell_missing(&page);
+        let page = broker.verbatim(list_events(query))?;
+        if page.missing != missing {
+            tell_missing(&page.missing);
         }
-        let events = items(&page["events"]);
-        for event in events.iter().take(limit).rev().filter(|event| !shown.contains(&state(event))) {
-            match asked.output {
-                Output::Json => say(&format!("{event}\n"))?,
-                Output::Table => say(&event_line(event))?,
-            }
+        let events = page.events.iter().zip(page.json_items("events")).take(limit).rev();
+        for (event, json) in events.filter(|(event, _)| !shown.contains(&state(event))) {
+            say_line(output, json, || line(event))?;
         }
-        (shown, limit) = (events.iter().map(state).collect(), PAGE);
+        shown = page.events.iter().map(state).collect();
+        (missing, limit) = (page.answer.missing, usize::MAX);
         if lasts.is_some_and(|lasts| begin.elapsed() >= lasts) {
             return Ok(());
         }
@@ -74,68 +71,40 @@ fn follow(
     }
 }
 
-fn items(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
-}
-
-fn time(item: &Value) -> String {
-    let at = item["at_ms"].as_i64().and_then(|at_ms| Timestamp::from_millisecond(at_ms).ok());
+fn time(at_ms: u64) -> String {
+    let at = Timestamp::from_millisecond(at_ms as i64);
     at.map(|at| at.strftime("%Y-%m-%d %H:%M:%S").to_string()).unwrap_or_default()
 }
 
-fn event_row(event: &Value) -> Value {
-    let mut row = event.clone();
-    row["time"] = time(event).into();
-    row
+fn events(newest_first: &[ClusterEvent]) -> String {
+    table!(newest_first.iter().rev(), |event| [
+        ("TIME (UTC)", time(event.at_ms)),
+        ("NODE", event.node),
+        ("SEVERITY", event.severity.name()),
+        ("KIND", event.kind),
+        ("TIMES", event.times),
+        ("WHAT", event.what),
+    ])
 }
 
-fn event_line(event: &Value) -> String {
-    let text = |key: &str| printable(event[key].as_str().unwrap_or_default());
-    let times = if event["times"] == 1 { String::new() } else { format!(" ({} times)", event["times"]) };
-    format!(
-        "{}  {}  {:<8}  {:<16}  {}{times}\n",
-        time(event),
-        text("node"),
-        text("severity"),
-        text("kind"),
-        text("what")
-    )
+fn line(ClusterEvent { at_ms, node, kind, severity, what, times, .. }: &ClusterEvent) -> String {
+    let times = if *times == 1 { String::new() } else { format!(" ({times} times)") };
+    printable(&format!("{}  {node}  {:<8}  {kind:<16}  {what}{times}", time(*at_ms), severity.name()))
 }
 
-fn point_row(point: &Value) -> Value {
-    let rate = |key: &str| point[key].as_f64().map(|rate| format!("{rate:.1}"));
-    let bytes = |key: &str| point[key].as_f64().map(|rate| size(rate as u64));
-    json!({
-        "time": time(point),
-        "clients": point["clients"],
-        "received": rate("received_per_second"),
-        "sent": rate("sent_per_second"),
-        "dropped": rate("dropped_per_second"),
-        "refused": rate("refused_per_second"),
-        "bytes_received": bytes("bytes_received_per_second"),
-        "bytes_sent": bytes("bytes_sent_per_second"),
-        "queued": point["queued_messages"],
-        "nodes": if point["complete"] == true { "all" } else { "not all" },
-    })
+fn points(points: &[HistoryPoint]) -> String {
+    let rate = |rate: Option<f64>| rate.map(|rate| format!("{rate:.1}"));
+    let bytes = |rate: Option<f64>| rate.map(|rate| size(rate as u64));
+    table!(points, |point| [
+        ("TIME (UTC)", time(point.at_ms)),
+        ("CLIENTS", point.clients),
+        ("RECEIVED/S", rate(point.received_per_second)),
+        ("SENT/S", rate(point.sent_per_second)),
+        ("DROPPED/S", rate(point.dropped_per_second)),
+        ("REFUSED/S", rate(point.refused_per_second)),
+        ("BYTES IN/S", bytes(point.bytes_received_per_second)),
+        ("BYTES OUT/S", bytes(point.bytes_sent_per_second)),
+        ("QUEUED", point.queued_messages),
+        ("NODES COUNTED", if point.complete { "all" } else { "not all" }),
+    ])
 }
-
-const EVENT: Columns = &[
-    ("TIME (UTC)", "time"),
-    ("NODE", "node"),
-    ("SEVERITY", "severity"),
-    ("KIND", "kind"),
-    ("TIMES", "times"),
-    ("WHAT", "what"),
-];
-const POINT: Columns = &[
-    ("TIME (UTC)", "time"),
-    ("CLIENTS", "clients"),
-    ("RECEIVED/S", "received"),
-    ("SENT/S", "sent"),
-    ("DROPPED/S", "dropped"),
-    ("REFUSED/S", "refused"),
-    ("BYTES IN/S", "bytes_received"),
-    ("BYTES OUT/S", "bytes_sent"),
-    ("QUEUED", "queued"),
-    ("NODES COUNTED", "nodes"),
-];

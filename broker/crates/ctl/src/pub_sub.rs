@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::brokers::{Brokers, escaped, runtime};
 use crate::flags::{MqttAccess, Output};
 use crate::locator::Locator;
-use crate::say;
+use crate::output::say;
 
 /// How long the broker may take for an answer.
 const TIMEOUT: Duration = Duration::from_secs(10);

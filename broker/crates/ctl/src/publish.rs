@@ -5,21 +5,21 @@ use std::io::Read as _;
 use anyhow::{Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use mqtt_admin_api::publish::{Publication, PublishedProperties, PublishedUserProperty, publish};
+use mqtt_cluster::limits::LARGEST_PACKET_BYTES;
 use mqtt_model::protocol::ReasonCode;
-use serde_json::{Value, json};
+use mqtt_runtime::terminal::printable;
 
-use super::answer;
-use super::table::printable;
 use crate::admin_client::AdminClient;
 use crate::flags::{CtlArguments, PublishArguments, PublishQuestion};
-use mqtt_cluster::limits::LARGEST_PACKET_BYTES;
+use crate::output::answer;
 
 /// Returns what is to be printed.
 pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &PublishQuestion) -> Result<String> {
     let PublishQuestion::Publish(wanted) = question;
-    let published = broker.ask("POST", "/api/v1/publish", &body(wanted)?)?;
-    Ok(answer(asked, &published, |published| {
-        let is_unwanted = published["reason_code"] == ReasonCode::NO_MATCHING_SUBSCRIBERS.0;
+    let published = broker.verbatim(publish(&publication(wanted)?))?;
+    Ok(answer(asked, &published.json, || {
+        let is_unwanted = published.reason_code == ReasonCode::NO_MATCHING_SUBSCRIBERS.0;
         let remark = if is_unwanted { "; nobody has subscribed to it" } else { "" };
         format!("published to {}{remark}\n", printable(&wanted.topic))
     }))
@@ -39,19 +39,21 @@ pub(super) fn payload(given: Option<&str>) -> Result<Vec<u8>> {
     Ok(payload)
 }
 
-fn body(wanted: &PublishArguments) -> Result<Value> {
-    let pairs = wanted.user_property.iter().map(|(name, value)| json!({ "name": name, "value": value }));
-    Ok(json!({
-        "topic": wanted.topic,
-        "payload_base64": BASE64_STANDARD.encode(payload(wanted.payload.as_deref())?),
-        "qos": wanted.qos,
-        "retain": wanted.retain,
-        "expiry_seconds": wanted.expiry_seconds,
-        "properties": {
-            "content_type": wanted.content_type,
-            "response_topic": wanted.response_topic,
-            "correlation_data_base64": wanted.correlation_data.as_ref().map(|data| BASE64_STANDARD.encode(data)),
-            "user_properties": pairs.collect::<Vec<_>>(),
-        },
-    }))
+fn publication(wanted: &PublishArguments) -> Result<Publication> {
+    let pairs = wanted.user_property.iter().cloned().map(|(name, value)| PublishedUserProperty { name, value });
+    Ok(Publication {
+        topic: wanted.topic.clone(),
+        payload: None,
+        payload_base64: Some(BASE64_STANDARD.encode(payload(wanted.payload.as_deref())?)),
+        qos: Some(wanted.qos),
+        retain: Some(wanted.retain),
+        expiry_seconds: wanted.expiry_seconds,
+        properties: Some(PublishedProperties {
+            payload_format_indicator: None,
+            content_type: wanted.content_type.clone(),
+            response_topic: wanted.response_topic.clone(),
+            correlation_data_base64: wanted.correlation_data.as_ref().map(|data| BASE64_STANDARD.encode(data)),
+            user_properties: Some(pairs.collect()),
+        }),
+    })
 }

@@ -1,79 +1,76 @@
 //! `mqtt-broker ctl queue`: declares, shows and changes message queues.
 
-use mqtt_runtime::note;
+mod tables;
+
 use std::path::Path;
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use mqtt_runtime::bounded_file;
-use mqtt_runtime::progress::size;
+use mqtt_admin_api::Verbatim;
+use mqtt_admin_api::limits::ADMIN_BODY_BYTES_MAX;
+use mqtt_admin_api::message_queues::{
+    Declaration, Discard, GroupDeclaration, Keep, MessageQueue, OfGroup, ReadQuery, Seek, Until, declare_message_queue,
+    delete_message_queue, get_message_queue, list_message_queues, purge_message_queue, read_message_queue,
+    redrive_message_queue, seek_message_queue_group,
+};
+use mqtt_runtime::{bounded_file, note, yaml_limits};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::replay::{OUTAGE_MAX, payload};
-use super::table::{Columns, duration, printable, table};
-use super::{PAGE, answer, encoded};
-use crate::admin_client::AdminClient;
-use crate::flags::{CtlArguments, DeclarationFlags, DeclareArguments, QueueQuestion};
-use mqtt_admin_api::limits::ADMIN_BODY_BYTES_MAX;
-use mqtt_runtime::yaml_limits;
-
-/// Characters of a payload in a table.
-const PAYLOAD_SHOWN: usize = 60;
+use crate::admin_client::{AdminClient, page_limit};
+use crate::flags::{CtlArguments, DeclarationFlags, DeclareArguments, QueueQuestion, variant};
+use crate::output::answer;
+use crate::replay::OUTAGE_MAX;
 
 /// Returns what is to be printed.
 pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &QueueQuestion) -> Result<String> {
-    let send = |method: &str, path: String| broker.ask(method, &path, &Value::Null);
+    let describe = |queue: Verbatim<MessageQueue>| answer(asked, &queue.json, || tables::describe(&queue));
     Ok(match question {
         QueueQuestion::List => {
-            answer(asked, &send("GET", "/api/v1/message-queues".to_owned())?, |all| table(QUEUE, &all["queues"]))
+            let all = broker.verbatim(list_message_queues())?;
+            answer(asked, &all.json, || tables::queues(&all.queues))
         }
-        QueueQuestion::Show { name } => answer(asked, &send("GET", path(name)?)?, show),
-        QueueQuestion::Declare(arguments) => answer(asked, &declare(broker, arguments)?, show),
+        QueueQuestion::Show { name } => describe(broker.verbatim(get_message_queue(checked(name)?))?),
+        QueueQuestion::Declare(arguments) => describe(declare(broker, arguments)?),
         QueueQuestion::Delete { name, discard } => {
-            send("DELETE", format!("{}?discard={discard}", path(name)?))?;
-            answer(asked, &json!({ "deleted": name }), |_| format!("queue {name} is deleted\n"))
+            broker.ask(delete_message_queue(checked(name)?, &Discard { discard: *discard }))?;
+            answer(asked, &json!({ "deleted": name }), || format!("queue {name} is deleted\n"))
         }
         QueueQuestion::Peek { name, group, since, limit } => {
-            let path = format!("{}/messages?{}&{}", path(name)?, pair("group", group), pair("since", since));
-            answer(asked, &peek(broker, &path, *limit)?, |found| messages(&found["messages"]))
+            let [group, since] = [group, since].map(|text| text.clone().unwrap_or_default());
+            peek(asked, broker, checked(name)?, ReadQuery { group, since, ..ReadQuery::default() }, *limit)?
         }
         QueueQuestion::Purge { name, group } => {
-            let purged = send("POST", format!("{}/purge?{}", path(name)?, pair("group", group)))?;
-            answer(asked, &purged, |purged| format!("{} messages are purged\n", purged["purged"]))
+            let done = broker.verbatim(purge_message_queue(checked(name)?, &OfGroup { group: group.clone() }))?;
+            answer(asked, &done.json, || format!("{} messages are purged\n", done.purged))
         }
         QueueQuestion::Redrive { name } => {
-            let redriven = redrive(broker, name)?;
-            answer(asked, &json!({ "redriven": redriven }), |_| format!("{redriven} dead letters are redriven\n"))
+            let redriven = redrive(broker, checked(name)?)?;
+            answer(asked, &json!({ "redriven": redriven }), || format!("{redriven} dead letters are redriven\n"))
         }
         QueueQuestion::Seek { name, group, to, discard } => {
             ensure!(!group.is_empty(), "--group is empty; give the name of a group");
-            let path = format!("{}/groups/{}/seek", path(name)?, encoded(group));
-            // A broker of an earlier release refuses the key.
-            let body = discard.map_or_else(|| json!({ "to": to }), |discard| json!({ "to": to, "discard": discard }));
-            answer(asked, &broker.ask("POST", &path, &body)?, |queue| table(GROUP, &queue["groups"]))
+            let seek = Seek { to: to.clone(), discard: *discard };
+            let queue = broker.verbatim(seek_message_queue_group(checked(name)?, group, &seek))?;
+            answer(asked, &queue.json, || tables::groups(&queue.groups))
         }
     })
 }
 
-/// The path of a queue in the admin API.
-pub(super) fn path(name: &str) -> Result<String> {
+/// The name of a queue, unless it is empty and would make the path of another operation.
+pub(crate) fn checked(name: &str) -> Result<&str> {
     ensure!(!name.is_empty(), "the name of the queue is empty; `mqtt-broker ctl queue list` shows the names");
-    Ok(format!("/api/v1/message-queues/{}", encoded(name)))
+    Ok(name)
 }
 
-/// A parameter of a query, if it has a value.
-fn pair(key: &str, value: &Option<String>) -> String {
-    value.as_ref().map(|value| format!("{key}={}", encoded(value))).unwrap_or_default()
-}
-
-fn declare(broker: &AdminClient, arguments: &DeclareArguments) -> Result<Value> {
+fn declare(broker: &AdminClient, arguments: &DeclareArguments) -> Result<Verbatim<MessageQueue>> {
     let DeclareArguments { name, file, flags, discard } = arguments;
-    let declaration = match file {
-        Some(file) => read_declaration(file).with_context(|| file.display().to_string())?,
-        None => declaration(flags),
-    };
-    let queue = broker.ask("PUT", &format!("{}?discard={discard}", path(name)?), &declaration)?;
-    if let Some(reason) = queue["reason"].as_str() {
+    let mut request = declare_message_queue(checked(name)?, &Discard { discard: *discard }, &declaration(flags)?);
+    if let Some(file) = file {
+        // The broker judges the file, since it may know more keys than this program.
+        request = request.with_body(read_declaration(file).with_context(|| file.display().to_string())?.to_string());
+    }
+    let queue = broker.verbatim(request)?;
+    if let Some(reason) = &queue.reason {
         bail!(
             "queue {name} is declared and not ready yet: {reason}; `mqtt-broker ctl queue show {name}` says when it is"
         );
@@ -91,54 +88,52 @@ fn read_declaration(file: &Path) -> Result<Value> {
     Ok(serde_yaml::from_str(&text)?)
 }
 
-fn declaration(flags: &DeclarationFlags) -> Value {
-    let group = |name| {
-        let mut group = json!({ "name": name, "dead_letter_queue": flags.dead_letter_queue });
-        // An older broker refuses the key.
-        if flags.metadata {
-            group["metadata"] = true.into();
-        }
-        group
+fn declaration(flags: &DeclarationFlags) -> Result<Declaration> {
+    let group = |name: &String| GroupDeclaration {
+        name: name.clone(),
+        dead_letter_queue: flags.dead_letter_queue.clone(),
+        metadata: flags.metadata.then_some(true),
+        ..GroupDeclaration::default()
     };
-    json!({
-        "filters": flags.filter,
-        "dead_letters": flags.dead_letters,
-        "partitions": flags.partitions,
-        "messages_max": flags.messages_max,
-        "bytes_max": flags.bytes_max,
-        "overflow": flags.overflow,
-        "keep": { "seconds": flags.keep_seconds },
-        "groups": flags.group.iter().map(group).collect::<Vec<_>>(),
+    Ok(Declaration {
+        filters: Some(flags.filter.clone()),
+        dead_letters: Some(flags.dead_letters),
+        partitions: flags.partitions,
+        messages_max: flags.messages_max,
+        bytes_max: flags.bytes_max,
+        overflow: flags.overflow.as_deref().map(variant).transpose()?,
+        keep: Some(Keep { seconds: flags.keep_seconds, bytes: None }),
+        groups: Some(flags.group.iter().map(group).collect()),
+        ..Declaration::default()
     })
 }
 
-fn peek(broker: &AdminClient, path: &str, limit: usize) -> Result<Value> {
-    let (mut messages, mut after) = (Vec::new(), String::new());
-    loop {
-        let count = PAGE.min(limit - messages.len());
-        let page = broker.read_messages(&format!("{path}&limit={count}&after={}", encoded(&after)))?;
-        messages.extend(page["messages"].as_array().into_iter().flatten().cloned());
-        page["next"].as_str().unwrap_or_default().clone_into(&mut after);
-        let more = page["more"] == true;
-        if !more || messages.len() >= limit {
-            if more {
-                note!("there may be more than {limit}; --limit shows more");
-            }
-            return Ok(json!({ "messages": messages, "next": after, "more": more }));
-        }
+fn peek(asked: &CtlArguments, broker: &AdminClient, name: &str, mut query: ReadQuery, limit: usize) -> Result<String> {
+    let (mut messages, mut json_messages, mut more) = (Vec::new(), Vec::new(), true);
+    while more && messages.len() < limit {
+        query.limit = page_limit(limit - messages.len());
+        let page = broker.verbatim(read_message_queue(name, &query))?;
+        json_messages.extend_from_slice(page.json_items("messages"));
+        messages.extend(page.answer.messages);
+        (query.after, more) = (page.answer.next, page.answer.more);
     }
+    if more {
+        note!("there may be more than {limit}; --limit shows more");
+    }
+    let json = json!({ "messages": json_messages, "next": query.after, "more": more });
+    Ok(answer(asked, &json, || tables::messages(&messages)))
 }
 
 /// Asks until no dead letter remains of those that were there at first.
 fn redrive(broker: &AdminClient, name: &str) -> Result<u64> {
-    let (mut redriven, mut until, mut moved_at) = (0, None, Instant::now());
+    let (mut redriven, mut until, mut moved_at) = (0, Until::default(), Instant::now());
     loop {
-        let done = broker.ask("POST", &format!("{}/redrive?{}", path(name)?, pair("until", &until)), &Value::Null);
+        let done = broker.ask(redrive_message_queue(name, &until));
         let done = match redriven {
             0 => done?,
             _ => done.with_context(|| format!("after {redriven} dead letters were redriven"))?,
         };
-        let [moved, remaining] = ["redriven", "remaining"].map(|key| done[key].as_u64().unwrap_or_default());
+        let (moved, remaining) = (done.redriven, done.remaining);
         redriven += moved;
         if remaining == 0 {
             return Ok(redriven);
@@ -152,108 +147,9 @@ fn redrive(broker: &AdminClient, name: &str) -> Result<u64> {
             OUTAGE_MAX.as_secs()
         );
         note!("{redriven} are redriven, {remaining} remain");
-        until = done["until"].as_str().map(str::to_owned);
+        until.until = Some(done.until);
     }
 }
-
-fn show(queue: &Value) -> String {
-    let declared = &queue["declaration"];
-    let text = |value: &Value| printable(value.as_str().unwrap_or_default());
-    let limits = |key: &str, show: fn(u64) -> String, bytes: &Value, none: &str| {
-        let set = [
-            declared.pointer(key).and_then(Value::as_u64).map(show),
-            bytes.as_u64().map(|bytes| format!("{bytes} bytes")),
-        ];
-        set.into_iter().flatten().reduce(|one, other| format!("{one} or {other}")).unwrap_or_else(|| none.to_owned())
-    };
-    let stores = match declared["filters"].as_array().filter(|filters| !filters.is_empty()) {
-        Some(filters) => filters.iter().map(text).collect::<Vec<_>>().join(", "),
-        None => "dead letters".to_owned(),
-    };
-    let limit = limits("/messages_max", |count| format!("{count} messages"), &declared["bytes_max"], "the disk");
-    let holds = queue["bytes"].as_u64().map(|bytes| {
-        let (messages, refused, dropped) = (&queue["messages"], &queue["refused"], &queue["dropped"]);
-        format!("{messages} messages, {}; {refused} were refused, {dropped} dropped", size(bytes))
-    });
-    let lines = [
-        ("not ready", text(&queue["reason"])),
-        ("owner", text(&declared["owner"])),
-        ("stores", format!("{stores}{}", if declared["store_qos0"] == false { " (not QoS 0)" } else { "" })),
-        ("partitions", declared["partitions"].to_string()),
-        ("limit", format!("{limit}, then {}", text(&declared["overflow"]))),
-        ("keeps for replay", limits("/keep/seconds", duration, &declared["keep"]["bytes"], "nothing")),
-        ("holds", holds.unwrap_or_default()),
-    ];
-    let lines = lines.into_iter().filter(|(_, value)| !value.is_empty());
-    let lines: String = lines.map(|(key, value)| format!("{key}: {value}\n")).collect();
-    let groups = match queue["groups"].as_array().is_none_or(Vec::is_empty) {
-        true => String::new(),
-        false => format!("\n{}\n{}", table(GROUP, &queue["groups"]), group_declarations(&declared["groups"])),
-    };
-    format!("{}\n{lines}{groups}", table(QUEUE, &json!([queue])))
-}
-
-fn group_declarations(groups: &Value) -> String {
-    let row = |group: &Value| {
-        let mut row = group.clone();
-        if group["adaptive_prefetch"] == true {
-            row["prefetch"] = "adaptive".into();
-        }
-        row
-    };
-    table(GROUP_DECLARATION, &groups.as_array().into_iter().flatten().map(row).collect())
-}
-
-fn messages(messages: &Value) -> String {
-    let row = |message: &Value| {
-        let whole = payload(message);
-        let mut shown: String = whole.chars().take(PAYLOAD_SHOWN).collect();
-        if shown.len() < whole.len() {
-            shown.push('…');
-        }
-        let failed_in = &message["failed_in"];
-        let failed_in = failed_in["queue"].as_str().zip(failed_in["group"].as_str());
-        json!({
-            "id": message["id"],
-            "stored_at_ms": message["stored_at_ms"],
-            "topic": message["topic"],
-            "failed_in": failed_in.map(|(queue, group)| format!("{queue}/{group}")),
-            "payload": shown,
-        })
-    };
-    table(MESSAGE, &messages.as_array().into_iter().flatten().map(row).collect())
-}
-
-const QUEUE: Columns = &[
-    ("QUEUE", "name"),
-    ("READY", "ready"),
-    ("BACKLOG", "backlog"),
-    ("OLDEST", "oldest_age_seconds"),
-    ("MEMBERS", "members"),
-    ("FULL IN", "seconds_until_full"),
-];
-const GROUP: Columns = &[
-    ("GROUP", "name"),
-    ("WAITING", "waiting"),
-    ("IN FLIGHT", "in_flight"),
-    ("OLDEST", "oldest_age_seconds"),
-    ("MEMBERS", "members"),
-    ("ACKNOWLEDGED", "acknowledged"),
-    ("FAILED", "failed"),
-    ("DEAD LETTERS", "dead_lettered"),
-    ("DISCARDED", "discarded"),
-];
-const GROUP_DECLARATION: Columns = &[
-    ("GROUP", "name"),
-    ("ORDER", "order"),
-    ("TIMEOUT (S)", "ack_timeout_seconds"),
-    ("PREFETCH", "prefetch"),
-    ("DELIVERIES", "deliveries_max"),
-    ("DEAD-LETTER QUEUE", "dead_letter_queue"),
-    ("METADATA", "metadata"),
-];
-const MESSAGE: Columns =
-    &[("ID", "id"), ("AGO", "stored_at_ms"), ("TOPIC", "topic"), ("FAILED IN", "failed_in"), ("PAYLOAD", "payload")];
 
 #[cfg(test)]
 mod tests {
@@ -272,9 +168,11 @@ mod tests {
     fn flags_make_a_declaration_and_exclude_a_file() {
         let line = "queue declare orders --filter a/# --filter b --group g --dead-letter-queue d --keep-seconds 9";
         let Some(Question::Queue(QueueQuestion::Declare(arguments))) = parse(line) else { panic!("{line}") };
-        let declared = declaration(&arguments.flags);
+        let declared = json!(declaration(&arguments.flags).unwrap());
         assert_eq!((&declared["filters"], &declared["keep"]["seconds"]), (&json!(["a/#", "b"]), &json!(9)));
-        assert_eq!(declared["groups"], json!([{ "name": "g", "dead_letter_queue": "d" }]));
+        let group = GroupDeclaration { name: "g".into(), dead_letter_queue: Some("d".into()), ..Default::default() };
+        assert_eq!(declared["groups"], json!([group]));
+        assert_eq!(declared["groups"][0].get("metadata"), None, "an older broker refuses the key");
         for (line, is_valid) in [
             ("queue declare q --file f --discard", true),
             ("queue declare q --dead-letters", true),
@@ -307,7 +205,8 @@ mod tests {
     fn a_queue_without_limits_is_limited_by_the_disk_and_its_text_is_harmless() {
         let declaration =
             json!({ "filters": ["a"], "owner": "\u{1b}[2J", "overflow": "refuse", "keep": { "seconds": 7200 } });
-        let shown = show(&json!({ "name": "q", "declaration": declaration, "seconds_until_full": 600 }));
+        let queue = json!({ "name": "q", "ready": true, "declaration": declaration, "seconds_until_full": 600 });
+        let shown = tables::describe(&serde_json::from_value(queue).unwrap());
         for words in ["limit: the disk, then refuse", "keeps for replay: 2 h", "10 min", "owner: \\u{1b}[2J"] {
             assert!(shown.contains(words), "{shown}");
         }

@@ -1,27 +1,30 @@
 //! What `ctl status` and `ctl finalize` say about the limits of session queues. An upgrade leaves them as they were, and nothing tells a
 //! default of that time from the same value set on purpose, so people are only told.
 
+use mqtt_admin_api::settings::get_queue_limits;
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_shard::QueuePolicy;
-use serde_json::Value;
-
-use crate::admin_client::AdminClient;
 use mqtt_shard::limits::UNLIMITED;
 
+use crate::admin_client::AdminClient;
+
 /// Lines for a cluster of this version; none if it cannot have long queues, or does not answer.
-pub(super) fn describe(broker: &AdminClient, cluster_version: &Value) -> String {
-    if cluster_version.as_u64() < Some(ClusterVersion::first_with(ClusterVersion::has_long_queues).number().into()) {
+pub(super) fn describe(broker: &AdminClient, cluster_version: u32) -> String {
+    if cluster_version < ClusterVersion::first_with(ClusterVersion::has_long_queues).number().into() {
         return String::new();
     }
-    let policy = broker.ask("GET", "/api/v1/queues", &Value::Null).ok();
-    policy.and_then(|policy| serde_json::from_value(policy).ok()).as_ref().map(lines).unwrap_or_default()
+    let Ok(queues) = broker.ask(get_queue_limits()) else { return String::new() };
+    lines([queues.messages_max, queues.bytes_max, queues.per_shard.queue_bytes_max])
 }
 
-fn lines(policy: &QueuePolicy) -> String {
-    let values = |policy: &QueuePolicy| [policy.messages_max, policy.bytes_max, policy.per_shard.queue_bytes_max];
+fn values(policy: &QueuePolicy) -> [u64; 3] {
+    [policy.messages_max, policy.bytes_max, policy.per_shard.queue_bytes_max]
+}
+
+fn lines(limits: [u64; 3]) -> String {
     let keys = ["messages_max", "bytes_max", "per_shard.queue_bytes_max"];
     let (mut set, mut old) = (Vec::new(), Vec::new());
-    for ((key, value), before) in keys.into_iter().zip(values(policy)).zip(values(&QueuePolicy::default())) {
+    for ((key, value), before) in keys.into_iter().zip(limits).zip(values(&QueuePolicy::default())) {
         set.extend((value != UNLIMITED).then(|| format!("{key} {value}")));
         old.extend((value == before).then_some(key));
     }
@@ -43,10 +46,10 @@ mod tests {
 
     #[test]
     fn only_limits_at_their_old_defaults_get_advice() {
-        assert_eq!(lines(&QueuePolicy::unlimited()), "session queues are limited by: the disk\n");
+        assert_eq!(lines(values(&QueuePolicy::unlimited())), "session queues are limited by: the disk\n");
         let chosen = QueuePolicy { messages_max: 7, ..QueuePolicy::unlimited() };
-        assert_eq!(lines(&chosen), "session queues are limited by: messages_max 7\n");
-        let upgraded = lines(&QueuePolicy { messages_max: 7, ..QueuePolicy::default() });
+        assert_eq!(lines(values(&chosen)), "session queues are limited by: messages_max 7\n");
+        let upgraded = lines(values(&QueuePolicy { messages_max: 7, ..QueuePolicy::default() }));
         assert!(upgraded.contains("version 3: bytes_max, per_shard.queue_bytes_max. To let"), "{upgraded}");
     }
 }

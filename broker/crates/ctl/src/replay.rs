@@ -1,21 +1,23 @@
 //! `mqtt-broker ctl sub --queue`: the history of a message queue and then its new messages, by polling the admin API. The cursor is
 //! valid on every broker, so a failover causes neither a gap nor a repetition.
 
-use mqtt_runtime::note;
 use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::Result;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use mqtt_admin_api::message_queues::{QueuedMessage, QueuedMessages, ReadQuery, read_message_queue};
+use mqtt_admin_api::{Request, Verbatim};
+use mqtt_runtime::note;
+use mqtt_runtime::terminal::printable;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::table::printable;
-use super::{PAGE, encoded, queue, say};
-use crate::admin_client::AdminClient;
-use crate::admin_client::Refusal;
+use crate::admin_client::{AdminClient, Refusal, is_final, page_limit};
 use crate::flags::{Output, Replay};
+use crate::output::say;
+use crate::queue;
 
 /// For how long a command goes on without progress.
 pub(super) const OUTAGE_MAX: Duration = Duration::from_secs(120);
@@ -23,8 +25,8 @@ pub(super) const OUTAGE_MAX: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) fn follow(brokers: &[AdminClient], wanted: &Replay, output: Output) -> Result<()> {
-    let read = |broker: usize, path: &str| brokers[broker].read_messages(path);
-    poll(wanted, brokers.len(), read, |message| say(&line(message, output)))
+    let read = |broker: usize, request| brokers[broker].verbatim(request);
+    poll(wanted, brokers.len(), read, |message, json| say(&line(message, json, output)))
 }
 
 /// Reads pages from one of so many brokers, and from the next one after an error.
@@ -32,37 +34,36 @@ pub(super) fn follow(brokers: &[AdminClient], wanted: &Replay, output: Output) -
 fn poll(
     wanted: &Replay,
     brokers: usize,
-    mut read: impl FnMut(usize, &str) -> Result<Value>,
-    mut print: impl FnMut(&Value) -> Result<()>,
+    mut read: impl FnMut(usize, Request<QueuedMessages>) -> Result<Verbatim<QueuedMessages>>,
+    mut print: impl FnMut(&QueuedMessage, &Value) -> Result<()>,
 ) -> Result<()> {
-    let (path, begin) = (queue::path(&wanted.queue)?, Instant::now());
-    let mut position = format!("since={}", encoded(wanted.since.as_deref().unwrap_or("latest")));
+    let (name, begin) = (queue::checked(&wanted.queue)?, Instant::now());
+    let mut query = ReadQuery { since: wanted.since.as_deref().unwrap_or("latest").to_owned(), ..ReadQuery::default() };
     let mut left = wanted.count.unwrap_or(usize::MAX);
     let (mut failures, mut failing_since, mut has_contact) = (0, None, false);
     let is_over = || wanted.seconds.is_some_and(|seconds| begin.elapsed().as_secs() >= seconds);
     while left > 0 {
-        match read(failures % brokers, &format!("{path}/messages?{position}&limit={}", PAGE.min(left))) {
+        query.limit = page_limit(left);
+        match read(failures % brokers, read_message_queue(name, &query)) {
             Ok(page) => {
                 (failing_since, has_contact) = (None, true);
-                for message in page["messages"].as_array().into_iter().flatten().take(left) {
-                    print(message)?;
+                for (message, json) in page.messages.iter().zip(page.json_items("messages")).take(left) {
+                    print(message, json)?;
                     left -= 1;
                 }
-                position = format!("after={}", encoded(page["next"].as_str().unwrap_or("missing")));
+                query = ReadQuery { after: page.next.clone(), ..ReadQuery::default() };
                 if is_over() {
                     break;
                 }
-                if page["more"] == true {
+                if page.more {
                     continue;
                 }
             }
             Err(error) => {
-                let refusal = error.downcast_ref::<Refusal>();
                 failures += 1;
-                has_contact |= refusal.is_some();
-                let is_final = refusal.is_some_and(|refusal| !refusal.is_temporary);
+                has_contact |= error.is::<Refusal>();
                 let is_too_long = failing_since.is_some_and(|since: Instant| since.elapsed() >= OUTAGE_MAX);
-                if is_final || is_too_long || is_over() || (!has_contact && failures >= brokers) {
+                if is_final(&error) || is_too_long || is_over() || (!has_contact && failures >= brokers) {
                     return Err(error);
                 }
                 if failing_since.is_none() {
@@ -77,26 +78,26 @@ fn poll(
 }
 
 /// As for a subscription, `payload` is always text; `payload_base64` has the bytes of one that is not.
-fn line(message: &Value, output: Output) -> String {
+fn line(message: &QueuedMessage, json: &Value, output: Output) -> String {
     match output {
         Output::Json => {
-            let mut shown = message.clone();
+            let mut shown = json.clone();
             if let Some(fields) = shown.as_object_mut() {
                 fields.insert("payload".to_owned(), payload(message).into());
             }
             format!("{shown}\n")
         }
         Output::Table => {
-            format!("{} {}\n", printable(message["topic"].as_str().unwrap_or_default()), printable(&payload(message)))
+            format!("{} {}\n", printable(&message.topic), printable(&payload(message)))
         }
     }
 }
 
 /// The payload of a message of the API, with replacement characters for what is not UTF-8.
-pub(super) fn payload(message: &Value) -> String {
-    match message["payload_base64"].as_str() {
+pub(super) fn payload(message: &QueuedMessage) -> String {
+    match &message.payload.payload_base64 {
         Some(encoded) => String::from_utf8_lossy(&BASE64_STANDARD.decode(encoded).unwrap_or_default()).into_owned(),
-        None => message["payload"].as_str().unwrap_or_default().to_owned(),
+        None => message.payload.payload.clone().unwrap_or_default(),
     }
 }
 
@@ -107,23 +108,27 @@ mod tests {
 
     use super::*;
 
-    fn page(payload: &str, next: &str) -> Result<Value> {
-        Ok(json!({ "messages": [{ "topic": "t", "payload": payload }], "next": next, "more": true }))
+    type Answer = Result<Verbatim<QueuedMessages>>;
+
+    fn page(payload: &str, next: &str) -> Answer {
+        Ok(serde_json::from_value(
+            json!({ "messages": [{ "topic": "t", "payload": payload }], "next": next, "more": true }),
+        )?)
     }
 
-    fn refusal(is_temporary: bool) -> Result<Value> {
+    fn refusal(is_temporary: bool) -> Answer {
         Err(Refusal { is_temporary, what: "refused".to_owned() }.into())
     }
 
     /// Polls two brokers for three messages; returns the requests, the output, and whether it has succeeded.
-    fn run(since: Option<&str>, answers: Vec<Result<Value>>) -> (Vec<String>, String, bool) {
+    fn run(since: Option<&str>, answers: Vec<Answer>) -> (Vec<String>, String, bool) {
         let (mut answers, mut requests, mut printed) = (answers.into_iter(), Vec::new(), String::new());
-        let read = |broker, path: &str| {
-            requests.push(format!("{broker} {}", path.split_once('?').unwrap().1));
+        let read = |broker, request: Request<QueuedMessages>| {
+            requests.push(format!("{broker} {}", request.target.split_once('?').unwrap().1));
             answers.next().expect("no further request")
         };
-        let print = |message: &Value| {
-            printed.push_str(&line(message, Output::Table));
+        let print = |message: &QueuedMessage, json: &Value| {
+            printed.push_str(&line(message, json, Output::Table));
             Ok(())
         };
         let result = poll(
@@ -153,9 +158,10 @@ mod tests {
 
     #[test]
     fn a_binary_payload_is_harmless_in_a_table_and_whole_in_json() {
-        let message = json!({ "id": "i", "topic": "t", "payload": null, "payload_base64": "G/8=" });
-        assert_eq!(line(&message, Output::Table), "t \\u{1b}\u{fffd}\n");
-        let shown: Value = serde_json::from_str(&line(&message, Output::Json)).unwrap();
+        let json = json!({ "id": "i", "topic": "t", "payload": null, "payload_base64": "G/8=" });
+        let message = serde_json::from_value(json.clone()).unwrap();
+        assert_eq!(line(&message, &json, Output::Table), "t \\u{1b}\u{fffd}\n");
+        let shown: Value = serde_json::from_str(&line(&message, &json, Output::Json)).unwrap();
         assert_eq!(shown, json!({ "id": "i", "topic": "t", "payload": "\u{1b}\u{fffd}", "payload_base64": "G/8=" }));
     }
 }

@@ -1,38 +1,23 @@
 //! `mqtt-broker ctl sessions` and `mqtt-broker ctl session`.
 
 use anyhow::{Context as _, Result};
+use mqtt_admin_api::Verbatim;
+use mqtt_admin_api::clients::OfClient;
+use mqtt_admin_api::message::Payload;
+use mqtt_admin_api::sessions::{
+    AbsentQuery, AbsentSessions, DropQuery, SessionMessagePage, SessionMessageQuery, SessionQuery,
+    count_absent_sessions, delete_absent_sessions, drop_first_session_message, end_session, list_session_messages,
+    list_sessions, purge_session,
+};
 use mqtt_runtime::note;
+use mqtt_runtime::terminal::printable;
 use serde_json::{Value, json};
 
-use super::confirm::confirm;
-use super::table::{Columns, printable, table};
-use super::{PAGE, answer, encoded, pages};
-use crate::admin_client::AdminClient;
-use crate::flags::{CtlArguments, Output, SessionAction, SessionListing, SessionQuestion};
-
-/// Characters of a payload in a table.
-const PAYLOAD_CHARACTERS_MAX: usize = 60;
-
-const SESSION: Columns = &[
-    ("CLIENT", "client_id"),
-    ("CONNECTED", "connected"),
-    ("SUBSCRIPTIONS", "subscriptions"),
-    ("QUEUED", "queued_messages"),
-    ("BYTES", "queued_bytes"),
-    ("OLDEST", "oldest_message_at_ms"),
-    ("WAITS FOR", "waits_for"),
-    ("DROPPED", "dropped_messages"),
-];
-const MESSAGE: Columns = &[
-    ("ID", "id"),
-    ("AGE", "at_ms"),
-    ("IN FLIGHT", "in_flight"),
-    ("QOS", "qos"),
-    ("PUBLISHER", "publisher"),
-    ("TOPIC", "topic"),
-    ("BYTES", "payload_bytes"),
-    ("PAYLOAD", "payload"),
-];
+use crate::admin_client::{AdminClient, page_limit};
+use crate::confirm::confirm;
+use crate::flags::{CtlArguments, Output, SessionAction, SessionListing, SessionQuestion, variant};
+use crate::output::{answer, counted};
+use crate::table::{ago, beginning};
 
 /// Returns what is to be printed.
 pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &SessionQuestion) -> Result<String> {
@@ -49,15 +34,15 @@ pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &Session
         SessionAction::Purge { client_id, yes } => Session { broker, client_id }.purge(*yes)?,
         SessionAction::End { client_id, yes } => Session { broker, client_id }.end(*yes)?,
         SessionAction::Prune { absent_for, client_id, dry_run, yes } => {
-            let path = format!("/api/v1/absent-sessions?absent_seconds={absent_for}&client_id={}", encoded(client_id));
-            let found = broker.ask("GET", &path, &Value::Null)?;
+            let query = AbsentQuery { absent_seconds: *absent_for, client_id: Some(client_id.clone()), as_of: None };
+            let Verbatim { answer: found, json } = broker.verbatim(count_absent_sessions(&query))?;
             match dry_run {
-                true => (found.clone(), format!("would delete {}\n", describe_absent(&found))),
-                false => prune(broker, &path, &found, *yes)?,
+                true => (json, format!("would delete {}\n", describe_absent(&found))),
+                false => prune(broker, query, &found, *yes)?,
             }
         }
     };
-    Ok(answer(asked, &value, |_| text.clone()))
+    Ok(answer(asked, &value, || text))
 }
 
 /// People get the fullest queues first, and programs the order of the API.
@@ -69,44 +54,57 @@ pub(super) fn list(
     limit: usize,
 ) -> Result<String> {
     let sort = sort.unwrap_or(if asked.output == Output::Table { "queued_messages" } else { "client_id" });
-    let query = format!("sort={}&search={}", encoded(sort), encoded(search.unwrap_or_default()));
-    Ok(answer(asked, &pages(broker, "sessions", &query, limit)?, |all| table(SESSION, &all["sessions"])))
+    let (sort, search) = (Some(variant(sort)?), search.unwrap_or_default());
+    let found = broker
+        .list(limit, |after, limit| list_sessions(&SessionQuery { search: search.into(), sort, after, limit }))?;
+    Ok(answer(asked, &found.json, || {
+        table!(&found.sessions, |session| [
+            ("CLIENT", session.client_id),
+            ("CONNECTED", session.connected),
+            ("SUBSCRIPTIONS", session.subscriptions),
+            ("QUEUED", session.queued_messages),
+            ("BYTES", session.queued_bytes),
+            ("OLDEST", session.oldest_message_at_ms.map(ago)),
+            ("WAITS FOR", session.waits_for.map(|what| what.name())),
+            ("DROPPED", session.dropped_messages),
+        ])
+    }))
 }
 
 /// Deletes the absent sessions that were `found`, and none whose absence has become long enough only since.
-fn prune(broker: &AdminClient, path: &str, found: &Value, yes: bool) -> Result<(Value, String)> {
-    let (path, mut deleted, mut has_more) = (format!("{path}&as_of={}", found["as_of"]), 0, found["count"] != 0);
+fn prune(broker: &AdminClient, query: AbsentQuery, found: &AbsentSessions, yes: bool) -> Result<(Value, String)> {
+    let (query, mut deleted, mut has_more) = (AbsentQuery { as_of: Some(found.as_of), ..query }, 0, found.count != 0);
     if has_more {
         confirm(&format!("delete {}", describe_absent(found)), yes)?;
     }
     while has_more {
-        let done = broker.ask("DELETE", &path, &Value::Null);
+        let done = broker.ask(delete_absent_sessions(&query));
         let done = done.with_context(|| format!("stopped after {}; run the command again", sessions(deleted)))?;
-        deleted += done["deleted"].as_u64().unwrap_or(0);
-        has_more = done["more"] == true;
+        deleted += done.deleted;
+        has_more = done.more;
     }
     Ok((json!({ "deleted": deleted }), format!("deleted {}\n", sessions(deleted))))
 }
 
-fn describe_absent(found: &Value) -> String {
-    let count = found["count"].as_u64().unwrap_or(0);
-    let mut names: Vec<&str> = found["examples"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
-    if count > names.len() as u64 {
+fn describe_absent(found: &AbsentSessions) -> String {
+    let mut names: Vec<&str> = found.examples.iter().map(String::as_str).collect();
+    if found.count > names.len() {
         names.push("…");
     }
-    match count {
+    match found.count {
         0 => sessions(0),
-        _ => format!(
-            "{} with {} ({})",
-            sessions(count),
-            counted(&found["queued_messages"]),
-            printable(&names.join(", "))
-        ),
+        count => {
+            format!("{} with {} ({})", sessions(count), messages(found.queued_messages), printable(&names.join(", ")))
+        }
     }
 }
 
-fn sessions(count: u64) -> String {
-    if count == 1 { "1 session".to_owned() } else { format!("{count} sessions") }
+fn sessions(count: usize) -> String {
+    counted(count as u64, "session")
+}
+
+fn messages(count: usize) -> String {
+    counted(count as u64, "message")
 }
 
 /// The session of a command. Each action returns its answer for programs, and for people.
@@ -117,60 +115,77 @@ struct Session<'a> {
 
 impl Session<'_> {
     fn peek(&self, limit: usize) -> Result<(Value, String)> {
-        let (mut messages, mut after) = (Vec::new(), String::new());
-        let mut page = loop {
-            let page =
-                self.messages(&format!("&after={}&limit={}", encoded(&after), PAGE.min(limit - messages.len())))?;
-            messages.extend(page["messages"].as_array().into_iter().flatten().cloned());
-            match page["next"].as_str() {
-                Some(next) if messages.len() < limit => next.clone_into(&mut after),
+        let (mut queued, mut json_messages, mut query) = (Vec::new(), Vec::new(), SessionMessageQuery::default());
+        let Verbatim { answer: last, mut json } = loop {
+            let mut page =
+                self.read(SessionMessageQuery { limit: page_limit(limit - queued.len()), ..query.clone() })?;
+            json_messages.extend_from_slice(page.json_items("messages"));
+            queued.append(&mut page.answer.messages);
+            match &page.next {
+                Some(next) if queued.len() < limit => query.after.clone_from(next),
                 _ => break page,
             }
         };
-        if !page["next"].is_null() {
-            note!("these are the first {limit} of {} messages; --limit shows more", page["queued_messages"]);
+        if last.next.is_some() {
+            note!("these are the first {limit} of {} messages; --limit shows more", last.queued_messages);
         }
-        let text = table(MESSAGE, &messages.iter().map(row).collect());
-        page["messages"] = messages.into();
-        Ok((page, text))
+        json["messages"] = json_messages.into();
+        let text = table!(&queued, |one| [
+            ("ID", one.id),
+            ("AGE", one.message.at_ms.map(ago)),
+            ("IN FLIGHT", one.in_flight),
+            ("QOS", one.message.qos),
+            ("PUBLISHER", one.message.publisher),
+            ("TOPIC", one.message.topic),
+            ("BYTES", one.message.payload.payload_bytes),
+            ("PAYLOAD", beginning(&payload(&one.message.payload), false)),
+        ]);
+        Ok((json, text))
     }
 
     fn show(&self, id: &str) -> Result<(Value, String)> {
-        let page = self.messages(&format!("&id={}", encoded(id)))?;
-        let message = &page["messages"][0];
-        let facts = table(&MESSAGE[..MESSAGE.len() - 1], &page["messages"]);
-        let properties = printable(&message["properties"].to_string());
-        let text = format!("{facts}properties: {properties}\npayload: {}\n", printable(&payload(message)));
-        Ok((page, text))
+        let page = self.first(Some(id.to_owned()))?;
+        let message = &page.messages.first().context("the broker's answer has no message")?.message;
+        let facts = table!(&page.messages, |one| [
+            ("ID", one.id),
+            ("AGE", one.message.at_ms.map(ago)),
+            ("IN FLIGHT", one.in_flight),
+            ("QOS", one.message.qos),
+            ("PUBLISHER", one.message.publisher),
+            ("TOPIC", one.message.topic),
+            ("BYTES", one.message.payload.payload_bytes),
+        ]);
+        let properties = printable(&json!(message.properties).to_string());
+        let text = format!("{facts}properties: {properties}\npayload: {}\n", printable(&payload(&message.payload)));
+        Ok((page.json, text))
     }
 
     fn drop_first(&self, mut id: Option<String>, yes: bool) -> Result<(Value, String)> {
         let empty = || (json!({ "dropped": 0 }), format!("the queue of {} is empty\n", self.name()));
         if !yes {
-            let page =
-                self.messages(&id.as_ref().map_or("&limit=1".to_owned(), |id| format!("&id={}", encoded(id))))?;
-            let Some(first) = page["messages"].get(0) else { return Ok(empty()) };
-            let (topic, bytes) = (printable(first["topic"].as_str().unwrap_or_default()), &first["payload_bytes"]);
-            let what = format!("drop 1 of {} from the queue of {}", counted(&page["queued_messages"]), self.name());
+            let page = self.first(id)?;
+            let Some(first) = page.messages.first() else { return Ok(empty()) };
+            let (topic, bytes) = (printable(&first.message.topic), first.message.payload.payload_bytes);
+            let what = format!("drop 1 of {} from the queue of {}", messages(page.queued_messages), self.name());
             confirm(&format!("{what}: the first, with {bytes} bytes on the topic {topic}"), yes)?;
             // Another may have become the first while the user was reading.
-            id = first["id"].as_str().map(str::to_owned);
+            id = Some(first.id.clone());
         }
-        let done = self.change("POST", "/drop", &id.map(|id| format!("&id={}", encoded(&id))).unwrap_or_default())?;
-        if done["dropped"] == 0 {
+        let done =
+            self.broker.verbatim(drop_first_session_message(&DropQuery { client_id: self.client_id.into(), id }))?;
+        if done.dropped == Some(0) {
             return Ok(empty());
         }
-        Ok((done, format!("dropped the first message from the queue of {}\n", self.name())))
+        Ok((done.json, format!("dropped the first message from the queue of {}\n", self.name())))
     }
 
     fn purge(&self, yes: bool) -> Result<(Value, String)> {
         if !yes {
             confirm(&format!("drop {} from the queue of {}", self.queued()?, self.name()), yes)?;
         }
-        let done = self.change("POST", "/purge", "")?;
-        let text =
-            format!("dropped {} from the queue of {}; its subscriptions stay\n", counted(&done["purged"]), self.name());
-        Ok((done, text))
+        let done = self.broker.verbatim(purge_session(&OfClient { client_id: self.client_id.into() }))?;
+        let purged = done.purged.map_or_else(|| "all messages".to_owned(), |count| counted(count, "message"));
+        Ok((done.json, format!("dropped {purged} from the queue of {}; its subscriptions stay\n", self.name())))
     }
 
     fn end(&self, yes: bool) -> Result<(Value, String)> {
@@ -180,21 +195,21 @@ impl Session<'_> {
                 yes,
             )?;
         }
-        self.change("DELETE", "", "")?;
+        self.broker.ask(end_session(&OfClient { client_id: self.client_id.into() }))?;
         Ok((json!({ "ended": true }), format!("the session of {} is ended\n", self.name())))
     }
 
     fn queued(&self) -> Result<String> {
-        Ok(counted(&self.messages("&limit=1")?["queued_messages"]))
+        Ok(messages(self.first(None)?.queued_messages))
     }
 
-    fn messages(&self, query: &str) -> Result<Value> {
-        self.broker.read_messages(&format!("/api/v1/session/messages?client_id={}{query}", encoded(self.client_id)))
+    /// A page of the message with this id, or else of the first.
+    fn first(&self, id: Option<String>) -> Result<Verbatim<SessionMessagePage>> {
+        self.read(SessionMessageQuery { limit: id.is_none().then_some(1), id, ..SessionMessageQuery::default() })
     }
 
-    fn change(&self, method: &str, path: &str, query: &str) -> Result<Value> {
-        let path = format!("/api/v1/session{path}?client_id={}{query}", encoded(self.client_id));
-        self.broker.ask(method, &path, &Value::Null)
+    fn read(&self, query: SessionMessageQuery) -> Result<Verbatim<SessionMessagePage>> {
+        self.broker.verbatim(list_session_messages(&SessionMessageQuery { client_id: self.client_id.into(), ..query }))
     }
 
     fn name(&self) -> String {
@@ -202,25 +217,6 @@ impl Session<'_> {
     }
 }
 
-fn counted(messages: &Value) -> String {
-    match messages.as_u64() {
-        Some(1) => "1 message".to_owned(),
-        Some(count) => format!("{count} messages"),
-        None => "all messages".to_owned(),
-    }
-}
-
-fn payload(message: &Value) -> String {
-    let in_base64 = || format!("(base64) {}", message["payload_base64"].as_str().unwrap_or_default());
-    message["payload"].as_str().map_or_else(in_base64, str::to_owned)
-}
-
-/// A message with the beginning of its payload.
-fn row(message: &Value) -> Value {
-    let (mut row, mut payload) = (message.clone(), payload(message));
-    if let Some((end, _)) = payload.char_indices().nth(PAYLOAD_CHARACTERS_MAX) {
-        payload.replace_range(end.., "…");
-    }
-    row["payload"] = payload.into();
-    row
+fn payload(Payload { payload, payload_base64, .. }: &Payload) -> String {
+    payload.clone().unwrap_or_else(|| format!("(base64) {}", payload_base64.as_deref().unwrap_or_default()))
 }

@@ -2,34 +2,66 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use serde_json::Value;
-
-pub(super) use mqtt_runtime::terminal::printable;
+use mqtt_runtime::terminal::printable;
 
 /// A cell widens its column up to twice the median, which is kept within this range.
 const ORDINARY_WIDTHS: std::ops::RangeInclusive<usize> = 60..=160;
 
-/// The columns of a table: heading and key.
-pub(super) type Columns = &'static [(&'static str, &'static str)];
+/// Characters of a payload in a cell.
+const PAYLOAD_CHARACTERS_MAX: usize = 60;
 
-/// A table of these columns.
-pub(super) fn table(columns: Columns, items: &Value) -> String {
-    let cell = |item: &Value, key: &str| match &item[key] {
-        Value::Null => "-".to_owned(),
-        Value::String(text) if text.is_empty() => "-".to_owned(),
-        Value::String(text) => printable(text),
-        Value::Number(at_ms) if key.ends_with("at_ms") => ago(at_ms.as_u64().unwrap_or_default()),
-        Value::Number(seconds) if matches!(key, "oldest_age_seconds" | "seconds_until_full") => {
-            duration(seconds.as_u64().unwrap_or_default())
+/// A table with a row for each item. A column is its heading and its [`Cell`].
+macro_rules! table {
+    ($items:expr, |$item:pat_param| [$(($heading:literal, $cell:expr $(,)?)),+ $(,)?]) => {{
+        let rows = IntoIterator::into_iter($items).map(|$item| vec![$($crate::table::Cell::text(&$cell)),+]);
+        $crate::table::lay_out(&[$($heading),+], rows)
+    }};
+}
+
+/// A value in a table. An empty one is shown as `-`.
+pub(crate) trait Cell {
+    fn text(&self) -> String;
+}
+
+macro_rules! displayed_cells {
+    ($($type:ty),+) => {$(
+        impl Cell for $type {
+            fn text(&self) -> String {
+                self.to_string()
+            }
         }
-        other => other.to_string(),
-    };
-    let heads = columns.iter().map(|(head, _)| (*head).to_owned()).collect();
-    let rows = items.as_array().into_iter().flatten();
-    let rows = rows.map(|item| columns.iter().map(|(_, key)| cell(item, key)).collect());
-    let rows: Vec<Vec<String>> = std::iter::once(heads).chain(rows).collect();
+    )+};
+}
+
+displayed_cells!(str, String, bool, u8, u16, u32, u64, usize);
+
+/// With a decimal point, as in JSON.
+impl Cell for f64 {
+    fn text(&self) -> String {
+        format!("{self:?}")
+    }
+}
+
+impl<T: Cell> Cell for Option<T> {
+    fn text(&self) -> String {
+        self.as_ref().map(T::text).unwrap_or_default()
+    }
+}
+
+impl<T: Cell + ?Sized> Cell for &T {
+    fn text(&self) -> String {
+        T::text(self)
+    }
+}
+
+/// Aligns the columns, and makes hidden characters visible.
+pub(crate) fn lay_out(headings: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
+    let shown = |cell: &String| if cell.is_empty() { "-".to_owned() } else { printable(cell) };
+    let first = headings.iter().map(|heading| (*heading).to_owned()).collect();
+    let rows: Vec<Vec<String>> =
+        std::iter::once(first).chain(rows.map(|row| row.iter().map(shown).collect())).collect();
     let widths: Vec<usize> =
-        (0..columns.len()).map(|at| width(rows.iter().map(|row| row[at].chars().count()).collect())).collect();
+        (0..headings.len()).map(|at| width(rows.iter().map(|row| row[at].chars().count()).collect())).collect();
     let mut text = String::new();
     for row in &rows {
         let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
@@ -45,6 +77,12 @@ fn width(mut widths: Vec<usize>) -> usize {
     let median = widths.get(widths.len() / 2).copied().unwrap_or_default();
     let ordinary = (2 * median).clamp(*ORDINARY_WIDTHS.start(), *ORDINARY_WIDTHS.end());
     widths.into_iter().rfind(|width| *width <= ordinary).unwrap_or_default()
+}
+
+/// The beginning of a payload, with `…` if it goes on or `is_cut` already.
+pub(crate) fn beginning(payload: &str, is_cut: bool) -> String {
+    let is_cut = is_cut || payload.chars().count() > PAYLOAD_CHARACTERS_MAX;
+    payload.chars().take(PAYLOAD_CHARACTERS_MAX).chain(is_cut.then_some('…')).collect()
 }
 
 /// How long ago that was.
@@ -71,26 +109,19 @@ pub(super) fn time_of_day(at_ms: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
-    use super::*;
-
     #[test]
     fn a_table_is_aligned_and_harmless_to_terminals() {
-        let items = json!([
-            { "client_id": "a\u{1b}[2J", "connected": true, "queued_messages": 12 },
-            { "client_id": "ü", "connected": false, "queued_messages": 0 },
-        ]);
-        let columns: Columns =
-            &[("CLIENT", "client_id"), ("ON", "connected"), ("QUEUED", "queued_messages"), ("X", "x")];
+        let items = [("a\u{1b}[2J", true, 12_u64), ("ü", false, 0)];
+        let shown =
+            table!(items, |(id, on, queued)| [("CLIENT", id), ("ON", on), ("QUEUED", queued), ("X", None::<u8>)]);
         let expected = "CLIENT      ON     QUEUED  X\na\\u{1b}[2J  true   12      -\nü           false  0       -\n";
-        assert_eq!(table(columns, &items), expected);
+        assert_eq!(shown, expected);
     }
 
     #[test]
     fn one_long_id_pads_no_other_row() {
         let long = "x".repeat(600);
-        let items = json!([{ "id": "a", "n": 1 }, { "id": long, "n": 2 }]);
-        assert_eq!(table(&[("ID", "id"), ("N", "n")], &items), format!("ID  N\na   1\n{long}  2\n"));
+        let shown = table!([("a", 1_u8), (&*long, 2)], |(id, n)| [("ID", id), ("N", n)]);
+        assert_eq!(shown, format!("ID  N\na   1\n{long}  2\n"));
     }
 }

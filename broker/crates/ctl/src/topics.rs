@@ -1,17 +1,20 @@
-//! `mqtt-broker ctl` for topics: the [`tree`], the [`value`] of one, and the deletion of retained messages.
+//! `mqtt-broker ctl` for topics: the [`tree`], the [`value`] of one, and retained messages.
 
 mod tree;
 mod value;
 
 use anyhow::{Context as _, Result, bail};
+use mqtt_admin_api::retained::{
+    CountQuery, Matching, RetainedQuery, count_retained, delete_matching_retained, list_retained,
+};
 use mqtt_runtime::note;
-use serde_json::{Value, json};
+use mqtt_runtime::terminal::printable;
+use serde_json::json;
 
-use super::confirm::confirm;
-use super::table::{Columns, printable};
-use super::{answer, encoded};
 use crate::admin_client::AdminClient;
+use crate::confirm::confirm;
 use crate::flags::{CtlArguments, RetainedDeletion, TopicQuestion};
+use crate::output::{answer, counted};
 
 /// Returns what is to be printed.
 pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &TopicQuestion) -> Result<String> {
@@ -22,27 +25,32 @@ pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &TopicQu
     }
 }
 
-pub(super) const RETAINED: Columns = &[("TOPIC", "topic"), ("QOS", "qos"), ("BYTES", "payload_bytes")];
+pub(crate) fn retained(asked: &CtlArguments, broker: &AdminClient, filter: &str, limit: usize) -> Result<String> {
+    let found = broker
+        .list(limit, |after, limit| list_retained(&RetainedQuery { filter: Some(filter.into()), after, limit }))?;
+    Ok(answer(asked, &found.json, || {
+        table!(&found.retained, |one| [("TOPIC", one.topic), ("QOS", one.qos), ("BYTES", one.payload_bytes)])
+    }))
+}
 
 fn delete(asked: &CtlArguments, broker: &AdminClient, wanted: &RetainedDeletion) -> Result<String> {
-    let (query, filter) = (format!("filter={}", encoded(&wanted.filter)), printable(&wanted.filter));
-    let counted = broker.ask("GET", &format!("/api/v1/retained-count?{query}"), &Value::Null)?;
-    let count = counted["count"].as_u64().context("the broker's answer has no count")?;
+    let (matching, filter) = (Matching { filter: wanted.filter.clone() }, printable(&wanted.filter));
+    let count = broker.ask(count_retained(&CountQuery { filter: Some(wanted.filter.clone()) }))?.count;
     if count == 0 {
-        return Ok(answer(asked, &json!({ "deleted": 0 }), |_| format!("no retained message matches {filter}\n")));
+        return Ok(answer(asked, &json!({ "deleted": 0 }), || format!("no retained message matches {filter}\n")));
     }
     confirm(&format!("delete {} matching {filter}", messages(count)), wanted.yes)?;
     note!("deleting {} matching {filter}", messages(count));
     let mut deleted = 0;
     loop {
-        let done = broker.ask("DELETE", &format!("/api/v1/retained?{query}"), &Value::Null);
+        let done = broker.ask(delete_matching_retained(&matching));
         let done = match deleted {
             0 => done?,
             _ => done.with_context(|| format!("{deleted} of {count} were deleted before the last request"))?,
         };
-        deleted += done["deleted"].as_u64().unwrap_or_default();
-        if done["more"] != true {
-            return Ok(answer(asked, &json!({ "deleted": deleted }), |_| format!("deleted {}\n", messages(deleted))));
+        deleted += done.deleted as u64;
+        if !done.more {
+            return Ok(answer(asked, &json!({ "deleted": deleted }), || format!("deleted {}\n", messages(deleted))));
         }
         // Clients that go on publishing would keep this going for ever.
         if deleted > 2 * count {
@@ -53,5 +61,5 @@ fn delete(asked: &CtlArguments, broker: &AdminClient, wanted: &RetainedDeletion)
 }
 
 fn messages(count: u64) -> String {
-    format!("{count} retained message{}", if count == 1 { "" } else { "s" })
+    counted(count, "retained message")
 }

@@ -1,15 +1,15 @@
 //! A list of user names, as an editor or a spreadsheet saves it.
 
-use mqtt_runtime::note;
 use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use mqtt_auth::{check_user_name, entries};
 use mqtt_runtime::bounded_file;
+use mqtt_runtime::note;
+use mqtt_runtime::terminal::printable;
 
 use crate::limits::{USERS_BYTES_MAX, USERS_LINES_MAX};
-use mqtt_runtime::terminal::printable;
 
 /// What spreadsheets put between columns.
 const SEPARATORS: [char; 3] = [',', ';', '\t'];

@@ -5,20 +5,21 @@ use std::net::SocketAddr;
 use std::sync::Mutex;
 
 use anyhow::{Context as _, Result};
+use mqtt_admin_api::Request;
+use mqtt_admin_api::backups::{cut_backup, read_backup_part, restore_backup_part};
+use mqtt_admin_api::node::get_node;
 use mqtt_model::encoding::encoded;
 use mqtt_runtime::bounded_file;
+use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
 use mqtt_shard::backup::{BackupAnswer, BackupRequest, CaptureRequest, Failure, RestoreAnswer, RestoreRequest};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
 use tokio::runtime::Runtime;
 
 use super::interruption::locked;
-use crate::admin_client::AdminClient;
-use crate::admin_client::Refusal;
+use crate::admin_client::{AdminClient, Refusal};
 use crate::choice::{one_that_answers, ready_first};
 use crate::locator::Locator;
-use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
 
 pub(super) struct Brokers {
     locator: Locator,
@@ -44,7 +45,7 @@ impl Brokers {
     /// Fails at once for a wrong address or token.
     pub(super) fn check(&self) -> Result<()> {
         let broker = one_that_answers(self.look_up()?)?;
-        broker.ask("GET", "/api/v1/node", &Value::Null)?;
+        broker.ask(get_node())?;
         *locked(&self.choice) = Choice::Made(broker);
         Ok(())
     }
@@ -53,19 +54,24 @@ impl Brokers {
         match request {
             // A healthy node refuses to capture a replica that it lacks.
             BackupRequest::Capture { request: part, .. } => {
-                self.post("/api/v1/backup/parts", request, matches!(part, CaptureRequest::Begin(..)))
+                self.post(read_backup_part(), request, matches!(part, CaptureRequest::Begin(..)))
             }
-            BackupRequest::Positions | BackupRequest::Cut => self.post("/api/v1/backup", request, false),
+            BackupRequest::Positions | BackupRequest::Cut => self.post(cut_backup(), request, false),
         }
     }
 
     pub(super) fn restore(&self, request: &RestoreRequest) -> Result<RestoreAnswer, Failure> {
-        self.post("/api/v1/restore", request, false)
+        self.post(restore_backup_part(), request, false)
     }
 
-    fn post<A: DeserializeOwned>(&self, path: &str, request: &impl Serialize, may_refuse: bool) -> Result<A, Failure> {
+    fn post<A: DeserializeOwned>(
+        &self,
+        operation: Request<()>,
+        request: &impl Serialize,
+        may_refuse: bool,
+    ) -> Result<A, Failure> {
         let broker = self.choose()?;
-        let answer = broker.post_bytes(path, &encoded(request)).map_err(|error| {
+        let answer = broker.send(operation.with_body(encoded(request))).map_err(|error| {
             if !(may_refuse && error.is::<Refusal>()) {
                 *locked(&self.choice) = Choice::Open { failed: Some(broker.address) };
             }

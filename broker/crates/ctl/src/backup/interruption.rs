@@ -1,7 +1,6 @@
 //! Ends the program on a signal, and removes what it has begun. A thread of its own does so, since the main thread may be waiting for a
 //! pipe, a broker or S3.
 
-use mqtt_runtime::note;
 use std::io::{self, Read as _};
 use std::os::fd::IntoRawFd as _;
 use std::path::PathBuf;
@@ -12,6 +11,7 @@ use std::{mem, thread};
 
 use anyhow::{Result, anyhow};
 use libc::c_int;
+use mqtt_runtime::note;
 
 use super::report;
 

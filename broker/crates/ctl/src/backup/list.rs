@@ -1,6 +1,5 @@
 //! `ctl backup list`: the backups in and below a folder, the newest first. They are known by their content, not by their names.
 
-use mqtt_runtime::note;
 use std::cmp::Reverse;
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
@@ -8,28 +7,20 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use mqtt_backup::{FileState, Keys, Probe};
+use mqtt_runtime::note;
 use mqtt_runtime::progress::size;
+use mqtt_runtime::terminal::printable;
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::partial;
 use super::place::Place;
 use super::report::{Report, time};
 use super::s3::Object;
-use crate::table::{Columns, printable, table};
 
 const FILES_MAX: usize = 100_000;
 /// So many files are read at the same time.
 const READERS: usize = 4;
-const COLUMNS: Columns = &[
-    ("NAME", "name"),
-    ("TAKEN", "time"),
-    ("CLUSTER", "cluster"),
-    ("RELEASE", "release"),
-    ("SIZE", "bytes"),
-    ("ENCRYPTED", "encrypted"),
-    ("STATE", "state"),
-];
 /// So much is kept of each text that comes from a file.
 const TEXT_CHARACTERS_MAX: usize = 500;
 
@@ -154,14 +145,17 @@ fn row(entry: &Entry, folder: &Path, keys: &Keys) -> Option<Row> {
 }
 
 fn describe(folder: &str, rows: &[Row], others: usize) -> String {
-    let shown = rows.iter().map(|row| {
-        let mut shown = json!(row);
-        shown["bytes"] = size(row.bytes).into();
-        shown
-    });
     let mut text = match rows {
         [] => format!("there is no backup in {}\n", printable(folder)),
-        _ => table(COLUMNS, &Value::Array(shown.collect())),
+        _ => table!(rows, |row| [
+            ("NAME", row.name),
+            ("TAKEN", row.time),
+            ("CLUSTER", row.cluster),
+            ("RELEASE", row.release),
+            ("SIZE", size(row.bytes)),
+            ("ENCRYPTED", row.encrypted),
+            ("STATE", row.state),
+        ]),
     };
     for row in rows.iter().filter(|row| row.state != "locked") {
         text.extend(row.problem.iter().map(|problem| format!("{}: {}\n", printable(&row.name), printable(problem))));

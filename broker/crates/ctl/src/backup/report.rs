@@ -5,10 +5,10 @@ use std::path::Path;
 use anyhow::{Context as _, Result};
 use mqtt_backup::Summary;
 use mqtt_runtime::progress::size;
+use mqtt_runtime::terminal::printable;
 use serde_json::{Value, json};
 
 use super::place::Stored;
-use crate::table::printable;
 
 /// As much as Kubernetes keeps of a termination message.
 const SUMMARY_BYTES_MAX: usize = 4096;

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use futures_util::{StreamExt as _, TryStreamExt as _};
+use mqtt_runtime::terminal::printable;
 use object_store::aws::AmazonS3;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore as _, ObjectStoreExt as _};
@@ -27,7 +28,6 @@ use self::transport::Transport;
 use self::upload::PartSize;
 pub(super) use self::upload::Upload;
 use super::interruption::locked;
-use crate::table::printable;
 
 /// So many characters of a server's words are shown.
 const REASON_CHARACTERS_MAX: usize = 500;

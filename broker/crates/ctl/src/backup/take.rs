@@ -1,6 +1,5 @@
 //! Takes a backup. Captures end with their node, so after such a loss it begins again, with a new cut.
 
-use mqtt_runtime::note;
 use std::cell::Cell;
 use std::io::Write;
 use std::path::Path;
@@ -8,6 +7,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use mqtt_backup::{Keys, Summary};
+use mqtt_runtime::note;
 use mqtt_shard::backup::{BackupRequest, Failure};
 
 use super::bar::Bar;

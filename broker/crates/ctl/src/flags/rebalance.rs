@@ -1,7 +1,6 @@
 //! The arguments of `mqtt-broker ctl rebalance`.
 
 use clap::{Args, value_parser};
-
 use mqtt_admin_api::limits::REBALANCE_RATE_DEFAULT;
 use mqtt_admin_api::limits::REBALANCE_RATE_MAX;
 use mqtt_admin_api::limits::REBALANCE_RETURN_SECONDS_DEFAULT;

@@ -1,12 +1,12 @@
 //! Whether an import has copied all. MQTT cannot say, so only a count confirms it: the user's, or the one in the source's `$SYS`.
 
-use mqtt_runtime::note;
 use std::collections::BTreeSet;
 use std::ops::{ControlFlow, RangeInclusive};
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use mqtt_model::message::QoS;
+use mqtt_runtime::note;
 use tokio::time::Instant;
 
 use super::listing::{Listing, REMEDY, is_wanted};

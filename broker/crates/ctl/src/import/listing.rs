@@ -7,11 +7,11 @@
 //! Other brokers end each filter after some number of messages, and still send the marker. Narrower filters show that, if they bring a
 //! topic that the wide one keeps lacking.
 
-use mqtt_runtime::note;
 use std::ops::ControlFlow;
 
 use anyhow::{Result, bail, ensure};
 use mqtt_client::{Message, QoS};
+use mqtt_runtime::note;
 
 use super::source::{Arrival, Source};
 use crate::limits::IMPORT_TOPICS_BYTES_MAX;

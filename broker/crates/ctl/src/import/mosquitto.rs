@@ -4,7 +4,6 @@
 mod resources;
 mod rules;
 
-use mqtt_runtime::note;
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -12,13 +11,14 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 use mqtt_auth::{Passwords, entries};
 use mqtt_runtime::bounded_file;
+use mqtt_runtime::note;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use self::resources::escaped;
 use self::rules::{Rights, Rules};
 use crate::flags::{MosquittoFiles, Output};
-use crate::{say, say_unchanged};
+use crate::output::{say, say_unchanged};
 
 /// Bytes of each file: more than the users of one `MqttBroker` can have.
 const FILE_BYTES_MAX: u64 = 16 << 20;

@@ -3,7 +3,6 @@
 //! A subscription to all of them above QoS 0 would overflow the source's queue, and one at QoS 0 hides their QoS. So the topics are
 //! listed first, and then subscribed to by name, a few at a time. That also bounds the payloads in memory, and tells which are missing.
 
-use mqtt_runtime::note;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::thread::sleep;
@@ -12,18 +11,21 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use mqtt_admin_api::retained::{NewRetained, RetainedBatch, store_retained};
 use mqtt_client::{Message, QoS};
 use mqtt_model::protocol::{PropertyId, Version, parse_filter};
-use serde_json::{Value, json};
+use mqtt_runtime::note;
+use serde_json::json;
 use tokio::time::Instant;
 
 use super::completeness;
 use super::listing::{Listing, is_wanted};
 use super::source::{Arrival, Source, Subscriber};
 use crate::admin_client::{AdminClient, Refusal};
+use crate::choice::one_that_answers;
 use crate::flags::{CtlArguments, ImportSource};
 use crate::locator::Locator;
-use crate::{answer, one_that_answers, say};
+use crate::output::{answer, say};
 
 /// Topics of one SUBSCRIBE: no more than Mosquitto 1.6 queues by default.
 const WINDOW: usize = 100;
@@ -38,7 +40,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 struct Target {
     broker: AdminClient,
     /// Each with the time of its arrival.
-    batch: Vec<(Instant, Value)>,
+    batch: Vec<(Instant, NewRetained)>,
     batch_bytes: usize,
     copied: usize,
 }
@@ -73,7 +75,7 @@ pub(super) fn copy(asked: &CtlArguments, locator: &Locator, flags: &ImportSource
         note!("the broker has sent none; if it has some, check that the user may read them, or raise --wait");
     }
     let said =
-        say(&answer(asked, &result, |_| format!("copied {copied} retained messages from {url} (MQTT {protocol})\n")));
+        say(&answer(asked, &result, || format!("copied {copied} retained messages from {url} (MQTT {protocol})\n")));
     verdict.and(said)
 }
 
@@ -120,13 +122,13 @@ impl Target {
     fn add(&mut self, message: &Message) -> Result<()> {
         let mut properties = Vec::new();
         message.properties().forwarded_into(&mut properties);
-        let described = json!({
-            "topic": message.topic,
-            "payload": STANDARD.encode(&message.payload),
-            "qos": message.qos as u8,
-            "properties": STANDARD.encode(&properties),
-            "expiry_seconds": message.properties().int(PropertyId::MessageExpiryInterval),
-        });
+        let described = NewRetained {
+            topic: message.topic.clone(),
+            payload: STANDARD.encode(&message.payload),
+            qos: message.qos as u8,
+            properties: STANDARD.encode(&properties),
+            expiry_seconds: message.properties().int(PropertyId::MessageExpiryInterval),
+        };
         let (arrived, bytes) = (Instant::now(), message.topic.len() + properties.len() + message.payload.len());
         if !self.batch.is_empty() && self.batch_bytes + bytes > BATCH_BYTES {
             self.store()?;
@@ -138,16 +140,13 @@ impl Target {
 
     #[expect(clippy::disallowed_methods, reason = "this process has nothing else to do")]
     fn store(&mut self) -> Result<()> {
-        let aged = |(arrived, mut message): (Instant, Value)| {
-            if let Some(seconds) = message["expiry_seconds"].as_u64() {
-                message["expiry_seconds"] = seconds.saturating_sub(arrived.elapsed().as_secs()).into();
-            }
-            message
+        let aged = |(arrived, message): (Instant, NewRetained)| {
+            let left = |seconds: u32| seconds.saturating_sub(arrived.elapsed().as_secs() as u32);
+            NewRetained { expiry_seconds: message.expiry_seconds.map(left), ..message }
         };
-        let count = self.batch.len();
-        let body = Value::from_iter([("retained", self.batch.drain(..).map(aged).collect::<Value>())]);
+        let (count, batch) = (self.batch.len(), RetainedBatch { retained: self.batch.drain(..).map(aged).collect() });
         for attempt in 1.. {
-            let Err(error) = self.broker.ask("POST", "/api/v1/retained", &body) else { break };
+            let Err(error) = self.broker.ask(store_retained(&batch)) else { break };
             if attempt == ATTEMPTS || !error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.is_temporary) {
                 return Err(error.context(format!("storing retained messages at {}", self.broker.address)));
             }

@@ -1,21 +1,18 @@
 //! `mqtt-broker ctl topics`: walks the topic tree, upper levels first, and prints it.
 
-use mqtt_runtime::note;
 use std::collections::{BTreeSet, VecDeque};
 
 use anyhow::{Result, ensure};
-use serde_json::{Value, json};
+use mqtt_admin_api::message::Message;
+use mqtt_admin_api::topics::{TopicLevel, TreeQuery, list_topics};
+use mqtt_runtime::note;
+use mqtt_runtime::terminal::printable;
+use serde_json::json;
 
-use crate::admin_client::AdminClient;
+use crate::admin_client::{AdminClient, page_limit};
 use crate::flags::{CtlArguments, TopicsArguments};
-use crate::table::{Columns, printable, table};
-use crate::{PAGE, answer, encoded, tell_missing};
-
-/// Characters of a value in a line.
-const VALUE_WIDTH: usize = 60;
-
-const COLUMNS: Columns =
-    &[("TOPIC", "name"), ("RETAINED", "retained"), ("MSG/S", "rate"), ("AGE", "at_ms"), ("VALUE", "value")];
+use crate::output::{answer, tell_missing};
+use crate::table::{ago, beginning};
 
 pub(super) fn show(asked: &CtlArguments, broker: &AdminClient, wanted: &TopicsArguments) -> Result<String> {
     let root = prefix_of(wanted.prefix.as_deref().unwrap_or_default())?;
@@ -25,36 +22,43 @@ pub(super) fn show(asked: &CtlArguments, broker: &AdminClient, wanted: &TopicsAr
     while topics.len() < wanted.limit
         && let Some((prefix, after, depth)) = left.pop_front()
     {
-        let count = PAGE.min(wanted.limit - topics.len());
-        let path = format!("/api/v1/topics?prefix={}&after={}&limit={count}", encoded(&prefix), encoded(&after));
-        let page = broker.ask("GET", &path, &Value::Null)?;
-        for level in page["topics"].as_array().into_iter().flatten() {
-            if level["has_children"] == true && wanted.depth.is_none_or(|deepest| depth < deepest) {
-                left.push_back((format!("{}/", topic(level)), String::new(), depth + 1));
+        let query = TreeQuery { prefix, after, limit: page_limit(wanted.limit - topics.len()) };
+        let page = broker.verbatim(list_topics(&query))?;
+        for (level, json) in page.topics.iter().zip(page.json_items("topics")) {
+            if level.has_children && wanted.depth.is_none_or(|deepest| depth < deepest) {
+                left.push_back((format!("{}/", level.topic), String::new(), depth + 1));
             }
-            topics.push(level.clone());
+            topics.push((level.clone(), json.clone()));
         }
-        if let Some(next) = page["next"].as_str() {
-            left.push_front((prefix, next.to_owned(), depth));
+        if let Some(next) = page.answer.next {
+            left.push_front((query.prefix, next, depth));
         }
-        missing.extend(page["missing"].as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned));
-        complete &= page["complete"] == true;
+        missing.extend(page.answer.missing);
+        complete &= page.answer.complete;
     }
-    topics.sort_by(|left, right| topic(left).split('/').cmp(topic(right).split('/')));
-    let tree = json!({ "topics": topics, "more": !left.is_empty(), "missing": missing, "complete": complete });
-    tell_missing(&tree);
+    topics.sort_by(|(left, _), (right, _)| left.topic.split('/').cmp(right.topic.split('/')));
+    let (topics, json_topics): (Vec<_>, Vec<_>) = topics.into_iter().unzip();
+    let missing = Vec::from_iter(missing);
+    let tree = json!({ "topics": json_topics, "more": !left.is_empty(), "missing": missing, "complete": complete });
+    tell_missing(&missing);
     if !left.is_empty() {
         note!("there are more than {}; give a prefix, or a higher --limit", wanted.limit);
     }
     if !complete && missing.is_empty() {
         note!("topics without a retained message may be lacking: there were more than the brokers keep");
     }
-    Ok(answer(asked, &tree, |_| match root.strip_suffix('/').map(printable) {
+    Ok(answer(asked, &tree, || match root.strip_suffix('/').map(printable) {
         Some(parent) if topics.is_empty() => {
             format!("no topic is known below {parent}; `mqtt-broker ctl topic` shows its own value\n")
         }
         None if topics.is_empty() => "no topic is known\n".to_owned(),
-        _ => table(COLUMNS, &topics.iter().map(|level| line(level, &root)).collect()),
+        _ => table!(&topics, |level| [
+            ("TOPIC", indented(level, &root)),
+            ("RETAINED", level.retained.then_some("yes")),
+            ("MSG/S", level.message.as_ref().map(|_| format!("{:.1}", level.messages_per_second))),
+            ("AGE", level.message.as_ref().and_then(|message| message.at_ms).map(ago)),
+            ("VALUE", level.message.as_ref().map(value)),
+        ]),
     }))
 }
 
@@ -69,28 +73,16 @@ fn prefix_of(typed: &str) -> Result<String> {
     Ok(prefix)
 }
 
-fn topic(level: &Value) -> &str {
-    level["topic"].as_str().unwrap_or_default()
+fn indented(level: &TopicLevel, root: &str) -> String {
+    let indent = "  ".repeat(level.topic.strip_prefix(root).unwrap_or_default().matches('/').count());
+    let name = if level.name.is_empty() { "(empty)" } else { &level.name };
+    format!("{indent}{name}{}", if level.has_children { "/" } else { "" })
 }
 
-/// The cells of a level, with the keys of [`COLUMNS`].
-fn line(level: &Value, root: &str) -> Value {
-    let indent = "  ".repeat(topic(level).strip_prefix(root).unwrap_or_default().matches('/').count());
-    let name = level["name"].as_str().filter(|name| !name.is_empty()).unwrap_or("(empty)");
-    let message = &level["message"];
-    let value = match (message["payload"].as_str(), message["payload_bytes"].as_u64()) {
-        (Some(""), _) => Some("(empty)".to_owned()),
-        (Some(text), _) => {
-            let is_cut = message["truncated"] == true || text.chars().count() > VALUE_WIDTH;
-            Some(text.chars().take(VALUE_WIDTH).chain(is_cut.then_some('…')).collect())
-        }
-        (None, bytes) => bytes.map(|bytes| format!("({bytes} bytes, binary)")),
-    };
-    json!({
-        "name": format!("{indent}{name}{}", if level["has_children"] == true { "/" } else { "" }),
-        "retained": (level["retained"] == true).then_some("yes"),
-        "rate": value.as_ref().map(|_| format!("{:.1}", level["messages_per_second"].as_f64().unwrap_or_default())),
-        "at_ms": message["at_ms"],
-        "value": value,
-    })
+fn value(message: &Message) -> String {
+    match message.payload.payload.as_deref() {
+        Some("") => "(empty)".to_owned(),
+        Some(text) => beginning(text, message.truncated),
+        None => format!("({} bytes, binary)", message.payload.payload_bytes),
+    }
 }

@@ -2,96 +2,94 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use serde_json::Value;
+use mqtt_admin_api::message::{Message, Payload};
+use mqtt_admin_api::topics::{OfTopic, TopicValue, get_topic};
+use mqtt_runtime::terminal::printable;
 
 use crate::admin_client::AdminClient;
 use crate::flags::{CtlArguments, TopicArguments};
-use crate::table::{ago, duration, printable, time_of_day};
-use crate::{answer, encoded, say_unchanged, tell_missing};
+use crate::output::{answer, say_unchanged, tell_missing};
+use crate::table::{ago, duration, time_of_day};
 
 pub(super) fn show(asked: &CtlArguments, broker: &AdminClient, wanted: &TopicArguments) -> Result<String> {
-    let known = broker.read_messages(&format!("/api/v1/topic?topic={}", encoded(&wanted.topic)))?;
-    tell_missing(&known);
-    let (latest, retained) = (&known["latest"], &known["retained"]);
+    let known = broker.verbatim(get_topic(&OfTopic { topic: wanted.topic.clone() }))?;
+    tell_missing(&known.missing);
     // If the latest message is the retained one, it is whole there.
-    let message = if wanted.retained || (latest["retain"] == true && !retained.is_null()) { retained } else { latest };
-    ensure!(
-        !message.is_null(),
-        "no {}message of {} is known; `mqtt-broker ctl topics` shows the topics that have one",
-        if wanted.retained { "retained " } else { "" },
-        printable(&wanted.topic)
-    );
+    let is_latest_retained = known.retained.is_some() && known.latest.as_ref().is_some_and(|latest| latest.retain);
+    let message = if wanted.retained || is_latest_retained { &known.retained } else { &known.latest };
+    let message = message.as_ref().with_context(|| {
+        format!(
+            "no {}message of {} is known; `mqtt-broker ctl topics` shows the topics that have one",
+            if wanted.retained { "retained " } else { "" },
+            printable(&wanted.topic)
+        )
+    })?;
     if wanted.raw {
         return write_payload(message).map(|()| String::new());
     }
-    Ok(answer(asked, &known, |known| describe(known, message)))
+    Ok(answer(asked, &known.json, || describe(&known, message)))
 }
 
-fn write_payload(message: &Value) -> Result<()> {
-    let payload = match message["payload"].as_str() {
+fn write_payload(message: &Message) -> Result<()> {
+    let Payload { payload_bytes, payload, payload_base64 } = &message.payload;
+    let payload = match payload {
         Some(text) => text.as_bytes().to_vec(),
-        None => BASE64_STANDARD.decode(message["payload_base64"].as_str().unwrap_or_default())?,
+        None => BASE64_STANDARD.decode(payload_base64.as_deref().unwrap_or_default())?,
     };
     ensure!(
-        message["truncated"] != true,
-        "the payload has {} bytes, of which the broker has kept only {}; subscribe to the topic for the next one",
-        message["payload_bytes"],
+        !message.truncated,
+        "the payload has {payload_bytes} bytes, of which the broker has kept only {}; subscribe to the topic for the next one",
         payload.len()
     );
     say_unchanged(&payload)
 }
 
-fn describe(known: &Value, message: &Value) -> String {
-    let text = |value: &Value| match value {
-        Value::Null => None,
-        Value::String(text) => Some(printable(text)).filter(|text| !text.is_empty()),
-        other => Some(other.to_string()),
+fn describe(known: &TopicValue, message: &Message) -> String {
+    let retained = match (known.retained.is_some(), message.retain) {
+        (false, false) => "no",
+        (false, true) => "no longer",
+        (true, true) => "yes",
+        (true, false) => "another message; --retained shows it",
     };
-    let retained = match (known["retained"].is_null(), message["retain"] == true) {
-        (true, false) => "no",
-        (true, true) => "no longer",
-        (false, true) => "yes",
-        (false, false) => "another message; --retained shows it",
-    };
-    let properties = &message["properties"];
-    let cut = if message["truncated"] == true { ", of which the first are shown" } else { "" };
+    let properties = &message.properties;
+    let correlation_data = properties.correlation_data_base64.as_ref().filter(|data| !data.is_empty());
     let facts = [
-        ("Topic", text(&known["topic"])),
-        ("Published", message["at_ms"].as_u64().map(|at_ms| format!("{} UTC, {} ago", time_of_day(at_ms), ago(at_ms)))),
-        ("Publisher", text(&message["publisher"])),
-        ("QoS", text(&message["qos"])),
+        ("Topic", Some(known.topic.clone())),
+        ("Published", message.at_ms.map(|at_ms| format!("{} UTC, {} ago", time_of_day(at_ms), ago(at_ms)))),
+        ("Publisher", Some(message.publisher.clone())),
+        ("QoS", Some(message.qos.to_string())),
         ("Retained", Some(retained.to_owned())),
-        ("Rate", known["messages_per_second"].as_f64().map(|rate| format!("{rate:.1} messages a second"))),
-        ("Expiry", expiry(message)),
-        ("Payload format", (properties["payload_format_indicator"] == 1).then(|| "UTF-8".to_owned())),
-        ("Content type", text(&properties["content_type"])),
-        ("Response topic", text(&properties["response_topic"])),
-        ("Correlation data", text(&properties["correlation_data_base64"]).map(|data| format!("{data} (base64)"))),
+        ("Rate", Some(format!("{:.1} messages a second", known.messages_per_second))),
+        ("Expiry", message.expires_at_ms.map(expiry)),
+        ("Payload format", (properties.payload_format_indicator == Some(1)).then(|| "UTF-8".to_owned())),
+        ("Content type", properties.content_type.clone()),
+        ("Response topic", properties.response_topic.clone()),
+        ("Correlation data", correlation_data.map(|data| format!("{data} (base64)"))),
     ];
-    let users = properties["user_properties"].as_array().into_iter().flatten().map(|pair| {
-        let [name, value] = ["name", "value"].map(|key| text(&pair[key]).unwrap_or_default());
-        ("User property", Some(format!("{name}: {value}")))
-    });
-    let (payload, form) = match message["payload"].as_str() {
-        Some(payload) => (payload, ""),
-        None => (message["payload_base64"].as_str().unwrap_or_default(), ", in base64"),
+    let users = properties.user_properties.iter();
+    let users = users.map(|pair| ("User property", Some(format!("{}: {}", pair.name, pair.value))));
+    let (payload, form) = match &message.payload.payload {
+        Some(payload) => (payload.as_str(), ""),
+        None => (message.payload.payload_base64.as_deref().unwrap_or_default(), ", in base64"),
     };
-    let size = ("Payload", Some(format!("{} bytes{cut}{form}", message["payload_bytes"])));
-    let facts = facts.into_iter().chain(users).chain([size]);
-    let mut lines: Vec<String> = facts.filter_map(|(name, value)| Some(format!("{name:<18}{}", value?))).collect();
+    let cut = if message.truncated { ", of which the first are shown" } else { "" };
+    let size = ("Payload", Some(format!("{} bytes{cut}{form}", message.payload.payload_bytes)));
+    let line = |(name, value): (&str, Option<String>)| {
+        Some(format!("{name:<18}{}", printable(&value.filter(|value| !value.is_empty())?)))
+    };
+    let mut lines: Vec<String> = facts.into_iter().chain(users).chain([size]).filter_map(line).collect();
     lines.push(String::new());
     lines.extend(payload.split_terminator('\n').map(printable));
     lines.join("\n") + "\n"
 }
 
 #[expect(clippy::disallowed_methods, reason = "the time is only shown")]
-fn expiry(message: &Value) -> Option<String> {
-    let at = UNIX_EPOCH + Duration::from_millis(message["expires_at_ms"].as_u64()?);
-    Some(match at.duration_since(SystemTime::now()) {
+fn expiry(at_ms: u64) -> String {
+    match (UNIX_EPOCH + Duration::from_millis(at_ms)).duration_since(SystemTime::now()) {
         Ok(left) => format!("in {}", duration(left.as_secs())),
         Err(_) => "expired".to_owned(),
-    })
+    }
 }
