@@ -1,5 +1,6 @@
 //! Real broker processes on loopback, started with the commands that `mqtt-broker local --print` prints.
 
+use std::fmt::Debug;
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -8,10 +9,14 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use mqtt_admin_api::Request as Operation;
+use mqtt_admin_api::cluster::{ShardCounts, get_cluster};
+use mqtt_admin_api::node::{StorageState, get_node};
 use mqtt_test_support::cluster::local_commands;
 use mqtt_test_support::http::Request;
 use mqtt_test_support::ports::{ADMIN_OFFSET, free_local_port, loopback};
 use mqtt_test_support::process::Process;
+use serde::de::DeserializeOwned;
 use tokio::net::TcpStream;
 
 use crate::ledger::client::{Dial, Wire};
@@ -27,14 +32,6 @@ pub(crate) struct Node {
     admin: SocketAddr,
     data_dir: PathBuf,
     process: Process,
-}
-
-/// The shards in an answer of the admin API.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Shards {
-    pub total: u64,
-    pub without_leader: u64,
-    pub under_replicated: u64,
 }
 
 /// Prepares a cluster in `directory` and starts its nodes.
@@ -122,43 +119,39 @@ impl Node {
 
     /// Waits until any one node may fail.
     pub(crate) async fn until_failover_ready(&self) -> Result<()> {
+        self.until("it is ready to lose a node", get_cluster(), |cluster| cluster.failover_ready).await
+    }
+
+    /// Waits until the node reports this state of its data directory.
+    pub(crate) async fn until_storage(&self, state: StorageState) -> Result<()> {
+        self.until(&format!("its storage is {}", state.name()), get_node(), |node| node.storage.state == state).await
+    }
+
+    pub(crate) async fn shards(&self) -> Result<ShardCounts> {
+        Ok(self.answer(&get_cluster()).await?.shards)
+    }
+
+    async fn until<A: DeserializeOwned + Debug>(
+        &self,
+        what: &str,
+        request: Operation<A>,
+        is_met: impl Fn(&A) -> bool,
+    ) -> Result<()> {
         let start = Instant::now();
         loop {
-            let answer = self.get("/api/v1/cluster").await;
-            if matches!(&answer, Ok((200, body)) if body.contains("\"failover_ready\":true")) {
+            let answer = self.answer(&request).await;
+            if answer.as_ref().is_ok_and(&is_met) {
                 return Ok(());
             }
-            ensure!(start.elapsed() < READY_TIMEOUT, "{} is not ready to lose a node: {answer:?}", self.address);
+            ensure!(start.elapsed() < READY_TIMEOUT, "{} does not say that {what}: {answer:?}", self.address);
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     }
 
-    /// Waits until the node reports this state of its data directory: `healthy`, `full` or `failed`.
-    pub(crate) async fn until_storage(&self, state: &str) -> Result<()> {
-        let start = Instant::now();
-        loop {
-            let answer = self.get("/api/v1/node").await;
-            if matches!(&answer, Ok((200, body)) if body.contains(&format!("\"storage\":{{\"state\":\"{state}\""))) {
-                return Ok(());
-            }
-            ensure!(start.elapsed() < READY_TIMEOUT, "{} does not say '{state}': {answer:?}", self.address);
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    }
-
-    pub(crate) async fn shards(&self) -> Result<Shards> {
-        let (status, body) = self.get("/api/v1/cluster").await?;
+    async fn answer<A: DeserializeOwned>(&self, request: &Operation<A>) -> Result<A> {
+        let (status, body) = self.get(&request.target).await?;
         ensure!(status == 200, "status {status}: {body}");
-        let answer: serde_json::Value = serde_json::from_str(&body)?;
-        let number = |name: &str| {
-            let value = answer.pointer(&format!("/shards/{name}")).and_then(serde_json::Value::as_u64);
-            value.with_context(|| format!("no shards.{name} in {body}"))
-        };
-        Ok(Shards {
-            total: number("total")?,
-            without_leader: number("without_leader")?,
-            under_replicated: number("under_replicated")?,
-        })
+        Ok(serde_json::from_str(&body)?)
     }
 
     /// The value of a metric without labels.

@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use mqtt_admin_api::node::StorageState;
 use mqtt_broker::message::QoS;
 use mqtt_broker::protocol::{ReasonCode, Version};
 use tokio::time::{Instant, sleep, timeout};
@@ -149,7 +150,7 @@ pub(crate) async fn a_full_disk_refuses_and_recovers() -> Result<()> {
             }
         }
     }
-    nodes[0].until_storage("full").await?;
+    nodes[0].until_storage(StorageState::Full).await?;
     for _ in 0..10 {
         ensure!(publisher.publish(PASSING, b"x").await? == ReasonCode::SUCCESS, "what is not stored needs no disk");
         let Event::Publish { topic, packet_id: _, .. } = timeout(PATIENCE, passing.next()).await?? else {
@@ -160,7 +161,7 @@ pub(crate) async fn a_full_disk_refuses_and_recovers() -> Result<()> {
     fs::remove_file(filler)?;
     let number = until_stored(&dial, 100).await?;
     acknowledged.push(payload(number));
-    nodes[0].until_storage("healthy").await?;
+    nodes[0].until_storage(StorageState::Healthy).await?;
     nodes[0].check()?;
     assert_stored(&dial, &acknowledged).await
 }
@@ -245,7 +246,7 @@ pub(crate) async fn a_full_disk_refuses_exactly_once() -> Result<()> {
     while exact.publish(8).await? {
         ensure!(exact.count < 120, "no publish was refused");
     }
-    nodes[0].until_storage("full").await?;
+    nodes[0].until_storage(StorageState::Full).await?;
     // More filters than the disk has space for.
     let filters: Vec<String> = ('a'..='j').map(|name| format!("disk/{name}{}", "x".repeat(4_000))).collect();
     subscriber.subscribe(9, QoS::ExactlyOnce, &filters.iter().map(String::as_str).collect::<Vec<_>>()).await?;
@@ -310,8 +311,8 @@ pub(crate) async fn one_full_disk_of_three_loses_nothing() -> Result<()> {
         }
     }
     ensure!(acknowledged.len() > 100, "a majority has space, but only {} were stored", acknowledged.len());
-    nodes[0].until_storage("full").await?;
-    nodes[1].until_storage("healthy").await.context("it is full where it is full")?;
+    nodes[0].until_storage(StorageState::Full).await?;
+    nodes[1].until_storage(StorageState::Healthy).await.context("it is full where it is full")?;
     fs::remove_file(filler)?;
     nodes[0].until_failover_ready().await.context("the node with the full disk has not caught up")?;
     // Now the node that was full is needed for a majority.

@@ -133,7 +133,7 @@ impl Leaderless {
         let mut without = None;
         for node in nodes.iter().filter(|node| node.is_running()) {
             if let Ok(shards) = node.shards().await {
-                without = without.max(Some(shards.without_leader));
+                without = without.max(Some(u64::from(shards.without_leader)));
             }
         }
         let now = Instant::now();

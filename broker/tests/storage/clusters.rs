@@ -3,6 +3,7 @@
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
+use mqtt_admin_api::cluster::MemberState;
 use mqtt_test_support::broker::{Broker, PATIENCE};
 use mqtt_test_support::cluster::Plan;
 use mqtt_test_support::ledger::load::{Load, Shape};
@@ -43,33 +44,23 @@ impl Cluster {
     }
 }
 
-/// What a broker knows of the cluster; null if it does not answer.
-fn described(broker: &Broker) -> serde_json::Value {
-    broker.call("GET /api/v1/cluster", "").1
-}
-
 /// Waits until each broker has its part of the shards, and each shard all of its replicas.
 pub(crate) fn until_whole(brokers: &[Broker], factor: u8) {
     for broker in brokers {
-        broker.until("the cluster is whole", || {
-            let cluster = described(broker);
-            let members = cluster["members"].as_array().cloned().unwrap_or_default();
-            let is_there = |member: &serde_json::Value| member["state"] == "active" && member["shards_led"] == 2;
-            cluster["by_majority"] == true
-                && cluster["replication_factor"] == factor
-                && cluster["shards"]["without_leader"] == 0
-                && cluster["shards"]["under_replicated"] == 0
-                && members.len() == NODES
-                && members.iter().all(is_there)
+        broker.until_cluster("the cluster is whole", |cluster| {
+            cluster.by_majority
+                && cluster.replication_factor == Some(factor.into())
+                && cluster.shards.without_leader == 0
+                && cluster.shards.under_replicated == 0
+                && cluster.members.len() == NODES
+                && cluster.members.iter().all(|member| member.state == MemberState::Active && member.shards_led == 2)
         });
     }
 }
 
 pub(crate) fn until_led(broker: &Broker) {
-    broker.until("every shard has a leader", || {
-        let cluster = described(broker);
-        cluster["by_majority"] == true && cluster["shards"]["without_leader"] == 0
-    });
+    broker
+        .until_cluster("every shard has a leader", |cluster| cluster.by_majority && cluster.shards.without_leader == 0);
 }
 
 /// Runs a test on the thread of its clients.
@@ -127,7 +118,7 @@ fn the_only_replicas_are_taken_over<S: Server>() {
         let from = Instant::now();
         brokers[2].signal(libc::SIGSTOP);
         brokers = beside(move || {
-            brokers[0].until("its shards are missed", || described(&brokers[0])["shards"]["without_leader"] != 0);
+            brokers[0].until_cluster("its shards are missed", |cluster| cluster.shards.without_leader != 0);
             until_led(&brokers[0]);
             brokers
         })

@@ -5,6 +5,8 @@ use std::path::Path;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
+use mqtt_admin_api::cluster::finalize_cluster;
+use mqtt_admin_api::settings::get_queue_limits;
 use mqtt_test_support::broker::{Broker, PATIENCE, program};
 use mqtt_test_support::client::Client;
 use mqtt_test_support::ledger::client::{Dial, Wire};
@@ -16,7 +18,7 @@ use tempfile::tempdir;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
-use crate::upgrades::nodes::{Nodes, files, json, log, ready};
+use crate::upgrades::nodes::{Nodes, files, log, ready};
 use crate::upgrades::{long_queues, releases, state};
 
 const NODES: usize = 3;
@@ -111,7 +113,7 @@ impl Cluster {
             assert!(status == 409 && refusal.to_string().contains("ctl finalize"), "{status} {refusal}");
         }
         broker.until("it is finalized", || {
-            json(broker, "POST /api/v1/cluster/finalize")["cluster_version"] == CLUSTER_VERSION
+            broker.answer(finalize_cluster()).is_some_and(|done| done.cluster_version == u32::from(CLUSTER_VERSION))
         });
         self.until_version(CLUSTER_VERSION);
         self.until_more_is_acknowledged();
@@ -132,9 +134,9 @@ impl Cluster {
         if self.release.has_long_queues() {
             earlier_segments = broker.queue_segments();
         } else {
-            let limits = json(broker, "GET /api/v1/queues");
-            let defaults = [&limits["messages_max"], &limits["bytes_max"], &limits["per_shard"]["queue_bytes_max"]];
-            assert_eq!(defaults, [100_000, 64 << 20, 256 << 20], "{limits}");
+            let limits = broker.answer(get_queue_limits()).unwrap();
+            let defaults = [limits.messages_max, limits.bytes_max, limits.per_shard.queue_bytes_max];
+            assert_eq!(defaults, [100_000, 64 << 20, 256 << 20], "{limits:?}");
         }
         long.publish(address, QUEUE_LIMIT + 10..QUEUE_LIMIT + 20);
         assert_eq!(broker.call("PUT /api/v1/queues", "{}").0, 200);
@@ -189,14 +191,14 @@ impl Cluster {
             broker.until("it is ready", || broker.ask("GET /readyz").contains(" 200 "));
         }
         for broker in &self.brokers {
-            broker.until("any node may fail", || json(broker, "GET /api/v1/cluster")["failover_ready"] == true);
+            broker.until_cluster("any node may fail", |cluster| cluster.failover_ready);
         }
     }
 
     fn until_version(&self, version: u8) {
         for broker in &self.brokers {
             let what = format!("the cluster version is {version}");
-            broker.until(&what, || json(broker, "GET /api/v1/cluster")["cluster_version"] == version);
+            broker.until_cluster(&what, |cluster| cluster.cluster_version == u32::from(version));
         }
     }
 
@@ -280,10 +282,8 @@ fn write_until_snapshot(broker: &Broker, address: SocketAddr) {
 /// A node leaves the cluster, and the other one takes its shard.
 fn hand_over(from: Broker, number: usize, to: &Broker) {
     to.until("it may leave", || to.ask(&format!("POST /api/v1/cluster/members/node-{number}/leave")).contains(" 202 "));
-    to.until("the other one has left", || {
-        let cluster = json(to, "GET /api/v1/cluster");
-        cluster["members"].as_array().is_some_and(|members| members.len() == 1)
-            && cluster["shards"]["without_leader"] == 0
+    to.until_cluster("the other one has left", |cluster| {
+        cluster.members.len() == 1 && cluster.shards.without_leader == 0
     });
     assert!(!snapshots(to).is_empty(), "it got a snapshot: its log is too short to make one");
     drop(from);

@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
+use mqtt_admin_api::cluster::{Cluster, get_cluster};
+
 use crate::http::{Request, Response};
 pub use crate::ports::free_address;
 use crate::process::Process;
@@ -133,6 +135,21 @@ impl Broker {
     pub fn call(&self, request: &str, body: &str) -> (u16, serde_json::Value) {
         let response = self.request(request, body);
         (response.status, response.json())
+    }
+
+    /// The answer to an operation of the admin API; `None` if it is refused, or the broker does not answer. Tests of the JSON itself
+    /// use [`Broker::call`], which shares no type with the server.
+    pub fn answer<A: serde::de::DeserializeOwned>(&self, request: mqtt_admin_api::Request<A>) -> Option<A> {
+        let line = format!("{} {}", request.method, request.target);
+        let response = Request::new(&line).body(&request.body).send(self.admin).ok()?;
+        // A broker that is killed may cut its answer short.
+        (200..300).contains(&response.status).then(|| serde_json::from_value(response.json()).ok())?
+    }
+
+    /// Waits until the cluster, as this broker describes it, meets a condition.
+    #[track_caller]
+    pub fn until_cluster(&self, what: &str, is_met: impl Fn(&Cluster) -> bool) {
+        self.until(what, || self.answer(get_cluster()).is_some_and(|cluster| is_met(&cluster)));
     }
 
     fn request(&self, line: &str, body: &str) -> Response {

@@ -88,7 +88,7 @@ impl Cluster {
     /// Waits until every shard has all its replicas, so that any one node may fail.
     pub fn until_replicated(&self) {
         for broker in &self.brokers {
-            broker.until("any node may fail", || broker.ask("GET /api/v1/cluster").contains("\"failover_ready\":true"));
+            broker.until_cluster("any node may fail", |cluster| cluster.failover_ready);
         }
     }
 
