@@ -4,11 +4,12 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::ParseError;
 
 /// Module paths and their public paths. The first match counts.
-const PATHS: [(&str, &str); 18] = [
+const PATHS: [(&str, &str); 20] = [
     ("mqtt_admin_api", "mqtt_broker::admin_api"),
     ("mqtt_admin", "mqtt_broker::admin"),
     ("mqtt_auth::login_server", "mqtt_broker::login_server"),
     ("mqtt_auth", "mqtt_broker::auth"),
+    ("mqtt_bridge", "mqtt_broker::bridge"),
     ("mqtt_client", "mqtt_broker::mqtt_client"),
     ("mqtt_cluster::host", "mqtt_broker::cluster::shards"),
     ("mqtt_cluster::links::dialer", "mqtt_broker::cluster::transport::links"),
@@ -19,6 +20,7 @@ const PATHS: [(&str, &str); 18] = [
     ("mqtt_frontend", "mqtt_broker"),
     ("mqtt_http", "mqtt_broker::http_client"),
     ("mqtt_model", "mqtt_broker"),
+    ("mqtt_pages", "mqtt_broker::pages"),
     ("mqtt_replication", "mqtt_broker::replication"),
     ("mqtt_runtime", "mqtt_broker"),
     ("mqtt_shard", "mqtt_broker::shard"),
