@@ -2,7 +2,7 @@
 //! memory, is killed, and delivers everything in order and once.
 //!
 //! - [`long`]: queues of sessions in segments, and their limits. [`settings`]: classes and the limits of a shard.
-//! - [`groups`] and [`administration`]: message queues, in the [`scene`] that they share.
+//! - [`groups`] and [`administration`]: message queues, in the [`scene`] that they share. [`pages`]: their groups with a [`reader`].
 //! - [`backup`]: all of it in a backup, and restored. [`backup_s3`]: in S3. [`backup_sent`]: restored by `ctl`. These two run
 //!   [`backup_ctl`] through a [`relay`]. [`backup_faults`] and [`backup_files`] also use the [`s3_model`].
 
@@ -16,6 +16,8 @@ mod backup_sent;
 mod groups;
 mod long;
 mod members;
+mod pages;
+mod reader;
 mod relay;
 mod s3_model;
 mod scene;

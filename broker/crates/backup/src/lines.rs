@@ -1,6 +1,6 @@
 //! The lines of a backup: one JSON object each, whose only key names its kind. Later releases read these, so they only gain optional keys.
 //!
-//! A subscription or a message belongs to the session or the partition before it. A broadcast names its sessions.
+//! A subscription, a message or a group's progress belongs to the session or the partition before it. A broadcast names its sessions.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,8 +18,9 @@ use mqtt_model::protocol::{Properties, parse_filter, valid_topic_name};
 use mqtt_model::shared_subscription::shared_filter;
 use mqtt_shard::Owner;
 use mqtt_shard::backup::{
-    BroadcastRecord, PartitionRecord, QueuedRecord, Receiver, Record, SessionRecord, StoredRecord,
+    BroadcastRecord, PartitionRecord, ProgressRecord, QueuedRecord, Receiver, Record, SessionRecord, StoredRecord,
 };
+use mqtt_shard::message_queue::pages::Progress;
 use mqtt_shard::message_queue::{MessageId, Origin};
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -115,6 +116,17 @@ pub(crate) enum Line {
         /// The id and the time that it got in its first queue, if it has moved.
         #[serde(default, skip_serializing_if = "is_default")]
         origin: Option<(String, u64)>,
+        /// Why a reader of pages has rejected it.
+        #[serde(default, skip_serializing_if = "is_default")]
+        reason: Option<String>,
+    },
+    Progress {
+        group: Arc<str>,
+        paged: bool,
+        began: u64,
+        committed: u64,
+        kept_from: u64,
+        sought_at_ms: u64,
     },
     End {
         records: u64,
@@ -222,9 +234,14 @@ impl Line {
             Record::Stored(stored) => {
                 let (offset, origin) =
                     (stored.offset(), stored.origin().map(|origin| (origin.id.to_string(), origin.stored_at_ms)));
+                let reason = stored.reason().map(str::to_owned);
                 let StoredRecord { message, stored_at_ms, failed_in, finished_by, begun_by, .. } = stored;
                 let (message, begun_by) = (Content::of(message), begun_by.into_iter().collect());
-                Line::Stored { message, stored_at_ms, failed_in, finished_by, begun_by, offset, origin }
+                Line::Stored { message, stored_at_ms, failed_in, finished_by, begun_by, offset, origin, reason }
+            }
+            Record::Progress(ProgressRecord { group, progress, .. }) => {
+                let Progress { is_paged: paged, began, committed, kept_from, sought_at_ms } = progress;
+                Line::Progress { group, paged, began, committed, kept_from, sought_at_ms }
             }
             Record::Complete => return None,
         })
@@ -250,6 +267,7 @@ pub fn checked(record: Record) -> Result<Record> {
             Context::Session(client_id.clone())
         }
         Record::Stored(stored) => Context::Partition(stored.queue.clone(), stored.index),
+        Record::Progress(record) => Context::Partition(record.queue.clone(), record.index),
         _ => Context::None,
     };
     Line::of(record).map_or(Ok(Record::Complete), |line| context.record(line, &Header::default()))
@@ -322,17 +340,28 @@ impl Context {
                 Record::Partition(PartitionRecord { queue, index, first, filters, histories })
             }
             (
-                Line::Stored { message, stored_at_ms, failed_in, finished_by, begun_by, offset, origin },
+                Line::Stored { message, stored_at_ms, failed_in, finished_by, begun_by, offset, origin, reason },
                 Context::Partition(queue, index),
             ) => {
                 let (queue, index, message) = (queue.clone(), *index, message.checked()?);
                 let begun_by = begun_by.into_iter().collect();
                 ensure!(offset < Some(NUMBER_MAX), "offset {} is too large", offset.unwrap_or_default());
                 let stored = StoredRecord { queue, index, message, stored_at_ms, failed_in, finished_by, begun_by };
-                Record::Stored(stored.with_identity(offset, origin.map(checked_origin).transpose()?))
+                ensure!(reason.as_deref().is_none_or(is_reason), "the reason is too long, or has a control character");
+                let origin = origin.map(checked_origin).transpose()?;
+                Record::Stored(stored.with_identity(offset, origin, reason.as_deref()))
+            }
+            (
+                Line::Progress { group, paged, began, committed, kept_from, sought_at_ms },
+                Context::Partition(queue, index),
+            ) => {
+                ensure!(committed.max(sought_at_ms) < NUMBER_MAX, "committed or sought_at_ms is too large");
+                ensure!(began.max(kept_from) <= committed, "began or kept_from is above committed");
+                let progress = Progress { is_paged: paged, began, committed, kept_from, sought_at_ms };
+                Record::Progress(ProgressRecord { queue: queue.clone(), index: *index, group, progress })
             }
             (Line::Subscription { .. } | Line::Queued { .. }, _) => bail!("it does not follow a session"),
-            (Line::Stored { .. }, _) => bail!("it does not follow a partition"),
+            (Line::Stored { .. } | Line::Progress { .. }, _) => bail!("it does not follow a partition"),
             (Line::Header(_) | Line::End { .. }, _) => bail!("a backup has one header and one end"),
         })
     }
@@ -400,6 +429,10 @@ impl Content {
 
 fn is_mqtt_text(text: &str) -> bool {
     text.len() <= u16::MAX.into() && !text.contains('\0')
+}
+
+fn is_reason(text: &str) -> bool {
+    text.len() <= mqtt_pages::REASON_BYTES_MAX && !text.contains(char::is_control)
 }
 
 fn qos_of(bits: u8) -> Result<QoS> {

@@ -121,6 +121,8 @@ impl<R: Read> Batches<R> {
         while self.divided.is_empty() {
             match self.next_record()? {
                 Some(Record::Broadcast(broadcast)) => self.divided = self.divide(broadcast),
+                // The cluster may have version 4, whose nodes need not know the record.
+                Some(Record::Progress(_)) if !self.is_grouped => {}
                 other => return Ok(other),
             }
         }
@@ -167,6 +169,7 @@ impl<R: Read> Batches<R> {
             Record::Unassigned { shared, .. } => Some(ShardId::of_topic(shared, shards)),
             Record::Partition(partition) => of_partition(&partition.queue, partition.index),
             Record::Stored(stored) => of_partition(&stored.queue, stored.index),
+            Record::Progress(record) => of_partition(&record.queue, record.index),
             Record::Complete => None,
         }
     }

@@ -19,6 +19,7 @@ mod legacy;
 mod losses;
 mod origin;
 pub(super) mod ports;
+mod readers;
 mod receiver;
 mod replicas;
 pub(super) mod session_queues;
@@ -36,6 +37,7 @@ use mqtt_model::message::{Message, QoS};
 use mqtt_runtime::latency::Latencies;
 use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, RestoreBatch, Restored, ShardPosition};
 use mqtt_shard::bus::{ToCluster, ToWorker};
+use mqtt_shard::message_queue::pages::ReaderAnswer;
 use mqtt_shard::message_queue::{Change, PartitionId, PartitionStatus, Query, QueryAnswer, QueueCommand};
 use mqtt_shard::space::Outlook;
 use mqtt_shard::{
@@ -183,6 +185,9 @@ impl ShardHost {
             ShardFrame::AskPartition { shard, read, partition, query } => {
                 leaders.with(shard, |led| led.asked_partition(from, read, partition, query));
             }
+            ShardFrame::AskNextPage { shard, connection, query } => {
+                leaders.serve(from, shard, |led| led.asked_next_page(from, connection, query));
+            }
             ShardFrame::QueueLevel { bytes } => leaders.shared().levels.announced(from.node, bytes),
             ShardFrame::Capacity(capacity) => {
                 leaders.shared().stores.announced(from.node, capacity);
@@ -243,6 +248,9 @@ impl ShardHost {
             ShardFrame::Surveyed { shard, number, may_match } => self.receiver().surveyed(number, shard, &may_match),
             ShardFrame::Retained { read, messages, next } => self.receiver().page(read, Page { messages, next }),
             ShardFrame::Partition { read, answer } => self.partition_queries.borrow_mut().answered(read, answer),
+            ShardFrame::NextPage { connection, number, answer } => {
+                io.to_reader(connection, number, ReaderAnswer::Page(answer))
+            }
             ShardFrame::Sessions { shard, read, sessions } => self.inspections.borrow_mut().add(read, shard, sessions),
         }
     }
@@ -317,6 +325,7 @@ impl Shards for ShardHost {
             ToCluster::CountOlder { connection, .. } => {
                 self.io.to_worker(connection, ToWorker::CountedOlder { connection, count: Some(0) });
             }
+            ToCluster::Reader { connection, number, request } => self.serve_reader(connection, number, *request),
             ToCluster::Chosen { token, chosen } => match self.leaders.awaiting(token) {
                 Some(leader) => leader.borrow_mut().chosen(chosen),
                 None => self.origin().chosen(token, chosen),
@@ -371,6 +380,7 @@ impl Shards for ShardHost {
     fn link_has_room(&self, peer: NodeIncarnation) {
         self.leaders.each(|leader| leader.resume_deliveries(peer.node));
         self.leaders.each(|leader| leader.relay_to_node(peer));
+        self.leaders.each(|leader| leader.answer_page_queries());
         self.io.end_of_turn.ask();
     }
 

@@ -294,6 +294,14 @@ pub const RETAINED_RETRY_BYTES: usize = 256 << 10;
 /// The longest wait of such a page, in ticks.
 pub const RETAINED_RETRY_TICKS_MAX: u32 = 1200;
 
+/// Readers of pages on a node; each worker takes an equal share. At the limit, SUBSCRIBE is refused (0x97).
+pub(crate) const READERS_MAX: usize = 1024;
+/// A reader gets no further page while so many are not committed, or pages of so many bytes.
+pub(crate) const READER_PAGES_IN_FLIGHT_MAX: usize = 64;
+pub(crate) const READER_BYTES_IN_FLIGHT_MAX: usize = 1 << 20;
+/// Ticks until a reader's query for a page, or its refused commit, is repeated.
+pub(crate) const READER_RETRY_TICKS: u32 = 10;
+
 // Limits that depend on each other.
 const _: () = {
     assert!(SMALL_PUBLISHER_BYTES < PUBLISH_WINDOW_BYTES && SMALL_PUBLISHER_BYTES < SMALL_PUBLISHERS_BYTES_MAX);

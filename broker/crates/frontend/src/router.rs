@@ -120,6 +120,11 @@ impl Router {
         self.queues.shards_of(subscription)
     }
 
+    /// Whether a subscription would be a member of a group that is read in pages.
+    pub(crate) fn is_read_in_pages(&self, subscription: &str) -> bool {
+        self.queues.is_read_in_pages(subscription)
+    }
+
     /// The slots and the shared subscriptions of this worker whose groups have got a route since the last call.
     pub fn take_members_of_new_groups(&mut self) -> Vec<(u32, Arc<str>)> {
         let groups = self.queues.take_new_groups();

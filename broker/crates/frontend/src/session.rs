@@ -13,6 +13,7 @@ mod leased;
 mod overlaps;
 mod postponed;
 mod read_ahead;
+mod reader;
 mod receipts;
 pub(crate) mod request;
 mod retained_reads;
@@ -37,6 +38,7 @@ use mqtt_shard::window::Window;
 use mqtt_shard::{Ack, Delivery};
 use overlaps::Overlaps;
 pub(crate) use postponed::Postponed;
+pub(crate) use reader::{Pages, Reader, ReaderSource};
 pub(crate) use receipts::{Receipts, Settled, Storing};
 pub(crate) use request::Opening;
 pub(crate) use retained_reads::{Page, RetainedRead, RetainedReads};
@@ -117,6 +119,8 @@ pub(crate) struct Extras {
     overlaps: Option<Box<Overlaps>>,
     /// The SUBSCRIBE or UNSUBSCRIBE that resumes in the client's next time slice.
     pub interrupted: Option<Box<Interrupted>>,
+    /// Of a client that reads a partition in pages.
+    pub reader: Option<Box<Reader>>,
 }
 
 impl EmptyValue for Extras {
@@ -130,6 +134,7 @@ impl EmptyValue for Extras {
         crossing: None,
         overlaps: None,
         interrupted: None,
+        reader: None,
     };
 }
 

@@ -27,6 +27,7 @@ mod observe;
 mod packets;
 mod peers;
 mod publish;
+mod readers;
 mod rebalance;
 mod subscribe;
 mod timeouts;

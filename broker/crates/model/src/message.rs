@@ -58,7 +58,8 @@ pub struct MessageFields {
     pub expires_at_ms: Option<u64>,
     /// Client id of the publisher, for No Local ([MQTT-3.8.3-3]). Empty for messages of the broker itself.
     pub publisher: Arc<str>,
-    /// User name of the publisher, if the message is to be retained: the publisher's rights are checked again at each delivery.
+    /// User name of the publisher, if the message is to be retained: the publisher's rights are checked again at each delivery. From
+    /// cluster version 5 on also if a message queue stores it.
     pub author: Option<Arc<str>>,
     /// The only receiver, if the message is for a member of a shared subscription
     /// ([`crate::shared_subscription::Member`]).

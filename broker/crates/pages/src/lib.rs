@@ -42,3 +42,6 @@ impl fmt::Display for Partition<'_> {
         write!(f, "{TOPIC_PREFIX}{}/{}/{}", self.queue, self.group, self.index)
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,4 +1,6 @@
-//! The user properties of SUBSCRIBE, SUBACK and PUBACK.
+//! The user properties of SUBSCRIBE, SUBACK and PUBACK. The logs of shards hold these types, so their fields never change.
+
+use serde::{Deserialize, Serialize};
 
 /// In SUBACK: the number of the queue's partitions.
 pub const PARTITIONS_PROPERTY: &str = "partitions";
@@ -8,7 +10,7 @@ pub const REASON_BYTES_MAX: usize = 256;
 /// In SUBSCRIBE: how far the target is. Without it, the reader begins at the group's position.
 ///
 /// If the group has committed more than the target has, it goes back. If those messages are gone, the subscription is refused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Resume {
     /// The target has nothing of this partition.
     Empty,
@@ -22,7 +24,7 @@ pub enum Resume {
 }
 
 /// In PUBACK: messages of the page that become dead letters for one reason.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rejection {
     /// The offsets of their places.
     pub offsets: Vec<u64>,

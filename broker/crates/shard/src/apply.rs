@@ -11,6 +11,7 @@ use mqtt_model::state_machine::{Image, StateMachine};
 
 use crate::command::*;
 use crate::limits;
+use crate::message_queue::QueueCommand;
 use crate::publish::Publisher;
 use crate::session::connections::{held, opened};
 use crate::session::subscriptions::{QUOTA_EXCEEDED, Request, SESSION_WORK, SUCCESS, filter_work};
@@ -385,6 +386,9 @@ impl Shard {
             Command::DeleteAbsent { client_id, .. } if self.sessions.contains_key(client_id) => Outcome::NotFound,
             Command::DropQueued { removal, .. } => self.removed_before((origin, seq), *removal),
             Command::Restore(_) => Outcome::Restored(self.restore.answer(None)),
+            Command::MessageQueues(QueueCommand::Reader(command)) => {
+                self.reader_outcome(origin, &command.0, &command.1)
+            }
             _ => Outcome::Done,
         })
     }

@@ -21,6 +21,6 @@ pub use restore::{Obstacle, RestoreBatch, Restored};
 #[doc(hidden)]
 pub use {
     export::Export,
-    record::{BroadcastRecord, Receiver},
+    record::{BroadcastRecord, ProgressRecord, Receiver},
     restore::GROUPED_FIRST,
 };

@@ -5,12 +5,14 @@
 
 use std::sync::Arc;
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{ClientId, ConnectionId, NodeId, Principal, ShardId};
 use mqtt_model::message::{Message, QoS, Subscription};
 use mqtt_model::shared_subscription::MessageLease;
 use smallvec::SmallVec;
 
 use crate::ban::Bans;
+use crate::message_queue::pages::{ReaderAnswer, ReaderRequest};
 use crate::message_queue::{MemberCommand, Membership};
 use crate::{Ack, Close, Delivery, Evicted, Open, Outcome, RetainedPosition};
 
@@ -328,6 +330,9 @@ pub enum ToCluster {
     /// Asks how many messages of a persistent session go before its leases. Answered by [`ToWorker::CountedOlder`].
     #[doc(hidden)]
     CountOlder { connection: ConnectionId, client_id: ClientId },
+    /// A request of the reader of pages with this number. Answered by [`ToWorker::Reader`].
+    #[doc(hidden)]
+    Reader { connection: ConnectionId, number: u64, request: Box<ReaderRequest> },
 }
 
 /// A message to a worker, from the cluster thread or, for [`ToWorker::FromPeer`] and [`ToWorker::PeerTook`], from
@@ -485,4 +490,10 @@ pub enum ToWorker {
     /// For how long clients stay connected while this node may not serve (K3).
     #[doc(hidden)]
     CutOffAfter { ms: u64 },
+    /// The answer to [`ToCluster::Reader`].
+    #[doc(hidden)]
+    Reader { connection: ConnectionId, number: u64, answer: Box<ReaderAnswer> },
+    /// The cluster version: before the node serves, and after each change.
+    #[doc(hidden)]
+    ClusterVersion(ClusterVersion),
 }

@@ -563,6 +563,9 @@ pub enum Outcome {
     Restored(Restored),
     /// So many messages were dropped from a queue.
     Dropped(u64),
+    /// Whether a reader of pages has its group. From cluster version 5 on.
+    #[doc(hidden)]
+    Reading(crate::message_queue::pages::Opened),
 }
 
 /// Why a shard refuses a command.

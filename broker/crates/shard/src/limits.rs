@@ -246,6 +246,10 @@ pub const GROUP_PREFETCH_MAX: u64 = 1024;
 
 /// Greatest number of deliveries before a message becomes a dead letter.
 pub const GROUP_DELIVERIES_MAX: u64 = 1000;
+/// Bytes of a page for a reader, unless it has only one message.
+pub(crate) const PAGE_BYTES_MAX: usize = 256 << 10;
+/// Messages in such a page.
+pub(crate) const PAGE_ENTRIES_MAX: usize = 2_000;
 
 // Limits that depend on each other.
 const _: () = {

@@ -16,6 +16,8 @@ mod legacy;
 mod members;
 mod metadata;
 mod offsets;
+#[doc(hidden)]
+pub mod pages;
 mod parked;
 mod partition;
 mod queries;
@@ -142,11 +144,14 @@ impl MessageQueues {
         (self.catalog, self.shards) = (catalog, shards);
         self.seat_members();
         self.wake_all();
-        // In this order, so that a filter that stays has a route all the time.
-        let routes = self.routes();
-        effects.extend(routes.difference(&old_routes).cloned().map(Effect::RouteAdded));
-        effects.extend(old_routes.difference(&routes).cloned().map(Effect::RouteRemoved));
+        announce(&old_routes, &self.routes(), effects);
     }
+}
+
+/// Replaces routes. The new ones come first, so that a filter that stays has a route all the time.
+fn announce(old: &BTreeSet<Arc<str>>, new: &BTreeSet<Arc<str>>, effects: &mut Vec<Effect>) {
+    effects.extend(new.difference(old).cloned().map(Effect::RouteAdded));
+    effects.extend(old.difference(new).cloned().map(Effect::RouteRemoved));
 }
 
 impl Shard {
@@ -181,6 +186,7 @@ impl Shard {
                     .map_or(0, |queue| queue.len());
                 return Some(Outcome::Stored(u32::try_from(count).unwrap_or(u32::MAX)));
             }
+            QueueCommand::Reader(command) => return self.reader_command(requester, command.0, command.1, effects),
             QueueCommand::Change(partition, change) => {
                 return self.change_partition(requester, partition, change, effects);
             }

@@ -14,6 +14,7 @@ use mqtt_model::message::{EncodedMessage, Subscription};
 
 use crate::command::{Effect, Numbered};
 use crate::limits;
+use crate::message_queue::pages::Committing;
 use crate::message_queue::{Change, PartitionId};
 use crate::outbox::Requester;
 use crate::publish::{Broadcast, Publisher};
@@ -49,6 +50,8 @@ pub(crate) enum Rest {
     Command(Numbered),
     /// A change of a partition that waits for a run.
     Change(Requester, PartitionId, Change),
+    /// A commit of pages that waits for a run.
+    Commit(Requester, Committing),
     /// The restored sessions from this place on begin to expire.
     BeginExpiry(SessionPlace),
 }
@@ -76,6 +79,7 @@ impl Shard {
             Rest::Change((origin, seq), partition, change) => {
                 (origin, seq, self.change_partition((origin, seq), partition, change, effects))
             }
+            Rest::Commit((origin, seq), commit) => (origin, seq, self.commit((origin, seq), commit, effects)),
             Rest::Publish(message, publisher) if self.needs_relief(message.bytes().len()) => {
                 return self.begin_relief(Some(Rest::Publish(message, publisher)));
             }

@@ -67,7 +67,11 @@ impl Backup {
                     .filter(|group| stored.finished_by.iter().all(|name| **name != group.name))
                     .for_each(|group| content.add(&group.name, &stored.message.payload)),
                 Record::Retained(message) => content.retain(&message.topic, &message.payload),
-                Record::Session(_) | Record::Subscription { .. } | Record::Partition(_) | Record::Complete => {}
+                Record::Session(_)
+                | Record::Subscription { .. }
+                | Record::Partition(_)
+                | Record::Progress(_)
+                | Record::Complete => {}
             }
         }
         content

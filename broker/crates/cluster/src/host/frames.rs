@@ -6,6 +6,7 @@ use bytes::Bytes;
 use mqtt_model::encoding::{encoded, encoded_bytes, pieces};
 use mqtt_model::identity::{ClientId, ConnectionId, Incarnation, NodeId, ShardId};
 use mqtt_model::message::{Message, Subscription};
+use mqtt_shard::message_queue::pages::{PageAnswer, PageQuery};
 use mqtt_shard::message_queue::{PartitionId, Query, QueryAnswer};
 use mqtt_shard::{Command, Delivery, Evicted, Outcome, RetainedPosition, StoredSession};
 use serde::{Deserialize, Serialize};
@@ -95,6 +96,10 @@ pub(super) enum ShardFrame {
     AskCloses { shard: ShardId, number: u64 },
     /// Answers `AskCloses`.
     ClosesStored { shard: ShardId, number: u64 },
+    /// To a leader: a reader asks for its next page. From link protocol 7 on, as is the next.
+    AskNextPage { shard: ShardId, connection: ConnectionId, query: PageQuery },
+    /// Answers `AskNextPage` of the reader with this number.
+    NextPage { connection: ConnectionId, number: u64, answer: PageAnswer },
 }
 
 /// A part of what a session has, as [`Outcome::Opened`] tells it.

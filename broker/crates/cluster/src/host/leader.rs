@@ -9,6 +9,7 @@ mod large_sessions;
 mod outbox_cursors;
 mod outboxes;
 mod pacing;
+mod pages;
 mod partitions;
 pub(super) mod proposals;
 mod queries;
@@ -39,6 +40,7 @@ use self::gathering::Gathering;
 use self::large_sessions::{LargeAnswer, LargeAnswers, is_large};
 use self::outbox_cursors::Relays;
 use self::pacing::SlowReaders;
+use self::pages::PageQueries;
 use self::partitions::Partitions;
 use self::proposals::{Accepted, Proposals};
 use self::queries::Queries;
@@ -75,6 +77,7 @@ pub(super) struct Leader {
     redistribution: Redistribution,
     queries: Queries,
     partitions: Partitions,
+    page_queries: PageQueries,
     space: Reporting,
 }
 
@@ -146,6 +149,7 @@ impl Leader {
                 redistribution: Redistribution::default(),
                 queries: Queries::default(),
                 partitions: Partitions::default(),
+                page_queries: PageQueries::default(),
                 space: Reporting::default(),
             })
         });
@@ -272,9 +276,11 @@ impl Leader {
         let (mut opened, mut large) = (None, Vec::new());
         for effect in effects {
             match effect {
-                Effect::Reply { origin, seq, outcome: outcome @ (Outcome::Codes(_) | Outcome::Restored(_)) }
-                    if !faults::has(Bug::SubackBeforeRoutes) =>
-                {
+                Effect::Reply {
+                    origin,
+                    seq,
+                    outcome: outcome @ (Outcome::Codes(_) | Outcome::Restored(_) | Outcome::Reading(_)),
+                } if !faults::has(Bug::SubackBeforeRoutes) => {
                     unsettled.entry(origin).or_default().push((seq, outcome));
                 }
                 // `Effect::Opened` precedes this reply: a session with subscriptions has a queue.
@@ -315,6 +321,7 @@ impl Leader {
             self.redistribute();
         }
         self.answer_barriers();
+        self.answer_page_queries();
         self.report_if_changed();
     }
 

@@ -21,6 +21,7 @@ use mqtt_model::identity::{ConnectionId, NodeId, ShardId};
 use mqtt_model::message::Message;
 use mqtt_runtime::spans::What;
 use mqtt_shard::bus::ToWorker;
+use mqtt_shard::message_queue::pages::ReaderAnswer;
 use mqtt_shard::{Ack, Close, CloseCause, Command, Destination, Open, Outcome, Owner, Refusal, Relayed};
 use tokio::sync::oneshot;
 
@@ -265,6 +266,9 @@ impl Origin {
             (ReplyTo::CountOlder(connection), outcome) => {
                 let count = if let Outcome::Stored(count) = outcome { Some(count) } else { None };
                 to_worker(connection, ToWorker::CountedOlder { connection, count });
+            }
+            (ReplyTo::Reader { connection, number }, outcome) => {
+                self.io.to_reader(connection, number, ReaderAnswer::Outcome(outcome));
             }
             (ReplyTo::Enqueue { connection, token }, outcome) => {
                 to_worker(connection, ToWorker::Enqueued { connection, token, outcome });

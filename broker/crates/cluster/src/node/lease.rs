@@ -133,6 +133,7 @@ impl ClusterNode {
             true => tracing::info!(serving, "accepting clients"),
             false => tracing::info!(serving, "refusing clients until this node has a lease and knows all routes"),
         }
+        self.tell_cluster_version();
         self.to_all_workers(|| ToWorker::Serving(serving));
         // Before the status is published: a client that connects once the node is ready must not be refused.
         self.workers.borrow_mut().flush();

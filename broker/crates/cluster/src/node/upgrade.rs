@@ -4,6 +4,7 @@
 //! release, which therefore neither joins nor gets an entry that it cannot read.
 
 use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_shard::bus::ToWorker;
 
 use crate::control::rpc::ControlRequest;
 use crate::control::state::{ControlAnswer, Member};
@@ -18,13 +19,19 @@ impl ClusterNode {
         self.volume.borrow().cluster_version().max(applied.map(|control| control.cluster_version)).unwrap_or_default()
     }
 
-    /// Has the links and the shards that this node leads follow the cluster version.
+    /// Has the links, the workers and the shards that this node leads follow the cluster version.
     pub(super) fn follow_cluster_version(&self) {
         let version = self.cluster_version();
         if self.links.require_protocol(version.link_protocol()) {
             tracing::info!(cluster_version = version.number(), "using this cluster version");
             self.host().settings_changed();
+            self.tell_cluster_version();
         }
+    }
+
+    pub(super) fn tell_cluster_version(&self) {
+        let version = self.cluster_version();
+        self.to_all_workers(|| ToWorker::ClusterVersion(version));
     }
 
     /// Raises the cluster version to the newest of this release, if all members support that.

@@ -144,6 +144,10 @@ pub(crate) fn keeps_subscriptions(policy: &Policy, connection: &mut Connection) 
                 Grant::All => {}
             }
         }
+        let source = session.extras.reader.as_ref().and_then(|reader| reader.source.as_ref());
+        if source.is_some_and(|source| source.filters.iter().any(|filter| !acl.may_receive(client, filter))) {
+            return false;
+        }
         if session.held_messages().any(|message| !acl.may_receive(client, &message.topic)) {
             return false;
         }

@@ -94,6 +94,8 @@ impl Core {
                 self.connections.promises.fenced();
             }
             ToWorker::CutOffAfter { ms } => self.availability.set_cut_off_ms(ms),
+            ToWorker::Reader { connection, number, answer } => self.reader_answered(connection.into(), number, *answer),
+            ToWorker::ClusterVersion(version) => self.cluster_version = version,
             ToWorker::Drain { rate } => self.availability.begin_drain(rate),
         }
         None

@@ -3,10 +3,11 @@
 //! Each part owns its state. The methods of [`Core`], which stand in the files of the steps that they perform, carry
 //! events to the parts and carry out what these return.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use mqtt_auth::{AuthHandle, Policy};
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{ConnectionId, NodeId};
 use mqtt_model::protocol::ReasonCode;
 use mqtt_runtime::memory::MemoryUse;
@@ -37,6 +38,7 @@ use crate::router::Router;
 pub(crate) struct Core {
     pub index: u16,
     pub node: NodeId,
+    pub cluster_version: ClusterVersion,
     pub auth: AuthHandle,
     /// The policy in force.
     pub policy: Arc<Policy>,
@@ -60,6 +62,8 @@ pub(crate) struct Core {
     pub leaving: Leaving,
     /// Sessions whose queue was too full for retained messages, by slot.
     pub retained_retries: BTreeMap<u32, RetainedRetry>,
+    /// The connections that read pages, and those that did until the last tick.
+    pub readers: BTreeSet<ConnectionKey>,
     pub shedding: Shedding,
     pub observers: Observers,
 }
@@ -76,6 +80,7 @@ impl Core {
         Core {
             index: config.index,
             node: config.node,
+            cluster_version: ClusterVersion::default(),
             connections: Connections::new(policy.limits.clone(), Promises::new(config.clock)),
             auth,
             policy,
@@ -94,6 +99,7 @@ impl Core {
             restoring: None,
             leaving: Leaving::default(),
             retained_retries: BTreeMap::new(),
+            readers: BTreeSet::new(),
             shedding: Shedding::default(),
             observers: Observers::new(config.client_log, config.spans, published),
         }
@@ -143,6 +149,7 @@ impl Core {
         self.check_spans();
         self.check_congestion();
         self.check_leases();
+        self.check_readers();
         self.connections.follow_send_buffers(&self.memory);
         self.connections.renew_rates();
         self.shed_connections();

@@ -207,8 +207,9 @@ impl Core {
             return false;
         };
         let limits = &self.connections.limits;
+        let page_bytes = session.extras.reader.as_ref().map_or(0, |reader| reader.bytes_in_flight());
         let most = |message_bytes: usize| {
-            UNREAD_BYTES_MAX + limits.output_bytes_max + (session.in_flight() + 1) * message_bytes
+            UNREAD_BYTES_MAX + limits.output_bytes_max + page_bytes + (session.in_flight() + 1) * message_bytes
         };
         // Topic, properties and payload are each copied if they are small.
         output.copied_len() > most(3 * SHARED_PAYLOAD_BYTES_MIN)

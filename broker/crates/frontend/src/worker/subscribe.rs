@@ -26,9 +26,16 @@ use crate::limits::{CROWDED_FILTER_BYTES, FILTER_COPIES, FILTER_WORK, UNKNOWN_FI
 use crate::router::{InterestChange, Subscriber};
 use crate::session::{Awaited, AwaitedKind, Change, Deferred, Interrupted, Request, RetainedRead, Session};
 
+/// Reason String for a member of a group that takes none.
+const READ_IN_PAGES: &str =
+    "the group of this shared subscription is read in pages by a bridge, and takes no members; use another group";
+
 impl Core {
     /// Handles a SUBSCRIBE packet.
     pub(crate) fn subscribe(&mut self, key: ConnectionKey, subscribe: Subscribe<'_>) {
+        if self.concerns_pages(key, &subscribe) {
+            return self.subscribe_reader(key, &subscribe);
+        }
         let identifier = subscribe.properties.int(PropertyId::SubscriptionIdentifier);
         let request = Request { packet_id: subscribe.packet_id, identifier, ..Request::default() };
         self.add_filters(key, request, subscribe.filters);
@@ -126,6 +133,7 @@ impl Core {
             }
             request.codes.push(match removed {
                 Some(_) => ReasonCode::SUCCESS.0,
+                None if self.unsubscribe_reader(key, filter) => ReasonCode::SUCCESS.0,
                 None => ReasonCode::NO_SUBSCRIPTION_EXISTED.0,
             });
             // From now on the worker may have to send what the shard has sent so far.
@@ -159,6 +167,15 @@ impl Core {
         if !self.authorize_subscription(key, filter) {
             self.deny_subscription(key, filter);
             return Err(ReasonCode::NOT_AUTHORIZED);
+        }
+        if self.router.is_read_in_pages(filter) {
+            self.log_denied(
+                key,
+                Happened::SubscribeDenied,
+                ReasonCode::UNSPECIFIED_ERROR.with_reason(READ_IN_PAGES),
+                filter,
+            );
+            return Err(ReasonCode::UNSPECIFIED_ERROR);
         }
         let limits = &self.connections.limits;
         let (subscriptions_max, bytes_max, overlapping_max) =

@@ -63,6 +63,8 @@ capabilities! {
     has_will_order: V5..;
     /// A silent member is suspended before it is evicted: `docs/internals/pauses.md`.
     has_suspensions: V5..;
+    /// A group can be read in pages, and partitions store the user name of a publisher: `docs/internals/pages.md`.
+    has_pages: V5..;
 }
 
 impl ClusterVersion {

@@ -238,6 +238,15 @@ impl Run {
 
     /// The messages that are left; `None` if `parts` are not the bytes of its ranges.
     pub(crate) fn items(&self, parts: &[Bytes]) -> Option<Vec<Item>> {
+        self.read_items(parts, true)
+    }
+
+    /// The same without copies, for a caller that keeps none of the messages.
+    pub(crate) fn items_in_place(&self, parts: &[Bytes]) -> Option<Vec<Item>> {
+        self.read_items(parts, false)
+    }
+
+    fn read_items(&self, parts: &[Bytes], may_copy: bool) -> Option<Vec<Item>> {
         let ((slots, parts), extents) = (parts.split_last()?, self.extents());
         let mut items = Vec::with_capacity((self.count as usize).min(slots.len() / SLOT_BYTES_MIN));
         let (mut slots, mut uncopied) = (&slots[..], parts.iter().map(Bytes::len).sum::<usize>());
@@ -256,7 +265,7 @@ impl Run {
             let bytes = parts.get(extent)?.get((start - extents[extent].start) as usize..)?.get(..length as usize)?;
             // A copy: one message that stays in flight must not keep the whole run in memory. Slots may name the same bytes again and
             // again, so no more is copied than was read.
-            let copies = bytes.len() <= uncopied;
+            let copies = may_copy && bytes.len() <= uncopied;
             uncopied = uncopied.saturating_sub(bytes.len());
             let bytes = if copies { Bytes::copy_from_slice(bytes) } else { parts[extent].slice_ref(bytes) };
             let message = EncodedMessage::from_bytes(bytes);

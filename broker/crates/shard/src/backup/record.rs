@@ -7,6 +7,7 @@ use mqtt_model::message::{Message, QoS, Subscription};
 use serde::{Deserialize, Serialize};
 
 use crate::command::Owner;
+use crate::message_queue::pages::Progress;
 
 /// One item of a backup. A session comes before its subscriptions and messages, and a partition before its messages. Logs hold these
 /// types, so they never change.
@@ -43,6 +44,9 @@ pub enum Record {
     /// A message in the queues of several sessions. From cluster version 5 on.
     #[doc(hidden)]
     Broadcast(BroadcastRecord),
+    /// What a group knows of its readers and seeks. It follows its partition. From cluster version 5 on.
+    #[doc(hidden)]
+    Progress(ProgressRecord),
 }
 
 /// A persistent session without its subscriptions and messages.
@@ -120,6 +124,16 @@ pub struct PartitionRecord {
     pub histories: Vec<(u64, u64)>,
 }
 
+/// The progress of a group in a partition.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ProgressRecord {
+    pub queue: Arc<str>,
+    pub index: u16,
+    pub group: Arc<str>,
+    pub progress: Progress,
+}
+
 /// The next message of a partition. Groups that it does not name have yet to read it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StoredRecord {
@@ -151,7 +165,7 @@ impl Record {
             Record::Session(session) => session.client_id.len(),
             Record::Subscription { client_id, subscription, .. } => client_id.len() + subscription.filter.len(),
             Record::Partition(partition) => partition.filters.iter().map(|filter| filter.len()).sum(),
-            Record::Complete => 0,
+            Record::Complete | Record::Progress(_) => 0,
         }
     }
 }

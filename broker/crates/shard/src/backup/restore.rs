@@ -136,6 +136,10 @@ impl Shard {
             Record::Unassigned { shared, message } => self.unassigned.put(message.with_recipient(member(&shared, ""))),
             Record::Partition(partition) => self.message_queues.restore_partition(partition),
             Record::Stored(stored) => self.restore_stored(stored),
+            Record::Progress(record) if self.version.has_pages() => {
+                self.message_queues.restore_progress(record, effects);
+            }
+            Record::Progress(_) => {}
             Record::Complete => {
                 self.message_queues.wake_all();
                 self.absences_from_ms = self.now_ms;

@@ -10,6 +10,8 @@ use mqtt_model::identity::stable_hash;
 use serde::{Deserialize, Serialize};
 
 use super::command::Membership;
+use super::declaration::DEAD_LETTER_PREFIX;
+use super::group::intersects;
 
 /// The id of a queue: the revision of the catalog that added it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -103,6 +105,18 @@ impl<'r> QueueRoute<'r> {
         Some(QueueRoute { partition, partitions, store_qos0, groups: fields.collect(), filter })
     }
 
+    /// The further name that the groups of a route have for one that is read in pages. No group has a `+` in its name.
+    #[doc(hidden)]
+    pub fn paged_mark(group: &str) -> String {
+        format!("+{group}")
+    }
+
+    /// Whether a subscription with this filter may match messages of the route's partition.
+    #[doc(hidden)]
+    pub fn concerns(&self, filter: &str) -> bool {
+        self.filter.map_or(filter.starts_with(DEAD_LETTER_PREFIX), |stored| intersects(filter, stored))
+    }
+
     /// The text that is announced.
     pub fn text(&self) -> Arc<str> {
         let QueueRoute { partition: PartitionId { queue, index }, partitions, store_qos0, .. } = *self;
@@ -115,7 +129,7 @@ impl<'r> QueueRoute<'r> {
 impl<'a> PartitionAddress<'a> {
     /// Decodes a recipient; `None` if it is of another kind.
     pub fn parse(text: &'a str) -> Option<PartitionAddress<'a>> {
-        // An origin may follow.
+        // A reason and an origin may follow.
         let address = text.strip_prefix("\0p")?;
         let mut fields = address[..address.bytes().position(|byte| byte == 0).unwrap_or(address.len())].split('/');
         Some(PartitionAddress { partition: PartitionId::parse(&mut fields)?, group: fields.next().zip(fields.next()) })

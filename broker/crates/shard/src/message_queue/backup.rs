@@ -7,12 +7,12 @@ use mqtt_model::cluster_version::ClusterVersion;
 use super::MessageQueues;
 use super::address::PartitionAddress;
 use super::catalog::Catalog;
-use super::metadata::Origin;
+use super::metadata::{Origin, append_reason, reason_in};
 use super::partition::Partition;
 use crate::backlog::run::Item;
 use crate::backup::{PartitionRecord, Piece, Record, StoredRecord};
 
-/// The record cannot gain fields, so from cluster version 5 on the recipient of its message has these two.
+/// The record cannot gain fields, so from cluster version 5 on the recipient of its message has these three.
 #[doc(hidden)]
 impl StoredRecord {
     /// Its offset, if its partition has gaps.
@@ -25,10 +25,15 @@ impl StoredRecord {
         Origin::parse(self.message.recipient.as_deref()?)
     }
 
-    pub fn with_identity(mut self, offset: Option<u64>, origin: Option<Origin>) -> StoredRecord {
-        if offset.is_some() || origin.is_some() {
+    /// The reason for which a reader has rejected it, if it is such a dead letter.
+    pub fn reason(&self) -> Option<&str> {
+        reason_in(self.message.recipient.as_deref()?)
+    }
+
+    pub fn with_identity(mut self, offset: Option<u64>, origin: Option<Origin>, reason: Option<&str>) -> StoredRecord {
+        if offset.is_some() || origin.is_some() || reason.is_some() {
             let offset = offset.map(|offset| offset.to_string()).unwrap_or_default();
-            self.message = self.message.with_recipient(Origin::append(origin, offset.into()));
+            self.message = self.message.with_recipient(Origin::append(origin, append_reason(reason, offset.into())));
         }
         self
     }
@@ -66,7 +71,11 @@ impl Partition {
             finished_by,
             begun_by,
         };
-        Record::Stored(record.with_identity(has_gaps.then_some(item.offset), Origin::parse(&address)))
+        Record::Stored(record.with_identity(
+            has_gaps.then_some(item.offset),
+            Origin::parse(&address),
+            reason_in(&address),
+        ))
     }
 }
 
@@ -84,7 +93,8 @@ impl MessageQueues {
                 let record = move |item: Item| {
                     (!has_gaps || partition.is_kept(item.offset)).then(|| partition.record_of(&item, has_gaps))
                 };
-                once(Piece::of(vec![partition.record()])).chain(Piece::of_backlog(
+                let records = once(partition.record()).chain(partition.progress_records(has_gaps));
+                once(Piece::of(records.collect())).chain(Piece::of_backlog(
                     &partition.log,
                     self.totals.segments(),
                     record,

@@ -7,7 +7,7 @@ use mqtt_model::identity::{ShardId, stable_hash};
 use serde::{Deserialize, Serialize};
 
 use super::address::{PartitionId, QueueId};
-use super::declaration::{Declaration, wrong};
+use super::declaration::{DEAD_LETTER_PREFIX, Declaration, wrong};
 use crate::limits;
 use crate::queue_policy::PolicyError;
 use crate::recovery::before_first;
@@ -63,6 +63,17 @@ impl Catalog {
     /// The queue with this id.
     pub fn by_id(&self, id: QueueId) -> Option<&Arc<DeclaredQueue>> {
         self.queues.values().find(|queue| queue.id == id)
+    }
+
+    /// Topic filters that match the topics under which a queue delivers its new messages. There is at least one.
+    #[doc(hidden)]
+    pub fn delivered_filters(&self, queue: &Declaration) -> Vec<Arc<str>> {
+        let mut filters = queue.filters.clone();
+        for Declaration { name, groups, .. } in self.queues.values().map(|source| &source.declaration) {
+            let sources = groups.iter().filter(|group| group.dead_letter_queue.as_ref() == Some(&queue.name));
+            filters.extend(sources.map(|group| format!("{DEAD_LETTER_PREFIX}{name}/{}/#", group.name).into()));
+        }
+        if filters.is_empty() { vec![format!("{DEAD_LETTER_PREFIX}#").into()] } else { filters }
     }
 
     /// Adds a queue, or changes the one of that name; true if anything has changed. A new queue gets `history`. `recoveries` counts

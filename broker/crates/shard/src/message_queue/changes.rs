@@ -44,6 +44,9 @@ impl Shard {
             Change::Purge(None) => {
                 let purged = partition.held().items;
                 partition.drop_below(end, totals);
+                if self.version.has_pages() {
+                    partition.note_seek(None, end, self.now_ms);
+                }
                 return Some(stored(purged));
             }
             Change::Purge(Some(name)) => (name, Start::Offset(end)),
@@ -58,6 +61,9 @@ impl Shard {
         };
         let before = group.begun().items + partition.held_from(group.state.next).items;
         let after = partition.held_from(offset).items;
+        if self.version.has_pages() {
+            partition.note_seek(Some(&name), offset, self.now_ms);
+        }
         partition.groups.entry(name).and_modify(|group| group.seek(offset, totals));
         partition.keep_from(offset);
         self.message_queues.wake(id);
@@ -90,7 +96,7 @@ impl Shard {
             };
             match PartitionAddress::parse(&address).and_then(|address| address.group).filter(exists) {
                 Some(failed_in) => {
-                    self.send_to_queue(failed_in.0, message, origin, failed_in, effects);
+                    self.send_to_queue(failed_in.0, message, origin, failed_in, None, effects);
                     moved += 1;
                 }
                 None if self.version.has_message_metadata() && Origin::parse(&address).is_none() => {

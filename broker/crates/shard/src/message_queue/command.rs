@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::address::PartitionId;
 use super::catalog::Catalog;
+use super::pages::{Reader, ReaderCommand};
 
 /// A command for the message queues of a shard.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -29,6 +30,9 @@ pub enum QueueCommand {
     /// Answered with [`Outcome::Stored`](crate::Outcome::Stored). From cluster version 5 on.
     #[doc(hidden)]
     CountOlder(ClientId),
+    /// A command of a reader of pages on the node that sends it. From cluster version 5 on.
+    #[doc(hidden)]
+    Reader(Box<(Reader, ReaderCommand)>),
 }
 
 /// One subscription of one connection to a declared group. It is unique in an incarnation of its node.

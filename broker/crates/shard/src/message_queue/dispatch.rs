@@ -10,7 +10,7 @@ use super::address::{LeaseAddress, LeaseKind, PartitionAddress, PartitionId};
 use super::declaration::DEAD_LETTER_PREFIX;
 use super::group::Job;
 use super::members::{Lease, MemberKey};
-use super::metadata::{Origin, add_metadata};
+use super::metadata::{Origin, add_metadata, append_reason};
 use crate::backlog::sealing::Sealing;
 use crate::command::{Destination, Effect};
 use crate::limits;
@@ -100,16 +100,20 @@ impl Shard {
         message: Message,
         origin: Origin,
         failed_in: (&str, &str),
+        reason: Option<&str>,
         effects: &mut Vec<Effect>,
     ) {
         let Some(queue) = self.message_queues.catalog.queues.get(name) else { return };
         let index = PartitionId::index_of(&message.topic, queue.declaration.partitions);
         let address = PartitionAddress { partition: PartitionId { queue: queue.id, index }, group: Some(failed_in) };
         let to = Destination::Shard(queue.shard(index, self.message_queues.shards));
-        let recipient = Origin::append(self.version.has_message_metadata().then_some(origin), address.text());
+        let recipient = append_reason(reason, address.text());
+        let recipient = Origin::append(self.version.has_message_metadata().then_some(origin), recipient);
         let message = Stored::new(&self.spill_buffer, &message.with_recipient(recipient), self.now_ms);
         self.traffic.put(to, OutboxEntry { message, behalf: OnBehalfOf::Nobody }, self.recoveries());
-        effects.push(Effect::Relayable(to));
+        if effects.last() != Some(&Effect::Relayable(to)) {
+            effects.push(Effect::Relayable(to));
+        }
     }
 
     fn seal_partitions(&mut self) -> bool {

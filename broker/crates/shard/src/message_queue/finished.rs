@@ -152,11 +152,11 @@ impl Partition {
     /// Removes so many bytes of the oldest messages below an offset, except the `spared` ones, without reading any.
     fn remove_all_but(&mut self, mut spared: Offsets, below: u64, mut bytes: usize, totals: &mut QueueTotals) {
         spared.merge(&self.sweep.removed, below);
-        let mut index = 0;
+        let (mut index, mut removed_below) = (0, 0);
         while let Some(run) = self.log.runs().get(index).filter(|run| bytes > 0 && run.span().start < below) {
             let others = less(run.amount(), spared.within(run.span()));
             if others == run.amount() && run.span().end <= below && others.bytes <= bytes {
-                bytes -= others.bytes;
+                (bytes, removed_below) = (bytes - others.bytes, run.span().end);
                 self.keep_in_run(index, &[], totals);
                 continue;
             }
@@ -164,7 +164,7 @@ impl Partition {
                 let offsets = run.offsets().filter(|offset| *offset < below && !spared.contains(*offset));
                 for offset in offsets.take(bytes.div_ceil(mean.max(1))) {
                     self.sweep.removed.insert(offset, mean);
-                    bytes = bytes.saturating_sub(mean);
+                    (bytes, removed_below) = (bytes.saturating_sub(mean), offset + 1);
                 }
             }
             index += 1;
@@ -176,9 +176,10 @@ impl Partition {
             }
             if next == offset && bytes > 0 {
                 self.sweep.removed.insert(offset, queued.size());
-                bytes = bytes.saturating_sub(queued.size());
+                (bytes, removed_below) = (bytes.saturating_sub(queued.size()), offset + 1);
             }
         }
+        self.note_removal(removed_below);
         self.drop_below(self.log.first(), totals);
     }
 }

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use self::look_ahead::HotTopics;
 use super::declaration::{GroupDeclaration, Order};
 use super::members::{LeaseKey, MemberKey};
+use super::pages::Progress;
 use super::parked::Parked;
 use crate::limits;
 use crate::queue::{Account, QueueTotals, Queued};
@@ -37,6 +38,9 @@ pub(super) struct Group {
     pub hot_topics: Option<HotTopics>,
     /// Runs that it has read in this entry while it parked or passed over messages.
     pub passed_runs: usize,
+    pub progress: Progress,
+    /// The only reader that gets pages and commits them: the last to open the group.
+    pub reader: Option<MemberKey>,
 }
 
 /// The plain part of a group.
@@ -104,6 +108,11 @@ impl Group {
     /// Number of members that take messages.
     pub(super) fn members(&self) -> usize {
         self.seats.values().filter(|seat| seat.receive_maximum > 0).count()
+    }
+
+    /// Whether it has a member, also one that only settles its last leases.
+    pub(super) fn has_seats(&self) -> bool {
+        !self.seats.is_empty()
     }
 
     /// The lowest offset that it has not finished.

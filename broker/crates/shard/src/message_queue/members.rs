@@ -43,8 +43,9 @@ pub(super) struct Lease {
 
 impl Partition {
     /// Seats a member if the partition has its group and may have messages for it. Other queues may have a group of the same name.
+    /// A group that is read in pages seats none.
     fn seat(&mut self, key: MemberKey, Member { group, filter, receive_maximum, credit }: &Member) -> bool {
-        let Some(group) = self.groups.get_mut(group) else { return false };
+        let Some(group) = self.groups.get_mut(group).filter(|group| !group.progress.is_paged) else { return false };
         let is_reader = match self.queue.declaration.dead_letters {
             true => filter.starts_with(DEAD_LETTER_PREFIX),
             false => self.state.filters.iter().any(|stored| intersects(filter, stored)),
@@ -218,7 +219,7 @@ impl Shard {
                     if let Some(DeadLetter { message, origin, to, queue, group }) =
                         self.message_queues.settle((member.0, number), verdict)
                     {
-                        self.send_to_queue(&to, message, origin, (&queue, &group), effects);
+                        self.send_to_queue(&to, message, origin, (&queue, &group), None, effects);
                     }
                 }
             }

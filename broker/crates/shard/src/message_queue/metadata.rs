@@ -7,8 +7,12 @@ use mqtt_model::protocol::{Properties, PropertiesBuilder, PropertyValue};
 
 use super::address::MessageId;
 
-/// The names of id, time, publisher and attempt.
-const NAMES: [&str; 4] = ["queue-message-id", "queue-stored-at-ms", "queue-publisher", "queue-attempt"];
+/// The names of id, time, publisher, attempt, and the reason of a dead letter.
+const NAMES: [&str; 5] = ["queue-message-id", "queue-stored-at-ms", "queue-publisher", "queue-attempt", "queue-reason"];
+
+/// Separates the address of a partition from the reason for which a reader has rejected the message. An origin follows the reason, which
+/// has no null character.
+const REASON_SEPARATOR: &str = "\0w";
 
 /// Separates the address of a partition from an origin. No name of a queue or group has a null character.
 const SEPARATOR: &str = "\0o";
@@ -43,6 +47,16 @@ impl Origin {
     }
 }
 
+/// An address, followed by the reason if there is one.
+pub(super) fn append_reason(reason: Option<&str>, address: Arc<str>) -> Arc<str> {
+    reason.map_or(address.clone(), |reason| format!("{address}{REASON_SEPARATOR}{reason}").into())
+}
+
+/// The reason in a recipient, if it has one.
+pub(super) fn reason_in(recipient: &str) -> Option<&str> {
+    recipient.split_once(REASON_SEPARATOR)?.1.split('\0').next()
+}
+
 /// Adds the user properties to a message, and removes those of the same names that its publisher has sent.
 pub(super) fn add_metadata(message: &mut MessageFields, origin: Origin, attempt: u16) {
     let mut properties = PropertiesBuilder::new();
@@ -57,6 +71,7 @@ pub(super) fn add_metadata(message: &mut MessageFields, origin: Origin, attempt:
     }
     let values: [&str; 4] =
         [&origin.id.to_string(), &origin.stored_at_ms.to_string(), &message.publisher, &attempt.to_string()];
+    let values = values.into_iter().chain(message.recipient.as_deref().and_then(reason_in));
     let properties =
         NAMES.into_iter().zip(values).fold(properties, |properties, (name, value)| properties.user(name, value));
     message.properties = properties.into_raw().into();

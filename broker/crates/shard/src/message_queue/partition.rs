@@ -111,11 +111,13 @@ impl Partition {
         let declaration = &self.queue.declaration;
         let filters =
             declaration.filters.iter().map(|filter| Some(&**filter)).chain(declaration.dead_letters.then_some(None));
+        let paged = self.groups.iter().filter(|(_, group)| group.progress.is_paged);
+        let marks: Vec<String> = paged.map(|(name, _)| QueueRoute::paged_mark(name)).collect();
         let route = |filter| QueueRoute {
             partition: self.id,
             partitions: declaration.partitions,
             store_qos0: declaration.store_qos0,
-            groups: self.groups.keys().map(|name| &**name).collect(),
+            groups: self.groups.keys().map(|name| &**name).chain(marks.iter().map(String::as_str)).collect(),
             filter,
         };
         filters.map(|filter| route(filter).text()).collect()
@@ -225,6 +227,9 @@ impl Partition {
 
     /// Drops the messages below an offset, also for the groups, and the removed ones that are then the oldest.
     pub(super) fn drop_below(&mut self, offset: u64, totals: &mut QueueTotals) {
+        if offset > self.log.first() {
+            self.note_removal(offset);
+        }
         self.log.drop_below(offset, totals, Account::NOBODY);
         let removed = &mut self.sweep.removed;
         if !removed.is_empty() {
@@ -260,7 +265,7 @@ impl Partition {
     }
 
     pub(super) fn trim_history(&mut self, now_ms: u64, totals: &mut QueueTotals) {
-        let (finished_to, marks) = (self.finished_to(), &mut self.state.marks);
+        let (first, finished_to, marks) = (self.log.first(), self.finished_to(), &mut self.state.marks);
         self.state.check_ms = None;
         let marked_to = marks.back().map_or(self.log.first(), |(_, below)| *below);
         if let Some(keep_ms) =
@@ -281,6 +286,9 @@ impl Partition {
                 let finished = has.map_or(1, |run| run.offsets().take_while(|offset| *offset < finished_to).count());
                 self.log.drop_some(count.clamp(1, finished as u64), totals, Account::NOBODY);
             }
+        }
+        if self.log.first() > first {
+            self.note_removal(self.log.first());
         }
         self.drop_below(self.log.first(), totals);
     }

@@ -13,6 +13,7 @@ use super::catalog::Catalog;
 use super::dispatch::delivered_topic;
 use super::group::{Group, GroupState, Job};
 use super::members::{Lease, LeaseKey, Member, MemberKey};
+use super::pages::Progress;
 use super::parked::Parked;
 use super::partition::{Partition, PartitionState};
 use super::sweep::Sweep;
@@ -55,14 +56,16 @@ struct JobRecord {
 pub(crate) struct SweepRecord {
     sweep: Sweep,
     /// In the order of their names.
-    groups: Vec<ParkedRecord>,
+    groups: Vec<GroupRecord>,
 }
 
 #[derive(Serialize, Deserialize)]
-struct ParkedRecord {
+struct GroupRecord {
     parked: Parked,
     /// The messages in the window that have any, by offset.
     attempts: Vec<(u64, u16)>,
+    progress: Progress,
+    reader: Option<MemberKey>,
 }
 
 impl MessageQueues {
@@ -70,7 +73,8 @@ impl MessageQueues {
     pub(crate) fn sweep_records(&self) -> Vec<SweepRecord> {
         let of_group = |group: &Group| {
             let attempts = group.window().iter().map(|(offset, job)| (*offset, job.attempts));
-            ParkedRecord { parked: group.parked.clone(), attempts: attempts.filter(|(_, count)| *count > 0).collect() }
+            let attempts = attempts.filter(|(_, count)| *count > 0).collect();
+            GroupRecord { parked: group.parked.clone(), attempts, progress: group.progress, reader: group.reader }
         };
         let record = |partition: &Partition| SweepRecord {
             sweep: partition.sweep.clone(),
@@ -79,11 +83,13 @@ impl MessageQueues {
         self.partitions.values().map(record).collect()
     }
 
+    /// The seats of the members have to be derived again afterwards.
     pub(crate) fn restore_sweeps(&mut self, records: Vec<SweepRecord>) {
         for (partition, SweepRecord { sweep, groups }) in self.partitions.values_mut().zip(records) {
             partition.sweep = sweep;
-            for (group, ParkedRecord { parked, attempts }) in partition.groups.values_mut().zip(groups) {
-                group.parked = parked;
+            for (group, GroupRecord { parked, attempts, progress, reader }) in partition.groups.values_mut().zip(groups)
+            {
+                (group.parked, group.progress, group.reader) = (parked, progress, reader);
                 attempts.into_iter().for_each(|(offset, count)| group.set_attempts(offset, count));
             }
         }

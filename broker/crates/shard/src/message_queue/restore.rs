@@ -6,7 +6,7 @@ use super::MessageQueues;
 use super::address::{PartitionAddress, PartitionId};
 use super::dispatch::delivered_topic;
 use super::group::Job;
-use super::metadata::Origin;
+use super::metadata::{Origin, append_reason};
 use super::parked::Deliveries;
 use crate::backlog::sealing::Sealing;
 use crate::backup::{PartitionRecord, StoredRecord};
@@ -19,7 +19,7 @@ use crate::state_machine::Shard;
 const FILLED_GAP_MAX: u64 = 16;
 
 impl MessageQueues {
-    fn id_of(&self, queue: &str, index: u16) -> Option<PartitionId> {
+    pub(super) fn id_of(&self, queue: &str, index: u16) -> Option<PartitionId> {
         Some(PartitionId { queue: self.catalog.queues.get(queue)?.id, index })
     }
 
@@ -84,6 +84,7 @@ impl Shard {
     /// Appends a message, and moves on the groups that have read it.
     fn append_restored(&mut self, record: StoredRecord) -> Option<()> {
         let (origin, version) = (record.origin(), self.version);
+        let reason = record.reason().filter(|_| version.has_pages()).map(str::to_owned);
         let StoredRecord { queue, index, message, stored_at_ms, failed_in, finished_by, begun_by } = record;
         let id = self.message_queues.id_of(&queue, index)?;
         let MessageQueues { partitions, totals, candidates, .. } = &mut self.message_queues;
@@ -94,8 +95,9 @@ impl Shard {
             .or_else(|| (at_ms != stored_at_ms).then(|| Origin { id: partition.message_id(offset), stored_at_ms }));
         let address =
             PartitionAddress { partition: id, group: failed_in.as_ref().map(|(queue, group)| (&**queue, &**group)) };
+        let address = append_reason(reason.as_deref(), address.text());
         let message =
-            message.with_recipient(Origin::append(origin.filter(|_| version.has_message_metadata()), address.text()));
+            message.with_recipient(Origin::append(origin.filter(|_| version.has_message_metadata()), address));
         let queued = queued(Stored::new(&self.spill_buffer, &message, at_ms));
         let (bytes, readers) = (queued.size(), finished_by.into_iter().map(|name| (name, None)));
         for (name, failures) in readers.chain(begun_by.into_iter().map(|(name, failures)| (name, Some(failures)))) {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::address::{MessageId, PartitionId};
 use super::command::Start;
-use super::metadata::Origin;
+use super::metadata::{Origin, reason_in};
 
 /// A question about a partition. The leader answers after a majority has confirmed its leadership.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -155,6 +155,12 @@ impl QueuedMessage {
     #[doc(hidden)]
     pub fn origin(&self) -> Origin {
         Origin::of(&self.message, self.id, self.stored_at_ms)
+    }
+
+    /// For a dead letter that a reader of pages has rejected: why.
+    #[doc(hidden)]
+    pub fn reason(&self) -> Option<&str> {
+        reason_in(self.message.recipient.as_deref()?)
     }
 }
 

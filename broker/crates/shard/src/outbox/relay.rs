@@ -72,7 +72,10 @@ impl Shard {
         mut fanout: Fanout,
         effects: &mut Vec<Effect>,
     ) -> Outcome {
-        let Some(message) = self.wills.fire(client_id, epoch) else { return Outcome::NotFound };
+        let Some((mut message, user)) = self.wills.fire(client_id, epoch) else { return Outcome::NotFound };
+        if self.version.has_pages() && fanout.recipients.iter().any(|(_, to)| PartitionAddress::parse(to).is_some()) {
+            message.fields_mut().author = user;
+        }
         // Nobody can be told that there is no room.
         let room = limits::SHARD_OUTBOX_BYTES_MAX.saturating_sub(self.traffic.bytes()) / message.size().max(1);
         let copies = room.max(limits::WILL_MEMBERS_MIN);

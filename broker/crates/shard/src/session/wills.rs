@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
+use std::sync::Arc;
 
 use mqtt_model::encoding::{Chunks, MapChunks};
 use mqtt_model::faults::{self, Bug};
@@ -154,15 +155,15 @@ impl Wills {
         }
     }
 
-    /// Removes and returns a due will.
-    pub(crate) fn fire(&mut self, client_id: &ClientId, epoch: u64) -> Option<Message> {
+    /// Removes and returns a due will, with the user name of its client.
+    pub(crate) fn fire(&mut self, client_id: &ClientId, epoch: u64) -> Option<(Message, Option<Arc<str>>)> {
         let key = (client_id.clone(), epoch);
         if faults::has(Bug::RepeatWills) {
-            return self.due.get(&key).map(|due| due.message.clone());
+            return self.due.get(&key).map(|due| (due.message.clone(), due.author.user.clone()));
         }
         let Due { message, author } = self.due.remove(&key)?;
         self.shares.subtract(author.user.as_ref(), amount(&message));
-        Some(message)
+        Some((message, author.user))
     }
 
     /// Adds this many copies of a client's will to the outboxes.

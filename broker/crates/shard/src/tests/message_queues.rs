@@ -3,6 +3,7 @@
 mod gaps;
 mod metadata;
 mod mixes;
+mod pages;
 mod version_5;
 
 use std::ops::Range;

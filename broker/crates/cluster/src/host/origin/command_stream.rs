@@ -47,6 +47,8 @@ pub(crate) enum ReplyTo {
     Enqueue { connection: ConnectionId, token: u32 },
     /// A connection whose leases wait for the older messages of its session.
     CountOlder(ConnectionId),
+    /// The reader of pages with this number.
+    Reader { connection: ConnectionId, number: u64 },
 }
 
 /// A command of a leader whose outcome it needs.
@@ -67,7 +69,14 @@ pub(crate) enum LeaderRequest {
 impl ReplyTo {
     /// Whether a client waits for the command to be stored and can be told that it failed.
     fn is_a_client(&self) -> bool {
-        matches!(self, ReplyTo::Open(_) | ReplyTo::Subscribe { .. } | ReplyTo::Publish(_) | ReplyTo::PublishOnce(_))
+        matches!(
+            self,
+            ReplyTo::Open(_)
+                | ReplyTo::Subscribe { .. }
+                | ReplyTo::Publish(_)
+                | ReplyTo::PublishOnce(_)
+                | ReplyTo::Reader { .. }
+        )
     }
 }
 

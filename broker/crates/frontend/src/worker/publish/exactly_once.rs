@@ -38,7 +38,8 @@ impl Core {
     /// Sends a message of a persistent session to its shard, which knows whether it has arrived before. The shard sends it once, to the
     /// receivers that are known here.
     pub(super) fn publish_once(&mut self, key: ConnectionKey, packet_id: u16, source: &Outgoing<'_>) {
-        let routed = self.find_receivers(source);
+        let mut routed = self.find_receivers(source);
+        self.name_author(key, &mut routed);
         self.record_topic(source);
         let connection = self.id_of(key);
         let Some(session) = self.connections.session(key) else { return };
@@ -117,6 +118,9 @@ impl Core {
             return self.break_off(key.slot, ReasonCode::PROTOCOL_ERROR.with_reason(words));
         }
         let known = session.acknowledge(acknowledgement.packet_id);
+        if !known && session.extras.reader.is_some() {
+            return self.page_acknowledged(key, acknowledgement);
+        }
         if session.has_missing_ack() {
             return self.disconnect_for_missing_ack(key.slot);
         }

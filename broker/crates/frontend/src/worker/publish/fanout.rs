@@ -54,10 +54,11 @@ impl Core {
             let reason = if is_wanted { ReasonCode::SUCCESS } else { ReasonCode::NO_MATCHING_SUBSCRIBERS };
             self.add_receipt(publisher.key, publish, &fanout, reason);
         }
-        if let Some(routed) = fanout.beyond {
+        if let Some(mut routed) = fanout.beyond {
             if publish.retain && self.is_administrator(publisher.key) {
                 return self.send_without_publisher(publisher, routed);
             }
+            self.name_author(publisher.key, &mut routed);
             self.send_routed(publisher.key, publisher.token.unwrap_or(0), publisher.epoch, routed);
         }
     }

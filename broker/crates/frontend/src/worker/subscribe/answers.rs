@@ -12,7 +12,7 @@ use mqtt_shard::bus::ToCluster;
 use mqtt_shard::limits::SESSION_SUBSCRIPTIONS_MAX;
 use mqtt_shard::{Outcome, Refusal};
 
-use super::upgrading;
+use super::{READ_IN_PAGES, upgrading};
 use crate::connection::{ConnectionKey, Pause};
 use crate::limits::AWAITED_FILTERS_MAX;
 use crate::session::{Awaited, AwaitedKind, Change, Deferred, Session};
@@ -255,6 +255,7 @@ fn reason_string_of(reason: ReasonCode, subscriptions_max: usize) -> ReasonStrin
              messages, or the user has more than is left for others",
             subscriptions_max as u64,
         ),
+        ReasonCode::UNSPECIFIED_ERROR => READ_IN_PAGES.into(),
         _ => ReasonString::default(),
     }
 }

@@ -1,0 +1,219 @@
+//! The SUBSCRIBE of a reader: it is checked against the session, then against the catalog and the rights, and then its shard decides.
+
+use std::sync::Arc;
+
+use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::message::QoS;
+use mqtt_model::protocol::{
+    PacketType, Properties, PropertiesBuilder, PropertyId, ReasonCode, SubAck, Subscribe, Version,
+};
+use mqtt_pages::{PARTITIONS_PROPERTY, Partition, Resume, TOPIC_PREFIX};
+use mqtt_runtime::memory::Pressure;
+use mqtt_shard::Outcome;
+use mqtt_shard::limits::FILTER_BYTES_MAX;
+use mqtt_shard::message_queue::pages::{self, Opened, ReaderCommand, ReaderRequest};
+use mqtt_shard::message_queue::{Catalog, Membership, PartitionId};
+
+use super::user_properties;
+use crate::client_log::Happened;
+use crate::connection::ConnectionKey;
+use crate::limits::READERS_MAX;
+use crate::session::{Pages, Reader, ReaderSource, Session};
+use crate::worker::Core;
+use crate::worker::availability::Outage;
+
+/// A final refusal: the reason code and the Reason String of SUBACK.
+type Refused = (ReasonCode, String);
+
+impl Core {
+    /// Whether a SUBSCRIBE asks for pages, or comes from a reader. Before cluster version 5 a filter that begins with `$pages/` is an
+    /// ordinary one, unless a reader reveals itself by its property.
+    pub(crate) fn concerns_pages(&mut self, key: ConnectionKey, subscribe: &Subscribe<'_>) -> bool {
+        let may_ask = self.cluster_version.has_pages()
+            || user_properties(subscribe.properties, Resume::PROPERTY).next().is_some();
+        self.reader(key).is_some()
+            || (may_ask && subscribe.filters.iter().any(|(filter, _)| filter.starts_with(TOPIC_PREFIX)))
+    }
+
+    /// Handles such a SUBSCRIBE.
+    #[cold]
+    pub(crate) fn subscribe_reader(&mut self, key: ConnectionKey, subscribe: &Subscribe<'_>) {
+        let reader = match self.check_reader(key, subscribe) {
+            Ok(reader) => reader,
+            Err(refused) => {
+                let filter = subscribe.filters.iter().next().map_or("", |(filter, _)| filter);
+                return self.refuse_filters(
+                    key,
+                    subscribe.packet_id,
+                    subscribe.filters.iter().count(),
+                    filter,
+                    refused,
+                );
+            }
+        };
+        if self.memory.pressure() == Pressure::Hard {
+            self.connections.counters.refused_memory += 1;
+            return self.disconnect_to_retry(key, Outage::Memory);
+        }
+        let (number, Some(session)) = (reader.number, self.connections.session(key)) else { return };
+        session.extras.reader = Some(Box::new(reader));
+        self.readers.insert(key);
+        self.ask_for_reader(key, number, ReaderRequest::Catalog);
+    }
+
+    fn check_reader(&mut self, key: ConnectionKey, subscribe: &Subscribe<'_>) -> Result<Reader, Refused> {
+        let unfit = |words: &str| (ReasonCode::UNSPECIFIED_ERROR, words.to_owned());
+        if !self.cluster_version.has_pages() {
+            return Err(unfit(&format!(
+                "pages need {}",
+                self.cluster_version.upgrade_advice(ClusterVersion::has_pages)
+            )));
+        }
+        let (mut filters, session) = (subscribe.filters.iter(), self.connections.session(key));
+        let (Some((topic, options)), None, Some(session)) =
+            (filters.next(), filters.next(), session.filter(|session| is_unused(session)))
+        else {
+            return Err(unfit("a reader of pages has no other subscription; use one connection for each partition"));
+        };
+        if session.params.version != Version::V5 || session.params.persistent || options.qos == QoS::AtMostOnce {
+            return Err(unfit("a reader of pages needs MQTT 5.0, QoS 1 and a Session Expiry Interval of 0"));
+        }
+        if topic.len() > FILTER_BYTES_MAX || Partition::parse(topic).is_none() {
+            let words = "the filter names no partition; use $pages/QUEUE/GROUP/INDEX";
+            return Err((ReasonCode::TOPIC_FILTER_INVALID, words.to_owned()));
+        }
+        let wrong_resume = || unfit("the user property \"resume\" must be \"empty\" or SOUGHT_AT_MS-NEXT");
+        let resume = user_properties(subscribe.properties, Resume::PROPERTY).next();
+        let resume = resume.map(|value| Resume::parse(value).ok_or_else(wrong_resume)).transpose()?;
+        if self.readers.len() >= READERS_MAX.div_ceil(self.peers.workers()) {
+            self.connections.counters.refused_subscriptions_max += 1;
+            let words =
+                format!("a node takes {READERS_MAX} readers of pages, shared out to its workers; use another node");
+            return Err((ReasonCode::QUOTA_EXCEEDED, words));
+        }
+        Ok(Reader {
+            topic: topic.into(),
+            number: self.ids.serial(),
+            packet_id: subscribe.packet_id,
+            identifier: subscribe.properties.int(PropertyId::SubscriptionIdentifier),
+            resume,
+            source: None,
+            pages: None,
+            has_unsubscribed: false,
+        })
+    }
+
+    /// The catalog has come: asks the shard to open the group, if there is one and the client may read it.
+    pub(super) fn open_group(&mut self, key: ConnectionKey, catalog: &Catalog, shards: u16) {
+        let worker = self.index;
+        let Some(reader) = self.reader(key) else { return };
+        let (number, resume) = (reader.number, reader.resume);
+        let source = match find(catalog, shards, &reader.topic, Membership { worker, number }) {
+            Ok(source) => source,
+            Err(words) => return self.refuse_reader(key, (ReasonCode::TOPIC_FILTER_INVALID, words)),
+        };
+        let client = self.connections.get(key).and_then(|connection| connection.client());
+        if let Some((acl, client)) = self.policy.acl.as_ref().zip(client)
+            && let Some(filter) = source.filters.iter().find(|filter| !acl.may_receive(client, filter))
+        {
+            self.connections.counters.subscriptions_denied += 1;
+            let words = format!("the queue stores {filter:?}, and the user may not read all of that; allow it");
+            return self.refuse_reader(key, (ReasonCode::NOT_AUTHORIZED, words));
+        }
+        let request = ReaderRequest::Command(source.shard, source.reader.clone(), ReaderCommand::Open(resume));
+        self.reader(key).into_iter().zip([source]).for_each(|(reader, source)| reader.source = Some(source));
+        self.ask_for_reader(key, number, request);
+    }
+
+    /// The shard has answered.
+    pub(super) fn group_opened(&mut self, key: ConnectionKey, outcome: &Outcome) {
+        let Some(Reader { topic, packet_id, source: Some(source), pages, .. }) = self.reader(key) else { return };
+        let Some(Partition { queue, group, index }) = Partition::parse(topic) else { return };
+        let refused = match *outcome {
+            Outcome::Reading(Opened::At(offset)) => {
+                *pages = Some(Pages::beginning_at(offset));
+                let properties = PropertiesBuilder::new().user(PARTITIONS_PROPERTY, &source.partitions.to_string());
+                let packet_id = *packet_id;
+                return self.send_suback(key, packet_id, &[QoS::AtLeastOnce as u8], properties.properties());
+            }
+            Outcome::Reading(Opened::HasMembers) => (
+                ReasonCode::UNSPECIFIED_ERROR,
+                format!("group {group:?} of queue {queue:?} has members; give the reader a group of its own"),
+            ),
+            Outcome::Reading(Opened::Gap { from, kept_from }) => (
+                ReasonCode::IMPLEMENTATION_SPECIFIC_ERROR,
+                format!(
+                    "the target lacks offsets {from} to {} of partition {index} of queue {queue:?}, which group {group:?} has \
+                     passed and the queue no longer has in full; `mqtt-broker ctl queue seek` accepts the gap, and the queue's \
+                     `keep` prevents the next",
+                    kept_from - 1
+                ),
+            ),
+            // The shard may not have the catalog yet, or another reader has come at the same time.
+            _ => return self.disconnect_to_retry(key, Outage::of(outcome)),
+        };
+        self.refuse_reader(key, refused);
+    }
+
+    /// Refuses the subscription that waits for its SUBACK. The client may try another.
+    fn refuse_reader(&mut self, key: ConnectionKey, refused: Refused) {
+        if let Some(reader) = self.connections.session(key).and_then(|session| session.extras.reader.take()) {
+            self.readers.remove(&key);
+            self.refuse_filters(key, reader.packet_id, 1, &reader.topic, refused);
+        }
+    }
+
+    fn refuse_filters(
+        &mut self,
+        key: ConnectionKey,
+        packet_id: u16,
+        count: usize,
+        first: &str,
+        (code, words): Refused,
+    ) {
+        self.log_denied(key, Happened::SubscribeDenied, code.with_reason("a reader of pages was refused"), first);
+        let wants_words = self.connections.session(key).is_some_and(|session| session.params.wants_reason_strings);
+        // [MQTT-3.1.2-29]
+        let properties = PropertiesBuilder::new().text(PropertyId::ReasonString, &words);
+        let properties = if wants_words { properties.properties() } else { Properties::default() };
+        self.send_suback(key, packet_id, &vec![code.0; count], properties);
+    }
+
+    /// Leaves out the properties if the client takes no packet of that size ([MQTT-3.9.2-1], [MQTT-3.9.2-2]).
+    fn send_suback(&mut self, key: ConnectionKey, packet_id: u16, codes: &[u8], properties: Properties<'_>) {
+        let Some(params) = self.connections.session(key).map(|session| &session.params) else { return };
+        let encode = |properties| {
+            let mut packet = Vec::new();
+            SubAck { packet_id, properties, codes }.encode(PacketType::SubAck, params.version, &mut packet);
+            Some(packet).filter(|packet| packet.len() <= params.packet_bytes_max as usize)
+        };
+        if let Some(packet) = encode(properties).or_else(|| encode(Properties::default()))
+            && let Some(output) = self.connections.output(key.slot)
+        {
+            output.extend_from_slice(&packet);
+            self.connections.mark_dirty(key.slot);
+        }
+    }
+}
+
+/// Whether a session has no subscription, and no message that would share its packet ids with pages.
+fn is_unused(session: &Session) -> bool {
+    let has_messages = session.in_flight() > 0 || !session.nothing_waits();
+    session.subscriptions.len() == 0 && session.extras.reader.is_none() && !has_messages
+}
+
+/// The partition that a topic names, or why there is none.
+fn find(catalog: &Catalog, shards: u16, topic: &str, membership: Membership) -> Result<ReaderSource, String> {
+    let Partition { queue: name, group, index } = Partition::parse(topic).ok_or("the filter names no partition")?;
+    let queue = catalog.queues.get(name).ok_or_else(|| format!("there is no message queue {name:?}; declare it"))?;
+    let (declaration, partitions) = (&queue.declaration, queue.declaration.partitions);
+    if declaration.group(group).is_none() {
+        return Err(format!("queue {name:?} has no group {group:?}; add it to the queue's groups"));
+    }
+    if index >= partitions {
+        return Err(format!("queue {name:?} has no partition {index}; choose from 0 to {}", partitions - 1));
+    }
+    let (partition, group) = (PartitionId { queue: queue.id, index }, Arc::from(group));
+    let (reader, filters) = (pages::Reader { partition, group, membership }, catalog.delivered_filters(declaration));
+    Ok(ReaderSource { shard: queue.shard(index, shards), reader, partitions, filters })
+}
