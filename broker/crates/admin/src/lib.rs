@@ -210,7 +210,7 @@ async fn command<T>(
         ask(shared, request(answer)).await?;
         wait.await.map_err(|_| ending())
     };
-    timeout(limits::ADMIN_REQUEST_WAIT, answered).await.unwrap_or_else(|_| Err(no_answer()))
+    timeout(limits::ADMIN_REQUEST_WAIT, answered).await.map_err(|_| no_answer())?
 }
 
 fn ending() -> Response {
