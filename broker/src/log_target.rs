@@ -4,7 +4,7 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::ParseError;
 
 /// Module paths and their public paths. The first match counts.
-const PATHS: [(&str, &str); 20] = [
+const PATHS: [(&str, &str); 21] = [
     ("mqtt_admin_api", "mqtt_broker::admin_api"),
     ("mqtt_admin", "mqtt_broker::admin"),
     ("mqtt_auth::login_server", "mqtt_broker::login_server"),
@@ -17,6 +17,7 @@ const PATHS: [(&str, &str); 20] = [
     ("mqtt_cluster", "mqtt_broker::cluster"),
     ("mqtt_backup", "mqtt_broker::backup"),
     ("mqtt_ctl", "mqtt_broker::cli::ctl"),
+    ("mqtt_drill", "mqtt_broker::drill"),
     ("mqtt_frontend", "mqtt_broker"),
     ("mqtt_http", "mqtt_broker::http_client"),
     ("mqtt_model", "mqtt_broker"),

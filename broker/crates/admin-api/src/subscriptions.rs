@@ -62,10 +62,10 @@ page! {
 /// A user with connections.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct User {
+    /// The connections of the user to all nodes together.
+    pub connections: u64,
     /// The user name.
     pub user: String,
-    /// Its connections to all nodes together.
-    pub connections: u64,
 }
 
 paged_query! {

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, anyhow};
 use bytes::Bytes;
 use hyper::StatusCode;
-use mqtt_admin_api::limits::ADMIN_PAGE_MAX;
+use mqtt_admin_api::limits::{ADMIN_PAGE_MAX, ANSWER_BYTES_MAX};
 use mqtt_admin_api::{Client, Error, Page, Request, Verbatim};
 use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
 use mqtt_runtime::terminal::printable;
@@ -15,6 +15,9 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use crate::output::tell_missing;
+
+/// Bytes of an answer that has no whole messages.
+const PLAIN_ANSWER_BYTES_MAX: usize = 16 << 20;
 
 /// An error response of a broker.
 #[derive(Debug, thiserror::Error)]
@@ -30,10 +33,20 @@ pub(crate) struct Refusal {
 pub(crate) struct AdminClient {
     pub address: SocketAddr,
     /// It is read for each request, since the token may be replaced during a long command.
-    pub token_file: Option<PathBuf>,
+    token_file: Option<PathBuf>,
+    answer_bytes_max: usize,
 }
 
 impl AdminClient {
+    pub(crate) fn new(address: SocketAddr, token_file: Option<PathBuf>) -> AdminClient {
+        AdminClient { address, token_file, answer_bytes_max: PLAIN_ANSWER_BYTES_MAX }
+    }
+
+    /// The same client for answers that may hold the largest message.
+    pub(crate) fn for_messages(&self) -> AdminClient {
+        AdminClient { answer_bytes_max: ANSWER_BYTES_MAX, ..self.clone() }
+    }
+
     /// Sends a request, and reads its answer.
     pub(crate) fn ask<A: DeserializeOwned + Send>(&self, request: Request<A>) -> Result<A> {
         block_on(self.client()?.ask(&request))?.map_err(|error| self.explain(error))
@@ -80,7 +93,8 @@ impl AdminClient {
             bounded_file::read_to_string(path, VALUE_FILE_BYTES_MAX).with_context(|| path.display().to_string())
         };
         let token = self.token_file.as_ref().map(read).transpose()?;
-        Ok(Client::new(self.address, token.map(|token| token.trim().to_owned())))
+        let client = Client::new(self.address, token.map(|token| token.trim().to_owned()));
+        Ok(Client { answer_bytes_max: self.answer_bytes_max, ..client })
     }
 
     fn explain(&self, error: Error) -> anyhow::Error {

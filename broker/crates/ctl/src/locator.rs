@@ -44,7 +44,7 @@ impl Locator {
         addresses.sort();
         addresses.dedup();
         let token_file = self.access.token_file.clone().or(local.token_file);
-        let client = |address| AdminClient { address: reachable(address), token_file: token_file.clone() };
+        let client = |address| AdminClient::new(reachable(address), token_file.clone());
         Ok(addresses.into_iter().map(client).collect())
     }
 

@@ -112,7 +112,7 @@ fn peek(asked: &CtlArguments, broker: &AdminClient, name: &str, mut query: ReadQ
     let (mut messages, mut json_messages, mut more) = (Vec::new(), Vec::new(), true);
     while more && messages.len() < limit {
         query.limit = page_limit(limit - messages.len());
-        let page = broker.verbatim(read_message_queue(name, &query))?;
+        let page = broker.for_messages().verbatim(read_message_queue(name, &query))?;
         json_messages.extend_from_slice(page.json_items("messages"));
         messages.extend(page.answer.messages);
         (query.after, more) = (page.answer.next, page.answer.more);

@@ -25,7 +25,7 @@ pub(super) const OUTAGE_MAX: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) fn follow(brokers: &[AdminClient], wanted: &Replay, output: Output) -> Result<()> {
-    let read = |broker: usize, request| brokers[broker].verbatim(request);
+    let read = |broker: usize, request| brokers[broker].for_messages().verbatim(request);
     poll(wanted, brokers.len(), read, |message, json| say(&line(message, json, output)))
 }
 

@@ -209,7 +209,9 @@ impl Session<'_> {
     }
 
     fn read(&self, query: SessionMessageQuery) -> Result<Verbatim<SessionMessagePage>> {
-        self.broker.verbatim(list_session_messages(&SessionMessageQuery { client_id: self.client_id.into(), ..query }))
+        self.broker
+            .for_messages()
+            .verbatim(list_session_messages(&SessionMessageQuery { client_id: self.client_id.into(), ..query }))
     }
 
     fn name(&self) -> String {

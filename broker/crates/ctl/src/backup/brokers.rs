@@ -71,7 +71,7 @@ impl Brokers {
         may_refuse: bool,
     ) -> Result<A, Failure> {
         let broker = self.choose()?;
-        let answer = broker.send(operation.with_body(encoded(request))).map_err(|error| {
+        let answer = broker.for_messages().send(operation.with_body(encoded(request))).map_err(|error| {
             if !(may_refuse && error.is::<Refusal>()) {
                 *locked(&self.choice) = Choice::Open { failed: Some(broker.address) };
             }

@@ -15,7 +15,7 @@ use crate::output::{answer, say_unchanged, tell_missing};
 use crate::table::{ago, duration, time_of_day};
 
 pub(super) fn show(asked: &CtlArguments, broker: &AdminClient, wanted: &TopicArguments) -> Result<String> {
-    let known = broker.verbatim(get_topic(&OfTopic { topic: wanted.topic.clone() }))?;
+    let known = broker.for_messages().verbatim(get_topic(&OfTopic { topic: wanted.topic.clone() }))?;
     tell_missing(&known.missing);
     // If the latest message is the retained one, it is whole there.
     let is_latest_retained = known.retained.is_some() && known.latest.as_ref().is_some_and(|latest| latest.retain);
