@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use mqtt_model::protocol::ReasonCode;
+use mqtt_model::protocol::{Properties, ReasonCode};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::address::Transport;
@@ -111,7 +111,7 @@ impl<C: Connector, T> Client<C, T> {
     /// Returns false, and sends nothing, if the message's connection has ended: if the session goes on, the message arrives again with
     /// a new receipt. A message of QoS 2 that is accepted with true does not arrive again.
     pub fn acknowledge(&mut self, receipt: Receipt, reason: ReasonCode) -> bool {
-        self.session.acknowledge(receipt, reason)
+        self.session.acknowledge(receipt, reason, Vec::new())
     }
 
     /// Gives up the present connection as if it had failed, for a broker that answers pings and nothing else.
@@ -155,7 +155,7 @@ impl<C: Connector, T> Client<C, T> {
         self.session.connected(&driver.accepted);
         self.is_subscribed = self.subscriptions.is_empty() || (self.is_subscribed && session_present);
         if !self.is_subscribed {
-            self.session.subscribe(&self.subscriptions, &driver.accepted)?;
+            self.session.subscribe(&self.subscriptions, Properties::default(), &driver.accepted)?;
         }
         self.state = State::Connected { driver: Box::new(driver), since: Instant::now() };
         Ok(Event::Connected { session_present })
@@ -184,7 +184,8 @@ impl State {
 }
 
 impl Backoff {
-    fn pause(&self, earlier_failures: u32) -> Duration {
+    /// The pause after so many failures before this one.
+    pub fn pause(&self, earlier_failures: u32) -> Duration {
         let whole = self.first.saturating_mul(2_u32.saturating_pow(earlier_failures)).min(self.max);
         whole.mul_f64(1.0 - fastrand::f64() / 2.0)
     }

@@ -5,7 +5,7 @@ mod handshake;
 mod keep_alive;
 mod wire;
 
-use mqtt_model::protocol::ReasonCode;
+use mqtt_model::protocol::{Properties, PropertiesBuilder, ReasonCode};
 
 pub(crate) use self::driver::Driver;
 pub use self::handshake::Accepted;
@@ -52,12 +52,22 @@ impl<T> Connection<T> {
 
     /// Acknowledges a message, with a reason code that a PUBACK may have. The packet is sent once all earlier messages have theirs.
     pub fn acknowledge(&mut self, receipt: Receipt, reason: ReasonCode) {
-        self.session.acknowledge(receipt, reason);
+        self.acknowledge_with(receipt, reason, PropertiesBuilder::new());
+    }
+
+    /// The same with properties, which the caller keeps within the broker's Maximum Packet Size.
+    pub fn acknowledge_with(&mut self, receipt: Receipt, reason: ReasonCode, properties: PropertiesBuilder) {
+        self.session.acknowledge(receipt, reason, properties.into_raw());
     }
 
     /// Subscribes with one packet, and returns the packet id that [`Event::Subscribed`] will have.
     pub fn subscribe(&mut self, subscriptions: &[Subscription]) -> Result<u16, Error> {
-        self.session.subscribe(subscriptions, &self.driver.accepted)
+        self.subscribe_with(subscriptions, Properties::default())
+    }
+
+    /// The same with properties.
+    pub fn subscribe_with(&mut self, subscriptions: &[Subscription], properties: Properties<'_>) -> Result<u16, Error> {
+        self.session.subscribe(subscriptions, properties, &self.driver.accepted)
     }
 
     /// Unsubscribes with one packet. No event tells the answer.

@@ -29,6 +29,8 @@ pub enum Event<T = ()> {
         packet_id: u16,
         /// The QoS that is granted for each filter, or the first filter that is refused.
         granted: Result<Vec<QoS>, RefusedFilter>,
+        /// The properties of the SUBACK, encoded.
+        properties: Bytes,
     },
     /// A PINGRESP has arrived.
     Pong,

@@ -7,7 +7,7 @@
 //! There is no task in the background, so **nothing is sent unless `next` is awaited**, not even a PINGREQ. `next` is cancel-safe: a
 //! program that waits for something else does so in a `select!` with it. A program that stops calling it holds the broker back.
 //!
-//! Deliberately absent: storage (the caller keeps a message until it has the result), wills, topic aliases, subscription identifiers,
+//! Deliberately absent: storage (the caller keeps a message until it has the result), topic aliases, subscription identifiers,
 //! AUTH packets, WebSocket, and the reading of certificates.
 
 mod error;

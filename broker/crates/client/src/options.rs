@@ -5,6 +5,8 @@ use std::time::Duration;
 use mqtt_model::message::{QoS, SubscriptionOptions};
 use mqtt_model::protocol::Version;
 
+use crate::event::Message;
+
 /// The settings of a session and of its connections.
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -32,6 +34,8 @@ pub struct Options {
     /// The broker is not told `packet_bytes_max`, and a message that is larger or invalid becomes an
     /// [`Event::Unreadable`](crate::Event::Unreadable).
     pub reports_unreadable: bool,
+    /// The message that the broker publishes if a connection ends without DISCONNECT.
+    pub will: Option<Message>,
 }
 
 /// Who a client is. It has no `Debug`, so that it gets into no log.
@@ -68,6 +72,7 @@ impl Default for Options {
             receive_maximum: u16::MAX,
             packet_bytes_max: 16 << 20,
             reports_unreadable: false,
+            will: None,
         }
     }
 }

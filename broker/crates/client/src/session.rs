@@ -76,12 +76,17 @@ impl<T> Session<T> {
         self.outbox.push(message, token)
     }
 
-    pub(crate) fn acknowledge(&mut self, receipt: Receipt, reason: ReasonCode) -> bool {
-        self.inbox.acknowledge(receipt, reason, &mut self.control)
+    pub(crate) fn acknowledge(&mut self, receipt: Receipt, reason: ReasonCode, properties: Vec<u8>) -> bool {
+        self.inbox.acknowledge(receipt, reason, properties, &mut self.control)
     }
 
-    pub(crate) fn subscribe(&mut self, subscriptions: &[Subscription], broker: &Accepted) -> Result<u16, Error> {
-        self.requests.subscribe(subscriptions, broker, &mut self.control)
+    pub(crate) fn subscribe(
+        &mut self,
+        subscriptions: &[Subscription],
+        properties: Properties<'_>,
+        broker: &Accepted,
+    ) -> Result<u16, Error> {
+        self.requests.subscribe(subscriptions, properties, broker, &mut self.control)
     }
 
     pub(crate) fn unsubscribe(&mut self, filters: &[&str], broker: &Accepted) -> Result<(), Error> {

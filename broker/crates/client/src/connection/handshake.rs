@@ -7,7 +7,7 @@ use bytes::Buf as _;
 use mqtt_model::message::QoS;
 use mqtt_model::protocol::{
     ConnAck, Connect, Packet, PacketType, Properties, PropertiesBuilder, PropertyId, PublishParts, ReasonCode, Version,
-    decode,
+    WillView, decode,
 };
 
 use super::wire::Wire;
@@ -128,7 +128,13 @@ fn encode_connect(options: &Options, credentials: &Credentials, out: &mut Vec<u8
         keep_alive_seconds: options.keep_alive_seconds,
         properties: properties.properties(),
         client_id: &options.client_id,
-        will: None,
+        will: options.will.as_ref().map(|will| WillView {
+            qos: will.qos,
+            retain: will.retain,
+            properties: will.properties(),
+            topic: &will.topic,
+            payload: &will.payload,
+        }),
         user_name,
         // [MQTT-3.1.2-22] of 3.1.1.
         password: password.filter(|_| options.version == Version::V5 || user_name.is_some()),

@@ -3,7 +3,7 @@
 use std::collections::{HashSet, VecDeque};
 
 use mqtt_model::message::QoS;
-use mqtt_model::protocol::{Packet, ReasonCode, Version};
+use mqtt_model::protocol::{Acknowledgement, Packet, Properties, ReasonCode, Version};
 
 use super::{Control, acknowledgement};
 use crate::error::Error;
@@ -25,6 +25,8 @@ struct Arrival {
     qos: QoS,
     /// `None` until the caller acknowledges the message.
     reason: Option<ReasonCode>,
+    /// Those of its acknowledgement, encoded.
+    properties: Vec<u8>,
 }
 
 impl Inbox {
@@ -54,21 +56,32 @@ impl Inbox {
         }
         // [MQTT-4.3.3-10]
         if qos == QoS::ExactlyOnce && self.unreleased.contains(&packet_id) {
-            self.unanswered.push_back(Arrival { packet_id, qos, reason: Some(ReasonCode::SUCCESS) });
+            self.unanswered.push_back(Arrival {
+                packet_id,
+                qos,
+                reason: Some(ReasonCode::SUCCESS),
+                properties: Vec::new(),
+            });
             self.answer(control);
             return Ok(None);
         }
         let number = self.first_number + self.unanswered.len() as u64;
-        self.unanswered.push_back(Arrival { packet_id, qos, reason: None });
+        self.unanswered.push_back(Arrival { packet_id, qos, reason: None, properties: Vec::new() });
         Ok(Some(Receipt { number: Some(number) }))
     }
 
     /// False for the receipt of an earlier connection: by now, its packet id may be that of another message.
-    pub(super) fn acknowledge(&mut self, receipt: Receipt, reason: ReasonCode, control: &mut Control) -> bool {
+    pub(super) fn acknowledge(
+        &mut self,
+        receipt: Receipt,
+        reason: ReasonCode,
+        properties: Vec<u8>,
+        control: &mut Control,
+    ) -> bool {
         let Some(number) = receipt.number else { return true };
         let index = number.checked_sub(self.first_number);
         let Some(arrival) = index.and_then(|index| self.unanswered.get_mut(index as usize)) else { return false };
-        arrival.reason = Some(reason);
+        (arrival.reason, arrival.properties) = (Some(reason), properties);
         // Before 5.0 a PUBREC cannot refuse, so a PUBREL follows each.
         if arrival.qos == QoS::ExactlyOnce && (!reason.is_error() || control.version < Version::V5) {
             // From now on a repetition is discarded, even if this connection ends before the PUBREC is sent.
@@ -96,8 +109,8 @@ impl Inbox {
 
     /// Sends the acknowledgements for which no earlier one is missing ([MQTT-4.6.0-2], [MQTT-4.6.0-3]).
     fn answer(&mut self, control: &mut Control) {
-        while let Some(&Arrival { packet_id, qos, reason: Some(reason) }) = self.unanswered.front() {
-            let answer = acknowledgement(packet_id, reason);
+        while let Some(&Arrival { packet_id, qos, reason: Some(reason), ref properties }) = self.unanswered.front() {
+            let answer = Acknowledgement { packet_id, reason, properties: Properties::built(properties) };
             control.push(if qos == QoS::ExactlyOnce { Packet::PubRec(answer) } else { Packet::PubAck(answer) });
             self.unanswered.pop_front();
             self.first_number += 1;

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use bytes::Bytes;
 use mqtt_model::message::{QoS, SubscriptionOptions};
 use mqtt_model::protocol::{
     Packet, Properties, ReasonCode, SubAck, Subscribe, SubscribeFilters, Unsubscribe, UnsubscribeFilters, Version,
@@ -26,6 +27,7 @@ impl Requests {
     pub(super) fn subscribe(
         &mut self,
         subscriptions: &[Subscription],
+        properties: Properties<'_>,
         broker: &Accepted,
         control: &mut Control,
     ) -> Result<u16, Error> {
@@ -39,7 +41,7 @@ impl Requests {
                 if control.version == Version::V5 { *options } else { only_qos },
             );
         }
-        let packet = Subscribe { packet_id, properties: Properties::default(), filters: SubscribeFilters::built(&raw) };
+        let packet = Subscribe { packet_id, properties, filters: SubscribeFilters::built(&raw) };
         let filters = subscriptions.iter().map(|subscription| subscription.filter.clone()).collect();
         self.send(packet_id, Packet::Subscribe(packet), filters, broker, control)?;
         Ok(packet_id)
@@ -67,7 +69,8 @@ impl Requests {
             let refused = || RefusedFilter { filter, reason: Reason::of(ReasonCode(*code), answer.properties) };
             QoS::from_bits(*code).ok_or_else(refused)
         });
-        Ok(Event::Subscribed { packet_id: answer.packet_id, granted: granted.collect() })
+        let properties = Bytes::copy_from_slice(answer.properties.raw());
+        Ok(Event::Subscribed { packet_id: answer.packet_id, granted: granted.collect(), properties })
     }
 
     /// Takes an UNSUBACK.

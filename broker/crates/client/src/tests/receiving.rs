@@ -87,7 +87,10 @@ async fn a_subscription_has_the_options_of_its_version_and_a_refusal_names_its_f
     let id = connection.subscribe(&wanted).unwrap();
     peer.send(&packet(0x90, &[&id.to_be_bytes()[..], &[1, 0]].concat())).await;
     let granted = Ok(vec![QoS::AtLeastOnce, QoS::AtMostOnce]);
-    assert_eq!(connection.next().await.unwrap(), Event::Subscribed { packet_id: id, granted });
+    assert_eq!(
+        connection.next().await.unwrap(),
+        Event::Subscribed { packet_id: id, granted, properties: Default::default() }
+    );
     assert_eq!(peer.written().await, subscribe(V3, id, &[], &[("a", 2), ("b", 0)]));
 }
 

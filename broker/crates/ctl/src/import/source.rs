@@ -182,7 +182,7 @@ impl Heard {
         let (is_retained, arrival, receipt) = match event {
             Event::Message(message, receipt) => (message.retain, Arrival::Message(message), receipt),
             Event::Unreadable(message, receipt) => (message.retain, unfit(message), receipt),
-            Event::Subscribed { packet_id, granted: Err(refused) } if packet_id == request => {
+            Event::Subscribed { packet_id, granted: Err(refused), .. } if packet_id == request => {
                 let remedy = "give a --user who may, or narrower ones with --filter";
                 let what = format!("subscribing to {:?}; {remedy}", refused.filter);
                 return Err(escaped(Error::Refused(refused.reason)).context(what));
