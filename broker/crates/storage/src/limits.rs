@@ -5,7 +5,7 @@ use std::time::Duration;
 // A database in which a node stores its state.
 
 /// How long a connection to the database may take to be made.
-pub const DATABASE_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+pub const DATABASE_CONNECT_TIMEOUT: Duration = mqtt_postgres::limits::CONNECT_TIMEOUT;
 /// How long the database may take to answer a request. Then the request is repeated on another connection.
 pub const DATABASE_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// That timeout grows by a second for this many bytes of the request.

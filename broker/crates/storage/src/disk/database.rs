@@ -14,8 +14,6 @@ mod lane;
 pub(crate) mod postgres;
 pub(crate) mod redis;
 mod server;
-mod socket;
-mod tls;
 mod vacuum;
 
 use std::collections::BTreeMap;

@@ -8,21 +8,20 @@
 
 mod connection;
 mod session;
-mod url;
 
 use std::io;
 use std::path::PathBuf;
 
 use mqtt_model::identity::{Incarnation, NodeId, NodeIncarnation};
+use mqtt_postgres::Url;
 use tokio_postgres::types::Type;
 
 use self::connection::{Connection, Connector};
 use self::session::PostgresSession;
-use self::url::Url;
 use super::super::FileName;
 use super::Database;
 use super::claim::{Claimant, Holder, Presence, taken, unknown};
-use super::server::{Claimed, Failure, Purpose, Server};
+use super::server::{Claimed, Failure, KEYS, Purpose, Server};
 
 /// The steps by which the tables came to be, oldest first. Never change one that was released: add another.
 const MIGRATIONS: &[&str] = &["
@@ -85,7 +84,7 @@ impl PostgresPlace {
         ca_file: Option<PathBuf>,
         accept_weaker: bool,
     ) -> Result<PostgresPlace, String> {
-        Ok(PostgresPlace { url: Url::parse(url, ca_file)?, schema, accept_weaker })
+        Ok(PostgresPlace { url: Url::parse(url, ca_file, KEYS)?, schema, accept_weaker })
     }
 
     /// Becomes the node called `node`; see [`Database::open`].

@@ -5,10 +5,14 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use mqtt_model::identity::NodeIncarnation;
+use mqtt_postgres::{Error, Keys};
 use tokio::time::{Duration, timeout};
 
 use super::super::{Extent, FileName};
 use super::claim::{Claimant, Holder};
+
+/// The settings that errors about a connection name.
+pub(super) const KEYS: Keys = Keys { url: "storage.url", ca_file: "storage.ca_file", schema: "storage.schema" };
 
 /// A database, and how to be one of its nodes.
 pub(super) trait Server: Send + 'static {
@@ -147,10 +151,20 @@ impl Failure {
     }
 }
 
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
+        match error {
+            Error::Away(reason) => Failure::Away(reason),
+            Error::Full(reason) => Failure::Full(reason),
+            Error::Misconfigured(reason) => Failure::Misconfigured(reason),
+            Error::Refused(reason) => Failure::Refused(reason),
+        }
+    }
+}
+
 /// The result of `work`, unless it takes longer than `limit`.
 pub(super) async fn within<T>(limit: Duration, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-    let late = |_| Err(Failure::Away(format!("no answer within {} seconds", limit.as_secs())));
-    timeout(limit, work).await.unwrap_or_else(late)
+    timeout(limit, work).await.unwrap_or_else(|_| Err(Error::late(limit).into()))
 }
 
 /// Decides about a server that confirms writes before they are durable.

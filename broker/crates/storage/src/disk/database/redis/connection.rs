@@ -5,14 +5,15 @@ use std::io;
 use std::sync::Arc;
 
 use futures_util::future::select_ok;
+use mqtt_postgres::Error;
+use mqtt_postgres::socket::{self, Driver, Stream};
+use mqtt_postgres::tls::{Tls, TlsSettings, Verification};
 use redis::aio::MultiplexedConnection;
 use redis::{ConnectionAddr, ErrorKind, IntoConnectionInfo as _, RedisConnectionInfo, RedisError, RedisResult, cmd};
 use rustls_pki_types::ServerName;
 use tokio_rustls::TlsConnector;
 
-use super::super::server::{Failure, WeakServers, within};
-use super::super::socket::{self, Driver, Stream};
-use super::super::tls::{Tls, TlsSettings, Verification};
+use super::super::server::{Failure, KEYS, WeakServers, within};
 use super::RedisPlace;
 use crate::limits;
 
@@ -45,7 +46,7 @@ impl Connector {
             }
             (ConnectionAddr::TcpTls { host, port, insecure, .. }, ca_file) => {
                 let verification = if insecure { Verification::None } else { Verification::Full };
-                (host, port, Some(Tls::new(TlsSettings::new(verification, ca_file))))
+                (host, port, Some(Tls::new(TlsSettings::new(verification, ca_file, KEYS))))
             }
             (ConnectionAddr::Unix(_), _) => {
                 return Err(io::Error::other("Unix sockets are not supported: write redis://HOST"));
@@ -68,14 +69,16 @@ impl Connector {
     }
 
     async fn log_in(&self) -> Result<Connection, Failure> {
-        let tls = self.tls.as_ref().map(|tls| tls.config(format!("{}:{}", self.host, self.port))).transpose()?;
+        let config = self.tls.as_ref().map(|tls| tls.config(format!("{}:{}", self.host, self.port))).transpose()?;
         let addresses = socket::resolve(&self.host, self.port).await?;
-        let (stream, _) = select_ok(addresses.into_iter().map(|address| Box::pin(socket::connect(address)))).await?;
-        let stream: Box<dyn Stream> = match tls {
-            Some(config) => {
+        let attempts = addresses.into_iter().map(|address| Box::pin(socket::connect(address)));
+        let (stream, _) = select_ok(attempts).await.map_err(Error::from)?;
+        let stream: Box<dyn Stream> = match self.tls.as_ref().zip(config) {
+            Some((tls, config)) => {
                 let name = ServerName::try_from(self.host.clone());
                 let name = name.map_err(|error| Failure::Refused(format!("host {}: {error}", self.host)))?;
-                Box::new(TlsConnector::from(Arc::new(config)).connect(name, stream).await?)
+                let encrypted = TlsConnector::from(Arc::new(config)).connect(name, stream).await;
+                Box::new(encrypted.map_err(|error| tls.with_remedy(error.into()))?)
             }
             None => Box::new(stream),
         };

@@ -11,12 +11,12 @@ use std::time::Duration;
 use percent_encoding::percent_decode_str;
 use tokio_postgres::config::{ChannelBinding, Config, SslNegotiation};
 
-use super::super::tls::{TlsSettings, Verification};
-use crate::limits;
+use crate::tls::{TlsSettings, Verification};
+use crate::{Keys, limits};
 
 const PORT_DEFAULT: u16 = 5432;
 
-/// Parameters for which the broker makes its own choice, or that change nothing for it.
+/// Parameters for which the client makes its own choice, or that change nothing for it.
 const IGNORED: &[&str] = &[
     "application_name",
     "client_encoding",
@@ -40,7 +40,7 @@ const IGNORED: &[&str] = &[
     "uselibpqcompat",
 ];
 
-/// Parameters of libpq that the broker cannot obey, each with the remedy.
+/// Parameters of libpq that the client cannot obey, each with the remedy.
 const UNSUPPORTED: &[(&[&str], &str)] = &[
     (&["passfile", "service"], "put the host, the user and the password into the URL"),
     (&["sslpassword"], "decrypt the key with `openssl pkey`"),
@@ -48,31 +48,33 @@ const UNSUPPORTED: &[(&[&str], &str)] = &[
     (&["min_protocol_version", "replication", "requirepeer", "sslcrl", "sslcrldir", "sslkeylogfile"], "remove it"),
 ];
 
+/// The servers of a database, and how to log in.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Url {
+pub struct Url {
     /// At least one.
     pub hosts: Vec<Host>,
     /// The user, the password, the database and the options of the protocol.
     pub startup: Config,
-    pub encryption: Encryption,
-    pub tls: TlsSettings,
+    pub(crate) encryption: Encryption,
+    pub(crate) tls: TlsSettings,
     /// For each address of each host.
-    pub connect_timeout: Duration,
-    pub balances_load: bool,
+    pub(crate) connect_timeout: Duration,
+    pub(crate) balances_load: bool,
 }
 
+/// One server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Host {
+pub struct Host {
     /// A host name, an address, or the directory of a Unix socket.
     pub name: String,
     /// Used without resolving the name.
-    pub address: Option<IpAddr>,
-    pub port: u16,
+    pub(crate) address: Option<IpAddr>,
+    pub(crate) port: u16,
 }
 
 /// The part of `sslmode` that decides whether TLS is used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Encryption {
+pub(crate) enum Encryption {
     Disable,
     Allow,
     Prefer,
@@ -81,7 +83,7 @@ pub(super) enum Encryption {
 
 impl Url {
     /// `ca_file` replaces `sslrootcert`.
-    pub(super) fn parse(url: &str, ca_file: Option<PathBuf>) -> Result<Url, String> {
+    pub fn parse(url: &str, ca_file: Option<PathBuf>, keys: Keys) -> Result<Url, String> {
         let (_, rest) = url.split_once("://").ok_or("it does not begin with postgres://")?;
         let (credentials, rest) = split_credentials(rest);
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
@@ -96,20 +98,19 @@ impl Url {
             parameters.add(&decode(key)?, value);
         }
         let hosts = hosts(authority, &mut parameters)?;
-        let (encryption, tls) = tls(&mut parameters, ca_file)?;
+        let (encryption, tls) = tls(&mut parameters, ca_file, keys)?;
         let startup = startup(&mut parameters, encryption)?;
         let seconds = parameters.text("connect_timeout")?.map(|seconds| seconds.parse::<i32>()).transpose();
         let seconds = seconds.map_err(|_| "connect_timeout is no number of seconds")?.filter(|seconds| *seconds > 0);
-        let connect_timeout =
-            seconds.map_or(limits::DATABASE_CONNECT_TIMEOUT, |seconds| Duration::from_secs(seconds as u64));
+        let connect_timeout = seconds.map_or(limits::CONNECT_TIMEOUT, |seconds| Duration::from_secs(seconds as u64));
         let balances_load = parameters.choice("load_balance_hosts", &["disable", "random"])? == Some("random");
-        // Whatever it says, the broker needs a server that takes writes.
+        // Whatever it says, the client needs a server that takes writes.
         parameters.choice(
             "target_session_attrs",
             &["any", "read-write", "read-only", "primary", "standby", "prefer-standby"],
         )?;
         parameters.choice("gssencmode", &["disable", "prefer"])?;
-        parameters.refuse_the_rest()?;
+        parameters.refuse_the_rest(keys)?;
         Ok(Url { hosts, startup, encryption, tls, connect_timeout, balances_load })
     }
 }
@@ -167,11 +168,11 @@ impl<'a> Parameters<'a> {
     }
 
     /// A misspelt `sslmode` must not turn verification off.
-    fn refuse_the_rest(self) -> Result<(), String> {
+    fn refuse_the_rest(self, Keys { schema, .. }: Keys) -> Result<(), String> {
         let Some(key) = self.0.into_keys().find(|key| !IGNORED.contains(&key.as_str())) else { return Ok(()) };
         Err(match UNSUPPORTED.iter().find(|(keys, _)| keys.contains(&key.as_str())) {
             Some((_, remedy)) => format!("the parameter {key} is not supported: {remedy}"),
-            None if key == "schema" => "the parameter schema is unknown: set storage.schema instead".to_owned(),
+            None if key == "schema" => format!("the parameter schema is unknown: set {schema} instead"),
             None => format!("the parameter {key} is unknown: correct or remove it"),
         })
     }
@@ -213,7 +214,11 @@ fn hosts(authority: &str, parameters: &mut Parameters<'_>) -> Result<Vec<Host>, 
     names.into_iter().enumerate().map(host).collect()
 }
 
-fn tls(parameters: &mut Parameters<'_>, ca_file: Option<PathBuf>) -> Result<(Encryption, TlsSettings), String> {
+fn tls(
+    parameters: &mut Parameters<'_>,
+    ca_file: Option<PathBuf>,
+    keys: Keys,
+) -> Result<(Encryption, TlsSettings), String> {
     let root = parameters.text("sslrootcert")?;
     let trusts_system = root.as_deref() == Some("system");
     let ca_file = ca_file.or(root.filter(|_| !trusts_system).map(PathBuf::from));
@@ -229,7 +234,7 @@ fn tls(parameters: &mut Parameters<'_>, ca_file: Option<PathBuf>) -> Result<(Enc
         return Err(format!("sslrootcert=system needs sslmode=verify-full, not {mode}"));
     }
     let encryption = match mode {
-        "disable" => return unused_tls(parameters),
+        "disable" => return unused_tls(parameters, keys),
         "allow" => Encryption::Allow,
         "prefer" => Encryption::Prefer,
         _ => Encryption::Require,
@@ -240,12 +245,12 @@ fn tls(parameters: &mut Parameters<'_>, ca_file: Option<PathBuf>) -> Result<(Enc
         (_, Some(_)) => Verification::Chain,
         (_, None) => Verification::None,
     };
-    Ok((encryption, with_options(TlsSettings::new(verification, ca_file), parameters)?))
+    Ok((encryption, with_options(TlsSettings::new(verification, ca_file, keys), parameters)?))
 }
 
 /// Without TLS, no file is read.
-fn unused_tls(parameters: &mut Parameters<'_>) -> Result<(Encryption, TlsSettings), String> {
-    let unused = TlsSettings::new(Verification::None, None);
+fn unused_tls(parameters: &mut Parameters<'_>, keys: Keys) -> Result<(Encryption, TlsSettings), String> {
+    let unused = TlsSettings::new(Verification::None, None, keys);
     with_options(unused.clone(), parameters)?;
     Ok((Encryption::Disable, unused))
 }
@@ -305,8 +310,10 @@ fn startup(parameters: &mut Parameters<'_>, encryption: Encryption) -> Result<Co
 mod tests {
     use super::*;
 
+    const KEYS: Keys = Keys { url: "url", ca_file: "ca_file", schema: "schema" };
+
     fn parsed(rest: &str) -> Url {
-        Url::parse(&format!("postgresql://{rest}"), None).unwrap_or_else(|error| panic!("{rest}: {error}"))
+        Url::parse(&format!("postgresql://{rest}"), None, KEYS).unwrap_or_else(|error| panic!("{rest}: {error}"))
     }
 
     #[test]
@@ -366,7 +373,7 @@ mod tests {
             ("port=70000", "no number"),
             ("secret", "has no `=`"),
         ] {
-            let error = Url::parse(&format!("postgres://me:secret@db/x?{query}"), None).unwrap_err();
+            let error = Url::parse(&format!("postgres://me:secret@db/x?{query}"), None, KEYS).unwrap_err();
             assert!(error.contains(expected) && !error.contains("secret"), "{query}: {error}");
         }
     }

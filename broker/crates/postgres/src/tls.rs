@@ -25,7 +25,7 @@ use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootC
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-use super::server::Failure;
+use crate::Keys;
 
 /// Where the system has none, every certificate fails.
 static SYSTEM_AUTHORITIES: LazyLock<RootCertStore> = LazyLock::new(|| {
@@ -36,7 +36,8 @@ static SYSTEM_AUTHORITIES: LazyLock<RootCertStore> = LazyLock::new(|| {
 
 /// The part of the verification that a server must pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Verification {
+pub enum Verification {
+    /// Nothing.
     None,
     /// The authority.
     Chain,
@@ -44,26 +45,29 @@ pub(super) enum Verification {
     Full,
 }
 
+/// What a URL says about TLS.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct TlsSettings {
-    pub verification: Verification,
+pub struct TlsSettings {
+    pub(crate) verification: Verification,
     /// Without it, the system's authorities count.
-    pub ca_file: Option<PathBuf>,
-    /// The files of the broker's own certificate and key.
-    pub client: Option<(PathBuf, PathBuf)>,
+    pub(crate) ca_file: Option<PathBuf>,
+    /// The files of the client's own certificate and key.
+    pub(crate) client: Option<(PathBuf, PathBuf)>,
     /// The permitted `N` of TLS 1.N.
-    pub minor_versions: RangeInclusive<u8>,
-    pub sends_name: bool,
+    pub(crate) minor_versions: RangeInclusive<u8>,
+    pub(crate) sends_name: bool,
+    keys: Keys,
 }
 
 impl TlsSettings {
-    pub(super) fn new(verification: Verification, ca_file: Option<PathBuf>) -> TlsSettings {
-        TlsSettings { verification, ca_file, client: None, minor_versions: 2..=3, sends_name: true }
+    /// TLS 1.2 or 1.3, without a certificate of the client.
+    pub fn new(verification: Verification, ca_file: Option<PathBuf>, keys: Keys) -> TlsSettings {
+        TlsSettings { verification, ca_file, client: None, minor_versions: 2..=3, sends_name: true, keys }
     }
 }
 
 /// The TLS of one process to its database.
-pub(super) struct Tls {
+pub struct Tls {
     settings: TlsSettings,
     verdicts: Verdicts,
 }
@@ -72,23 +76,33 @@ pub(super) struct Tls {
 type Verdicts = Arc<Mutex<BTreeMap<String, bool>>>;
 
 impl Tls {
-    pub(super) fn new(settings: TlsSettings) -> Tls {
+    /// It has seen no server yet.
+    pub fn new(settings: TlsSettings) -> Tls {
         Tls { settings, verdicts: Verdicts::default() }
     }
 
     /// The configuration for one connection to `server`. The files are read each time, since certificates are renewed.
-    pub(super) fn config(&self, server: String) -> Result<ClientConfig, Failure> {
-        self.read_config(server).map_err(|error| Failure::Misconfigured(format!("{error:#}")))
+    pub fn config(&self, server: String) -> Result<ClientConfig, crate::Error> {
+        self.read_config(server).map_err(|error| crate::Error::Misconfigured(format!("{error:#}")))
+    }
+
+    /// Adds the remedy to an error of a handshake, if that is about the server's certificate.
+    pub fn with_remedy(&self, error: crate::Error) -> crate::Error {
+        match error {
+            crate::Error::Away(reason) => crate::Error::Away(with_remedy(reason, self.settings.keys)),
+            other => other,
+        }
     }
 
     fn read_config(&self, server: String) -> anyhow::Result<ClientConfig> {
-        let TlsSettings { verification, ca_file, client, minor_versions, sends_name } = &self.settings;
+        let TlsSettings { verification, ca_file, client, minor_versions, sends_name, keys } = &self.settings;
         let authorities = ca_file.as_deref().map(pem::certificates).transpose();
         let provider = Arc::new(crypto::aws_lc_rs::default_provider());
         let verifier = Verifier {
             server,
             verification: *verification,
-            authorities: authorities.context("storage.ca_file or sslrootcert")?,
+            authorities: authorities.with_context(|| format!("{} or sslrootcert", keys.ca_file))?,
+            keys: *keys,
             algorithms: provider.signature_verification_algorithms,
             verdicts: self.verdicts.clone(),
         };
@@ -109,15 +123,14 @@ impl Tls {
     }
 }
 
-/// Adds the remedy to the text of an error, if that is about the server's certificate.
-pub(super) fn with_remedy(error: String) -> String {
+fn with_remedy(error: String, Keys { ca_file, .. }: Keys) -> String {
     let remedy = match error.split_once("invalid peer certificate") {
         None => return error,
         Some((_, cause)) if cause.to_lowercase().contains("expired") => "renew the server's certificate",
         Some((_, cause)) if cause.to_lowercase().contains("name") => {
-            "connect by a name in the certificate or, for PostgreSQL, with sslmode=verify-ca and storage.ca_file"
+            &format!("connect by a name in the certificate or, for PostgreSQL, with sslmode=verify-ca and {ca_file}")
         }
-        Some(_) => "storage.ca_file names the authority of the server's certificate, or that certificate itself",
+        Some(_) => &format!("{ca_file} names the authority of the server's certificate, or that certificate itself"),
     };
     format!("{error}; {remedy}")
 }
@@ -128,6 +141,7 @@ struct Verifier {
     verification: Verification,
     /// The user's own authorities.
     authorities: Option<Vec<CertificateDer<'static>>>,
+    keys: Keys,
     algorithms: WebPkiSupportedAlgorithms,
     verdicts: Verdicts,
 }
@@ -172,13 +186,14 @@ impl Verifier {
         match (&full, verdicts.get(&self.server)) {
             (Err(error), Some(true)) => {
                 return Err(Error::General(format!(
-                    "the server had a verified certificate when this broker started (a restart accepts the new one), and now: {error}"
+                    "the server had a verified certificate when this process started (a restart accepts the new one), and now: {error}"
                 )));
             }
             (Err(error), None) => tracing::warn!(
                 server = self.server,
-                reason = with_remedy(error.to_string()),
-                "the connection to the database is encrypted, but the server is not verified, and storage.url does not demand that"
+                reason = with_remedy(error.to_string(), self.keys),
+                "the connection to the database is encrypted, but the server is not verified, and {} does not demand that",
+                self.keys.url
             ),
             (Ok(()), _) | (Err(_), Some(false)) => {}
         }

@@ -8,47 +8,41 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::task::{AbortHandle, spawn_local};
 
-use super::server::Failure;
+use crate::error::Error;
 use crate::limits;
 
 /// TCP, TLS or a Unix socket.
-pub(super) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
+pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
-impl From<io::Error> for Failure {
-    fn from(error: io::Error) -> Failure {
-        Failure::Away(super::tls::with_remedy(error.to_string()))
-    }
-}
-
 /// The addresses of a host, at least one.
-pub(super) async fn resolve(host: &str, port: u16) -> Result<Vec<SocketAddr>, Failure> {
+pub async fn resolve(host: &str, port: u16) -> Result<Vec<SocketAddr>, Error> {
     let addresses: Vec<SocketAddr> = lookup_host((host, port)).await?.collect();
     match addresses.is_empty() {
-        true => Err(Failure::Away("the name has no address".to_owned())),
+        true => Err(Error::Away("the name has no address".to_owned())),
         false => Ok(addresses),
     }
 }
 
 /// A connection that ends soon if the server's machine is gone.
-pub(super) async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
+pub async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     let stream = TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
     let socket = SockRef::from(&stream);
-    let keepalive = TcpKeepalive::new().with_time(limits::DATABASE_CONNECT_TIMEOUT);
-    socket.set_tcp_keepalive(&keepalive.with_interval(limits::DATABASE_HEARTBEAT_INTERVAL))?;
+    let keepalive = TcpKeepalive::new().with_time(limits::KEEPALIVE_IDLE);
+    socket.set_tcp_keepalive(&keepalive.with_interval(limits::KEEPALIVE_INTERVAL))?;
     #[cfg(target_os = "linux")]
-    socket.set_tcp_user_timeout(Some(limits::DATABASE_REQUEST_TIMEOUT))?;
+    socket.set_tcp_user_timeout(Some(limits::UNACKNOWLEDGED_TIMEOUT))?;
     Ok(stream)
 }
 
 /// The task that owns a stream. Dropping this closes the stream, even if the other end does not answer.
-pub(super) struct Driver(AbortHandle);
+pub struct Driver(AbortHandle);
 
 impl Driver {
     /// The result of `task` is dropped: whoever waits for an answer gets the error.
-    pub(super) fn spawn(task: impl Future + 'static) -> Driver {
+    pub fn spawn(task: impl Future + 'static) -> Driver {
         Driver(spawn_local(task).abort_handle())
     }
 }
