@@ -16,6 +16,8 @@ pub(crate) const PUBLISH_ID_MAX: u16 = u16::MAX - REQUESTS_MAX;
 pub(crate) const CONTROL_BYTES_MAX: usize = 1 << 20;
 /// One write takes messages until it has so many bytes, and one read has room for so many.
 pub(crate) const BATCH_BYTES: usize = 64 << 10;
+/// After a packet with more bytes, the buffer that has held it is freed.
+pub(crate) const KEPT_INPUT_BYTES_MAX: usize = 512 << 10;
 /// How long a write is put off while packets that have already arrived are handed to the caller.
 pub(crate) const BATCH_DELAY: Duration = Duration::from_millis(1);
 

@@ -5,7 +5,6 @@ use std::future::poll_fn;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bytes::Buf as _;
 use mqtt_model::message::QoS;
 use mqtt_model::protocol::{PacketType, ProtocolError, ReasonCode, Version, decode, frame};
 use tokio::time::{Instant, timeout};
@@ -129,7 +128,7 @@ impl Driver {
             Ok(None) => Ok(false),
             Ok(Some((packet, length))) => {
                 session.receive(packet)?;
-                self.wire.input.advance(length);
+                self.wire.consume(length);
                 Ok(true)
             }
             Err(error) if self.reports_unreadable => self.skip_message(session, error),

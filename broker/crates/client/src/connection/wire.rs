@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use crate::address::Transport;
 use crate::error::Error;
-use crate::limits::BATCH_BYTES;
+use crate::limits::{BATCH_BYTES, KEPT_INPUT_BYTES_MAX};
 
 pub(super) struct Wire {
     stream: Box<dyn Transport>,
@@ -57,6 +57,14 @@ impl Wire {
             Ok(_) => self.skip(self.skipping),
         }
         Poll::Ready(Ok(()))
+    }
+
+    /// Discards a packet that is decoded, and the room that a large one has needed.
+    pub(super) fn consume(&mut self, bytes: usize) {
+        self.input.advance(bytes);
+        if bytes > KEPT_INPUT_BYTES_MAX {
+            self.input = BytesMut::from(&self.input[..]);
+        }
     }
 
     /// Discards so many bytes, also those that have not arrived yet.
