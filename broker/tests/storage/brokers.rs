@@ -9,12 +9,12 @@ use mqtt_test_support::broker::{Broker, PATIENCE, free_address};
 use mqtt_test_support::client::Client;
 use mqtt_test_support::ledger::client::{Dial, Wire};
 use mqtt_test_support::ledger::load::{Load, Shape};
+use mqtt_test_support::servers::{Postgres, Redis, Server};
 use mqtt_test_support::wire::{Connect, PUBACK, V5};
 use tokio::net::TcpStream;
 use tokio::time::sleep;
 
 use crate::storage::proxy::Proxy;
-use crate::storage::servers::{Postgres, Redis, Server};
 
 /// A broker in a folder of its own: each is on another machine.
 pub(crate) fn start(url: &str, address: SocketAddr) -> Broker {

@@ -10,11 +10,11 @@ use std::thread;
 
 use mqtt_test_support::broker::{Broker, free_address};
 use mqtt_test_support::client::{Client, connected};
+use mqtt_test_support::servers::{Postgres, Redis, Server};
 use mqtt_test_support::wire::{Connect, PUBACK, V5};
 use serde_json::Value;
 
 use crate::storage::clusters::{Cluster, until_led, until_whole};
-use crate::storage::servers::{Postgres, Redis, Server};
 
 const MIB: usize = 1 << 20;
 const SUCCESS: u8 = 0;

@@ -7,10 +7,10 @@ use mqtt_admin_api::cluster::MemberState;
 use mqtt_test_support::broker::{Broker, PATIENCE};
 use mqtt_test_support::cluster::Plan;
 use mqtt_test_support::ledger::load::{Load, Shape};
+use mqtt_test_support::servers::{Postgres, Redis, Server};
 use tokio::time::sleep;
 
 use crate::storage::brokers::{beside, dial};
-use crate::storage::servers::{Postgres, Redis, Server};
 
 const NODES: usize = 3;
 const SHAPE: Shape = Shape { publishers: 3, persistent: 4, passing: 0, contended: 0, pace: Duration::from_millis(10) };

@@ -7,9 +7,9 @@ use mqtt_broker::identity::GroupId;
 use mqtt_broker::storage::{Health, Log, Store};
 use mqtt_test_support::broker::{PATIENCE, free_address};
 use mqtt_test_support::process::KilledOnDrop;
+use mqtt_test_support::servers::{Postgres, Redis, Server, programs, until_it_answers};
 
 use crate::storage::engines::{NODE, append, database, open, run};
-use crate::storage::servers::{Postgres, Redis, Server, programs, until_it_answers};
 use crate::storage::urls::Start;
 
 /// A write waits, for a reason with these words, until `correct` has run.

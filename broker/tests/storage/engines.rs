@@ -8,11 +8,11 @@ use bytes::Bytes;
 use mqtt_broker::config::Config;
 use mqtt_broker::identity::{GroupId, NodeId, NodeIncarnation};
 use mqtt_broker::storage::{GroupLog, Health, Log, Options, Place, Recovered, Store};
+use mqtt_test_support::servers::{Postgres, Redis, Server};
 use rustix::thread::{CapabilitySet, CapabilitySets, capabilities, set_capabilities};
 use tokio::sync::oneshot;
 
 use crate::storage::proxy::Proxy;
-use crate::storage::servers::{Postgres, Redis, Server};
 
 pub(crate) const NODE: NodeId = NodeId(7);
 

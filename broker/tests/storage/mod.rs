@@ -19,5 +19,4 @@ mod pooler;
 mod proxy;
 mod queues;
 mod replacements;
-pub(crate) mod servers;
 mod urls;

@@ -2,9 +2,9 @@
 
 use mqtt_test_support::broker::free_address;
 use mqtt_test_support::numbered::Numbered;
+use mqtt_test_support::servers::{Postgres, Redis, Server};
 
 use crate::storage::brokers::start;
-use crate::storage::servers::{Postgres, Redis, Server};
 
 const COUNT: usize = 250;
 

@@ -6,12 +6,12 @@ use std::time::Instant;
 use futures_util::future::join_all;
 use mqtt_broker::identity::{GroupId, Incarnation, NodeIncarnation};
 use mqtt_broker::storage::Store;
+use mqtt_test_support::pooler::Pooler;
+use mqtt_test_support::servers::{Postgres, Redis, Server};
 use mqtt_test_support::timing::bound;
 
 use crate::storage::engines::{append, entries, open, place, run};
-use crate::storage::pooler::Pooler;
 use crate::storage::proxy::Proxy;
-use crate::storage::servers::{Postgres, Redis, Server};
 
 type Url = fn(SocketAddr) -> String;
 

@@ -6,10 +6,10 @@ use std::process::Command;
 
 use mqtt_broker::identity::GroupId;
 use mqtt_test_support::broker::{Broker, free_address};
+use mqtt_test_support::servers::{Postgres, Redis, Server};
 
 use self::Outcome::{Refused, Unverified, Verified};
 use crate::storage::engines::{append, database, open, run};
-use crate::storage::servers::{Postgres, Redis, Server};
 
 const WARNING: &str = "the server is not verified";
 

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use mqtt_broker::identity::NodeId;
 use mqtt_broker::storage::{Log, Options, Place, Store};
 use mqtt_test_support::broker::{PATIENCE, program};
+use mqtt_test_support::servers::{Postgres, Redis, Server};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tempfile::{TempDir, tempdir};
 
-use crate::storage::servers::{Postgres, Redis, Server};
 use crate::upgrades::nodes::{Alone, FILES, Nodes, files, log};
 use crate::upgrades::releases::{FIRST, SECOND, unpack};
 

@@ -12,9 +12,9 @@ use mqtt_broker::storage::{Disk, GroupLog, Log, Options, Place, Store};
 use mqtt_test_support::broker::program;
 use mqtt_test_support::golden::hexadecimal;
 use mqtt_test_support::releases::Release;
+use mqtt_test_support::servers::{Postgres, Redis, Server};
 use mqtt_test_support::wire::V5;
 
-use crate::storage::servers::{Postgres, Redis, Server};
 use crate::upgrades::nodes::{Alone, FILES};
 use crate::upgrades::{long_queues, releases, state};
 

@@ -3,6 +3,7 @@
 //! - The launcher ([`process`]), the allocator of [`ports`], [`http`] requests and responses, and bounds of elapsed time ([`timing`]).
 //! - Against a broker process: [`broker`], [`client`] (sends any bytes, also invalid ones), [`mosquitto`], [`authority`],
 //!   [`token`]; a [`cluster`] of them; [`numbered`] messages for a long queue.
+//! - Database [`servers`], and a [`pooler`] in front of one.
 //! - The [`ledger`] of what clients did and saw, against processes and in the simulation.
 //! - The [`golden`] bytes of stored and sent formats.
 //! - [`seeds`] of simulations, [`changes`] of subscriptions, and the [`rules`] of the resource with their examples.
@@ -22,11 +23,13 @@ pub mod http;
 pub mod ledger;
 pub mod mosquitto;
 pub mod numbered;
+pub mod pooler;
 pub mod ports;
 pub mod process;
 pub mod releases;
 pub mod rules;
 pub mod seeds;
+pub mod servers;
 pub mod timing;
 pub mod token;
 pub mod topics;

@@ -8,15 +8,15 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Instant;
 
-use mqtt_test_support::authority::Authority;
-use mqtt_test_support::broker::{PATIENCE, free_address};
-use mqtt_test_support::process::kill_group;
+use crate::authority::Authority;
+use crate::broker::{PATIENCE, free_address};
+use crate::process::kill_group;
 
 /// The servers refuse to run as root: `nobody` runs them.
 const NOBODY: u32 = 65_534;
 
 /// What the tests do to every server.
-pub(crate) trait Server: Send + 'static {
+pub trait Server: Send + 'static {
     fn start() -> Self;
 
     fn address(&self) -> SocketAddr;
@@ -50,7 +50,7 @@ fn certify(folder: &Path) {
 
 /// Waits until a server answers.
 #[track_caller]
-pub(crate) fn until_it_answers(folder: &Path, mut answers: impl FnMut() -> bool) {
+pub fn until_it_answers(folder: &Path, mut answers: impl FnMut() -> bool) {
     let deadline = Instant::now() + PATIENCE;
     while !answers() {
         let log = || std::fs::read_to_string(folder.join("log")).unwrap_or_default();
@@ -59,11 +59,11 @@ pub(crate) fn until_it_answers(folder: &Path, mut answers: impl FnMut() -> bool)
     }
 }
 
-pub(crate) fn log(folder: &Path) -> std::fs::File {
+pub fn log(folder: &Path) -> std::fs::File {
     std::fs::File::options().create(true).append(true).open(folder.join("log")).expect("a log")
 }
 
-pub(crate) struct Postgres {
+pub struct Postgres {
     folder: tempfile::TempDir,
     address: SocketAddr,
     process: Option<Child>,
@@ -71,7 +71,7 @@ pub(crate) struct Postgres {
 }
 
 /// Where Debian has the programs of the newest server.
-pub(crate) fn programs() -> PathBuf {
+pub fn programs() -> PathBuf {
     let versions = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
     let folders = versions.map(|version| version.path().join("bin"));
     let newest = folders.filter(|folder| folder.join("initdb").exists()).max();
@@ -79,7 +79,7 @@ pub(crate) fn programs() -> PathBuf {
 }
 
 /// A command that runs as an ordinary user in `folder`.
-pub(crate) fn unprivileged(program: &Path, folder: &Path) -> Command {
+pub fn unprivileged(program: &Path, folder: &Path) -> Command {
     let is_root = std::fs::metadata("/proc/self").is_ok_and(|own| own.uid() == 0);
     let mut command = Command::new(if is_root { Path::new("setpriv") } else { program });
     if is_root {
@@ -168,12 +168,12 @@ impl Server for Postgres {
 }
 
 impl Postgres {
-    pub(crate) fn folder(&self) -> &Path {
+    pub fn folder(&self) -> &Path {
         self.folder.path()
     }
 
     /// Starts it again with TLS, by `NAME.crt` and `NAME.key` in its folder, and with further settings.
-    pub(crate) fn restart_with_certificate(&mut self, name: &str, more: &[&str]) {
+    pub fn restart_with_certificate(&mut self, name: &str, more: &[&str]) {
         self.kill();
         let key = self.folder().join(format!("{name}.key"));
         std::fs::set_permissions(&key, std::fs::Permissions::from_mode(0o600)).expect("a private key");
@@ -185,20 +185,38 @@ impl Postgres {
         self.run();
     }
 
+    /// Copies the data of the running server.
+    pub fn back_up(&self) {
+        let mut command = unprivileged(&programs().join("pg_basebackup"), self.folder());
+        let copied =
+            command.args(["--pgdata=backup", "--checkpoint=fast", "--no-sync", "-d", &self.own_url()]).output();
+        let copied = copied.expect("pg_basebackup");
+        assert!(copied.status.success(), "{}", String::from_utf8_lossy(&copied.stderr));
+    }
+
+    /// Kills the server, and starts it with that copy.
+    pub fn restore(&mut self) {
+        self.kill();
+        let lost = tempfile::tempdir_in(self.folder()).expect("a folder");
+        std::fs::rename(self.folder().join("data"), lost.path().join("data")).expect("its data");
+        std::fs::rename(self.folder().join("backup"), self.folder().join("data")).expect("a backup");
+        self.run();
+    }
+
     /// Changes a setting of the running server, and waits until new connections have it.
-    pub(crate) fn set(&self, name: &str, value: &str) {
+    pub fn set(&self, name: &str, value: &str) {
         self.ask(&format!("ALTER SYSTEM SET {name} = '{value}'"));
         self.ask("SELECT pg_reload_conf()");
         until_it_answers(self.folder(), || self.ask(&format!("SHOW {name}")) == value);
     }
 
-    pub(crate) fn own_url(&self) -> String {
+    pub fn own_url(&self) -> String {
         <Postgres as Server>::url(self.address)
     }
 
     /// The answer to a statement, as text.
     #[track_caller]
-    pub(crate) fn ask(&self, statement: &str) -> String {
+    pub fn ask(&self, statement: &str) -> String {
         self.try_ask(statement).unwrap_or_else(|| panic!("refused: {statement}"))
     }
 
@@ -208,7 +226,7 @@ impl Postgres {
 }
 
 /// The answer to a statement; `None` if it fails.
-pub(crate) fn psql(url: &str, statement: &str) -> Option<String> {
+pub fn psql(url: &str, statement: &str) -> Option<String> {
     let asked = Command::new("psql").args(["-XAtq", "-v", "ON_ERROR_STOP=1", "-d", url, "-c", statement]).output();
     let asked = asked.expect("psql");
     asked.status.success().then(|| String::from_utf8_lossy(&asked.stdout).trim().to_owned())
@@ -220,7 +238,7 @@ impl Drop for Postgres {
     }
 }
 
-pub(crate) struct Redis {
+pub struct Redis {
     folder: tempfile::TempDir,
     address: SocketAddr,
     /// The address for encrypted connections.
@@ -229,12 +247,12 @@ pub(crate) struct Redis {
 }
 
 impl Redis {
-    pub(crate) fn folder(&self) -> &Path {
+    pub fn folder(&self) -> &Path {
         self.folder.path()
     }
 
     /// With a setting that weakens what it promises, or none.
-    pub(crate) fn start_with(weaker: &[&str]) -> Redis {
+    pub fn start_with(weaker: &[&str]) -> Redis {
         let folder = tempfile::tempdir().expect("a folder");
         let mut server = Redis { folder, address: free_address(), tls: None, process: None };
         server.run_with(weaker);
@@ -242,7 +260,7 @@ impl Redis {
     }
 
     /// Sets `maxmemory` a little below the memory that the server uses.
-    pub(crate) fn limit_to_what_it_uses(&self) {
+    pub fn limit_to_what_it_uses(&self) {
         let mut stream = TcpStream::connect(self.address).expect("a connection");
         stream.write_all(b"INFO memory\r\n").expect("a request");
         let mut lines = BufReader::new(stream).lines().map_while(Result::ok);
@@ -252,7 +270,7 @@ impl Redis {
     }
 
     /// What it answers to a command.
-    pub(crate) fn ask(&self, command: &str) -> Option<String> {
+    pub fn ask(&self, command: &str) -> Option<String> {
         let mut stream = TcpStream::connect(self.address).ok()?;
         stream.write_all(format!("{command}\r\n").as_bytes()).ok()?;
         let mut answer = String::new();
@@ -260,7 +278,7 @@ impl Redis {
         Some(answer.trim_end().to_owned())
     }
 
-    pub(crate) fn run_with(&mut self, weaker: &[&str]) {
+    pub fn run_with(&mut self, weaker: &[&str]) {
         let process = Command::new("redis-server")
             .args(["--bind", "127.0.0.1", "--port", &self.address.port().to_string(), "--save", ""])
             .args(["--appendonly", "yes", "--appendfsync", "always"])
