@@ -1,0 +1,107 @@
+//! The configuration as it is meant. Everything that can be checked without a file or a server is checked here.
+
+mod columns;
+mod credential;
+mod error;
+mod file;
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use mqtt_runtime::limits::CONFIG_BYTES_MAX;
+use mqtt_runtime::{bounded_file, yaml_limits};
+
+pub(crate) use self::credential::Credential;
+pub(crate) use self::error::suggestion;
+use crate::broker::{Broker, TlsFiles};
+use crate::mapping::Expression;
+use crate::postgres::{self, TableName};
+
+/// What every bridge has, whatever its target.
+pub(crate) struct Config {
+    pub name: String,
+    pub broker: Broker,
+    pub queue: String,
+    pub group: String,
+    /// The key `where`.
+    pub condition: Option<Expression>,
+    pub metrics: Option<SocketAddr>,
+}
+
+/// The target and its settings.
+pub(crate) enum Destination {
+    Postgres(postgres::Settings),
+}
+
+impl Config {
+    pub(crate) fn load(path: &Path) -> Result<(Config, Destination)> {
+        let text = bounded_file::read_to_string(path, CONFIG_BYTES_MAX).map_err(|error| {
+            anyhow!("cannot read the configuration file {}: {error}; check --config", path.display())
+        })?;
+        Config::parse(&text, path.parent().unwrap_or(Path::new(""))).with_context(|| path.display().to_string())
+    }
+
+    /// Relative paths begin at `folder`.
+    fn parse(text: &str, folder: &Path) -> Result<(Config, Destination)> {
+        yaml_limits::check(text).map_err(|excess| anyhow!(excess.what))?;
+        let file::File { name, broker, from, condition, to, metrics } =
+            serde_yaml::from_str(text).map_err(|failure| anyhow!(error::explain(&failure, text)))?;
+        let (queue, group) = (level("from.queue", from.queue)?, level("from.group", from.group)?);
+        let destination = Destination::Postgres(postgres_settings(to.postgres, &queue, folder)?);
+        let config = Config {
+            name: level("name", name.unwrap_or_else(|| format!("{queue}.{group}")))?,
+            broker: broker_settings(broker, folder)?,
+            condition: condition.map(|source| Expression::compile(&source).context("where")).transpose()?,
+            metrics: metrics.map(|metrics| listen_address(&metrics.listen)).transpose()?,
+            queue,
+            group,
+        };
+        Ok((config, destination))
+    }
+}
+
+/// A name that becomes a level of a topic.
+fn level(key: &str, name: String) -> Result<String> {
+    let is_valid = !name.is_empty() && !name.contains(|letter: char| "/+#".contains(letter) || letter.is_control());
+    ensure!(is_valid, "{key}: {name:?}: write a name without /, +, # and control characters");
+    Ok(name)
+}
+
+fn listen_address(text: &str) -> Result<SocketAddr> {
+    let whole = if text.starts_with(':') { format!("0.0.0.0{text}") } else { text.replace("localhost", "127.0.0.1") };
+    whole.parse().map_err(|_| anyhow!("metrics.listen: {text:?}: write ADDRESS:PORT, such as 0.0.0.0:9090"))
+}
+
+fn broker_settings(broker: file::Broker, folder: &Path) -> Result<Broker> {
+    let file::Broker { url, user, password, password_file, ca_file, cert_file, key_file } = broker;
+    let beside = |path: PathBuf| folder.join(path);
+    let client = match (cert_file, key_file) {
+        (Some(cert_file), Some(key_file)) => Some((beside(cert_file), beside(key_file))),
+        (None, None) => None,
+        _ => bail!("broker.certFile and broker.keyFile belong together: set both or neither"),
+    };
+    let password = Credential::either("broker.password", password, password_file.map(beside))?;
+    Broker::new(&url, user, password, TlsFiles { ca_file: ca_file.map(beside), client })
+}
+
+fn postgres_settings(postgres: file::Postgres, queue: &str, folder: &Path) -> Result<postgres::Settings> {
+    let file::Postgres { url, url_file, password_file, ca_file, table, columns } = postgres;
+    let beside = |path: PathBuf| folder.join(path);
+    let url = Credential::either("to.postgres.url", url, url_file.map(beside))?;
+    let login = postgres::Login {
+        url: url.context("to.postgres: add `url` or `urlFile`")?,
+        password: Credential::either("to.postgres.password", None, password_file.map(beside))?,
+        ca_file: ca_file.map(beside),
+    };
+    // A file may appear or be corrected later.
+    if matches!(login.url, Credential::Written(_)) {
+        login.url_without_password_file()?;
+    }
+    let table = table.map(|table| TableName::parse(&table).context("to.postgres.table")).transpose()?;
+    let columns = columns.map(columns::Columns::compile).transpose()?;
+    Ok(postgres::Settings { login, table: table.unwrap_or_else(|| TableName::exactly(queue)), columns })
+}
+
+#[cfg(test)]
+mod tests;

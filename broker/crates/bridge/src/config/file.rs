@@ -1,0 +1,105 @@
+//! The configuration file as it is written: only its form is checked here. The keys are those of an `MqttBridge`.
+//!
+//! A relative path begins at the folder of the configuration file. Files with credentials are read again at each connection, and a line
+//! break at their end does not count. No type here has `Debug`, so that no password gets into a log.
+
+use std::path::PathBuf;
+
+use serde::Deserialize;
+
+use super::columns::Columns;
+
+/// The whole file.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase", expecting = "the keys `broker`, `from` and `to`")]
+pub(crate) struct File {
+    /// The bridge's name, without `/`, `+`, `#` and control characters. Its client ids are `bridge-NAME-INDEX` for each partition and
+    /// `bridge-NAME-status`, and it publishes its status on `$bridges/NAME`. Brokers that fill one table from queues of the
+    /// same name need bridges with different names. `--check` and `--dry-run` use `bridge-NAME-check-RANDOM`.
+    /// Default: `QUEUE.GROUP`.
+    pub name: Option<String>,
+    /// The broker that has the queue.
+    pub broker: Broker,
+    /// What the bridge reads.
+    pub from: Origin,
+    /// A CEL expression. Messages for which it is false are acknowledged and not written.
+    /// Default: all messages are written.
+    #[serde(rename = "where")]
+    pub condition: Option<String>,
+    /// Where the bridge writes.
+    pub to: Destination,
+    /// An HTTP server for `/metrics` and `/healthz`.
+    /// Default: none.
+    pub metrics: Option<Metrics>,
+}
+
+/// The section `broker`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase", expecting = "keys such as `url`")]
+pub(crate) struct Broker {
+    /// `mqtt://HOST:PORT`, or `mqtts://HOST:PORT` with TLS. Without a port it is 1883 or 8883.
+    pub url: String,
+    /// The user name.
+    /// Default: none.
+    pub user: Option<String>,
+    /// The password.
+    /// Default: none.
+    pub password: Option<String>,
+    /// A file with the password, instead of `password`.
+    pub password_file: Option<PathBuf>,
+    /// The certificate authorities of the broker (PEM), with `mqtts`.
+    /// Default: those that the system trusts.
+    pub ca_file: Option<PathBuf>,
+    /// The bridge's certificate (PEM), for mutual TLS.
+    pub cert_file: Option<PathBuf>,
+    /// The key of that certificate (PEM).
+    pub key_file: Option<PathBuf>,
+}
+
+/// The section `from`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase", expecting = "the keys `queue` and `group`")]
+pub(crate) struct Origin {
+    /// The message queue. The bridge waits until it exists.
+    pub queue: String,
+    /// A group that the queue declares, and that only this bridge reads.
+    pub group: String,
+}
+
+/// The section `to`. It has exactly one key.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase", expecting = "the key `postgres`")]
+pub(crate) struct Destination {
+    /// A table of PostgreSQL.
+    pub postgres: Postgres,
+}
+
+/// The section `to.postgres`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase", expecting = "keys such as `url` and `table`")]
+pub(crate) struct Postgres {
+    /// `postgres://USER:PASSWORD@HOST:PORT/DATABASE?sslmode=…`, as for libpq. Exactly one of `url` and `urlFile` is needed.
+    pub url: Option<String>,
+    /// A file with the URL.
+    pub url_file: Option<PathBuf>,
+    /// A file with the password, which replaces that of the URL.
+    pub password_file: Option<PathBuf>,
+    /// The certificate authorities of the database (PEM), which replace the URL's `sslrootcert`.
+    pub ca_file: Option<PathBuf>,
+    /// `TABLE` or `SCHEMA.TABLE`, as in SQL: `"Plant 7"."Readings"` keeps capitals, spaces and dots. Without `columns`, the bridge
+    /// creates it if it is missing.
+    /// Default: the name of the queue.
+    pub table: Option<String>,
+    /// A CEL expression for each column, by the column's name. The other columns get their defaults.
+    /// Default: the columns of the table that the bridge creates, which takes any message.
+    pub columns: Option<Columns>,
+}
+
+/// The section `metrics`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase", expecting = "the key `listen`")]
+pub(crate) struct Metrics {
+    /// `ADDRESS:PORT`, such as `0.0.0.0:9090` or `[::]:9090`. `/healthz` answers 200 while the process works, also while the broker
+    /// or the target is away.
+    pub listen: String,
+}

@@ -1,0 +1,52 @@
+use super::*;
+
+const FILE: &str = r#"broker: { url: "mqtt://127.0.0.1", user: ann, password: secret }
+from: { queue: readings, group: sql }
+where: has(json.temp)
+to:
+  postgres:
+    url: postgres://app:secret@db/plant
+    columns: { device: "levels[1]", at: time, temp: json.temp }
+"#;
+
+#[test]
+fn a_file_is_read_as_editors_save_it() {
+    let utf16: Vec<u8> = format!("\u{feff}{FILE}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let windows = format!("\u{feff}---\n{FILE}").replace('\n', "\r\n");
+    for bytes in [FILE.as_bytes(), windows.as_bytes(), &utf16] {
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join("bridge.yaml"), bytes).unwrap();
+        let (config, Destination::Postgres(postgres)) = Config::load(&folder.path().join("bridge.yaml")).unwrap();
+        assert_eq!((config.name.as_str(), config.broker.url.as_str()), ("readings.sql", "mqtt://127.0.0.1:1883"));
+        assert_eq!((postgres.table, postgres.columns.unwrap().len()), (TableName::exactly("readings"), 3));
+    }
+}
+
+#[test]
+fn a_mistake_is_named_and_no_secret_is() {
+    for (right, wrong, expected) in [
+        ("columns", "colums", "to.postgres: unknown key `colums`"),
+        ("password: secret", "password_file: secret", "did you mean `passwordFile`?"),
+        ("password: secret", "password:secret", "a colon and a space"),
+        ("password: secret", "password: secret, passwordFile: x", "both set"),
+        ("password: secret", "caFile: x", "need TLS"),
+        ("password: secret", "certFile: x", "belong together"),
+        ("group: sql", "group: sql, filters: [a]", "ctl queue declare"),
+        ("group: sql", "group: a/b", "from.group"),
+        (", group: sql", "", "missing key `group`"),
+        ("mqtt://", "mqtt://ann:secret@", "broker.url has credentials"),
+        ("mqtt://", "http://", "write mqtt://HOST:PORT"),
+        ("{ queue: readings, group: sql }", "secret", "from: expected the keys"),
+        ("\"levels[1]\"", "levels[1]", "in quotes"),
+        ("at: time", "at: tiem", "to.postgres.columns.at: tiem: there is no variable `tiem`; did you mean `time`?"),
+        ("at: time", "temp: time", "columns.temp is there twice"),
+        ("has(json.temp)", "has(json.temp", "where: "),
+        ("postgres://", "mysql://", "to.postgres.url: write postgres://"),
+        ("/plant", "/plant?sslmod=require", "sslmod is unknown"),
+        ("  postgres:", "  kafka:", "unknown key `kafka`, expected `postgres`"),
+        ("  postgres:", "\tpostgres:", "instead of tabs"),
+    ] {
+        let error = format!("{:#}", Config::parse(&FILE.replacen(right, wrong, 1), Path::new("")).err().expect(wrong));
+        assert!(error.contains(expected) && !error.contains("secret"), "{wrong}: {error}");
+    }
+}

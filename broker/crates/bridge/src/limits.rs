@@ -1,0 +1,83 @@
+//! The bounds of the bridge. `docs/src/bridges.md` lists those that a user can meet.
+
+use std::time::Duration;
+
+use mqtt_client::Backoff;
+
+/// The pauses after failures, of the broker and of the target.
+pub(crate) const BACKOFF: Backoff = Backoff { first: Duration::from_millis(100), max: Duration::from_secs(5) };
+/// How long each step of connecting and subscribing to the broker may take.
+pub(crate) const BROKER_TIMEOUT: Duration = Duration::from_secs(10);
+/// A broker that is silent for so long has failed.
+pub(crate) const BROKER_SILENCE_MAX: Duration = Duration::from_secs(20);
+/// How long a stop waits for the batches that are being written.
+pub(crate) const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often an idle reader looks whether its target answers and still has its position.
+pub(crate) const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Pages of one partition that are not acknowledged: the Receive Maximum.
+pub(crate) const PAGES_IN_FLIGHT_MAX: u16 = 32;
+/// Bytes of pages that a reader holds. Only one reader at a time goes beyond it, for a single page.
+pub(crate) const READER_BYTES_MAX: usize = 3 << 19;
+/// Bytes of a page. The largest message that any broker takes has 16 MiB.
+pub(crate) const PAGE_BYTES_MAX: u32 = 17 << 20;
+/// A batch takes no further page when it has so many messages.
+pub(crate) const BATCH_MESSAGES_MAX: usize = 8_000;
+
+/// Histories of a partition that a position remembers.
+pub(crate) const HISTORIES_MAX: usize = 8;
+/// Rejections that a position keeps although they are committed, for a broker that is restored to a time before that.
+pub(crate) const COMMITTED_REJECTIONS_MAX: usize = 256;
+/// Different reasons in one batch. Further messages are rejected for a common one.
+pub(crate) const REASONS_MAX: usize = 1_000;
+/// Bytes of a value that a reason quotes.
+pub(crate) const QUOTED_BYTES_MAX: usize = 60;
+
+/// Bytes of an expression.
+pub(crate) const EXPRESSION_BYTES_MAX: usize = 4_096;
+/// Steps of all loops in one evaluation of an expression.
+pub(crate) const ITERATIONS_MAX: u64 = 10_000;
+/// Members of a JSON object or array into which an expression looks, and values in a part with which it computes.
+pub(crate) const JSON_VALUES_MAX: usize = 50_000;
+/// Levels of such a part.
+pub(crate) const JSON_DEPTH_MAX: usize = 32;
+
+/// Connections to a database, and so batches that are written at the same time.
+pub(crate) const DATABASE_CONNECTIONS_MAX: usize = 4;
+/// How long the bridge keeps to the connections that it has, after the database has refused a further one.
+pub(crate) const DATABASE_GROWTH_PAUSE: Duration = Duration::from_secs(60);
+/// A connection is closed after a statement with so many bytes, since the driver keeps buffers of that size.
+pub(crate) const DATABASE_BUFFER_BYTES_MAX: usize = 3 << 20;
+/// The server ends a transaction whose bridge has been silent for so long, which frees its locks.
+pub(crate) const TRANSACTION_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a statement waits for a lock.
+pub(crate) const LOCK_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long the server works on a statement. After that, statements get fewer rows.
+pub(crate) const STATEMENT_TIMEOUT: Duration = Duration::from_secs(12);
+/// How long the bridge waits for an answer.
+pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
+/// That timeout grows by a second for so many bytes of the statement.
+pub(crate) const DATABASE_BYTES_PER_SECOND_MIN: usize = 64 << 10;
+/// The types of a table's columns are read again when they are so old.
+pub(crate) const DESCRIPTION_AGE_MAX: Duration = Duration::from_secs(1);
+
+/// The shortest time between two publications of the status.
+pub(crate) const STATUS_INTERVAL_MIN: Duration = Duration::from_millis(500);
+/// How long the broker keeps the status of a bridge that has stopped.
+pub(crate) const STOPPED_EXPIRY_SECONDS: u32 = 86_400;
+/// Bytes of an error in the status.
+pub(crate) const ERROR_BYTES_MAX: usize = 1_000;
+/// How often the log repeats an error that lasts.
+pub(crate) const ERROR_REMINDER_INTERVAL: Duration = Duration::from_secs(60);
+/// Connections to the server of metrics.
+pub(crate) const METRICS_CONNECTIONS_MAX: usize = 64;
+/// How long each of them lasts.
+pub(crate) const METRICS_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a dry run waits for a further page.
+pub(crate) const DRY_RUN_PATIENCE: Duration = Duration::from_secs(2);
+
+const _: () = {
+    assert!(TRANSACTION_IDLE_TIMEOUT.as_secs() < LOCK_TIMEOUT.as_secs(), "a frozen predecessor is waited out");
+    assert!(LOCK_TIMEOUT.as_secs() < STATEMENT_TIMEOUT.as_secs(), "a lock does not pass for a slow statement");
+    assert!(STATEMENT_TIMEOUT.as_secs() < ANSWER_TIMEOUT.as_secs(), "a server that works says what is wrong");
+};

@@ -1,0 +1,114 @@
+//! `mqtt-bridge` carries the messages of a message queue into a target, exactly once. `docs/src/bridges.md` is its manual.
+//!
+//! One [`reader`] for each partition gets pages from the [`broker`], hands them to the [`target`] as a [`batch`], and acknowledges them
+//! when the target has stored the rows together with its [`position`]. After any failure, it reads the position and subscribes anew.
+//! Everything runs on one thread.
+//!
+//! Deliberately absent: a disk. The queue is the buffer, and the target knows how far the bridge is.
+
+mod config;
+
+mod bridge;
+mod broker;
+mod reader;
+
+mod batch;
+mod mapping;
+mod position;
+mod postgres;
+mod target;
+
+mod health;
+mod metrics;
+mod status;
+mod trial;
+
+mod limits;
+
+use std::io::IsTerminal as _;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::{Context as _, Result};
+use clap::Parser;
+use mqtt_runtime::note;
+use mqtt_runtime::stop_signals::StopSignals;
+use tokio::runtime::{Builder, LocalOptions};
+use tracing_subscriber::EnvFilter;
+
+use crate::config::{Config, Destination};
+use crate::postgres::Postgres;
+use crate::target::Target;
+
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+
+/// What a large message has needed goes back to the system within a second, also when the bridge is idle.
+// SAFETY: the name is the allocator's own, and it reads a string that ends with 0 from here.
+#[unsafe(export_name = "_rjem_malloc_conf")]
+static ALLOCATOR_OPTIONS: &std::ffi::CStr = c"background_thread:true,dirty_decay_ms:1000";
+
+/// Carries the messages of a message queue of mqtt-broker into PostgreSQL, exactly once.
+#[derive(Parser)]
+#[command(name = "mqtt-bridge", version = version(), after_help = "MQTT_BRIDGE_LOG filters the log, as in `debug`.")]
+struct Arguments {
+    /// The configuration (YAML)
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+    /// Check the configuration against the broker and the target, and change nothing
+    #[arg(long)]
+    check: bool,
+    /// Print what the first messages that wait would become, and write and acknowledge nothing
+    #[arg(long, conflicts_with = "check")]
+    dry_run: bool,
+    /// The most messages of each partition that --dry-run prints
+    #[arg(long, value_name = "COUNT", default_value_t = 100, requires = "dry_run")]
+    limit: usize,
+}
+
+fn main() -> ExitCode {
+    let arguments = Arguments::parse();
+    start_log();
+    let runtime = Builder::new_current_thread().enable_all().build_local(LocalOptions::default());
+    let ended = runtime.context("starting the event loop").and_then(|runtime| {
+        let ended = runtime.block_on(start(&arguments));
+        // A name server that does not answer must not hold up the exit.
+        runtime.shutdown_background();
+        ended
+    });
+    ended.inspect_err(|error| note!("error: {error:#}")).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
+}
+
+async fn start(arguments: &Arguments) -> Result<()> {
+    let signals = StopSignals::listen().context("listening to SIGTERM and SIGINT")?;
+    let (config, destination) = Config::load(&arguments.config)?;
+    match destination {
+        Destination::Postgres(settings) => run(arguments, Postgres::new(settings, &config), config, signals).await,
+    }
+}
+
+async fn run(arguments: &Arguments, target: impl Target, config: Config, signals: StopSignals) -> Result<()> {
+    if !arguments.check && !arguments.dry_run {
+        return bridge::run(config, target, signals).await;
+    }
+    signals.give_back();
+    match arguments.check {
+        true => trial::check(&config, &target).await,
+        false => trial::dry_run(&config, &target, arguments.limit).await,
+    }
+}
+
+/// The release and its commit.
+fn version() -> &'static str {
+    let checked_out = git_version::git_version!(args = ["--always", "--abbrev=7", "--exclude=*"], fallback = "unknown");
+    let commit = option_env!("MQTT_COMMIT").filter(|commit| !commit.is_empty()).unwrap_or(checked_out);
+    format!("{} ({commit:.7})", env!("CARGO_PKG_VERSION")).leak()
+}
+
+fn start_log() {
+    let asked = std::env::var("MQTT_BRIDGE_LOG").ok().filter(|filter| !filter.is_empty());
+    // The driver would log every notice of a trigger, and at `debug` every row.
+    let filter = EnvFilter::new(format!("{},tokio_postgres=warn", asked.as_deref().unwrap_or("info")));
+    let lines = tracing_subscriber::fmt().with_env_filter(filter).with_target(false).with_writer(std::io::stderr);
+    lines.with_ansi(std::io::stderr().is_terminal()).log_internal_errors(false).init();
+}

@@ -1,0 +1,134 @@
+//! The functions and operators that expressions have.
+//!
+//! CEL refuses `21.5 * 9`, whose operands differ in type. JSON has one type of numbers, and devices put some in quotes. So if either
+//! operand is a number, the operators here take the other as one too.
+
+use std::cmp::Ordering;
+use std::sync::{Arc, LazyLock};
+
+use cel::common::ast::operators as op;
+use cel::common::types::{CelBool, CelDouble, CelInt, CelString, CelTimestamp, CelUInt, DOUBLE_TYPE, DYN_TYPE};
+use cel::common::value::{CowVal, Val};
+use cel::{DeclarationError, Env, ExecutionError, RuntimeOptions, extensions};
+use chrono::{DateTime, Utc};
+
+use super::time;
+use super::value::number_in;
+use crate::limits::ITERATIONS_MAX;
+
+pub(super) static ENVIRONMENT: LazyLock<Arc<Env>> =
+    LazyLock::new(|| Arc::new(environment().expect("no function is declared twice")));
+
+/// The functions that an error suggests for a misspelt one.
+pub(super) const SUGGESTED: [&str; 11] = [
+    "unixSeconds",
+    "unixMillis",
+    "timestamp",
+    "double",
+    "int",
+    "string",
+    "size",
+    "contains",
+    "startsWith",
+    "endsWith",
+    "matches",
+];
+
+const ARITHMETIC: [&str; 5] = [op::ADD, op::SUBSTRACT, op::MULTIPLY, op::DIVIDE, op::MODULO];
+const COMPARISONS: [&str; 6] = [op::EQUALS, op::NOT_EQUALS, op::LESS, op::LESS_EQUALS, op::GREATER, op::GREATER_EQUALS];
+
+type Outcome<'b, 'v> = Result<CowVal<'b, 'v>, ExecutionError>;
+
+/// The function that stands for an operator.
+pub(super) fn replacement(operator: &str) -> Option<String> {
+    (ARITHMETIC.contains(&operator) || COMPARISONS.contains(&operator)).then(|| format!("@{operator}"))
+}
+
+fn environment() -> Result<Env, DeclarationError> {
+    let mut env = Env::stdlib();
+    env.set_options(RuntimeOptions::default().with_max_iterations(ITERATIONS_MAX));
+    for extension in [extensions::strings, extensions::math, extensions::encoders] {
+        env.add_extension(extension)?;
+    }
+    for (name, per_second) in [("unixSeconds", 1), ("unixMillis", 1_000)] {
+        env.add_overload_with(name, name, vec![DYN_TYPE], move |arguments| {
+            timestamp(name, &arguments, |number| time::of_unix(number, per_second))
+        })?;
+    }
+    env.add_overload_with("timestamp", "double_to_timestamp", vec![DOUBLE_TYPE], |arguments| {
+        timestamp("timestamp", &arguments, time::of_number)
+    })?;
+    for operator in ARITHMETIC.into_iter().chain(COMPARISONS) {
+        let name = format!("@{operator}");
+        env.add_overload_with(&name, &name, vec![DYN_TYPE, DYN_TYPE], move |operands| apply(operator, &operands))?;
+    }
+    Ok(env)
+}
+
+fn timestamp<'b, 'v>(
+    function: &str,
+    arguments: &[CowVal<'b, 'v>],
+    convert: impl Fn(f64) -> Option<DateTime<Utc>>,
+) -> Outcome<'b, 'v> {
+    let at = arguments.first().and_then(|argument| as_number(argument.as_ref())).and_then(convert);
+    let at =
+        at.ok_or_else(|| ExecutionError::function_error(function, "this is no number of a time up to the year 9999"))?;
+    Ok(CowVal::owned(CelTimestamp::from(at.fixed_offset())))
+}
+
+fn apply<'b, 'v>(operator: &str, operands: &[CowVal<'b, 'v>]) -> Outcome<'b, 'v> {
+    let [left, right] = operands else { return Err(ExecutionError::invalid_argument_count(2, operands.len())) };
+    let (left, right) = (left.as_ref(), right.as_ref());
+    let types = [left, right].map(|operand| operand.get_type().name());
+    let unfit = || {
+        ExecutionError::function_error(operator.trim_matches('_'), format!("it takes no {} and {}", types[0], types[1]))
+    };
+    // Two integers keep all their digits, and two texts are joined.
+    let are_numbers = types[0] != types[1] || types[0] == DOUBLE_TYPE.name();
+    let numbers = as_number(left).zip(as_number(right)).filter(|_| are_numbers);
+    if COMPARISONS.contains(&operator) {
+        let order = match numbers {
+            Some((left, right)) => left.partial_cmp(&right),
+            None if [op::EQUALS, op::NOT_EQUALS].contains(&operator) => left.equals(right).then_some(Ordering::Equal),
+            None => Some(left.as_comparer().and_then(|left| left.compare(right).ok()).ok_or_else(unfit)?),
+        };
+        return Ok(CowVal::owned(CelBool::from(satisfies(operator, order))));
+    }
+    let result = match (operator, numbers) {
+        (_, Some((left, right))) => return Ok(CowVal::owned(CelDouble::from(calculate(operator, left, right)))),
+        (op::ADD, None) => left.as_adder().map(|left| left.add(right)),
+        (op::SUBSTRACT, None) => left.as_subtractor().map(|left| left.sub(right)),
+        (op::MULTIPLY, None) => left.as_multiplier().map(|left| left.mul(right)),
+        (op::DIVIDE, None) => left.as_divider().map(|left| left.div(right)),
+        (_, None) => left.as_modder().map(|left| left.modulo(right)),
+    };
+    Ok(CowVal::Owned(result.ok_or_else(unfit)??.into_owned()))
+}
+
+fn satisfies(comparison: &str, order: Option<Ordering>) -> bool {
+    match comparison {
+        op::EQUALS => order.is_some_and(Ordering::is_eq),
+        op::NOT_EQUALS => order.is_none_or(Ordering::is_ne),
+        op::LESS => order.is_some_and(Ordering::is_lt),
+        op::LESS_EQUALS => order.is_some_and(Ordering::is_le),
+        op::GREATER => order.is_some_and(Ordering::is_gt),
+        _ => order.is_some_and(Ordering::is_ge),
+    }
+}
+
+fn calculate(operator: &str, left: f64, right: f64) -> f64 {
+    match operator {
+        op::ADD => left + right,
+        op::SUBSTRACT => left - right,
+        op::MULTIPLY => left * right,
+        op::DIVIDE => left / right,
+        _ => left % right,
+    }
+}
+
+fn as_number(value: &dyn Val) -> Option<f64> {
+    (value.downcast_ref::<CelDouble>().map(|number| *number.inner()))
+        .or_else(|| value.downcast_ref::<CelInt>().map(|number| *number.inner() as f64))
+        .or_else(|| value.downcast_ref::<CelUInt>().map(|number| *number.inner() as f64))
+        .or_else(|| Some(number_in(value.downcast_ref::<CelString<'_>>()?.inner())?.1))
+}

@@ -1,0 +1,75 @@
+//! What an expression gives. It borrows from the message, and keeps numbers as they were written, so that none loses a digit.
+
+use std::borrow::Cow;
+use std::fmt;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use chrono::{DateTime, Utc};
+
+use super::{json, time};
+use crate::limits::QUOTED_BYTES_MAX;
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Value<'a> {
+    Null,
+    Bool(bool),
+    /// As JSON writes it, or `NaN`, `inf` or `-inf`.
+    Number(Cow<'a, str>),
+    Text(Cow<'a, str>),
+    /// The variable `text`, which unlike other texts may be a whole JSON document.
+    Document(&'a str),
+    Bytes(Cow<'a, [u8]>),
+    Time(DateTime<Utc>),
+    /// An array or an object.
+    Json(Cow<'a, str>),
+}
+
+impl Value<'_> {
+    pub(super) fn number(number: impl ToString) -> Value<'static> {
+        Value::Number(number.to_string().into())
+    }
+
+    /// As JSON. Bytes are in Base64, and a time is in RFC 3339.
+    pub(crate) fn to_json(&self) -> Cow<'_, str> {
+        match self {
+            Value::Null => "null".into(),
+            Value::Bool(truth) => if *truth { "true" } else { "false" }.into(),
+            Value::Number(text) if !text.ends_with(|last: char| last.is_ascii_digit()) => json::string(text).into(),
+            Value::Number(text) | Value::Json(text) => text.as_ref().into(),
+            Value::Text(text) => json::string(text).into(),
+            Value::Document(text) => json::string(text).into(),
+            Value::Bytes(bytes) => json::string(&STANDARD.encode(bytes)).into(),
+            Value::Time(at) => json::string(&time::to_text(*at)).into(),
+        }
+    }
+}
+
+/// The beginning of the value, for a reason.
+impl fmt::Display for Value<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Value::Text(text) => f.write_str(&quoted(text)),
+            Value::Document(text) => f.write_str(&quoted(text)),
+            Value::Bytes(bytes) => write!(f, "a value of {} bytes", bytes.len()),
+            other => f.write_str(&beginning(&other.to_json())),
+        }
+    }
+}
+
+/// The beginning of a text in quotes, for a reason.
+pub(crate) fn quoted(text: &str) -> String {
+    format!("{:?}", beginning(text))
+}
+
+fn beginning(text: &str) -> String {
+    let end = text.floor_char_boundary(QUOTED_BYTES_MAX);
+    format!("{}{}", &text[..end], if end < text.len() { "..." } else { "" })
+}
+
+/// The number in a text, also in one with spaces or quotes around it, as it was written and as a double.
+pub(crate) fn number_in(text: &str) -> Option<(&str, f64)> {
+    let text = text.trim();
+    let text = text.strip_prefix('"').and_then(|text| text.strip_suffix('"')).map_or(text, str::trim);
+    Some((text, text.parse().ok()?))
+}

@@ -1,0 +1,57 @@
+use mqtt_pages::Entry;
+
+use super::*;
+
+fn place(history: u64, offset: u64) -> Id {
+    Id { history, partition: 0, offset }
+}
+
+fn page(history: u64, offsets: std::ops::Range<u64>) -> Page<'static> {
+    let entries = offsets.clone().map(|offset| Entry { place: place(history, offset), ..Entry::default() }).collect();
+    Page { sought_at_ms: 0, committed: 0, next: offsets.end, end: 1000, entries }
+}
+
+/// The offsets that are new to the position.
+fn pass(position: &mut Position, mut page: Page<'_>) -> Vec<u64> {
+    position.pass(&mut page);
+    page.entries.iter().map(|entry| entry.place.offset).collect()
+}
+
+#[test]
+fn what_is_written_is_skipped_and_does_not_take_the_position_back() {
+    let mut position = Position::default();
+    assert_eq!(pass(&mut position, page(1, 0..4)), [0, 1, 2, 3]);
+    assert_eq!((pass(&mut position, page(1, 0..2)), position.next), (vec![], 4));
+    assert_eq!((pass(&mut position, page(1, 2..6)), position.next), (vec![4, 5], 6));
+}
+
+#[test]
+fn a_restored_broker_repeats_its_old_history_and_reuses_offsets_in_a_new_one() {
+    let mut position = Position::default();
+    pass(&mut position, page(1, 0..10));
+    assert_eq!((pass(&mut position, Page { end: 5, ..page(1, 3..5) }), position.next), (vec![], 5));
+    assert_eq!((pass(&mut position, page(2, 5..7)), position.next), (vec![5, 6], 7));
+    assert_eq!(pass(&mut position, page(1, 3..5)), [0; 0]);
+}
+
+#[test]
+fn only_a_later_seek_brings_messages_again() {
+    let mut position = Position::default();
+    pass(&mut position, page(1, 0..3));
+    position.reject(place(1, 1), "bad".into());
+    assert_eq!(pass(&mut position, Page { sought_at_ms: 5, ..page(1, 1..3) }), [1, 2]);
+    assert_eq!(position.rejection(place(1, 1)), None);
+    assert_eq!(pass(&mut position, Page { sought_at_ms: 5, ..page(1, 1..3) }), [0; 0]);
+    assert_eq!(pass(&mut position, page(1, 0..3)), [0; 0], "a broker that is restored to before the seek");
+}
+
+#[test]
+fn histories_and_committed_rejections_are_bounded() {
+    let mut position = Position::default();
+    pass(&mut position, page(0, 0..900));
+    (0..900).for_each(|offset| position.reject(place(0, offset), "bad".into()));
+    pass(&mut position, Page { committed: 500, ..page(0, 900..901) });
+    assert_eq!(position.rejected.keys().next(), Some(&(500 - COMMITTED_REJECTIONS_MAX as u64, 0)));
+    (1..=HISTORIES_MAX as u64).for_each(|history| drop(pass(&mut position, page(history, 0..1))));
+    assert_eq!((position.histories.len(), position.rejected.len()), (HISTORIES_MAX, 0));
+}

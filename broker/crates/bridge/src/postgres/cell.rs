@@ -1,0 +1,162 @@
+//! A value as the input of a column's type. The server converts the text; this only mends what devices send, and refuses early what the
+//! server would refuse or would have to guess.
+
+use std::borrow::Cow;
+
+use crate::mapping::{Value, json, number_in, text_of, time};
+
+/// The types that take more than their own text.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Kind {
+    Integer,
+    Number,
+    Bool,
+    Time,
+    Json,
+    Bytes,
+    Array(Box<Kind>),
+    /// Every other type.
+    Text,
+}
+
+impl Kind {
+    pub(super) fn of(type_name: &str) -> Kind {
+        match type_name {
+            "smallint" | "integer" | "bigint" => Kind::Integer,
+            "real" | "double precision" | "numeric" => Kind::Number,
+            "boolean" => Kind::Bool,
+            "timestamp with time zone" | "timestamp without time zone" | "date" => Kind::Time,
+            "json" | "jsonb" => Kind::Json,
+            "bytea" => Kind::Bytes,
+            other => other.strip_suffix("[]").map_or(Kind::Text, |element| Kind::Array(Kind::of(element).into())),
+        }
+    }
+
+    /// The bytes for a column of [`Kind::Bytes`], and the text for all others. `None` is NULL.
+    pub(super) fn input<'v>(&self, value: &'v Value<'_>) -> Result<Option<Cow<'v, [u8]>>, String> {
+        let text = match (self, value) {
+            (_, Value::Null) => return Ok(None),
+            (Kind::Bytes, Value::Bytes(bytes)) => return Ok(Some(bytes.as_ref().into())),
+            (_, Value::Bytes(bytes)) => {
+                let text = text_of(bytes).ok_or("the bytes are not text in UTF-8; use a column of type bytea")?;
+                self.text(&Value::Document(&text))?.into_owned().into()
+            }
+            _ => self.text(value)?,
+        };
+        if *self != Kind::Bytes && text.contains('\0') {
+            return Err("the text has a NUL character, which PostgreSQL only stores in bytea".to_owned());
+        }
+        Ok(Some(match text {
+            Cow::Borrowed(text) => text.as_bytes().into(),
+            Cow::Owned(text) => text.into_bytes().into(),
+        }))
+    }
+
+    fn text<'v>(&self, value: &'v Value<'_>) -> Result<Cow<'v, str>, String> {
+        let written = match value {
+            Value::Text(text) | Value::Number(text) => Some(text.as_ref()),
+            Value::Document(text) => Some(*text),
+            _ => None,
+        };
+        let unfit = |what: &str| format!("{value} is no {what}");
+        Ok(match (self, value) {
+            (Kind::Integer | Kind::Number, Value::Bool(truth)) => if *truth { "1" } else { "0" }.into(),
+            (Kind::Number, _) => written.and_then(number_in).ok_or_else(|| unfit("number"))?.0.into(),
+            (Kind::Integer, _) => match written.and_then(number_in) {
+                Some((text, _)) if text.parse::<i64>().is_ok() => text.into(),
+                Some((_, number)) if number.fract() == 0.0 => number.to_string().into(),
+                _ => return Err(unfit("whole number")),
+            },
+            (Kind::Bool, Value::Document(text)) => text.trim().trim_matches('"').into(),
+            (Kind::Json, Value::Document(text)) => json::checked(text).map_or_else(|_| value.to_json(), Cow::from),
+            (Kind::Json, _) => value.to_json(),
+            (_, Value::Time(at)) => time::to_text(*at).into(),
+            (Kind::Time, _) => {
+                let at = written
+                    .and_then(time::of_text)
+                    .ok_or_else(|| unfit("time in seconds, milliseconds or RFC 3339"))?;
+                time::to_text(at).into()
+            }
+            (Kind::Array(element), Value::Json(text)) if text.starts_with('[') => element.array(text)?.into(),
+            _ => written.map_or_else(|| value.to_json(), Cow::from),
+        })
+    }
+
+    /// A JSON array as the literal of an array of this kind.
+    fn array(&self, text: &str) -> Result<String, String> {
+        let literal = |(_, member)| match json::value(member)? {
+            Value::Null => Ok("NULL".to_owned()),
+            value => Ok(format!("\"{}\"", self.text(&value)?.replace('\\', "\\\\").replace('"', "\\\""))),
+        };
+        let elements = json::members(text)?.into_iter().map(literal).collect::<Result<Vec<_>, String>>()?;
+        Ok(format!("{{{}}}", elements.join(",")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn input(type_name: &str, value: &Value<'_>) -> Result<String, String> {
+        let input = Kind::of(type_name).input(value)?;
+        Ok(input.map_or("NULL".to_owned(), |bytes| String::from_utf8_lossy(&bytes).into_owned()))
+    }
+
+    #[test]
+    fn json_becomes_the_input_of_its_column() {
+        const NOON: &str = "2026-01-02T12:00:00Z";
+        for (type_name, json, expected) in [
+            ("double precision", r#"" 21.5""#, "21.5"),
+            ("numeric", "0.12345678901234567890123", "0.12345678901234567890123"),
+            ("bigint", "9007199254740993", "9007199254740993"),
+            ("integer", "21.0", "21"),
+            ("integer", "1e3", "1000"),
+            ("smallint", "true", "1"),
+            ("integer", "null", "NULL"),
+            ("timestamp with time zone", "1767355200", NOON),
+            ("timestamp with time zone", "1767355200.25", "2026-01-02T12:00:00.250Z"),
+            ("timestamp with time zone", r#""1767355200000""#, NOON),
+            ("timestamp with time zone", "1767355200000000", NOON),
+            ("timestamp with time zone", "1767355200000000000", NOON),
+            ("timestamp without time zone", r#""2026-01-02T13:00:00+01:00""#, NOON),
+            ("timestamp with time zone", r#""2026-01-02T13:00:00+0100""#, NOON),
+            ("timestamp with time zone", r#""2026-01-02 12:00:00""#, NOON),
+            ("date", r#""2026-01-02""#, "2026-01-02T00:00:00Z"),
+            ("text", r#"{"a": 1}"#, r#"{"a": 1}"#),
+            ("text", r#""a\"b""#, "a\"b"),
+            ("jsonb", r#""21""#, r#""21""#),
+            ("text[]", r#"["a\"},b",null,1]"#, r#"{"a\"},b",NULL,"1"}"#),
+        ] {
+            assert_eq!(input(type_name, &json::value(json).unwrap()).as_deref(), Ok(expected), "{json} as {type_name}");
+        }
+    }
+
+    #[test]
+    fn a_whole_payload_is_read_for_its_column() {
+        for (type_name, payload, expected) in [
+            ("real", &b"\xef\xbb\xbf\"21.5\"\r\n\0"[..], "21.5"),
+            ("jsonb", b"{\"a\":1}\0", "{\"a\":1}"),
+            ("jsonb", b"ON", "\"ON\""),
+            ("bytea", b"a\0", "a\0"),
+        ] {
+            assert_eq!(input(type_name, &Value::Bytes(payload.into())).as_deref(), Ok(expected));
+        }
+    }
+
+    #[test]
+    fn what_would_be_guessed_or_cut_is_refused() {
+        for (type_name, json, expected) in [
+            ("integer", "21.5", "21.5 is no whole number"),
+            ("real", r#""21,5""#, r#""21,5" is no number"#),
+            ("real", r#""""#, r#""" is no number"#),
+            ("date", r#""01/02/2026""#, "is no time"),
+            ("date", r#""01-02-26""#, "is no time"),
+            ("date", r#""now""#, "is no time"),
+            ("date", "1e300", "is no time"),
+            ("text", r#""a\u0000b""#, "NUL"),
+        ] {
+            let error = input(type_name, &json::value(json).unwrap()).unwrap_err();
+            assert!(error.contains(expected), "{json} as {type_name}: {error}");
+        }
+    }
+}

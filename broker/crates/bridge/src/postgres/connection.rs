@@ -1,0 +1,154 @@
+//! One connection: transactions with the bridge's settings, a timeout on every answer, and the meaning of errors.
+
+use std::cell::Cell;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use futures_util::future::join3;
+use mqtt_postgres::socket::Driver;
+use mqtt_postgres::{Login, commit_durably, words};
+use tokio::time::timeout;
+use tokio_postgres::error::SqlState;
+use tokio_postgres::types::{ToSql, Type};
+use tokio_postgres::{Client, Row};
+
+use crate::limits::{
+    ANSWER_TIMEOUT, DATABASE_BUFFER_BYTES_MAX, DATABASE_BYTES_PER_SECOND_MIN, LOCK_TIMEOUT, STATEMENT_TIMEOUT,
+    TRANSACTION_IDLE_TIMEOUT,
+};
+use crate::target::Failure;
+
+/// Held while a table is created, since readers and bridges start together.
+const CREATION_LOCK: i64 = 0x6d71_7474_6272_6467;
+
+/// Begins a transaction. A deferred constraint would fail at the commit, where nothing tells which row has broken it.
+pub(super) static BEGIN: LazyLock<String> = LazyLock::new(|| {
+    let [idle_ms, lock_ms, statement_ms] =
+        [TRANSACTION_IDLE_TIMEOUT, LOCK_TIMEOUT, STATEMENT_TIMEOUT].map(|limit| limit.as_millis());
+    format!(
+        "BEGIN ISOLATION LEVEL READ COMMITTED; SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL idle_in_transaction_session_timeout TO {idle_ms};
+         SET LOCAL lock_timeout TO {lock_ms}; SET LOCAL statement_timeout TO {statement_ms}; {}",
+        commit_durably(true)
+    )
+});
+
+/// A parameter of a statement.
+pub(super) type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
+
+pub(super) struct Connection {
+    client: Client,
+    /// Bytes of the parameters of the statement that is sent next, if they are many.
+    next_bytes: Cell<usize>,
+    has_large_buffers: Cell<bool>,
+    _driver: Driver,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Error {
+    #[error("{}", words(.0))]
+    Database(#[from] tokio_postgres::Error),
+    #[error("no answer within {} seconds", .0.as_secs())]
+    Late(Duration),
+}
+
+impl Connection {
+    /// Refuses a server that takes no writes, so that the next host of the URL is tried.
+    pub(super) async fn examine(Login { client, driver, .. }: Login) -> Result<Connection, mqtt_postgres::Error> {
+        let answer = client.query_typed_one("SELECT current_setting('transaction_read_only') = 'off'", &[]).await;
+        if !answer.and_then(|row| row.try_get(0)).map_err(mqtt_postgres::Error::of_login)? {
+            return Err(mqtt_postgres::Error::Away("the server does not allow writes".to_owned()));
+        }
+        Ok(Connection { client, next_bytes: Cell::new(0), has_large_buffers: Cell::new(false), _driver: driver })
+    }
+
+    pub(super) fn is_reusable(&self) -> bool {
+        !self.client.is_closed() && !self.has_large_buffers.get()
+    }
+
+    /// The next statement has parameters of this size, and gets the time to send them.
+    pub(super) fn expect_bytes(&self, bytes: usize) {
+        self.next_bytes.set(bytes);
+        self.has_large_buffers.set(self.has_large_buffers.get() || bytes > DATABASE_BUFFER_BYTES_MAX);
+    }
+
+    /// Runs a statement in a transaction of its own, in one round trip.
+    pub(super) async fn transaction(&self, statement: &str, parameters: &[Parameter<'_>]) -> Result<Vec<Row>, Error> {
+        // Requests are sent in the order in which they are first polled. After an error, COMMIT rolls back.
+        let Connection { client, .. } = self;
+        let all = join3(
+            client.batch_execute(&BEGIN),
+            client.query_typed(statement, parameters),
+            client.batch_execute("COMMIT"),
+        );
+        let (begun, rows, committed) = self.within(all).await?;
+        Ok(begun.and(rows).and_then(|rows| committed.map(|()| rows))?)
+    }
+
+    /// Runs commands, and then a statement, in one round trip.
+    pub(super) async fn query_after(
+        &self,
+        commands: &str,
+        statement: &str,
+        parameters: &[Parameter<'_>],
+    ) -> Result<Vec<Row>, Error> {
+        let both = futures_util::future::join(
+            self.client.batch_execute(commands),
+            self.client.query_typed(statement, parameters),
+        );
+        let (done, rows) = self.within(both).await?;
+        Ok(done.and(rows)?)
+    }
+
+    pub(super) async fn execute(&self, commands: &str) -> Result<(), Error> {
+        Ok(self.within(self.client.batch_execute(commands)).await??)
+    }
+
+    /// Runs a `CREATE TABLE IF NOT EXISTS`.
+    pub(super) async fn create(&self, statement: &str) -> Result<(), Failure> {
+        let created = self
+            .execute(&format!("{}; SELECT pg_advisory_xact_lock({CREATION_LOCK}); {statement}; COMMIT", *BEGIN))
+            .await;
+        let statement = statement.split_whitespace().collect::<Vec<_>>().join(" ");
+        created
+            .map_err(|error| Failure::Unavailable(format!("{error}; let the user create tables, or run: {statement}")))
+    }
+
+    async fn within<T>(&self, work: impl Future<Output = T>) -> Result<T, Error> {
+        let limit =
+            ANSWER_TIMEOUT + Duration::from_secs((self.next_bytes.take() / DATABASE_BYTES_PER_SECOND_MIN) as u64);
+        timeout(limit, work).await.map_err(|_| Error::Late(limit))
+    }
+}
+
+impl Error {
+    /// The server's words, if a row's content has caused the error.
+    pub(super) fn of_content(&self) -> Option<&str> {
+        let Error::Database(error) = self else { return None };
+        let error = error.as_db_error()?;
+        let is_content = match error.code().code() {
+            // A sequence has run out.
+            "2200H" => false,
+            // A value is too large for an index or nested too deeply; a view's check; RAISE and ASSERT in a trigger.
+            "54000" | "54001" | "44000" | "P0001" | "P0002" | "P0003" | "P0004" => true,
+            // Data exceptions and integrity constraints.
+            code => code.starts_with("22") || code.starts_with("23"),
+        };
+        is_content.then(|| error.message())
+    }
+
+    pub(super) fn is_statement_timeout(&self) -> bool {
+        matches!(self, Error::Database(error) if error.code() == Some(&SqlState::QUERY_CANCELED))
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
+        Failure::Unavailable(error.to_string())
+    }
+}
+
+impl From<tokio_postgres::Error> for Failure {
+    fn from(error: tokio_postgres::Error) -> Failure {
+        Error::from(error).into()
+    }
+}

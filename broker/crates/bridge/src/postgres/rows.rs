@@ -1,0 +1,221 @@
+//! Messages as rows. They travel as one array for each column, in parameters, so no topic or payload is ever part of a statement.
+
+use std::error::Error;
+use std::ops::Range;
+
+use bytes::{BufMut as _, BytesMut};
+use tokio_postgres::types::{IsNull, ToSql, Type, to_sql_checked};
+
+use super::cell::Kind;
+use super::names::{TableName, quote};
+use super::table::{Column, Table};
+use crate::mapping::{Expression, Message, Value, json};
+use crate::target::Failure;
+
+/// The table that the bridge creates, without the payload: the name, the type and the expression of each column.
+const ENVELOPE: [(&str, &str, &str); 9] = [
+    ("id", "text NOT NULL", "id"),
+    ("time", "timestamptz NOT NULL", "time"),
+    ("topic", "text NOT NULL", "topic"),
+    ("client_id", "text NOT NULL", "clientId"),
+    ("user_name", "text", "user"),
+    ("qos", "smallint NOT NULL", "qos"),
+    ("retain", "boolean NOT NULL", "retain"),
+    ("content_type", "text", "contentType"),
+    ("properties", "jsonb NOT NULL", "properties"),
+];
+
+/// What each column gets.
+pub(super) struct Mapping(Vec<(String, Source)>);
+
+enum Source {
+    Expression(Expression),
+    /// The payload as text, if PostgreSQL can store that.
+    Text,
+    /// The payload, unless that text has all of its bytes.
+    Bytes,
+}
+
+/// The rows of a batch.
+pub(super) struct Rows<'a> {
+    mapping: &'a Mapping,
+    columns: &'a [Column],
+    cells: Vec<Cells>,
+    count: usize,
+}
+
+/// The cells of one column, as the elements of an array in the binary format.
+#[derive(Clone)]
+struct Cells {
+    bytes: Vec<u8>,
+    /// Where each begins, and where the last ends.
+    bounds: Vec<usize>,
+}
+
+/// Some of those cells as a parameter.
+#[derive(Debug)]
+pub(super) struct Array<'a> {
+    pub elements: &'a [u8],
+    count: usize,
+    is_binary: bool,
+}
+
+impl Mapping {
+    pub(super) fn of(columns: Vec<(String, Expression)>) -> Mapping {
+        Mapping(columns.into_iter().map(|(name, expression)| (name, Source::Expression(expression))).collect())
+    }
+
+    /// The columns of the table that the bridge creates.
+    pub(super) fn whole_message() -> Mapping {
+        let compile =
+            |(name, _, source): (&str, _, _)| (name.to_owned(), Expression::compile(source).expect("a variable"));
+        let mut mapping = Mapping::of(ENVELOPE.map(compile).into());
+        mapping.0.extend([("payload".to_owned(), Source::Text), ("payload_bytes".to_owned(), Source::Bytes)]);
+        mapping
+    }
+
+    pub(super) fn is_whole_message(&self) -> bool {
+        matches!(self.0.last(), Some((_, Source::Bytes)))
+    }
+
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|(name, _)| name.as_str())
+    }
+
+    /// The statement that creates the table. The types of a user's columns are not for the bridge to guess.
+    pub(super) fn creation(&self, name: &TableName) -> Result<String, Failure> {
+        if !self.is_whole_message() {
+            let remedy = "create it, or remove to.postgres.columns to get a table that takes any message";
+            return Err(Failure::Unavailable(format!("the table {name} does not exist; {remedy}")));
+        }
+        let envelope = ENVELOPE.map(|(name, type_name, _)| format!("{name} {type_name}")).join(", ");
+        Ok(format!(
+            "CREATE TABLE IF NOT EXISTS {} ({envelope}, payload text, payload_bytes bytea)",
+            name.spellings()[0]
+        ))
+    }
+
+    /// The row as JSON, with the values that these columns would be given.
+    pub(super) fn preview(&self, columns: Option<&[Column]>, message: &Message<'_>) -> Result<String, String> {
+        let show = |index: usize, source: &Source| {
+            let value = source.evaluate(message)?;
+            let Some(column) = columns.and_then(|columns| columns.get(index)) else {
+                return Ok(value.to_json().into_owned());
+            };
+            let Some(input) = input(column, &value)? else { return Ok("null".to_owned()) };
+            let text = String::from_utf8_lossy(&input);
+            Ok(match column.kind {
+                Kind::Bytes => value.to_json().into_owned(),
+                Kind::Integer | Kind::Number | Kind::Bool | Kind::Json if json::checked(&text).is_ok() => {
+                    text.into_owned()
+                }
+                _ => json::string(&text),
+            })
+        };
+        let members = self.0.iter().enumerate().map(|(index, (name, source))| {
+            show(index, source).map(|shown| (name, shown)).map_err(|error: String| format!("column {name}: {error}"))
+        });
+        Ok(json::object(members.collect::<Result<Vec<_>, _>>()?))
+    }
+}
+
+impl Source {
+    fn evaluate<'a>(&self, message: &Message<'a>) -> Result<Value<'a>, String> {
+        let text = || message.text().ok().filter(|text| !text.contains('\0'));
+        Ok(match self {
+            Source::Expression(expression) => expression.evaluate(message)?,
+            Source::Text => text().map_or(Value::Null, Value::Document),
+            Source::Bytes if text().is_some_and(|text| text.as_bytes() == message.entry.payload) => Value::Null,
+            Source::Bytes => Value::Bytes(message.entry.payload.into()),
+        })
+    }
+}
+
+fn input<'v>(column: &Column, value: &'v Value<'_>) -> Result<Option<std::borrow::Cow<'v, [u8]>>, String> {
+    match column.kind.input(value)? {
+        None if column.needs_value => Err("the value is missing or null, and the column is NOT NULL".to_owned()),
+        input => Ok(input),
+    }
+}
+
+impl<'a> Rows<'a> {
+    pub(super) fn new(mapping: &'a Mapping, columns: &'a [Column]) -> Rows<'a> {
+        Rows { mapping, columns, cells: vec![Cells { bytes: Vec::new(), bounds: vec![0] }; columns.len()], count: 0 }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.count
+    }
+
+    /// Adds the row of a message, or nothing.
+    pub(super) fn push(&mut self, message: &Message<'_>) -> Result<(), String> {
+        let mut all = self.mapping.0.iter().zip(self.columns).zip(&mut self.cells);
+        let pushed = all.try_for_each(|(((name, source), column), cells)| {
+            let pushed = source
+                .evaluate(message)
+                .and_then(|value| input(column, &value).map(|input| cells.push(input.as_deref())));
+            pushed.map_err(|error| format!("column {name}: {error}"))
+        });
+        self.count += usize::from(pushed.is_ok());
+        for cells in &mut self.cells {
+            cells.bounds.truncate(self.count + 1);
+            cells.bytes.truncate(cells.bounds[self.count]);
+        }
+        pushed
+    }
+
+    /// The parameters of [`insertion`] for some of the rows.
+    pub(super) fn arrays(&self, rows: Range<usize>) -> Vec<Array<'_>> {
+        let arrays = self.cells.iter().zip(self.columns).map(|(cells, column)| Array {
+            elements: &cells.bytes[cells.bounds[rows.start]..cells.bounds[rows.end]],
+            count: rows.len(),
+            is_binary: column.kind == Kind::Bytes,
+        });
+        arrays.collect()
+    }
+}
+
+/// The statement that inserts rows in their order. Its parameters follow so many others.
+pub(super) fn insertion(table: &Table, parameters_before: usize) -> String {
+    let list = |part: &dyn Fn(usize, &Column) -> String| {
+        table.columns.iter().enumerate().map(|(index, column)| part(index, column)).collect::<Vec<_>>().join(", ")
+    };
+    // In the select list, the arrays are read side by side and are not stored first.
+    format!(
+        "INSERT INTO {} ({}) SELECT {} FROM (SELECT {}) AS messages",
+        table.beside(&table.name),
+        list(&|_, column| quote(&column.name)),
+        list(&|index, column| format!("c{index}::{}", column.type_name)),
+        list(&|index, _| format!("unnest(${}) AS c{index}", parameters_before + index + 1)),
+    )
+}
+
+impl Cells {
+    fn push(&mut self, input: Option<&[u8]>) {
+        self.bytes.put_i32(input.map_or(-1, |input| input.len() as i32));
+        self.bytes.extend_from_slice(input.unwrap_or_default());
+        self.bounds.push(self.bytes.len());
+    }
+}
+
+impl Array<'_> {
+    pub(super) fn array_type(&self) -> Type {
+        if self.is_binary { Type::BYTEA_ARRAY } else { Type::TEXT_ARRAY }
+    }
+}
+
+impl ToSql for Array<'_> {
+    fn to_sql(&self, _: &Type, out: &mut BytesMut) -> Result<IsNull, Box<dyn Error + Sync + Send>> {
+        let element_type = if self.is_binary { Type::BYTEA } else { Type::TEXT };
+        // One dimension, which may have nulls; the type; the length; the first index.
+        [1, 1, element_type.oid(), self.count as u32, 1].into_iter().for_each(|field| out.put_u32(field));
+        out.extend_from_slice(self.elements);
+        Ok(IsNull::No)
+    }
+
+    fn accepts(_: &Type) -> bool {
+        true
+    }
+
+    to_sql_checked!();
+}

@@ -1,0 +1,141 @@
+//! A connection to the broker with its subscription to one partition, and the pages that are not acknowledged.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use mqtt_client::{Connection, Error, Event, Options, QoS, ReasonCode, Receipt, RefusedFilter};
+use mqtt_model::protocol::{Properties, PropertiesBuilder, PropertyValue};
+use mqtt_pages::{PARTITIONS_PROPERTY, Page, Partition, Resume};
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+use super::acknowledgement;
+use super::intake::Intake;
+use crate::config::Config;
+use crate::limits::{BROKER_TIMEOUT, PAGE_BYTES_MAX, PAGES_IN_FLIGHT_MAX};
+use crate::position::Position;
+
+pub(crate) struct Subscription {
+    /// The number of the queue's partitions.
+    pub partitions: u16,
+    connection: Connection,
+    intake: Intake,
+    pages: VecDeque<(Bytes, Receipt)>,
+    /// Why the connection has ended, until the caller is told.
+    failure: Option<Error>,
+}
+
+/// The code with which the broker has refused a subscription or ended a connection.
+pub(crate) fn reason_code(error: &anyhow::Error) -> Option<ReasonCode> {
+    match error.downcast_ref()? {
+        Error::Subscription(RefusedFilter { reason, .. }) => Some(reason.code),
+        Error::Disconnected(reason) if reason.code == ReasonCode::SESSION_TAKEN_OVER => Some(reason.code),
+        _ => None,
+    }
+}
+
+impl Subscription {
+    pub(crate) async fn open(
+        config: &Config,
+        client_id: String,
+        index: u16,
+        resume: Option<Resume>,
+        large_page: Arc<Semaphore>,
+    ) -> Result<Subscription> {
+        let (receive_maximum, packet_bytes_max) = (PAGES_IN_FLIGHT_MAX, PAGE_BYTES_MAX);
+        let options = Options { client_id, receive_maximum, packet_bytes_max, ..Options::default() };
+        let intake = Intake::new(large_page);
+        let mut connection = config.broker.connect(options, |stream| intake.throttle(stream)).await?;
+        let filter = Partition { queue: &config.queue, group: &config.group, index }.to_string();
+        let properties = resume.map(|resume| PropertiesBuilder::new().user(Resume::PROPERTY, &resume.value()));
+        let properties = properties.unwrap_or_default();
+        connection
+            .subscribe_with(&[mqtt_client::Subscription::new(filter, QoS::AtLeastOnce)], properties.properties())?;
+        let answer = timeout(BROKER_TIMEOUT, suback(&mut connection)).await;
+        let answer = answer.map_err(|_| Error::Late("SUBACK", BROKER_TIMEOUT))??;
+        let partitions = Properties::built(&answer).iter().find_map(|(_, value)| match value {
+            PropertyValue::Pair(PARTITIONS_PROPERTY, count) => count.parse().ok().filter(|count| *count > index),
+            _ => None,
+        });
+        let partitions = partitions.context("it has no pages; a bridge needs mqtt-broker with cluster version 5")?;
+        Ok(Subscription { partitions, connection, intake, pages: VecDeque::new(), failure: None })
+    }
+
+    /// The pages that are not acknowledged, with all that have arrived. Without any, it waits so long for one. It is cancel-safe.
+    pub(crate) async fn pages_within(&mut self, patience: Duration) -> Result<Vec<Bytes>> {
+        if let Some(failure) = self.failure.take() {
+            return Err(failure.into());
+        }
+        let first = async {
+            while self.pages.is_empty() {
+                self.receive().await?;
+            }
+            Ok::<(), Error>(())
+        };
+        timeout(patience, first).await.unwrap_or(Ok(()))?;
+        while let Some(received) = self.receive().now_or_never() {
+            if let Err(failure) = received {
+                self.failure = Some(failure);
+                break;
+            }
+        }
+        Ok(self.pages.iter().map(|(page, _)| page.clone()).collect())
+    }
+
+    /// Sends acknowledgements and receives further pages until `work` is done.
+    pub(super) async fn serve_during<R>(&mut self, mut work: impl Future<Output = R> + Unpin) -> R {
+        loop {
+            tokio::select! {
+                biased;
+                received = self.receive(), if self.failure.is_none() => self.failure = received.err(),
+                result = &mut work => return result,
+            }
+        }
+    }
+
+    /// Commits the first pages, with the rejections that the position has for them.
+    pub(super) fn acknowledge(&mut self, count: usize, position: &Position) -> Result<()> {
+        let bytes_max = self.connection.accepted().packet_bytes_max;
+        for (page, receipt) in self.pages.drain(..count) {
+            let properties = match position.rejected.is_empty() {
+                true => PropertiesBuilder::new(),
+                false => acknowledgement::properties(&Page::decode(&page)?, position, bytes_max)?,
+            };
+            self.connection.acknowledge_with(receipt, ReasonCode::SUCCESS, properties);
+            self.intake.release(page.len());
+        }
+        Ok(())
+    }
+
+    /// Sends the acknowledgements that wait, and leaves.
+    pub(crate) async fn disconnect(self) {
+        drop(self.pages);
+        self.intake.release(usize::MAX);
+        // What is not committed comes again, and is skipped.
+        let _ = self.connection.disconnect().await;
+    }
+
+    async fn receive(&mut self) -> Result<(), Error> {
+        match self.connection.next().await? {
+            Event::Message(message, receipt) => {
+                self.intake.hold(message.payload.len());
+                self.pages.push_back((message.payload, receipt));
+            }
+            _ => self.intake.hold(0),
+        }
+        Ok(())
+    }
+}
+
+/// The properties of the SUBACK.
+async fn suback(connection: &mut Connection) -> Result<Bytes, Error> {
+    loop {
+        if let Event::Subscribed { granted, properties, .. } = connection.next().await? {
+            return Ok(granted.map(|_| properties)?);
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! Publishes the bridge's status as a retained message, on a connection of its own. Its will says that the bridge has stopped.
+
+use std::rc::Rc;
+
+use anyhow::Result;
+use mqtt_admin_api::bridges::{STATUS_TOPIC_PREFIX, State, Status};
+use mqtt_client::{Connection, Event, Message, Options, PublishError, QoS, ReasonCode};
+use mqtt_model::protocol::{PropertiesBuilder, PropertyId};
+use tokio::time::{Instant, sleep, sleep_until};
+
+use crate::bridge::Bridge;
+use crate::limits::{BACKOFF, STATUS_INTERVAL_MIN, STOPPED_EXPIRY_SECONDS};
+use crate::target::Target;
+
+struct Publisher<T> {
+    bridge: Rc<Bridge<T>>,
+    failures: u32,
+    has_warned: bool,
+}
+
+/// Ends when the bridge stops. No failure here holds up a message.
+pub(crate) async fn publish(bridge: Rc<Bridge<impl Target>>) {
+    let mut publisher = Publisher { bridge: bridge.clone(), failures: 0, has_warned: false };
+    while let Err(error) = publisher.serve().await {
+        // The readers say if the broker is away or refuses the user.
+        let is_refused = error.downcast_ref().is_none_or(mqtt_client::Error::is_permanent);
+        if is_refused && bridge.health.status.borrow().state == State::Running {
+            publisher.warn(&format!("{error:#}"));
+        }
+        publisher.failures = publisher.failures.saturating_add(1);
+        if bridge.unless_stopping(sleep(BACKOFF.pause(publisher.failures))).await.is_none() {
+            return;
+        }
+    }
+}
+
+impl<T: Target> Publisher<T> {
+    async fn serve(&mut self) -> Result<()> {
+        let bridge = self.bridge.clone();
+        let client_id = format!("bridge-{}-status", bridge.config.name);
+        let options = Options { client_id, will: Some(self.message(true)), ..Options::default() };
+        let connecting = bridge.config.broker.connect(options, |stream| stream);
+        let Some(mut connection) = bridge.unless_stopping(connecting).await.transpose()? else { return Ok(()) };
+        let (mut changes, since) = (bridge.health.status.subscribe(), Instant::now());
+        let (mut is_stale, mut not_before) = (true, since);
+        loop {
+            tokio::select! {
+                () = bridge.stopping() => return self.take_leave(connection).await,
+                _ = changes.changed() => is_stale = true,
+                () = sleep_until(not_before), if is_stale => {
+                    connection.publish(self.message(false), false)?;
+                    (is_stale, not_before) = (false, Instant::now() + STATUS_INTERVAL_MIN);
+                }
+                event = connection.next() => match event? {
+                    Event::Published(_, Err(PublishError::Refused(reason))) if reason.code == ReasonCode::NOT_AUTHORIZED => {
+                        self.warn(&reason.to_string());
+                    }
+                    Event::Published(_, Err(_)) => (is_stale, not_before) = (true, Instant::now() + BACKOFF.max),
+                    _ if since.elapsed() >= BACKOFF.max => self.failures = 0,
+                    _ => {}
+                },
+            }
+        }
+    }
+
+    /// The token of a message says whether it is the last.
+    async fn take_leave(&self, mut connection: Connection<bool>) -> Result<()> {
+        connection.publish(self.message(true), true)?;
+        while !matches!(connection.next().await?, Event::Published(true, _)) {}
+        Ok(connection.disconnect().await?)
+    }
+
+    fn message(&self, has_stopped: bool) -> Message {
+        let Bridge { config, target, health, .. } = &*self.bridge;
+        let (queue, group, target) = (config.queue.clone(), config.group.clone(), target.description());
+        let mut status = Status { queue, group, target, ..health.status.borrow().clone() };
+        let mut properties = PropertiesBuilder::new();
+        if has_stopped {
+            (status.state, status.error) = (State::Stopped, None);
+            properties = properties.int(PropertyId::MessageExpiryInterval, STOPPED_EXPIRY_SECONDS);
+        }
+        let payload = serde_json::to_vec(&status).expect("a status has only texts and numbers");
+        let message = Message::new(format!("{STATUS_TOPIC_PREFIX}{}", config.name), payload, QoS::AtLeastOnce);
+        Message { retain: true, properties: properties.into_raw().into(), ..message }
+    }
+
+    fn warn(&mut self, why: &str) {
+        if !std::mem::replace(&mut self.has_warned, true) {
+            let name = &self.bridge.config.name;
+            tracing::warn!(
+                "the bridge works without a status: {why}; allow its user to publish on {STATUS_TOPIC_PREFIX}{name}"
+            );
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! What the bridge asks of the system into which it writes.
+
+use mqtt_pages::PageError;
+
+use crate::batch::Batch;
+use crate::mapping::Message;
+use crate::position::Position;
+
+/// A target. The readers of all partitions call it at the same time, each for its own.
+///
+/// An implementor must never:
+/// - wait without a limit, or repeat a write whose outcome it does not know. The reader begins again with [`Target::position`];
+/// - return success from `write` before everything is durable, or write a partition's messages out of order;
+/// - reject a message for anything but its content. An outage, a missing right or a missing table is a [`Failure`];
+/// - let a topic or a payload become anything but data, or put a secret into an error or a description.
+pub(crate) trait Target: 'static {
+    /// Whether it stores a position with the messages, which makes delivery exactly once. Without one, it gets the messages from the
+    /// group's position on, at least once, and `position` only tells whether it answers.
+    const STORES_POSITIONS: bool;
+
+    /// Where it is, for people.
+    fn description(&self) -> String;
+
+    /// Makes it ready for writing, and reads the position of a partition from its storage. `None`: it has nothing of that partition.
+    async fn position(&self, partition: u16) -> Result<Option<Position>, Failure>;
+
+    /// Writes what [`Batch::map`] hands out. One that stores positions does so atomically with `batch.after`, and only if it still has
+    /// `batch.before`. It must compare that also for a batch without messages.
+    async fn write(&self, batch: &mut Batch<'_>) -> Result<(), Failure>;
+
+    /// Finds what would keep it from writing, and changes nothing. Returns what it has found, for people.
+    async fn check(&self) -> Result<String, Failure>;
+
+    /// A function that shows what a message would become, or gives the reason of its dead letter. It changes nothing.
+    async fn preview(&self) -> impl Fn(&Message<'_>) -> Result<String, String>;
+}
+
+/// Why a target has not done what it was asked, or may not have.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Failure {
+    /// Its position or its form is not what the bridge knew: another bridge has written, or it was restored or altered.
+    #[error("{0}")]
+    Changed(&'static str),
+    /// It is away or wrong. The messages wait.
+    #[error("{0}")]
+    Unavailable(String),
+}
+
+impl Failure {
+    pub(crate) const MOVED: Failure = Failure::Changed("the target was restored, or another bridge has written to it");
+}
+
+impl From<PageError> for Failure {
+    fn from(error: PageError) -> Failure {
+        Failure::Unavailable(error.to_string())
+    }
+}

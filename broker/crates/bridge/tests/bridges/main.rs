@@ -1,0 +1,14 @@
+//! The bridge as a process, between a broker and a real PostgreSQL server on loopback.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+#![allow(clippy::disallowed_methods, reason = "processes live in real time")]
+
+mod scene;
+
+mod access;
+mod backlogs;
+mod commands;
+mod manual;
+mod outages;
+mod proof;
+mod rows;
