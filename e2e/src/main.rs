@@ -105,7 +105,7 @@ async fn start(place: Place, arguments: &Demo, progress: &Progress) -> Result<Cl
             cluster.prepare().await?;
             return cluster.up(None).await;
         }
-        let compiled = programs::compile(&[programs::BROKER, programs::OPERATOR]);
+        let compiled = programs::compile(&[programs::BROKER, programs::BRIDGE, programs::OPERATOR]);
         let (prepared, programs) = tokio::join!(cluster.prepare(), compiled);
         prepared?;
         cluster.up(Some(&programs?)).await

@@ -67,7 +67,7 @@ target_directory() {
 
 # What is shipped, compiled as the Dockerfiles do: without the flags of .cargo/config.toml, which tests alone need.
 compile_shipped() {
-  RUSTFLAGS='' cargo build --release --locked --no-default-features -p mqtt-broker -p mqtt-operator --manifest-path "$ROOT/Cargo.toml"
+  RUSTFLAGS='' cargo build --release --locked --no-default-features -p mqtt-broker -p mqtt-bridge -p mqtt-operator --manifest-path "$ROOT/Cargo.toml"
 }
 
 # fail WHAT REMEDY: the step that failed and what to do about it.

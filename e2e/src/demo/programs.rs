@@ -11,6 +11,8 @@ use crate::installation::root;
 
 /// The broker's program.
 pub const BROKER: &str = "mqtt-broker";
+/// The bridge's program, which is in the broker's image.
+pub const BRIDGE: &str = "mqtt-bridge";
 /// The operator's program.
 pub const OPERATOR: &str = "mqtt-operator";
 
