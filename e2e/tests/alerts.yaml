@@ -253,3 +253,15 @@ tests:
       - { expr: *firing, eval_time: 180m, exp_samples: [] }
       - { expr: *firing, eval_time: 190m, exp_samples: [{ labels: '{alertname="MqttBackupTooOld", namespace="a"}', value: 1 }] }
       - { expr: *firing, eval_time: 248m, exp_samples: [] }
+
+  - name: a bridge falls behind and catches up, beside a group of workers with old messages
+    interval: 1m
+    input_series:
+      - { series: 'mqtt_operator_leading{namespace="operator", pod="o-1"}', values: 1x30 }
+      - { series: 'mqtt_message_queue_bridge_running{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", queue="q", group="sql", bridge="b"}', values: 0x15 1x14 }
+      - { series: 'mqtt_message_queue_group_oldest_age_seconds{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-1", queue="q", group="sql", partition="1"}', values: 0+60x15 0x14 }
+      - { series: 'mqtt_message_queue_group_oldest_age_seconds{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-1", queue="q", group="workers", partition="1"}', values: 900x30 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 8m, exp_samples: [] }
+      - { expr: *firing, eval_time: 14m, exp_samples: [{ labels: '{alertname="MqttBridgeBehind", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }] }
+      - { expr: *firing, eval_time: 20m, exp_samples: [] }

@@ -13,6 +13,7 @@ mod backup_faults;
 mod backup_files;
 mod backup_s3;
 mod backup_sent;
+mod bridges;
 mod groups;
 mod long;
 mod members;

@@ -197,6 +197,16 @@ groups:
           summary: "group {{ $labels.group }} of queue {{ $labels.queue }} in {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} gives up messages"
           description: "They are in its dead-letter queue, or discarded if it has none. Mend the members, then redrive the dead letters."
           runbook_url: "$DOCS/operating/monitoring.html#mqttdeadletters"
+      - alert: MqttBridgeBehind
+        expr: |
+          max by (namespace, mqttbroker_dev_broker, queue, group) (mqtt_message_queue_group_oldest_age_seconds) > 300
+          and on (namespace, mqttbroker_dev_broker, queue, group) mqtt_message_queue_bridge_running
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "the bridge of queue {{ $labels.queue }} in {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} is {{ $value | humanizeDuration }} behind"
+          description: "Its messages wait in the queue. The console's page Bridges has the last error of its target."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttbridgebehind"
       - alert: MqttMessagesDropped
         expr: sum by (namespace, pod, reason) (rate(mqtt_broker_messages_dropped_total[5m])) > 1
         for: 10m

@@ -6,6 +6,37 @@ use serde::{Deserialize, Serialize};
 /// What the topic of a bridge's status begins with; its name follows.
 pub const STATUS_TOPIC_PREFIX: &str = "$bridges/";
 
+operations! {
+    /// The bridges that have reported their status, with the backlog of each.
+    ///
+    /// One that has stopped is listed for as long as its group exists.
+    list_bridges: GET "/bridges" {
+        answer: 200 BridgeList,
+    }
+}
+
+/// All bridges.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct BridgeList {
+    /// Ordered by name.
+    pub bridges: Vec<Bridge>,
+}
+
+/// A bridge, and the figures of its group.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Bridge {
+    /// The `name` of its configuration.
+    pub name: String,
+    /// What it has last reported.
+    #[serde(flatten)]
+    pub status: Status,
+    /// The messages that it has yet to write; null if its group is missing, or a partition does not answer.
+    pub backlog: Option<u64>,
+    /// The age of the oldest of these; also null without a backlog.
+    pub oldest_age_seconds: Option<u64>,
+}
+
 /// What a bridge says about itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]

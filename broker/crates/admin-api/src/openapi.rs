@@ -15,6 +15,7 @@ use crate::operation::BASE_PATH;
 const MODULES: &[fn(&mut Document)] = &[
     crate::backups::describe,
     crate::bans::describe,
+    crate::bridges::describe,
     crate::clients::describe,
     crate::cluster::describe,
     crate::message_queues::describe,

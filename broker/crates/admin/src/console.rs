@@ -32,6 +32,7 @@ const SCRIPTS: &[(&str, &str)] = files![
     "requests.js",
     "table.js",
     "pages/bans.js",
+    "pages/bridges.js",
     "pages/client.js",
     "pages/clients.js",
     "pages/events.js",

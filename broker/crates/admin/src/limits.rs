@@ -53,6 +53,8 @@ pub const QUEUE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub const QUEUE_ANSWER_BYTES_MAX: usize = 1 << 20;
 /// How long `/metrics` waits for the figures of message queues before it leaves them out.
 pub const QUEUE_METRICS_WAIT: Duration = Duration::from_secs(1);
+/// Bytes of the status of a bridge. A larger retained message on its topic is not read.
+pub(crate) const BRIDGE_STATUS_BYTES_MAX: usize = 16 << 10;
 /// A node is unhealthy if its cluster thread has not run for this long.
 pub const HEARTBEAT_SILENCE_MAX: Duration = Duration::from_secs(30);
 

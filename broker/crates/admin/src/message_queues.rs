@@ -2,6 +2,7 @@
 //! modules ask all of them and merge the answers.
 
 mod access;
+pub(super) mod bridges;
 pub(super) mod changes;
 mod declaration;
 mod description;

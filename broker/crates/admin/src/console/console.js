@@ -7,6 +7,7 @@ import { byId, h, plain } from "./dom.js";
 import { placeHealth, watchHealth } from "./health.js";
 import { leavePage, refreshPage } from "./live.js";
 import { bansPage } from "./pages/bans.js";
+import { bridgesPage } from "./pages/bridges.js";
 import { clientPage } from "./pages/client.js";
 import { clientsPage } from "./pages/clients.js";
 import { eventsPage } from "./pages/events.js";
@@ -39,6 +40,7 @@ const PAGES = {
   "message-queues": messageQueuesPage,
   "message-queue": messageQueuePage,
   groups: groupsPage,
+  bridges: bridgesPage,
   publish: publishPage,
   trace: tracePage,
   try: tryPage,

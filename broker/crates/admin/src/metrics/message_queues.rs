@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use mqtt_admin_api::bridges::{Bridge, State};
 use mqtt_cluster::node::api::{ClusterRequest, QueueRequest};
 use mqtt_shard::message_queue::{GroupStatus, PartitionStatus};
 use prometheus_client::collector::Collector;
@@ -15,6 +16,7 @@ use tokio::time::timeout;
 use crate::Shared;
 use crate::limits::QUEUE_METRICS_WAIT;
 use crate::members::ask_cluster;
+use crate::message_queues::bridges::reported;
 
 /// Name, type, help, and the value at a cluster time.
 type Metric<T> = (&'static str, MetricType, &'static str, fn(&T, u64) -> Option<u64>);
@@ -50,6 +52,8 @@ const OF_GROUP: [Metric<GroupStatus>; 8] = [
 #[derive(Debug)]
 struct Led {
     partitions: Vec<PartitionStatus>,
+    /// Those that read a queue whose first partition is among these.
+    bridges: Vec<Bridge>,
     now_ms: u64,
 }
 
@@ -61,8 +65,14 @@ pub(super) async fn registry(shared: &Shared) -> Registry {
         let led = ask_cluster(shared, |answer| ClusterRequest::MessageQueues(QueueRequest::Led(answer)));
         partitions = timeout(QUEUE_METRICS_WAIT, led).await.ok().and_then(Result::ok).unwrap_or_default();
     }
+    let leads = |queue: &str| partitions.iter().any(|led| led.partition.index == 0 && *led.queue == *queue);
+    let mut bridges = Vec::new();
+    if !partitions.is_empty() {
+        bridges = timeout(QUEUE_METRICS_WAIT, reported(shared)).await.ok().and_then(Result::ok).unwrap_or_default();
+        bridges.retain(|bridge| leads(&bridge.status.queue));
+    }
     let mut registry = Registry::with_prefix("mqtt_message_queue");
-    registry.register_collector(Box::new(Led { partitions, now_ms: shared.node.clock.cluster_ms() }));
+    registry.register_collector(Box::new(Led { partitions, bridges, now_ms: shared.node.clock.cluster_ms() }));
     registry
 }
 
@@ -85,6 +95,14 @@ impl Collector for Led {
                     sample(&mut family, kind, labels, value(group, self.now_ms))?;
                 }
             }
+        }
+        let help = "1 while the bridge of a group writes to its target, otherwise 0";
+        let mut family = encoder.encode_descriptor("bridge_running", help, None, Gauge)?;
+        for Bridge { name, status, .. } in &self.bridges {
+            let labels =
+                [("bridge", name), ("queue", &status.queue), ("group", &status.group), ("target", &status.target)];
+            let labels = labels.into_iter().map(|(key, text)| (key, text.clone())).collect();
+            sample(&mut family, Gauge, labels, Some(u64::from(status.state == State::Running)))?;
         }
         Ok(())
     }

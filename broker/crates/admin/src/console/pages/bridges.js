@@ -1,0 +1,52 @@
+// Bridges, which write the messages of a queue to a target.
+
+import { address } from "../address.js";
+import { h, text } from "../dom.js";
+import { ago, duration, number } from "../format.js";
+import { read } from "../live.js";
+import { badge, card, heading } from "../parts.js";
+import { list } from "../table.js";
+
+/** @import { Figure } from "../answers.js" */
+/** @import { List } from "../table.js" */
+
+/**
+ * @typedef {{ name: string, queue: string, group: string, target: string, state: string, error: string | null,
+ *   last_error: string | null, last_error_at_ms: Figure, backlog: Figure, oldest_age_seconds: Figure }} Bridge
+ */
+
+/** @param {Bridge} bridge */
+function state({ state }) {
+  if (state === "running") return badge("ok", "Running");
+  if (state === "starting") return badge("info", "Starting");
+  if (state === "waiting") return badge("warning", "Waiting");
+  if (state === "gap") return badge("critical", "Stopped at a gap");
+  return state === "stopped" ? badge("critical", "Stopped") : badge("unknown", "Unknown");
+}
+
+/** @param {Bridge} bridge */
+function lastError({ error, last_error, last_error_at_ms }) {
+  if (error) return h("span", { class: "bad" }, text(error, 600));
+  return last_error && [text(last_error, 600), h("small", {}, ago(last_error_at_ms))];
+}
+
+/** @type {List<Bridge>} */
+const BRIDGES = {
+  load: async () => ({ rows: /** @type {{ bridges: Bridge[] }} */ (await read("bridges")).bridges }),
+  key: (bridge) => bridge.name,
+  empty: () => "No bridge has reported. Start one with mqtt-bridge --config FILE.",
+  columns: [
+    { name: "Bridge", cell: (bridge) => text(bridge.name), by: (bridge) => bridge.name },
+    { name: "State", cell: state, kind: "short" },
+    { name: "Queue", cell: ({ queue }) => h("a", { href: address("message-queue", { name: queue }) }, text(queue)) },
+    { name: "Target", cell: (bridge) => text(bridge.target) },
+    { name: "Backlog", cell: (bridge) => number(bridge.backlog), kind: "number", by: (bridge) => bridge.backlog ?? -1 },
+    { name: "Oldest", cell: ({ oldest_age_seconds: seconds }) => (seconds === null ? "" : duration(seconds)), kind: "number" },
+    { name: "Last error", cell: lastError, kind: "long" },
+  ],
+};
+
+export const bridgesPage = () => [
+  heading("Bridges", "Programs that write the messages of a queue to a database."),
+  card("Bridges", null, list(BRIDGES).element),
+];
