@@ -850,6 +850,415 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  name: mqttbridges.mqttbroker.dev
+spec:
+  group: mqttbroker.dev
+  names:
+    categories:
+    - mqtt
+    kind: MqttBridge
+    plural: mqttbridges
+    singular: mqttbridge
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.brokerRef.name
+      name: Broker
+      type: string
+    - jsonPath: .status.columns.target
+      name: Target
+      type: string
+    - jsonPath: .status.columns.backlog
+      name: Backlog
+      type: string
+    - description: age of the oldest message
+      jsonPath: .status.oldestMessageTime
+      name: Oldest
+      type: date
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: A bridge from an MQTT broker to another system
+        properties:
+          spec:
+            description: A bridge from an MQTT broker to another system.
+            properties:
+              broker:
+                description: 'How the bridge connects to that broker. Unset: the operator chooses a listener and makes a user.'
+                properties:
+                  caSecret:
+                    description: |-
+                      Secret with the certificate authority of the broker (PEM). `key` defaults to `ca.crt`. Unset: without `url`, the `ca.crt` beside
+                      the listener's certificate; otherwise those that the system trusts.
+                    nullable: true
+                    properties:
+                      key:
+                        description: Key in the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  certificateSecret:
+                    description: |-
+                      Secret of type `kubernetes.io/tls` with the bridge's certificate, for a listener with `tls.clientCA`. The operator then makes no
+                      `MqttUser`.
+                    nullable: true
+                    properties:
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  passwordSecret:
+                    description: Secret with the password of `user`. `key` defaults to `password`.
+                    nullable: true
+                    properties:
+                      key:
+                        description: Key in the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  url:
+                    description: |-
+                      `mqtt://HOST:PORT` or `mqtts://HOST:PORT`, as for a certificate that does not name the Service. Defaults to the Service of a
+                      listener.
+                    maxLength: 512
+                    minLength: 1
+                    nullable: true
+                    type: string
+                    x-kubernetes-validations:
+                    - message: broker.url must be mqtt://HOST:PORT or mqtts://HOST:PORT, without credentials
+                      rule: self.matches('^mqtts?://[^@/]+$')
+                  user:
+                    description: |-
+                      A user that the broker has already. It must be allowed to read the queue's filters and to publish to the bridge's `status.statusTopic`.
+                      The operator then makes no `MqttUser`.
+                    maxLength: 128
+                    minLength: 1
+                    nullable: true
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: 'broker.passwordSecret needs broker.user: set it'
+                  rule: has(self.user) || !has(self.passwordSecret)
+              brokerRef:
+                description: The broker whose messages the bridge reads.
+                properties:
+                  name:
+                    description: Name of the `MqttBroker`.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: Its namespace, if it is another than that of this resource. The broker must list the latter in `auth.allowedNamespaces`.
+                    maxLength: 63
+                    minLength: 1
+                    nullable: true
+                    type: string
+                required:
+                - name
+                type: object
+              from:
+                description: 'What the bridge reads: `filters`, or `queue` and `group`.'
+                properties:
+                  filters:
+                    description: |-
+                      Up to 16 topic filters. The operator makes an `MqttQueue` for them that is called like the bridge, and one for its dead letters,
+                      `NAME-dead`.
+                    items:
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-validations:
+                    - message: 'filters: one is no topic filter, + stands for one whole level and # for the last ones'
+                      rule: self.all(one, one.matches('^(([^/+#]*|[+])/)*([^/+#]*|[+#])$'))
+                    - message: 'filters: none may begin with $share/ or $dead/, use groups and their deadLetterQueue'
+                      rule: self.all(one, !one.startsWith('$share/') && !one.startsWith('$dead/'))
+                  group:
+                    description: A group of that queue, which only this bridge reads.
+                    maxLength: 64
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  queue:
+                    description: Name of an `MqttQueue` in the same namespace and of the same broker.
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: 'from needs either filters or queue: set one of them'
+                  rule: (has(self.filters) && size(self.filters) > 0) != has(self.queue)
+                - message: 'from.queue and from.group belong together: set both or neither'
+                  rule: has(self.queue) == has(self.group)
+                - message: 'from.queue and from.group can''t change, come or go: make a new MqttBridge'
+                  rule: has(self.queue) == has(oldSelf.queue) && (!has(self.queue) || self.queue == oldSelf.queue && self.group == oldSelf.group)
+              resources:
+                description: CPU and memory of the bridge. Unless they are set here, it requests 50m CPU and 48Mi, and is limited to 128Mi of memory.
+                properties:
+                  limits:
+                    additionalProperties:
+                      x-kubernetes-int-or-string: true
+                    description: Resource limits of the container.
+                    type: object
+                  requests:
+                    additionalProperties:
+                      x-kubernetes-int-or-string: true
+                    description: Resource requests of the container.
+                    type: object
+                type: object
+              to:
+                description: Where the bridge writes.
+                properties:
+                  postgres:
+                    description: A table of PostgreSQL.
+                    nullable: true
+                    properties:
+                      caSecret:
+                        description: Secret with the certificate authority of the database (PEM). `key` defaults to `ca.crt`.
+                        nullable: true
+                        properties:
+                          key:
+                            description: Key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      columns:
+                        additionalProperties:
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                        description: |-
+                          A CEL expression for each column, by the column's name. The other columns get their defaults. Unset: the columns of the table that
+                          the bridge creates, which takes any message.
+                        maxProperties: 200
+                        type: object
+                      passwordSecret:
+                        description: Secret with the password, which replaces that of the URL. `key` defaults to `password`.
+                        nullable: true
+                        properties:
+                          key:
+                            description: Key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      table:
+                        description: |-
+                          `TABLE` or `SCHEMA.TABLE`, as in SQL. Without `columns`, the bridge creates it if it is missing. Defaults to the name of the
+                          `MqttQueue`.
+                        maxLength: 256
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      url:
+                        description: '`postgres://USER@HOST:PORT/DATABASE?sslmode=…`, without a password.'
+                        maxLength: 2048
+                        minLength: 1
+                        nullable: true
+                        type: string
+                        x-kubernetes-validations:
+                        - message: to.postgres.url must begin with postgres://
+                          rule: self.matches('^postgres(ql)?://')
+                        - message: 'to.postgres.url must have no password: use passwordSecret or urlSecret'
+                          rule: '!self.matches(''://[^/@]*:.*@|[?&]password='')'
+                      urlSecret:
+                        description: Secret with the whole URL, such as `CLUSTER-app` of CloudNativePG. `key` defaults to `uri`.
+                        nullable: true
+                        properties:
+                          key:
+                            description: Key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'to.postgres needs either url or urlSecret: set one of them'
+                      rule: has(self.url) != has(self.urlSecret)
+                type: object
+                x-kubernetes-validations:
+                - message: 'to names no target: set to.postgres'
+                  rule: has(self.postgres)
+              where:
+                description: 'A CEL expression, such as `has(json.temp)`. Messages for which it is false are acknowledged and not written. Unset: all are written.'
+                maxLength: 4096
+                minLength: 1
+                nullable: true
+                type: string
+            required:
+            - brokerRef
+            - from
+            - to
+            type: object
+          status:
+            default:
+              observedGeneration: -1
+            description: Observed state of a bridge.
+            nullable: true
+            properties:
+              backlog:
+                description: Messages that are not written yet. It is unset while unknown, and about ten seconds old at most.
+                format: int64
+                nullable: true
+                type: integer
+              columns:
+                description: Figures as `kubectl get` shows them.
+                nullable: true
+                properties:
+                  backlog:
+                    description: A number, or `unknown`.
+                    type: string
+                  target:
+                    description: The target, or `unknown`.
+                    type: string
+                required:
+                - backlog
+                - target
+                type: object
+              conditions:
+                default: []
+                description: 'The condition `Ready`: the queue stores every matching message, and the bridge reads it and reaches its target.'
+                items:
+                  properties:
+                    lastTransitionTime:
+                      format: date-time
+                      type: string
+                    message:
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      format: int64
+                      minimum: 0.0
+                      type: integer
+                    reason:
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    status:
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      maxLength: 316
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              lastError:
+                description: The bridge's last error, which may have passed.
+                nullable: true
+                type: string
+              lastErrorTime:
+                description: When that occurred.
+                format: date-time
+                type: string
+              observedGeneration:
+                description: Generation of the resource that this status describes; -1 until an operator has seen it.
+                format: int64
+                nullable: true
+                type: integer
+              oldestMessageTime:
+                description: When the oldest of them was stored. Unset also where there is none.
+                format: date-time
+                type: string
+              statusTopic:
+                description: |-
+                  Where the bridge reports its state: `$bridges/NAME`, or `$bridges/NAMESPACE.NAME` outside of the broker's namespace. Its last level
+                  is the bridge's name in the admin API and in metrics.
+                nullable: true
+                type: string
+              target:
+                description: Where the bridge writes, in its own words and without credentials.
+                nullable: true
+                type: string
+            type: object
+        required:
+        - spec
+        title: MqttBridge
+        type: object
+        x-kubernetes-validations:
+        - message: 'brokerRef can''t change: make a new MqttBridge for another broker'
+          rule: self.spec.brokerRef == oldSelf.spec.brokerRef
+        - message: 'metadata.name must have at most 50 characters and no dot: choose another name'
+          rule: size(self.metadata.name) <= 50 && !self.metadata.name.contains('.')
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+# Generated by `mqtt-operator crd`; a test fails when it is stale.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
   name: mqttbrokers.mqttbroker.dev
 spec:
   group: mqttbroker.dev
@@ -3981,16 +4390,23 @@ metadata:
 rules:
   # The resources themselves: read, and followed.
   - apiGroups: ["mqttbroker.dev"]
-    resources: ["mqttbrokers", "mqttqueues", "mqttusers"]
+    resources: ["mqttbridges", "mqttbrokers", "mqttqueues", "mqttusers"]
     verbs: ["list", "watch"]
   # What is said about them.
   - apiGroups: ["mqttbroker.dev"]
-    resources: ["mqttbrokers/status", "mqttqueues/status", "mqttusers/status"]
+    resources: ["mqttbridges/status", "mqttbrokers/status", "mqttqueues/status", "mqttusers/status"]
     verbs: ["patch"]
   # A queue's finalizer, which holds up its deletion while it has messages.
   - apiGroups: ["mqttbroker.dev"]
     resources: ["mqttqueues"]
     verbs: ["patch"]
+  # The queues, the user and the pod of a bridge. "delete" is for adopting them after a restore, under OwnerReferencesPermissionEnforcement.
+  - apiGroups: ["mqttbroker.dev"]
+    resources: ["mqttqueues", "mqttusers"]
+    verbs: ["get", "create", "patch", "delete"]
+  - apiGroups: ["apps"]
+    resources: ["deployments"]
+    verbs: ["get", "create", "patch", "delete"]
   # Backups: a schedule makes and deletes them. Each is read past the cache and marked before its Job is made.
   - apiGroups: ["mqttbroker.dev"]
     resources: ["mqttbackups"]
@@ -4092,13 +4508,13 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: ["mqttbroker.dev"]
-    resources: ["mqttbackups", "mqttbackupschedules", "mqttbrokers", "mqttqueues", "mqttusers"]
+    resources: ["mqttbackups", "mqttbackupschedules", "mqttbridges", "mqttbrokers", "mqttqueues", "mqttusers"]
     verbs: ["get", "list", "watch"]
   - apiGroups: ["mqttbroker.dev"]
     resources: ["mqttbrokers/scale", "mqttbrokers/status", "mqttqueues/status", "mqttusers/status"]
     verbs: ["get"]
   - apiGroups: ["mqttbroker.dev"]
-    resources: ["mqttbackups/status", "mqttbackupschedules/status"]
+    resources: ["mqttbackups/status", "mqttbackupschedules/status", "mqttbridges/status"]
     verbs: ["get"]
 ---
 # Adds to edit and admin, which can already run pods and read Secrets in their namespace. Only the operator writes the status.
@@ -4115,7 +4531,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: ["mqttbroker.dev"]
-    resources: ["mqttqueues", "mqttusers"]
+    resources: ["mqttbridges", "mqttqueues", "mqttusers"]
     verbs: ["create", "update", "patch", "delete", "deletecollection"]
   - apiGroups: ["mqttbroker.dev"]
     resources: ["mqttbrokers"]

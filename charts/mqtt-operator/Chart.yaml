@@ -30,6 +30,11 @@ annotations:
       name: mqttqueues.mqttbroker.dev
       displayName: MQTT message queue
       description: A message queue of an MQTT broker
+    - kind: MqttBridge
+      version: v1alpha1
+      name: mqttbridges.mqttbroker.dev
+      displayName: MQTT bridge
+      description: A bridge from an MQTT broker to another system
     - kind: MqttBackup
       version: v1alpha1
       name: mqttbackups.mqttbroker.dev

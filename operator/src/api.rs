@@ -8,6 +8,7 @@ mod availability;
 mod backup;
 mod backup_job;
 mod behaviour;
+mod bridge;
 mod definitions;
 pub(crate) mod deprecated;
 mod issuer;
@@ -42,6 +43,11 @@ pub use backup_job::{JobSettings, KeyRef, NameRef, ValueSource, Variable, Variab
 pub use behaviour::Sessions;
 pub use behaviour::{
     Limits, Log, LogFormat, Overflow, QueueClass, Queues, ShardLimits, SharedSubscriptions, Strategy, UNLIMITED,
+};
+#[doc(hidden)]
+pub use bridge::{
+    BridgeColumns, BridgeConnection, BridgeSource, BridgeTarget, MqttBridge, MqttBridgeSpec, MqttBridgeStatus,
+    PostgresTarget,
 };
 pub use definitions::{crds, listener_policy};
 pub use issuer::IssuerRef;

@@ -32,7 +32,7 @@ use tokio::sync::{Notify, watch};
 
 pub(crate) use self::context::Context;
 use crate::{
-    backups,
+    backups, bridges,
     broker::{
         apply::{AppliedVersions, OwnerRefusals},
         names::{Names, WATCH_SELECTOR, broker_of},
@@ -47,10 +47,11 @@ use crate::{
         event::Recorder,
         kind::{self, Kind},
         pod_monitor::PodMonitor,
+        schedule::Schedule,
         watched::{self, Watched},
     },
     mutex::lock,
-    queues::{self, Schedule},
+    queues,
     settings::Settings,
     telemetry::Metrics,
     users::{self, Connections, Hashes},
@@ -132,6 +133,7 @@ async fn run_one(
     let (mqtt_users, mqtt_user_changes) = Watched::watch(&client, watched);
     let (mqtt_queues, mqtt_queue_changes) = Watched::watch(&client, watched);
     let mqtt_queue_changes = stream::select(mqtt_queue_changes, queues::reminders(mqtt_queues.clone()).map(Ok));
+    let (mqtt_bridges, mqtt_bridge_changes) = Watched::watch(&client, watched);
     let (pods, pod_changes) = watches.start::<Pod>();
     let pods_changed = Arc::new(Notify::new());
     let pod_changes = pod_changes.inspect({
@@ -156,6 +158,7 @@ async fn run_one(
         certificate_kind: certificate_kind.clone(),
         mqtt_users,
         mqtt_queues,
+        mqtt_bridges,
         pods,
         claims,
     };
@@ -171,6 +174,7 @@ async fn run_one(
         hashes: Hashes::default(),
         connections: Connections::default(),
         queue_schedule: Schedule::default(),
+        bridge_schedule: Schedule::default(),
         metrics,
         now,
     });
@@ -203,6 +207,10 @@ async fn run_one(
             let (namespace, watched) = (namespace.clone(), watched.to_vec());
             move |user| watched::broker_of(&user, namespace.as_deref(), &watched)
         })
+        .watches_stream(mqtt_bridge_changes, {
+            let (namespace, watched) = (namespace.clone(), watched.to_vec());
+            move |bridge| watched::broker_of(&bridge, namespace.as_deref(), &watched)
+        })
         .watches_stream(mqtt_queue_changes, {
             let watched = watched.to_vec();
             move |queue| watched::broker_of(&queue, namespace.as_deref(), &watched)
@@ -227,13 +235,14 @@ async fn run_one(
                 Ok((broker, _)) => tracing::debug!(%broker, "reconciled"),
                 // Failed reconciles are logged where they are counted.
                 Err(controller::Error::ReconcilerFailed(..)) => {}
-                // The resource was deleted before the reconcile, or a user or a queue names one that was never there.
+                // The resource was deleted before the reconcile, or a user, a queue or a bridge names one that was never there.
                 Err(controller::Error::ObjectNotFound(broker)) => {
                     let namespace = broker.namespace.clone().unwrap_or_default();
                     let names = Names { broker: broker.name.clone(), namespace };
                     told_context.hashes.forget(&names);
                     users::tell_orphans(&names, told_context).await;
                     queues::tell_orphans(&names, told_context).await;
+                    bridges::tell_orphans(&names, told_context).await;
                 }
                 Err(error) => tracing::warn!(%error, "a reconcile could not start"),
             }
@@ -287,6 +296,7 @@ async fn caches_filled(caches: &Caches) -> bool {
         certificate_kind,
         mqtt_users,
         mqtt_queues,
+        mqtt_bridges,
         pods,
         claims,
     } = caches;
@@ -295,6 +305,7 @@ async fn caches_filled(caches: &Caches) -> bool {
     certificate_kind.looked_for().await;
     mqtt_users.filled().await;
     mqtt_queues.filled().await;
+    mqtt_bridges.filled().await;
     stateful_sets.wait_until_ready().await.is_ok()
         && services.wait_until_ready().await.is_ok()
         && config_maps.wait_until_ready().await.is_ok()

@@ -19,7 +19,7 @@ pub(crate) use self::{
     brokers::serve_brokers,
 };
 use crate::{
-    api::{MqttBroker, MqttQueue, MqttUser},
+    api::{MqttBridge, MqttBroker, MqttQueue, MqttUser},
     broker::{
         build::{Applied, BuildInput, Prepared, Resources, build},
         cluster_record::ClusterRecord,
@@ -244,6 +244,7 @@ pub(crate) struct CacheWriters {
     pub(crate) certificates: Writer<Certificate>,
     pub(crate) mqtt_users: Writer<MqttUser>,
     pub(crate) mqtt_queues: Writer<MqttQueue>,
+    pub(crate) mqtt_bridges: Writer<MqttBridge>,
     pub(crate) pods: Writer<Pod>,
     pub(crate) claims: Writer<k8s_openapi::api::core::v1::PersistentVolumeClaim>,
 }
@@ -262,6 +263,7 @@ impl CacheWriters {
             certificates: Writer::new(()),
             mqtt_users: Writer::new(()),
             mqtt_queues: Writer::new(()),
+            mqtt_bridges: Writer::new(()),
             pods: Writer::new(()),
             claims: Writer::new(()),
         };
@@ -279,6 +281,7 @@ impl CacheWriters {
             certificate_kind: Kind::optional("Certificate"),
             mqtt_users: Watched::of(writers.mqtt_users.as_reader()),
             mqtt_queues: Watched::of(writers.mqtt_queues.as_reader()),
+            mqtt_bridges: Watched::of(writers.mqtt_bridges.as_reader()),
             pods: writers.pods.as_reader(),
             claims: writers.claims.as_reader(),
         };
@@ -299,6 +302,7 @@ impl CacheWriters {
         fill(&mut self.certificates, server);
         fill(&mut self.mqtt_users, server);
         fill(&mut self.mqtt_queues, server);
+        fill(&mut self.mqtt_bridges, server);
     }
 
     /// Copies the API server's pods and claims to the caches.

@@ -8,9 +8,13 @@ pub mod lease;
 pub(crate) mod kind;
 pub(crate) mod watched;
 
+// When the resources that name a broker are looked after.
+pub(crate) mod schedule;
+
 // Reporting to people.
 pub(crate) mod api_error;
 pub(crate) mod event;
+pub(crate) mod readiness;
 
 // Values in objects and in the cluster's DNS.
 pub mod cluster_domain;

@@ -1,7 +1,7 @@
 //! The operator: creates MQTT brokers from `MqttBroker` resources and keeps them in the described state.
 //!
-//! `api` defines the resources, and `controller` watches them. `broker`, `users`, `queues` and `backups` each look after one kind of
-//! resource, and `kubernetes` has what they share.
+//! `api` defines the resources, and `controller` watches them. `broker`, `users`, `queues`, `bridges` and `backups` each look after
+//! one kind of resource, and `kubernetes` has what they share.
 //!
 //! Deliberately absent: the broker crate. The operator uses only the brokers' admin API (`mqtt_admin_api`), so that both can be upgraded
 //! independently.
@@ -17,6 +17,8 @@ mod broker;
 mod users;
 
 mod queues;
+
+mod bridges;
 
 mod backups;
 

@@ -10,7 +10,6 @@ mod finalizer;
 mod judge;
 mod namespaces;
 mod orphans;
-mod schedule;
 mod tell;
 mod uninstall;
 
@@ -22,17 +21,17 @@ use mqtt_admin_api::{cluster::Cluster, message_queues::MessageQueue};
 use mqtt_model::cluster_version::ClusterVersion;
 use tokio::time::sleep;
 
+pub(crate) use self::orphans::condition;
 pub use self::uninstall::release_queues;
 use self::{
     changes::Round,
-    judge::{Host, Verdict},
+    judge::Host,
     namespaces::Namespaces,
-    schedule::Findings,
     tell::{QueueState, tell},
 };
-pub(crate) use self::{orphans::condition, schedule::Schedule};
 use crate::{
     api::{MqttBroker, MqttBrokerStatus, MqttQueue, QueueDeletionPolicy, condition::AVAILABLE},
+    bridges::is_of_bridge,
     broker::{
         names::{ADMIN_PORT, Names},
         observe::Observed,
@@ -42,6 +41,7 @@ use crate::{
     controller::Context,
     kubernetes::{
         event::Event,
+        readiness::Verdict,
         watched::{Watched, fingerprint},
     },
 };
@@ -55,6 +55,15 @@ const REMINDER_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The queues that the brokers have, by name.
 type Held = BTreeMap<String, MessageQueue>;
+
+/// What a round leaves for the broker's status and for the next round.
+#[derive(Clone, Default)]
+pub(crate) struct Findings {
+    /// The queues without a resource, in words, once they are known.
+    orphans: Option<Vec<String>>,
+    /// How many messages each queue has refused.
+    refused: BTreeMap<String, u64>,
+}
 
 /// Makes a round if one is due. Returns the time until the next, if the broker has resources that need one, or its
 /// status has news of queues without a resource.
@@ -177,15 +186,12 @@ fn hanging_deletion(QueueState { queue, verdict, .. }: &QueueState) -> Option<Ev
         .then(|| Event::warning("QueueDeletionHangs", note()))
 }
 
-/// Asks one ready broker that has just answered, so that a dead one delays nothing.
 async fn list(broker: &Names, observed: &Observed, context: &Context) -> Result<(IpAddr, String, Held), Verdict> {
     let cluster = observed.known_cluster().map_err(Verdict::unknown)?;
     if !cluster_version(cluster.cluster_version).has_message_queues() {
         return Err(too_old(broker, cluster));
     }
-    let serves = |pod: &String| observed.nodes.get(pod).is_some_and(|node| node.not_ready.is_empty());
-    let address = observed.ready_brokers().into_iter().find_map(|(pod, address)| serves(&pod).then_some(address));
-    let (address, token) = address.zip(observed.token()).ok_or_else(|| Verdict::unknown("no broker is ready"))?;
+    let (address, token) = observed.serving_broker().ok_or_else(|| Verdict::unknown("no broker is ready"))?;
     let held = context.brokers.list_queues(address, &token).await;
     let held = held.map_err(|error| Verdict::unknown(&error.words()))?;
     Ok((address, token, held.into_iter().map(|queue| (queue.name.clone(), queue)).collect()))
@@ -204,11 +210,7 @@ fn too_old(broker: &Names, cluster: &Cluster) -> Verdict {
 
 /// Why nothing may change in the brokers, if that is so.
 fn frozen(broker: &Names, outcome: &Outcome) -> Option<Verdict> {
-    let (reason, state) = match outcome {
-        Outcome::Paused => ("BrokerPaused", "paused: resume it"),
-        Outcome::Invalid(_) => ("BrokerInvalid", "invalid: correct what its status names"),
-        Outcome::Failed { .. } | Outcome::Applied { .. } => return None,
-    };
+    let (reason, state) = outcome.standstill()?;
     Some(Verdict::no(reason, format!("no queue changes while MqttBroker {} is {state}", broker.broker)))
 }
 
@@ -221,7 +223,8 @@ async fn without_brokers(
 ) -> Vec<QueueState> {
     let (mut states, mut namespaces) = (Vec::new(), Namespaces::new(broker, &context.client));
     for queue in queues {
-        let waits = verdict.ready.is_none() && queue.spec.deletion_policy != QueueDeletionPolicy::Retain;
+        let is_retained = queue.spec.deletion_policy == QueueDeletionPolicy::Retain;
+        let waits = verdict.ready.is_none() && !is_retained && !is_of_bridge(&**queue);
         let verdict = match is_deleted(queue) {
             false => Some(verdict.clone()),
             true if !waits || namespaces.phase(&queue.namespace().unwrap_or_default()).await.is_deleted() => {

@@ -237,9 +237,9 @@ groups:
           summary: "the schedule {{ $labels.namespace }}/{{ $labels.name }} cannot take or prune backups"
           description: "`kubectl get mqttbackupschedules -o wide` says why."
           runbook_url: "$DOCS/operating/monitoring.html#mqttbackupschedulenotready"
-      # The status of a busy MqttQueue follows its backlog.
+      # The status of a busy MqttQueue or MqttBridge follows its backlog.
       - alert: MqttOperatorWritesForEver
-        expr: sum by (kind) (rate(mqtt_operator_writes_total{kind!="MqttQueue"}[30m])) > 0.5
+        expr: sum by (kind) (rate(mqtt_operator_writes_total{kind!~"MqttQueue|MqttBridge"}[30m])) > 0.5
         for: 30m
         labels: { severity: warning }
         annotations:

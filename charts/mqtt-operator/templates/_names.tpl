@@ -59,16 +59,23 @@ annotations:
 {{- define "mqtt-operator.rules" -}}
 # The resources themselves: read, and followed.
 - apiGroups: ["mqttbroker.dev"]
-  resources: ["mqttbrokers", "mqttqueues", "mqttusers"]
+  resources: ["mqttbridges", "mqttbrokers", "mqttqueues", "mqttusers"]
   verbs: ["list", "watch"]
 # What is said about them.
 - apiGroups: ["mqttbroker.dev"]
-  resources: ["mqttbrokers/status", "mqttqueues/status", "mqttusers/status"]
+  resources: ["mqttbridges/status", "mqttbrokers/status", "mqttqueues/status", "mqttusers/status"]
   verbs: ["patch"]
 # A queue's finalizer, which holds up its deletion while it has messages.
 - apiGroups: ["mqttbroker.dev"]
   resources: ["mqttqueues"]
   verbs: ["patch"]
+# The queues, the user and the pod of a bridge. "delete" is for adopting them after a restore, under OwnerReferencesPermissionEnforcement.
+- apiGroups: ["mqttbroker.dev"]
+  resources: ["mqttqueues", "mqttusers"]
+  verbs: ["get", "create", "patch", "delete"]
+- apiGroups: ["apps"]
+  resources: ["deployments"]
+  verbs: ["get", "create", "patch", "delete"]
 # Backups: a schedule makes and deletes them. Each is read past the cache and marked before its Job is made.
 - apiGroups: ["mqttbroker.dev"]
   resources: ["mqttbackups"]

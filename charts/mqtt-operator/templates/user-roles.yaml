@@ -12,13 +12,13 @@ metadata:
   {{- include "mqtt-operator.metadata" (dict "root" . "labels" (merge $view $edit)) | nindent 2 }}
 rules:
   - apiGroups: ["mqttbroker.dev"]
-    resources: ["mqttbackups", "mqttbackupschedules", "mqttbrokers", "mqttqueues", "mqttusers"]
+    resources: ["mqttbackups", "mqttbackupschedules", "mqttbridges", "mqttbrokers", "mqttqueues", "mqttusers"]
     verbs: ["get", "list", "watch"]
   - apiGroups: ["mqttbroker.dev"]
     resources: ["mqttbrokers/scale", "mqttbrokers/status", "mqttqueues/status", "mqttusers/status"]
     verbs: ["get"]
   - apiGroups: ["mqttbroker.dev"]
-    resources: ["mqttbackups/status", "mqttbackupschedules/status"]
+    resources: ["mqttbackups/status", "mqttbackupschedules/status", "mqttbridges/status"]
     verbs: ["get"]
 ---
 # Adds to edit and admin, which can already run pods and read Secrets in their namespace. Only the operator writes the status.
@@ -29,7 +29,7 @@ metadata:
   {{- include "mqtt-operator.metadata" (dict "root" . "labels" $edit) | nindent 2 }}
 rules:
   - apiGroups: ["mqttbroker.dev"]
-    resources: ["mqttqueues", "mqttusers"]
+    resources: ["mqttbridges", "mqttqueues", "mqttusers"]
     verbs: ["create", "update", "patch", "delete", "deletecollection"]
   {{- /* An unrestricted podTemplate would get around admission policies that judge pods by who asks for them. */}}
   {{- if include "mqtt-operator.isOn" (list $aggregate (not .Values.unrestrictedPodTemplate)) }}

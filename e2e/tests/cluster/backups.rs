@@ -11,7 +11,7 @@ const PAGE: &str = "docs/src/operating/backups.md";
 const BLOCK_DEADLINE: Duration = Duration::from_secs(150);
 
 /// What the page expects of its reader. It changes the current namespace, so it gets a kubeconfig of its own.
-const PREPARATION: &str = r#"
+pub(crate) const PREPARATION: &str = r#"
 ln -s "$CHECKOUT/charts" "$CHECKOUT/crds" .
 kubectl config view --raw --flatten >kubeconfig
 chmod 600 kubeconfig

@@ -20,8 +20,11 @@ const RELEASE_DEADLINE: Duration = Duration::from_secs(9);
 
 /// Rights without a request of their own: OwnerReferencesPermissionEnforcement checks them when an owner is set or changed. The
 /// operator's tests on an API server need each.
-const FOR_ADMISSION: [&str; 5] = [
+const FOR_ADMISSION: [&str; 8] = [
     "update mqttbroker.dev/mqttbrokers/finalizers",
+    "delete mqttbroker.dev/mqttqueues",
+    "delete mqttbroker.dev/mqttusers",
+    "delete apps/deployments",
     "delete /configmaps",
     "delete /secrets",
     "delete /serviceaccounts",

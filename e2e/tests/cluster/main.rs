@@ -8,6 +8,7 @@
 
 mod access;
 mod backups;
+mod bridges;
 mod bulk;
 mod changes;
 mod database;
@@ -131,6 +132,9 @@ static TESTS: &[Test] = &[
     }),
     Test("jobs_wait_for_workers_that_follow_the_backlog", CLUSTER, 600, Local, |on| {
         Box::pin(queues::jobs_wait_for_workers_that_follow_the_backlog(&on.cluster))
+    }),
+    Test("the_manual_leads_from_a_bridge_to_rows_in_a_table", WALK, 420, Local, |on| {
+        Box::pin(bridges::the_manual_leads_to_rows_in_a_table(&on.cluster))
     }),
     Test("the_manual_leads_through_three_losses", WALK, 720, Local, |on| {
         Box::pin(backups::the_manual_leads_through_three_losses(&on.cluster))

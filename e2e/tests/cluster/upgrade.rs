@@ -96,7 +96,7 @@ async fn install_previous(cluster: &Cluster, release: Release, image: &str) -> R
     installation.delete().await?;
     let uninstall = ["uninstall", "mqtt-operator", "--namespace", OPERATOR_NAMESPACE, "--wait"];
     cluster.helm(uninstall).deadline(ROLL_DEADLINE).output().await?;
-    let definitions = ["mqttbackups", "mqttbackupschedules", "mqttbrokers", "mqttqueues", "mqttusers"];
+    let definitions = ["mqttbackups", "mqttbackupschedules", "mqttbridges", "mqttbrokers", "mqttqueues", "mqttusers"];
     let definitions = definitions.map(|plural| format!("{plural}.mqttbroker.dev"));
     cluster.kubectl(["delete", "crd"]).args(definitions).deadline(TRAFFIC_DEADLINE).output().await?;
 

@@ -197,7 +197,7 @@ fn every_variable_of_the_tests_is_explained() {
 }
 
 /// Capitalized words in the operator's sources that are not reasons.
-const NO_REASONS: [&str; 33] = [
+const NO_REASONS: [&str; 37] = [
     "Always",
     "Bound",
     "ClusterIP",
@@ -207,6 +207,7 @@ const NO_REASONS: [&str; 33] = [
     "Deleting",
     "ErrImageNeverPull",
     "ErrImagePull",
+    "FallbackToLogsOnError",
     "False",
     "IfNotPresent",
     "ImageInspectError",
@@ -224,7 +225,10 @@ const NO_REASONS: [&str; 33] = [
     "PodInitializing",
     "PodScheduled",
     "Ready",
+    "Recreate",
+    "ReplicaFailure",
     "Running",
+    "RuntimeDefault",
     "Secret",
     "Service",
     "StatefulSet",
@@ -238,6 +242,9 @@ fn reasons() -> BTreeSet<String> {
     let mut reasons = BTreeSet::new();
     let mut files: Vec<PathBuf> = [
         "queues.rs",
+        "bridges.rs",
+        "broker/status.rs",
+        "kubernetes/readiness.rs",
         "broker/plan.rs",
         "broker/reconcile.rs",
         "broker/apply.rs",
@@ -247,7 +254,7 @@ fn reasons() -> BTreeSet<String> {
     .into_iter()
     .map(|name| root().join("operator/src").join(name))
     .collect();
-    for folder in ["broker/status", "broker/plan", "broker/apply", "broker/reconcile", "queues"] {
+    for folder in ["broker/status", "broker/plan", "broker/apply", "broker/reconcile", "queues", "bridges"] {
         let entries = fs::read_dir(root().join("operator/src").join(folder)).unwrap();
         let paths = entries.map(|entry| entry.unwrap().path());
         files.extend(paths.filter(|path| path.file_stem().is_some_and(|stem| stem != "tests")));
@@ -340,10 +347,12 @@ fn the_reference_of_each_resource_is_generated_from_its_definition() {
         owner. An empty value stands for a queue without an owner.\n";
     let of_backup =
         "[Back up and restore](../operating/backups.md) has an example. The API server enforces every rule below.\n";
+    let of_bridge = "[Bridges on Kubernetes](../bridges-on-kubernetes.md) has an example. The API server enforces every rule below.\n";
     let pages = [
         ("mqttbrokers", "resource", of_broker),
         ("mqttusers", "user", of_user),
         ("mqttqueues", "queue", of_queue),
+        ("mqttbridges", "bridge-resource", of_bridge),
         ("mqttbackups", "backup", of_backup),
         ("mqttbackupschedules", "backup-schedule", of_backup),
     ];
@@ -417,6 +426,7 @@ fn commands_that_need_a_cluster_name_what_there_is() {
         "mqttbroker",
         "mqttbrokers",
         "mqttuser",
+        "mqttbridge",
         "mqttqueue",
         "mqq",
         "pod",

@@ -15,14 +15,14 @@ use kube::{CustomResourceExt, Resource};
 use serde::{Serialize, de::DeserializeOwned, ser::Error as _};
 use serde_json::{Value, json};
 
-use super::{MqttBackup, MqttBackupSchedule, MqttBroker, MqttQueue, MqttUser, deprecated};
+use super::{MqttBackup, MqttBackupSchedule, MqttBridge, MqttBroker, MqttQueue, MqttUser, deprecated};
 
 const POLICY_NAME: &str = "listeners.mqttbroker.dev";
 const RULES: &str = "x-kubernetes-validations";
 
 /// The CustomResourceDefinitions as YAML, each as in `crds/`, with its plural name.
 pub fn crds() -> Result<Vec<(String, String)>, serde_yaml::Error> {
-    let others = [MqttUser::crd(), MqttQueue::crd(), MqttBackup::crd(), MqttBackupSchedule::crd()];
+    let others = [MqttUser::crd(), MqttQueue::crd(), MqttBackup::crd(), MqttBackupSchedule::crd(), MqttBridge::crd()];
     let written = std::iter::once(brokers().0).chain(others.map(|crd| json!(crd))).map(|mut crd| {
         // Helm and Flux take a resource without a status for ready, and wait for one whose generation is not observed.
         crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["status"]["default"] =

@@ -259,7 +259,7 @@ pub struct QueueColumns {
     pub members: String,
 }
 
-fn filters(_: &mut SchemaGenerator) -> Schema {
+pub(super) fn filters(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "array",
         "maxItems": 16,

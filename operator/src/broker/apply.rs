@@ -23,7 +23,10 @@ use kube::{
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
-pub(crate) use self::owners::{Owned, OwnerRefusals};
+pub(crate) use self::{
+    drift::is_as_wanted,
+    owners::{Owned, OwnerRefusals},
+};
 use crate::{
     api::MqttBroker,
     broker::{
@@ -307,7 +310,7 @@ impl Applier<'_> {
             Some(observed) if !self.is_ours(&**observed) => {
                 return Err(ApplyError::Foreign { kind, name });
             }
-            Some(observed) if drift::is_as_wanted(&desired_json, &json(observed)?) => {
+            Some(observed) if is_as_wanted(&desired_json, &json(observed)?) => {
                 return Ok((**observed).clone());
             }
             Some(observed) if self.is_answer_to(&kind, &hash, &**observed) => {

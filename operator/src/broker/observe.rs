@@ -29,7 +29,7 @@ use mqtt_admin_api::cluster::Cluster;
 use serde::de::DeserializeOwned;
 
 use crate::{
-    api::{Listener, MqttBroker, MqttQueue, MqttUser, URL_KEY},
+    api::{Listener, MqttBridge, MqttBroker, MqttQueue, MqttUser, URL_KEY},
     backups::{Verdict, advice::Newest},
     broker::{
         names::{BROKER_LABEL, Names, USER_FILES_MAX, broker_of},
@@ -75,6 +75,8 @@ pub(crate) struct Caches {
     pub mqtt_users: Watched<MqttUser>,
     /// All message queues.
     pub mqtt_queues: Watched<MqttQueue>,
+    /// The same of bridges.
+    pub mqtt_bridges: Watched<MqttBridge>,
     /// Pods with our label.
     pub pods: Store<Pod>,
     /// Volume claims with our label.
@@ -215,6 +217,12 @@ impl Observed {
     pub(crate) fn ready_brokers(&self) -> BTreeMap<String, IpAddr> {
         let ready = self.pods.iter().filter(|(_, pod)| is_ready(pod));
         ready.filter_map(|(_, pod)| Some((pod.name_any(), address(pod)?))).collect()
+    }
+
+    /// A ready broker that has just answered, so that a dead one delays nothing, and the token to ask it with.
+    pub(crate) fn serving_broker(&self) -> Option<(IpAddr, String)> {
+        let serves = |pod: &String| self.nodes.get(pod).is_some_and(|node| node.not_ready.is_empty());
+        self.ready_brokers().into_iter().find_map(|(pod, address)| serves(&pod).then_some(address)).zip(self.token())
     }
 
     /// The addresses of the brokers, ready ones first.

@@ -23,7 +23,7 @@ use self::{error::Abort, inputs::Inputs};
 pub(crate) use self::{error::Error, report::tell_unreadable};
 use crate::{
     api::MqttBroker,
-    backups,
+    backups, bridges,
     broker::{
         build::{BuildInput, build, config_sha256, users_sha256},
         legacy,
@@ -53,6 +53,7 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
     if broker.metadata.deletion_timestamp.is_some() {
         // The garbage collector deletes all objects by their owner references, so no finalizer is needed.
         queues::tell_orphans(&Names::of(&*broker), &context).await;
+        bridges::tell_orphans(&Names::of(&*broker), &context).await;
         return Ok(Action::await_change());
     }
     let rival = rival(&broker, &context).await?;
@@ -99,12 +100,13 @@ async fn take_steps(broker: Arc<MqttBroker>, context: Arc<Context>) -> Result<Ac
         context.recorder.tell(&broker.object_ref(&()), event, &context.metrics, now).await;
     }
     let queues_due = queues::look_after(&broker, &observed, &outcome, &status, &context).await;
+    let bridges_due = bridges::look_after(&broker, &observed, &outcome, &context).await;
     let is_rebalancing = rebalance::look_after(&broker, &observed, &outcome, &status, &context).await;
     if let Some(error) = failure {
         return Err(error);
     }
     let wait = requeue::wait(&broker, &observed, &outcome, &status, is_rebalancing);
-    Ok(Action::requeue(queues_due.map_or(wait, |due| wait.min(due))))
+    Ok(Action::requeue(queues_due.into_iter().chain(bridges_due).fold(wait, Ord::min)))
 }
 
 /// Builds and applies the objects of a valid resource, and takes the step of the plan.

@@ -38,6 +38,7 @@ use crate::{
 
 pub(crate) use self::{
     conditions::{Course, whole_seconds},
+    diagnosis::one_line,
     space::{is_hindered, overflow},
     warnings::warnings,
 };
@@ -69,6 +70,17 @@ pub(crate) enum Outcome {
         /// Why the step of the plan has failed, if it has.
         step_failure: Option<String>,
     },
+}
+
+impl Outcome {
+    /// Why nothing that names the broker may change, if that is so: a reason, and the broker's state with its remedy.
+    pub(crate) fn standstill(&self) -> Option<(&'static str, &'static str)> {
+        match self {
+            Self::Paused => Some(("BrokerPaused", "paused: resume it")),
+            Self::Invalid(_) => Some(("BrokerInvalid", "invalid: correct what its status names")),
+            Self::Failed { .. } | Self::Applied { .. } => None,
+        }
+    }
 }
 
 impl From<ApplyError> for Outcome {

@@ -3,17 +3,28 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use kube::{Client, Resource};
+use kube::{
+    Api, Client, Resource, ResourceExt,
+    api::{Patch, PatchParams},
+};
+use serde::Serialize;
+use serde_json::json;
 
+use super::Child;
 use crate::{
     api::MqttBroker,
     broker::{
         apply::{AppliedVersions, OwnerRefusals},
+        names::OPERATOR,
         observe::{Caches, Memory},
     },
     broker_client::BrokerClient,
-    kubernetes::event::{Event, Recorder},
-    queues::Schedule,
+    kubernetes::{
+        api_error,
+        event::{Event, Recorder},
+        schedule::Schedule,
+    },
+    queues::Findings,
     settings::Settings,
     telemetry::Metrics,
     users::{Connections, Hashes},
@@ -42,7 +53,9 @@ pub(crate) struct Context {
     /// The connections of users that their statuses are still to say.
     pub connections: Connections,
     /// When the message queues of each broker are looked after next.
-    pub queue_schedule: Schedule,
+    pub queue_schedule: Schedule<Findings>,
+    /// The same for its bridges.
+    pub bridge_schedule: Schedule<()>,
     /// The metrics of the operator.
     pub metrics: Metrics,
     /// The clock.
@@ -50,6 +63,23 @@ pub(crate) struct Context {
 }
 
 impl Context {
+    /// Writes the status of a queue or a bridge, and says whether it could. A failure is only logged: the next round tries again.
+    pub(crate) async fn write_status<K: Child>(&self, resource: &K, status: &impl Serialize) -> bool {
+        let (kind, name, namespace) = (K::kind(&()), resource.name_any(), resource.namespace().unwrap_or_default());
+        let api: Api<K> = Api::namespaced(self.client.clone(), &namespace);
+        let patch = json!({ "apiVersion": K::api_version(&()), "kind": kind, "status": status });
+        let written = api.patch_status(&name, &PatchParams::apply(OPERATOR).force(), &Patch::Apply(&patch)).await;
+        match &written {
+            Ok(_) => self.metrics.wrote(&kind),
+            // It was deleted meanwhile.
+            Err(kube::Error::Api(status)) if status.code == 404 => {}
+            Err(error) => {
+                tracing::warn!(%kind, name, namespace, error = api_error::in_words(error), "a status can't be written")
+            }
+        }
+        written.is_ok()
+    }
+
     /// Writes an Event about a broker, unless it repeats the last one of its subject.
     pub(crate) async fn record(&self, broker: &MqttBroker, event: Event) {
         self.recorder.tell(&broker.object_ref(&()), event, &self.metrics, (self.now)()).await;

@@ -115,6 +115,7 @@ fn subject(reason: &'static str) -> &'static str {
         "Recovered" => "Degraded",
         "Unavailable" => "Available",
         "QueueNotReady" | "QueueFull" => "QueueReady",
+        "BridgeNotReady" => "BridgeReady",
         "FailoverNotReady" => "FailoverReady",
         "Rebalanced" | "RebalanceStopped" | "RebalanceFailed" => "Rebalancing",
         reason => reason,

@@ -1,4 +1,5 @@
-//! The `MqttUser`s and `MqttQueue`s of all namespaces that the operator watches. A broker may have some of others than its own.
+//! The `MqttUser`s, `MqttQueue`s and `MqttBridge`s of all namespaces that the operator watches. A broker may have some of others than its
+//! own.
 
 use std::{
     collections::BTreeMap,
@@ -23,7 +24,7 @@ use kube::{
 use serde::Serialize;
 
 use crate::{
-    api::{BrokerRef, MqttQueue, MqttUser},
+    api::{BrokerRef, MqttBridge, MqttQueue, MqttUser},
     broker::{names::Names, stored::Stored},
     controller::{Child, changes_in_cache},
     kubernetes::kind::Kind,
@@ -58,6 +59,21 @@ impl Dependent for MqttQueue {
     /// Brokers keep a queue whose resource is not seen, so nothing has to wait for a missing permission.
     fn watched_kind() -> Kind {
         Kind::optional("MqttQueue")
+    }
+
+    fn broker_ref(&self) -> &BrokerRef {
+        &self.spec.broker_ref
+    }
+
+    fn forget_figures(&mut self) {
+        self.status = None;
+    }
+}
+
+impl Dependent for MqttBridge {
+    /// `helm upgrade` installs no new definition.
+    fn watched_kind() -> Kind {
+        Kind::optional("MqttBridge")
     }
 
     fn broker_ref(&self) -> &BrokerRef {
@@ -117,6 +133,12 @@ impl<K: Dependent> Watched<K> {
     /// All of them, also those that are being deleted.
     pub(crate) fn all(&self) -> impl Iterator<Item = Arc<K>> {
         self.0.iter().flat_map(|(_, store)| store.state())
+    }
+
+    /// The one with this name in the namespace of another resource.
+    pub(crate) fn beside(&self, other: &impl ResourceExt, name: &str) -> Option<K> {
+        let wanted = ObjectRef::new(name).within(&other.namespace()?);
+        self.0.iter().find_map(|(_, store)| store.get(&wanted)).map(Arc::unwrap_or_clone)
     }
 
     /// Those that name a broker, also those that are being deleted.

@@ -11,7 +11,7 @@ use super::{
     Held,
     deletions::{self, Deletion},
     finalizer, is_deleted,
-    judge::{Host, Verdict, groups, stores, suspension},
+    judge::{Host, groups, stores, suspension},
     leave_queue,
     namespaces::{Namespaces, Phase},
     orphans,
@@ -19,9 +19,11 @@ use super::{
 };
 use crate::{
     api::{MqttQueue, QueueDeletionPolicy},
+    bridges::is_of_bridge,
     broker::observe::Observed,
     broker_client::BrokerError,
     controller::Context,
+    kubernetes::readiness::Verdict,
 };
 
 /// After this time a round begins no further change: the broker's own next step waits for it.
@@ -199,12 +201,14 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// A namespace does not wait for its queues: its workers are gone, and its admin has lost the right to set another policy.
+    /// A namespace does not wait for its queues: its workers are gone, and its admin has lost the right to set another policy. Nor does
+    /// the queue of a bridge wait, since nobody is left to empty it.
     async fn delete(&mut self, queue: &MqttQueue) -> Result<(), Verdict> {
         let Some(name) = self.host.own(queue, &self.held).map(|held| held.name.clone()) else {
             return finalizer::release(queue, self.context).await;
         };
-        let ends = self.namespaces.phase(&queue.namespace().unwrap_or_default()).await.is_deleted();
+        let ends =
+            is_of_bridge(queue) || self.namespaces.phase(&queue.namespace().unwrap_or_default()).await.is_deleted();
         if queue.spec.deletion_policy != QueueDeletionPolicy::Retain {
             match self.delete_queue(&name, discards(queue)).await {
                 Ok(()) => return finalizer::release(queue, self.context).await,
@@ -213,7 +217,7 @@ impl<'a> Round<'a> {
             }
         }
         if ends {
-            self.suspend(&name, "its namespace is being deleted").await;
+            self.suspend(&name, "its namespace or its bridge is being deleted").await;
         }
         leave_queue(queue, self.context).await
     }

@@ -9,17 +9,14 @@ use kube::{
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::{
-    finalizer,
-    judge::{Identity, Verdict},
-};
+use super::{finalizer, judge::Identity};
 use crate::{
     api::{MqttQueue, QueueDeletionPolicy},
     broker::{
         cluster_record::ClusterRecord,
         names::{Names, OPERATOR},
     },
-    kubernetes::{api_error, watched::named_broker},
+    kubernetes::{api_error, readiness::Verdict, watched::named_broker},
 };
 
 const ANNOTATION: &str = "mqttbroker.dev/deleted-queues";

@@ -6,8 +6,12 @@ use kube::{
 };
 use serde_json::{Value, json};
 
-use super::judge::Verdict;
-use crate::{api::MqttQueue, broker::names::OPERATOR, controller::Context, kubernetes::api_error};
+use crate::{
+    api::MqttQueue,
+    broker::names::OPERATOR,
+    controller::Context,
+    kubernetes::{api_error, readiness::Verdict},
+};
 
 const FINALIZER: &str = "mqttbroker.dev/queue";
 /// Says how to remove the finalizer. It is written beforehand, since it is needed when there is no operator to write a status.

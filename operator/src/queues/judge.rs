@@ -12,6 +12,7 @@ use super::Held;
 use crate::{
     api::{Auth, Group, Keep, MqttQueue, MqttQueueSpec, OWNER_ANNOTATION, Order, Overflow},
     broker::names::Names,
+    kubernetes::readiness::Verdict,
     users::{self, Refusal},
 };
 
@@ -50,38 +51,12 @@ impl Identity {
     }
 }
 
-/// The condition `Ready` of a queue.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Verdict {
-    /// `None`: nobody knows.
-    pub ready: Option<bool>,
-    /// A short reason in CamelCase.
-    pub reason: &'static str,
-    /// A sentence with the remedy.
-    pub message: String,
-    /// It usually passes within seconds, without anybody's help.
-    pub passes: bool,
-}
-
 impl Verdict {
-    pub(super) fn no(reason: &'static str, message: impl Into<String>) -> Self {
-        Self { ready: Some(false), reason, message: message.into(), passes: false }
-    }
-
-    pub(super) fn not_yet(reason: &'static str, message: impl Into<String>) -> Self {
-        Self { passes: true, ..Self::no(reason, message) }
-    }
-
-    /// A reconcile follows when the cluster can be asked again, so this does not hurry the next round.
-    pub(super) fn unknown(why: &str) -> Self {
-        Self { ready: None, ..Self::no("BrokerUnavailable", format!("the brokers can't be asked: {why}")) }
-    }
-
     /// That of a queue which is declared as its resource says.
     pub(super) fn of(held: &MessageQueue) -> Self {
         match held.ready {
             true if held.full == Some(true) => Self::full(&held.declaration),
-            true => Self { ready: Some(true), ..Self::no("Storing", "the queue stores every matching message") },
+            true => Self::yes("Storing", "the queue stores every matching message"),
             false => Self::not_yet("PartitionsNotReady", held.reason.as_deref().unwrap_or("a partition is not ready")),
         }
     }

@@ -3,30 +3,26 @@
 use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
-use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
-use kube::{
-    Api, Resource, ResourceExt,
-    api::{Patch, PatchParams},
-};
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use kube::Resource;
 use mqtt_admin_api::message_queues::{GroupFigures, MessageQueue};
-use serde_json::json;
 
-use super::judge::{FULL, Verdict};
+use super::judge::FULL;
 use crate::{
-    api::{GroupStatus, MqttQueue, MqttQueueStatus, QueueColumns, condition},
-    broker::{names::OPERATOR, status::whole_seconds},
+    api::{GroupStatus, MqttQueue, MqttQueueStatus, QueueColumns},
     broker_client::backlog_path,
     controller::Context,
-    kubernetes::{api_error, event::Event},
+    kubernetes::{
+        event::Event,
+        readiness::{self, Verdict},
+    },
 };
 
 /// How many statuses are written at the same time.
 const CONCURRENCY: usize = 16;
 /// The most that one round writes: more than a broker has queues, but anybody may make resources that name it.
 const WRITES_MAX: usize = 500;
-/// The time of the oldest message is computed from its age, some time after a broker has told that. Nearer times are the same.
-const TIME_TOLERANCE: SignedDuration = SignedDuration::from_secs(5);
 
 /// What is to be said of a resource.
 pub(super) struct QueueState {
@@ -59,14 +55,16 @@ fn status(
         backlog: signed(backlog),
         members: signed(members),
     };
+    let oldest_before = before.and_then(|before| before.oldest_message_time.as_ref());
     // Names and addresses stay true while the brokers can't be asked.
     let known_before = before.filter(|_| verdict.ready.is_none());
     MqttQueueStatus {
-        conditions: vec![ready(queue, verdict, now)],
+        conditions: vec![verdict.condition(said(queue), queue.metadata.generation, now)],
         observed_generation: queue.metadata.generation,
         queue_name: held.map(|held| held.name.clone()).or_else(|| known_before?.queue_name.clone()),
         backlog,
-        oldest_message_time: held.and_then(|held| oldest_message_time(held, before, now)),
+        oldest_message_time: held
+            .and_then(|held| readiness::oldest_message_time(held.oldest_age_seconds, held.backlog, oldest_before, now)),
         members,
         groups: held.into_iter().flat_map(|held| held.groups.clone()).map(group).collect(),
         backlog_url: admin_url.and_then(|url| {
@@ -80,50 +78,14 @@ fn signed(figure: Option<u64>) -> Option<i64> {
     figure.map(u64::cast_signed)
 }
 
-fn ready(queue: &MqttQueue, verdict: &Verdict, now: Timestamp) -> Condition {
-    let status = match verdict.ready {
-        Some(true) => "True",
-        Some(false) => "False",
-        None => "Unknown",
-    };
-    let since = said(queue).filter(|before| before.status == status).map(|before| before.last_transition_time.clone());
-    Condition {
-        type_: condition::READY.to_owned(),
-        status: status.to_owned(),
-        reason: verdict.reason.to_owned(),
-        message: verdict.message.clone(),
-        observed_generation: queue.metadata.generation,
-        last_transition_time: since.unwrap_or_else(|| Time(whole_seconds(now))),
-    }
-}
-
 fn said(queue: &MqttQueue) -> Option<&Condition> {
-    queue.status.as_ref()?.conditions.iter().find(|one| one.type_ == condition::READY)
+    readiness::ready(&queue.status.as_ref()?.conditions)
 }
 
-/// A time instead of an age, which would have to be written again and again.
-fn oldest_message_time(held: &MessageQueue, before: Option<&MqttQueueStatus>, now: Timestamp) -> Option<Time> {
-    let age = held.oldest_age_seconds.filter(|age| *age > 0 || held.backlog > Some(0))?;
-    let time = whole_seconds(now.checked_sub(SignedDuration::from_secs(age.cast_signed())).ok()?);
-    let before = before.and_then(|before| before.oldest_message_time.clone());
-    Some(before.filter(|before| before.0.duration_since(time).abs() <= TIME_TOLERANCE).unwrap_or(Time(time)))
-}
-
-/// Writes a status, and an Event if it has another reason. A failure is told in the log only: the next round tries again.
+/// Writes a status, and an Event if it has another reason.
 async fn publish(QueueState { queue, verdict, .. }: QueueState, status: MqttQueueStatus, context: &Context) {
-    let (name, namespace) = (queue.name_any(), queue.namespace().unwrap_or_default());
-    let api: Api<MqttQueue> = Api::namespaced(context.client.clone(), &namespace);
-    let patch = json!({ "apiVersion": MqttQueue::api_version(&()), "kind": MqttQueue::kind(&()), "status": status });
-    match api.patch_status(&name, &PatchParams::apply(OPERATOR).force(), &Patch::Apply(&patch)).await {
-        Ok(_) => context.metrics.wrote("MqttQueue"),
-        // It was deleted meanwhile.
-        Err(kube::Error::Api(status)) if status.code == 404 => return,
-        Err(error) => {
-            let error = api_error::in_words(&error);
-            return tracing::warn!(name, namespace, error, "the status of a queue can't be written");
-        }
-    }
-    if !verdict.passes && said(&queue).is_none_or(|before| before.reason != verdict.reason) {
+    let is_news = !verdict.passes && said(&queue).is_none_or(|before| before.reason != verdict.reason);
+    if context.write_status(&*queue, &status).await && is_news {
         let event = match verdict.ready {
             _ if verdict.reason == FULL => Event::warning("QueueFull", verdict.message),
             Some(true) => Event::normal("QueueReady", verdict.message),

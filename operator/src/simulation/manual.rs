@@ -78,7 +78,8 @@ impl Operator {
             owner_refusals: OwnerRefusals::default(),
             hashes: Hashes::default(),
             connections: Connections::default(),
-            queue_schedule: crate::queues::Schedule::default(),
+            queue_schedule: crate::kubernetes::schedule::Schedule::default(),
+            bridge_schedule: crate::kubernetes::schedule::Schedule::default(),
             metrics: Metrics::default(),
             now,
         });

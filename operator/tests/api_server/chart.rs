@@ -44,6 +44,8 @@ fn namespace_admins_manage_brokers_and_viewers_read_them(server: &Server) {
         ("--as edit -n team create mqttqueues", "yes"),
         ("--as view -n team list mqttqueues", "yes"),
         ("--as view -n team create mqttqueues", "no"),
+        ("--as edit -n team create mqttbridges", "yes"),
+        ("--as view -n team create mqttbridges", "no"),
         ("--as edit -n team create mqttbackupschedules", "yes"),
         ("--as view -n team list mqttbackups", "yes"),
         ("--as view -n team delete mqttbackups", "no"),

@@ -13,7 +13,7 @@ pub(super) fn add(interface: &mut Interface) {
         }
     }
     add_admin_api(interface);
-    for plural in ["mqttbrokers", "mqttusers", "mqttqueues", "mqttbackups", "mqttbackupschedules"] {
+    for plural in ["mqttbrokers", "mqttusers", "mqttqueues", "mqttbackups", "mqttbackupschedules", "mqttbridges"] {
         let definition = yaml(&format!("crds/{plural}.yaml"));
         let kind = definition["spec"]["names"]["kind"].as_str().unwrap();
         for version in items(&definition["spec"]["versions"]).filter(|version| version["served"] == true) {

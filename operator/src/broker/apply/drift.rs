@@ -18,7 +18,7 @@ const BEGUN_LISTS: [&str; 1] = ["ipFamilies"];
 const ELEMENT_KEYS: [&str; 6] = ["name", "uid", "topologyKey", "mountPath", "containerPort", "port"];
 
 /// Whether the object contains all desired values.
-pub(super) fn is_as_wanted(desired: &Value, observed: &Value) -> bool {
+pub(crate) fn is_as_wanted(desired: &Value, observed: &Value) -> bool {
     match (desired, observed) {
         (Value::Object(desired), Value::Object(observed)) => object(desired, observed),
         (Value::Array(desired), Value::Array(observed)) => list(desired, observed),

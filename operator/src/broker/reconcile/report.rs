@@ -7,6 +7,7 @@ use kube::{Resource, ResourceExt, runtime::controller::Action};
 use super::Error;
 use crate::{
     api::{MqttBroker, MqttBrokerStatus},
+    bridges,
     broker::{
         names::Names,
         observe::Observed,
@@ -44,9 +45,11 @@ pub(crate) async fn tell_unreadable(unreadable: &Unreadable, context: &Context) 
     let stored = Stored::Unreadable(Arc::new(unreadable.clone()));
     if unreadable.metadata.deletion_timestamp.is_some() {
         queues::tell_orphans(&Names::of(&stored), context).await;
+        bridges::tell_orphans(&Names::of(&stored), context).await;
         return Ok(Action::await_change());
     }
     queues::tell_unknown(&Names::of(&stored), &unreadable.why, context).await;
+    bridges::tell_unknown(&Names::of(&stored), &unreadable.why, context).await;
     let now = (context.now)();
     let changed = status::unreadable::publish(&context.client, unreadable, now)
         .await

@@ -1,6 +1,7 @@
 //! Complete reconciles with a simulated API server and simulated brokers that count requests.
 
 mod backups;
+mod bridges;
 mod database;
 mod maintenance;
 mod many_users;
@@ -34,8 +35,7 @@ use crate::{
     },
     broker_client::{BrokerClient, QueueLimits},
     fixtures::{ApiServer, CacheWriters, broker, now, pod, put, serve_brokers, settings, user},
-    kubernetes::event::Recorder,
-    queues::Schedule,
+    kubernetes::{event::Recorder, schedule::Schedule},
     telemetry::Metrics,
     users::{Connections, Hashes},
 };
@@ -59,6 +59,8 @@ struct Stage {
     limits: Arc<Mutex<Value>>,
     catalog: Arc<Mutex<message_queues::Catalog>>,
     balance: Arc<Mutex<rebalance::Balance>>,
+    /// What the bridges have reported to the brokers.
+    reports: Arc<Mutex<Value>>,
 }
 
 impl Stage {
@@ -75,6 +77,8 @@ impl Stage {
         let admin_api = admin_api(cluster.clone(), node.clone(), reload.clone(), connected.clone(), limits.clone());
         let balance = Arc::<Mutex<rebalance::Balance>>::default();
         let admin_api = admin_api.merge(rebalance::admin_api(balance.clone()));
+        let reports = Arc::new(Mutex::new(json!([])));
+        let admin_api = admin_api.merge(bridges::admin_api(reports.clone()));
         let broker = broker(spec);
         server.insert(RESOURCE, serde_json::to_value(&*broker).unwrap());
         let context = Arc::new(Context {
@@ -89,10 +93,11 @@ impl Stage {
             hashes: Hashes::default(),
             connections: Connections::default(),
             queue_schedule: Schedule::default(),
+            bridge_schedule: Schedule::default(),
             metrics: Metrics::default(),
             now,
         });
-        Self { server, writers, context, broker, cluster, node, reload, connected, limits, catalog, balance }
+        Self { server, writers, context, broker, cluster, node, reload, connected, limits, catalog, balance, reports }
     }
 
     /// With three running brokers and nothing left to do.

@@ -174,7 +174,7 @@ fn of_container(what: &str, container: &ContainerStatus) -> Option<Diagnosis> {
 }
 
 /// The end of a text, on one line.
-pub(super) fn one_line(text: &str) -> String {
+pub(crate) fn one_line(text: &str) -> String {
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let length = line.chars().count();
     line.chars().skip(length.saturating_sub(QUOTE_CHARS_MAX)).collect()

@@ -19,7 +19,7 @@ const JOBS: &str = "{filters: [jobs/#], groups: [{name: workers}]}";
 pub(super) struct Catalog {
     declarations: BTreeMap<String, Value>,
     /// Messages of each queue; unknown while a partition does not answer.
-    backlog: Option<i64>,
+    pub(super) backlog: Option<i64>,
     oldest_age_seconds: i64,
     is_full: bool,
     refused: u64,
@@ -80,7 +80,7 @@ fn path(queue: &str) -> String {
 
 impl Stage {
     /// Brokers with message queues, which admit the namespace `team`.
-    async fn with_catalog() -> Self {
+    pub(super) async fn with_catalog() -> Self {
         let mut stage = Self::settled().await;
         tokio::time::pause();
         stage.cluster.lock().unwrap()["cluster_version"] = json!(4);
@@ -90,12 +90,12 @@ impl Stage {
         stage
     }
 
-    fn spec(&mut self) -> &mut crate::api::MqttBrokerSpec {
+    pub(super) fn spec(&mut self) -> &mut crate::api::MqttBrokerSpec {
         &mut Arc::make_mut(&mut self.broker).spec
     }
 
     /// Creates a resource, or changes its spec.
-    fn queue(&self, queue: &str, spec: &str) {
+    pub(super) fn queue(&self, queue: &str, spec: &str) {
         let (namespace, name) = queue.split_once('/').unwrap();
         let metadata = json!({"name": name, "namespace": namespace, "generation": 1});
         let new = json!({"apiVersion": "mqttbroker.dev/v1alpha1", "kind": "MqttQueue", "metadata": metadata});
@@ -106,7 +106,7 @@ impl Stage {
     }
 
     /// Lets the interval pass and reconciles. Returns the changes that the brokers were asked for.
-    async fn round(&mut self) -> Vec<String> {
+    pub(super) async fn round(&mut self) -> Vec<String> {
         tokio::time::advance(Duration::from_secs(10)).await;
         self.writers.sync(&self.server);
         self.server.take_requests();
@@ -126,11 +126,11 @@ impl Stage {
         assert!(condition["status"] == ready && condition["reason"] == reason && is_said, "{condition}");
     }
 
-    fn declared(&self, name: &str) -> Value {
+    pub(super) fn declared(&self, name: &str) -> Value {
         self.catalog.lock().unwrap().declarations.get(name).cloned().unwrap_or_default()
     }
 
-    fn delete(&self, queue: &str) {
+    pub(super) fn delete(&self, queue: &str) {
         self.server.delete(&path(queue), &Value::Null);
     }
 
@@ -279,7 +279,7 @@ async fn a_deletion_waits_for_brokers_that_are_away_but_not_for_one_that_is_dele
 }
 
 /// Runs the whole operator, with its watches, for this long.
-async fn run(stage: &Stage, seconds: u64, meanwhile: impl Future<Output = ()>) {
+pub(super) async fn run(stage: &Stage, seconds: u64, meanwhile: impl Future<Output = ()>) {
     let Context { client, brokers, .. } = &*stage.context;
     let (client, brokers, instance) = (client.clone(), brokers.clone(), "test".to_owned());
     let dependencies =

@@ -1,0 +1,132 @@
+//! The `MqttBridge`s of a broker. Like its queues they are looked after in *rounds*, as part of its reconciles: one list of what the
+//! bridges report to the brokers, the objects of each bridge, and the statuses.
+//!
+//! A bridge gets its queues and its user as `MqttQueue`s and an `MqttUser`. Deliberately absent: a finalizer. The garbage collector
+//! deletes what a bridge owns, and `queues` keeps the messages of a queue that goes in this way.
+
+mod build;
+mod children;
+mod connection;
+mod judge;
+mod names;
+mod round;
+mod state;
+mod tell;
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::{StreamExt, stream};
+use kube::ResourceExt;
+use mqtt_admin_api::bridges::{Bridge, list_bridges};
+use mqtt_model::cluster_version::ClusterVersion;
+
+pub(crate) use self::names::is_of_bridge;
+use self::{
+    names::BridgeNames,
+    round::Round,
+    tell::{BridgeState, tell},
+};
+use crate::{
+    api::{MqttBridge, MqttBroker},
+    broker::{names::Names, observe::Observed, status::Outcome},
+    broker_client::cluster_version,
+    controller::Context,
+    kubernetes::{readiness::Verdict, watched::fingerprint},
+};
+
+/// Time between two rounds while no resource changes.
+const INTERVAL: Duration = Duration::from_secs(10);
+/// The same while a bridge waits for something that passes by itself.
+const WAITING_INTERVAL: Duration = Duration::from_secs(2);
+/// How many bridges are looked after at the same time.
+const CONCURRENCY: usize = 16;
+
+/// Makes a round if one is due. Returns the time until the next, if the broker has bridges.
+pub(crate) async fn look_after(
+    broker: &MqttBroker,
+    observed: &Observed,
+    outcome: &Outcome,
+    context: &Context,
+) -> Option<Duration> {
+    let names = Names::of(broker);
+    let bridges = resources(&names, context);
+    if bridges.is_empty() {
+        return None;
+    }
+    let frozen = frozen(&names, outcome);
+    let queues = context.caches.mqtt_queues.naming(&names).map(|queue| fingerprint(&*queue));
+    let mut fingerprints: Vec<u64> = bridges.iter().map(|bridge| fingerprint(&**bridge)).chain(queues).collect();
+    fingerprints.sort_unstable();
+    let version = observed.known_cluster().ok().map(|cluster| cluster.cluster_version);
+    let inputs = (broker.metadata.generation, version, frozen.is_some(), fingerprints);
+    let uid = broker.uid().unwrap_or_default();
+    if let Some(wait) = context.bridge_schedule.wait(&uid, &inputs) {
+        return Some(wait);
+    }
+    let reports = list(&names, observed, context).await;
+    let round = &Round { broker, observed, frozen, context };
+    let (names, reports) = (&names, &reports);
+    let judged = judge::judge(broker, &bridges, &context.settings);
+    let states = stream::iter(judged).map(|(bridge, admitted)| async move {
+        let (verdict, report) = match admitted.and_then(|()| reports.as_ref().map_err(Verdict::clone)) {
+            Err(verdict) => (verdict, None),
+            Ok(reports) => {
+                let name = BridgeNames::of(&bridge, names).in_broker;
+                let report = reports.iter().find(|report| report.name == name);
+                // On the heap, because a reconcile needs much of a thread's stack.
+                (Box::pin(round.look_after(&bridge, report)).await.unwrap_or_else(|verdict| verdict), report.cloned())
+            }
+        };
+        BridgeState { bridge, verdict, report }
+    });
+    let states: Vec<BridgeState> = states.buffered(CONCURRENCY).collect().await;
+    let wait = if states.iter().any(|state| state.verdict.passes) { WAITING_INTERVAL } else { INTERVAL };
+    tell(states, names, context).await;
+    context.bridge_schedule.note(uid, &inputs, wait, ());
+    Some(wait)
+}
+
+/// Says to the bridges of a broker that does not exist, or is being deleted, that it doesn't.
+pub(crate) async fn tell_orphans(broker: &Names, context: &Context) {
+    let message = format!("there is no MqttBroker {} in namespace {}: make it", broker.broker, broker.namespace);
+    tell_all(broker, &Verdict::no("BrokerMissing", message), context).await;
+}
+
+/// Says to the bridges of a broker that nobody can ask it.
+pub(crate) async fn tell_unknown(broker: &Names, why: &str, context: &Context) {
+    tell_all(broker, &Verdict::unknown(why), context).await;
+}
+
+async fn tell_all(broker: &Names, verdict: &Verdict, context: &Context) {
+    let state = |bridge| BridgeState { bridge, verdict: verdict.clone(), report: None };
+    tell(resources(broker, context).into_iter().map(state).collect(), broker, context).await;
+}
+
+/// The resources of a broker, the oldest first.
+fn resources(broker: &Names, context: &Context) -> Vec<Arc<MqttBridge>> {
+    let mut bridges = context.caches.mqtt_bridges.of_broker(broker);
+    bridges.sort_by_cached_key(|bridge| (bridge.creation_timestamp().map(|time| time.0), bridge.uid()));
+    bridges
+}
+
+/// What the bridges have reported. Older brokers have no program for a bridge in their image, so nothing is made for them.
+async fn list(broker: &Names, observed: &Observed, context: &Context) -> Result<Vec<Bridge>, Verdict> {
+    let cluster = observed.known_cluster().map_err(Verdict::unknown)?;
+    if !cluster_version(cluster.cluster_version).has_pages() {
+        let (name, version) = (&broker.broker, cluster.cluster_version);
+        let needed = ClusterVersion::first_with(ClusterVersion::has_pages);
+        let message = format!(
+            "{name} has cluster version {version}, and bridges need {needed}: upgrade its brokers, and finalize the upgrade"
+        );
+        return Err(Verdict::no("ClusterVersionTooOld", message));
+    }
+    let (address, token) = observed.serving_broker().ok_or_else(|| Verdict::unknown("no broker is ready"))?;
+    let list = context.brokers.patient().ask(address, &token, &list_bridges()).await;
+    list.map(|list| list.bridges).map_err(|error| Verdict::unknown(&error.words()))
+}
+
+/// Why no object may change, if that is so.
+fn frozen(broker: &Names, outcome: &Outcome) -> Option<Verdict> {
+    let (reason, state) = outcome.standstill()?;
+    Some(Verdict::no(reason, format!("no bridge changes while MqttBroker {} is {state}", broker.broker)))
+}

@@ -1,0 +1,180 @@
+//! What a round does for one bridge. The queue comes first, so that messages are stored while anything else is still wrong.
+
+use std::sync::Arc;
+
+use k8s_openapi::api::{
+    apps::v1::Deployment,
+    core::v1::{ConfigMap, Pod, PodSpec, Secret},
+};
+use kube::{Api, ResourceExt, api::ListParams};
+use mqtt_admin_api::bridges::Bridge;
+
+use super::{
+    build::{self, Program, SecretFile},
+    children::{Children, unreadable},
+    connection::{self, Connection, Login},
+    names::{BRIDGE_LABEL, BridgeNames},
+    state,
+};
+use crate::{
+    api::{CA_KEY, MqttBridge, MqttBroker, MqttQueue, MqttUser},
+    broker::{image, names::Names, observe::Observed},
+    controller::Context,
+    kubernetes::{
+        readiness::{self, Verdict},
+        watched::named_broker,
+    },
+};
+
+/// A round with brokers that have answered.
+pub(super) struct Round<'a> {
+    pub broker: &'a MqttBroker,
+    pub observed: &'a Observed,
+    /// Why nothing may change.
+    pub frozen: Option<Verdict>,
+    pub context: &'a Context,
+}
+
+impl Round<'_> {
+    /// Makes the objects of a bridge as far as they can be made, and says how it is. `report` is what it has told the brokers.
+    pub(super) async fn look_after(&self, bridge: &MqttBridge, report: Option<&Bridge>) -> Result<Verdict, Verdict> {
+        let (spec, settings, host) = (&bridge.spec, &self.context.settings, Names::of(self.broker));
+        let postgres =
+            spec.to.postgres.as_ref().ok_or_else(|| Verdict::no("Invalid", "to names no target: set to.postgres"))?;
+        let names = &BridgeNames::of(bridge, &host);
+        let children = &Children { bridge, names, frozen: self.frozen.as_ref(), context: self.context };
+
+        let queue =
+            if spec.from.queue.is_some() { self.named_queue(children)? } else { self.own_queue(children).await? };
+        let connection = &connection::choose(self.broker, &spec.broker, &settings.cluster_domain)?;
+        let user = match connection.login {
+            Login::Made => Some(self.user(children, &queue).await?),
+            Login::Given | Login::Anonymous => None,
+        };
+        // Only a queue that is the resource's own has its name in the status.
+        let Some(queue_name) = queue.status.as_ref().and_then(|status| status.queue_name.as_deref()) else {
+            return Err(state::of_queue(&queue)
+                .err()
+                .unwrap_or_else(|| Verdict::not_yet("Pending", "the queue is declared")));
+        };
+        // A pod that starts before its Secrets are there waits for them with growing pauses.
+        user.as_ref().map_or(Ok(()), state::of_user)?;
+        let broker_ca = self.broker_ca(connection).await?;
+        let program =
+            Program { spec, names, postgres, connection, queue: queue_name, broker_ca, listen_on: settings.listen_on };
+        if !was_ready(bridge) {
+            check_secrets(children, program.secret_files()).await?;
+        }
+        let deployment = self.run(children, &program).await?;
+
+        match state::of_program(&deployment, report) {
+            Some(running @ Verdict { ready: Some(true), .. }) => state::of_queue(&queue).map(|()| running),
+            Some(verdict) => Ok(verdict),
+            None => {
+                let labelled = ListParams::default().labels(&format!("{BRIDGE_LABEL}={}", names.resource));
+                let pods =
+                    children.api::<Pod>().list(&labelled).await.map_err(|error| unreadable("its pod", &error))?;
+                Ok(state::of_pods(&deployment, &pods.items, report, connection, (self.context.now)()))
+            }
+        }
+    }
+
+    fn named_queue(&self, Children { bridge, names, .. }: &Children<'_>) -> Result<MqttQueue, Verdict> {
+        let (host, BridgeNames { queue: name, group, .. }) = (Names::of(self.broker), names);
+        let queue = self.context.caches.mqtt_queues.beside(*bridge, name).filter(|queue| named_broker(queue) == host);
+        let Some(queue) = queue else {
+            let message = format!("from.queue: this namespace has no MqttQueue {name} on {}: make it", host.broker);
+            return Err(Verdict::no("QueueMissing", message));
+        };
+        if queue.spec.groups.iter().all(|one| one.name != *group) {
+            return Err(Verdict::no(
+                "GroupMissing",
+                format!("from.group: MqttQueue {name} has no group {group:?}: add it"),
+            ));
+        }
+        Ok(queue)
+    }
+
+    async fn own_queue(&self, children: &Children<'_>) -> Result<MqttQueue, Verdict> {
+        let (Children { bridge, names, .. }, cache) = (children, &self.context.caches.mqtt_queues);
+        let (name, for_dead) = (&names.queue, &names.dead_letter_queue());
+        let queue = children.get(name, cache.beside(*bridge, name)).await?;
+        let dead = children.get(for_dead, cache.beside(*bridge, for_dead)).await?;
+        children.put(for_dead, dead, build::dead_letter_queue(&bridge.spec)).await?;
+        children.put(name, queue, build::queue(&bridge.spec, names)).await
+    }
+
+    async fn user(&self, children: &Children<'_>, queue: &MqttQueue) -> Result<MqttUser, Verdict> {
+        let (Children { bridge, names, .. }, name) = (children, &children.names.child());
+        let present = children.get(name, self.context.caches.mqtt_users.beside(*bridge, name)).await?;
+        let user = build::user(&bridge.spec, names, &self.filters_of(queue), present.as_ref());
+        children.put(name, present, user).await
+    }
+
+    /// The topics of a queue's messages. Dead letters have the name of the queue where they have failed.
+    fn filters_of(&self, queue: &MqttQueue) -> Vec<String> {
+        if !queue.spec.dead_letters {
+            return queue.spec.filters.clone();
+        }
+        let sends_here = |other: &Arc<MqttQueue>| {
+            other.namespace() == queue.namespace()
+                && other.spec.groups.iter().any(|group| group.dead_letter_queue == queue.metadata.name)
+        };
+        let senders = self.context.caches.mqtt_queues.of_broker(&Names::of(self.broker)).into_iter().filter(sends_here);
+        let mut filters: Vec<_> = senders
+            .filter_map(|other| Some(format!("$dead/{}/#", other.status.as_ref()?.queue_name.as_ref()?)))
+            .collect();
+        filters.sort();
+        filters
+    }
+
+    async fn broker_ca(&self, connection: &Connection) -> Result<Option<String>, Verdict> {
+        let Some(name) = &connection.listener_secret else { return Ok(None) };
+        let secrets: Api<Secret> = Api::namespaced(self.context.client.clone(), &Names::of(self.broker).namespace);
+        let secret = secrets.get(name).await.map_err(|error| unreadable("the certificate of the listener", &error))?;
+        let authority = secret.data.and_then(|mut data| String::from_utf8(data.remove(CA_KEY)?.0).ok());
+        Ok(authority.filter(|pem| !pem.is_empty()))
+    }
+
+    /// Writes the configuration and the Deployment.
+    async fn run(&self, children: &Children<'_>, program: &Program<'_>) -> Result<Deployment, Verdict> {
+        let name = &children.names.child();
+        let config_map = children.get::<ConfigMap>(name, None).await?;
+        let deployment = children.get::<Deployment>(name, None).await?;
+        let (image, brokers) =
+            self.image(deployment.as_ref()).ok_or_else(|| Verdict::unknown("they have no StatefulSet"))?;
+        let desired = program.deployment(&image, brokers, children.bridge.namespace() == self.broker.namespace());
+        children.put(name, config_map, program.config_map()).await?;
+        children.put(name, deployment, desired).await
+    }
+
+    /// The image for a bridge, and the brokers' pod template. A bridge follows a new image only when all brokers have it, so that a
+    /// wrong one stops no bridge.
+    fn image(&self, present: Option<&Deployment>) -> Option<(String, &PodSpec)> {
+        let set = self.observed.stateful_set.as_deref()?;
+        let template = set.spec.as_ref()?.template.spec.as_ref()?;
+        let wanted = image::of_spec(template)?;
+        let is_rolling = self.observed.pods.iter().any(|(_, pod)| image::of_pod(pod, Some(set)) != Some(wanted));
+        let containers = present.and_then(|present| Some(&present.spec.as_ref()?.template.spec.as_ref()?.containers));
+        let own = containers.into_iter().flatten().find(|container| container.name == build::CONTAINER);
+        Some((own.and_then(|own| own.image.as_ref()).filter(|_| is_rolling).unwrap_or(wanted).clone(), template))
+    }
+}
+
+/// Whether the bridge ran with its present spec in the last round.
+fn was_ready(bridge: &MqttBridge) -> bool {
+    let ready = bridge.status.as_ref().and_then(|status| readiness::ready(&status.conditions));
+    ready.is_some_and(|ready| ready.status == "True" && ready.observed_generation == bridge.metadata.generation)
+}
+
+/// A pod would wait for a missing Secret without a word, after it has replaced one that works.
+async fn check_secrets(children: &Children<'_>, files: Vec<SecretFile>) -> Result<(), Verdict> {
+    for SecretFile { secret: name, key, .. } in files {
+        let secret = children.api::<Secret>().get_opt(&name).await;
+        let secret = secret.map_err(|error| unreadable(&format!("Secret {name}"), &error))?;
+        if !secret.and_then(|secret| secret.data).is_some_and(|data| data.contains_key(&key)) {
+            return Err(Verdict::no("SecretMissing", format!("Secret {name} is missing or has no key {key}: add it")));
+        }
+    }
+    Ok(())
+}

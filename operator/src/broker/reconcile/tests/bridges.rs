@@ -1,0 +1,353 @@
+//! `MqttBridge`s, with brokers that keep a catalog of queues and the reports of bridges.
+
+use super::{message_queues::run, *};
+
+const READINGS: &str = "{from: {filters: [plant/#]}, to: {postgres: {urlSecret: {name: db}}}}";
+const OF_QUEUE: &str = "{from: {queue: jobs, group: sql}, to: {postgres: {urlSecret: {name: db}}}}";
+
+pub(super) fn admin_api(reports: Arc<Mutex<Value>>) -> Router {
+    let list = move || std::future::ready(Json(json!({"bridges": *reports.lock().unwrap()})));
+    Router::new().route("/api/v1/bridges", get(list))
+}
+
+/// The path of `NAMESPACE/PLURAL/NAME`.
+fn path(object: &str) -> String {
+    let group = match object.split('/').nth(1).unwrap() {
+        "deployments" => "apis/apps/v1",
+        plural if plural.starts_with("mqtt") => "apis/mqttbroker.dev/v1alpha1",
+        _ => "api/v1",
+    };
+    format!("/{group}/namespaces/{object}")
+}
+
+impl Stage {
+    /// Brokers that have bridges, and a Secret `db` in both of their namespaces.
+    async fn for_bridges() -> Self {
+        let stage = Self::with_catalog().await;
+        stage.cluster.lock().unwrap()["cluster_version"] = json!(5);
+        // They don't say which users they have read, so they know all.
+        *stage.reload.lock().unwrap() = json!({"failed": []});
+        for namespace in ["ns", "team"] {
+            stage.make(&format!("{namespace}/secrets/db"), "Secret", json!({"data": {"uri": "c2VjcmV0"}}));
+        }
+        stage
+    }
+
+    /// The same with the bridge `ns/readings`, which runs.
+    async fn with_bridge() -> Self {
+        let mut stage = Self::for_bridges().await;
+        stage.bridge("ns/readings", READINGS).await;
+        stage.start_bridge("ns/readings");
+        stage.hear("{name: readings, state: running, target: db/readings, backlog: 0}").await;
+        stage
+    }
+
+    fn make(&self, object: &str, kind: &str, mut content: Value) {
+        let parts: Vec<&str> = object.split('/').collect();
+        let version = path(object).split("/namespaces/").next().unwrap().splitn(3, '/').nth(2).unwrap().to_owned();
+        (content["apiVersion"], content["kind"]) = (json!(version), json!(kind));
+        (content["metadata"]["namespace"], content["metadata"]["name"]) = (json!(parts[0]), json!(parts[2]));
+        self.server.insert(&path(object), content);
+    }
+
+    fn object(&self, object: &str) -> Value {
+        self.server.get(&path(object)).unwrap_or_default()
+    }
+
+    /// Creates `NAMESPACE/NAME` or changes its spec, and lets the operator finish.
+    async fn bridge(&mut self, bridge: &str, spec: &str) {
+        let object = bridge.replace('/', "/mqttbridges/");
+        let mut resource = self.object(&object);
+        resource["metadata"]["generation"] = json!(resource["metadata"]["generation"].as_i64().unwrap_or(0) + 1);
+        resource["spec"] = serde_yaml::from_str(spec).unwrap();
+        resource["spec"]["brokerRef"] = json!({"name": "mqtt", "namespace": "ns"});
+        self.make(&object, "MqttBridge", resource);
+        self.rounds().await;
+    }
+
+    async fn rounds(&mut self) {
+        for _ in 0..4 {
+            self.round().await;
+        }
+    }
+
+    fn start_bridge(&self, bridge: &str) {
+        let deployment = path(&format!("{}-bridge", bridge.replace('/', "/deployments/")));
+        self.server.change(&deployment, |one| {
+            one["status"] = json!({"replicas": 1, "updatedReplicas": 1, "readyReplicas": 1})
+        });
+    }
+
+    async fn hear(&mut self, report: &str) {
+        *self.reports.lock().unwrap() = json!([serde_yaml::from_str::<Value>(report).unwrap()]);
+        self.round().await;
+    }
+
+    fn config(&self, bridge: &str) -> Value {
+        let map = self.object(&format!("{}-bridge", bridge.replace('/', "/configmaps/")));
+        serde_yaml::from_str(map["data"]["config.yaml"].as_str().unwrap()).unwrap()
+    }
+
+    fn template(&self) -> Value {
+        self.object("ns/deployments/readings-bridge")["spec"]["template"].take()
+    }
+
+    #[track_caller]
+    fn bridge_says(&self, bridge: &str, ready: &str, reason: &str, words: &str) {
+        let condition = self.object(&bridge.replace('/', "/mqttbridges/"))["status"]["conditions"][0].take();
+        let is_said = condition["message"].as_str().is_some_and(|message| message.contains(words));
+        assert!(condition["status"] == ready && condition["reason"] == reason && is_said, "{condition}");
+    }
+
+    /// The number of Events that the last round has written.
+    fn events(&self) -> usize {
+        self.server
+            .take_requests()
+            .iter()
+            .filter(|(method, path)| method == "POST" && path.ends_with("/events"))
+            .count()
+    }
+}
+
+#[tokio::test]
+async fn one_resource_becomes_queues_a_user_with_the_least_rights_and_a_pod() {
+    let mut stage = Stage::for_bridges().await;
+    let postgres = "{urlSecret: {name: db}, caSecret: {name: db, key: uri}, columns: {temp: json.temp}}";
+    stage
+        .bridge(
+            "team/readings",
+            &format!("{{from: {{filters: [plant/#]}}, where: 'true', to: {{postgres: {postgres}}}}}"),
+        )
+        .await;
+    stage.bridge_says("team/readings", "False", "Starting", "");
+    let queue = stage.declared("team.readings");
+    assert_eq!((&queue["filters"], &queue["keep"]["seconds"]), (&json!(["plant/#"]), &json!(3600)));
+    assert_eq!(queue["groups"][0]["name"], "bridge-team.readings");
+    assert_eq!(queue["groups"][0]["dead_letter_queue"], "team.readings-dead");
+    let rules =
+        json!([{"topic": "$bridges/team.readings", "access": "Publish"}, {"topic": "plant/#", "access": "Subscribe"}]);
+    assert_eq!(stage.object("team/mqttusers/readings-bridge")["spec"]["allow"], rules);
+    let config = json!({
+        "name": "team.readings",
+        "broker": {
+            "url": "mqtt://mqtt.ns.svc.cluster.local:1883", "user": "bridge-team.readings",
+            "passwordFile": "/etc/mqtt-bridge/broker-password",
+        },
+        "from": {"queue": "team.readings", "group": "bridge-team.readings"},
+        "where": "true",
+        "to": {"postgres": {
+            "urlFile": "/etc/mqtt-bridge/postgres-url", "caFile": "/etc/mqtt-bridge/postgres-ca.crt",
+            "table": "\"readings\"", "columns": {"temp": "json.temp"},
+        }},
+        "metrics": {"listen": "0.0.0.0:9090"},
+    });
+    assert_eq!(stage.config("team/readings"), config);
+    let pod = stage.object("team/deployments/readings-bridge")["spec"]["template"]["spec"].take();
+    let file =
+        |name: &str, key: &str, path: &str| json!({"secret": {"name": name, "items": [{"key": key, "path": path}]}});
+    let sources = json!([
+        {"configMap": {"name": "readings-bridge"}},
+        file("readings-bridge", "password", "broker-password"),
+        file("db", "uri", "postgres-url"),
+        file("db", "uri", "postgres-ca.crt"),
+    ]);
+    assert_eq!((&pod["volumes"][0]["projected"]["sources"], &pod["containers"][0]["image"]), (&sources, &json!("i")));
+    let uid = stage.object("team/mqttbridges/readings")["metadata"]["uid"].take();
+    for child in
+        ["mqttqueues/readings", "mqttqueues/readings-dead", "mqttusers/readings-bridge", "deployments/readings-bridge"]
+    {
+        assert_eq!(stage.object(&format!("team/{child}"))["metadata"]["ownerReferences"][0]["uid"], uid, "{child}");
+    }
+}
+
+#[tokio::test]
+async fn it_is_ready_only_while_it_runs_and_unknown_while_nobody_knows() {
+    let mut stage = Stage::with_bridge().await;
+    stage.bridge_says("ns/readings", "True", "Running", "");
+    stage.round().await;
+    assert_eq!(stage.server.take_writes(), [""; 0]);
+
+    let waiting = "{name: readings, state: waiting, error: refused, last_error: refused, target: db/t, backlog: 5, oldest_age_seconds: 60}";
+    for events in [1, 0] {
+        stage.hear(waiting).await;
+        assert_eq!(stage.events(), events);
+    }
+    stage.bridge_says("ns/readings", "False", "Waiting", "the messages wait in the queue: refused");
+    let status = stage.object("ns/mqttbridges/readings")["status"].take();
+    assert_eq!(status["columns"], json!({"target": "db/t", "backlog": "5"}));
+    assert_eq!(
+        (&status["oldestMessageTime"], &status["lastError"]),
+        (&json!("2026-03-01T11:59:00Z"), &json!("refused"))
+    );
+    for (state, ready, reason) in
+        [("gap", "False", "Gap"), ("stopped", "False", "Starting"), ("new", "Unknown", "StateUnknown")]
+    {
+        stage.hear(&format!("{{name: readings, state: {state}, target: db/t, backlog: 5}}")).await;
+        stage.bridge_says("ns/readings", ready, reason, "");
+    }
+    stage.hear("{name: readings, state: running, target: db/t}").await;
+    stage.node.lock().unwrap()["memory_scarce"] = json!(true);
+    stage.rounds().await;
+    stage.bridge_says("ns/readings", "False", "QueueNotReady", "MemoryScarce");
+    stage.cluster.lock().unwrap()["by_majority"] = json!(false);
+    stage.round().await;
+    stage.bridge_says("ns/readings", "Unknown", "BrokerUnavailable", "majority");
+    assert_eq!(
+        stage.object("ns/mqttbridges/readings")["status"]["columns"],
+        json!({"target": "db/t", "backlog": "unknown"})
+    );
+}
+
+#[tokio::test]
+async fn a_change_restarts_the_pod_and_the_report_of_the_old_one_does_not_count() {
+    let mut stage = Stage::with_bridge().await;
+    let before = stage.template();
+    stage.bridge("ns/readings", &READINGS.replace("plant/#", "yard/#")).await;
+    assert_eq!(stage.template(), before, "the program does not know the filters");
+    let rules = stage.object("ns/mqttusers/readings-bridge")["spec"]["allow"].take();
+    assert_eq!([&rules[1]["topic"], &rules[2]["topic"]], ["yard/#", "plant/#"], "the queue may hold earlier messages");
+
+    stage.bridge("ns/readings", &READINGS.replace("name: db", "name: typo")).await;
+    stage.bridge_says("ns/readings", "False", "SecretMissing", "Secret typo is missing or has no key uri");
+    assert_eq!(stage.template(), before);
+    stage.bridge("ns/readings", &READINGS.replace("{from", "{where: has(json.a), from")).await;
+    assert_ne!(stage.template()["metadata"], before["metadata"]);
+    stage.bridge_says("ns/readings", "False", "Starting", "");
+}
+
+#[tokio::test]
+async fn a_pod_that_fails_or_does_not_connect_is_explained() {
+    let mut stage = Stage::with_bridge().await;
+    let ended = json!({"terminated": {"exitCode": 1, "message": "where: no such\nfunction"}});
+    for (state, reason, words) in [
+        (json!({"waiting": {}}), "PodFailing", "pod p: where: no such function"),
+        (json!({"running": {}}), "NotConnected", "has lost the broker at mqtt://mqtt.ns.svc.cluster.local:1883"),
+    ] {
+        let container = json!({"name": "mqtt-bridge", "state": state, "lastState": ended});
+        let metadata =
+            json!({"labels": {"mqttbroker.dev/bridge": "readings"}, "creationTimestamp": "2026-03-01T11:00:00Z"});
+        stage.make("ns/pods/p", "Pod", json!({"metadata": metadata, "status": {"containerStatuses": [container]}}));
+        stage.hear("{name: readings, state: stopped}").await;
+        stage.bridge_says("ns/readings", "False", reason, words);
+    }
+}
+
+#[tokio::test]
+async fn a_new_image_reaches_a_bridge_when_all_brokers_have_it() {
+    let mut stage = Stage::with_bridge().await;
+    stage.spec().image = Some("new".to_owned());
+    stage.rounds().await;
+    assert_eq!(stage.template()["spec"]["containers"][0]["image"], "i");
+    stage.start_brokers(3);
+    stage.cluster.lock().unwrap()["cluster_version"] = json!(5);
+    stage.round().await;
+    assert_eq!(stage.template()["spec"]["containers"][0]["image"], "new");
+}
+
+#[tokio::test]
+async fn a_deleted_bridge_leaves_its_messages_and_stores_no_more_until_it_comes_back() {
+    let mut stage = Stage::with_bridge().await;
+    stage.catalog.lock().unwrap().backlog = Some(5);
+    stage.server.remove(&path("ns/mqttbridges/readings"));
+    // As the garbage collector does.
+    for child in [
+        "mqttusers/readings-bridge",
+        "secrets/readings-bridge",
+        "deployments/readings-bridge",
+        "configmaps/readings-bridge",
+    ] {
+        stage.server.remove(&path(&format!("ns/{child}")));
+    }
+    let queues = ["ns/readings", "ns/readings-dead"];
+    queues.iter().for_each(|queue| stage.delete(queue));
+    stage.round().await;
+    for queue in queues.map(|queue| queue.replace('/', "/mqttqueues/")) {
+        assert_eq!(stage.object(&queue)["metadata"]["finalizers"], json!([]), "{queue}");
+        stage.server.remove(&path(&queue));
+    }
+    stage.rounds().await;
+    assert_eq!(stage.declared("readings")["filters"], json!(["$suspended"]));
+    assert_eq!(stage.condition("OrphanedQueues").0, "True");
+    stage.bridge("ns/readings", READINGS).await;
+    assert_eq!(stage.declared("readings")["filters"], json!(["plant/#"]));
+}
+
+#[tokio::test]
+async fn objects_of_others_are_left_alone_and_restored_ones_are_adopted() {
+    let mut stage = Stage::with_bridge().await;
+    stage.queue("ns/jobs", "{filters: [jobs/#]}");
+    stage.bridge("ns/jobs", READINGS).await;
+    stage.bridge_says("ns/jobs", "False", "NameTaken", "MqttQueue jobs exists");
+    assert_eq!((&stage.declared("jobs")["filters"], stage.declared("jobs-dead")), (&json!(["jobs/#"]), Value::Null));
+    stage.make("ns/deployments/shop-bridge", "Deployment", json!({}));
+    stage.bridge("ns/shop", READINGS).await;
+    stage.bridge_says("ns/shop", "False", "NameTaken", "Deployment shop-bridge exists");
+    assert_eq!(stage.object("ns/deployments/shop-bridge")["spec"], Value::Null);
+
+    stage.server.change(&path("ns/mqttqueues/readings"), |queue| queue["metadata"]["ownerReferences"] = json!([]));
+    stage.rounds().await;
+    assert_eq!(stage.object("ns/mqttqueues/readings")["metadata"]["ownerReferences"][0]["name"], "readings");
+}
+
+#[tokio::test]
+async fn a_group_of_an_existing_queue_has_one_bridge() {
+    let mut stage = Stage::for_bridges().await;
+    stage.bridge("ns/first", OF_QUEUE).await;
+    stage.bridge_says("ns/first", "False", "QueueMissing", "no MqttQueue jobs");
+    stage.queue("ns/jobs", "{filters: [jobs/#]}");
+    stage.rounds().await;
+    stage.bridge_says("ns/first", "False", "GroupMissing", "no group \"sql\"");
+    stage.queue("ns/jobs", "{filters: [jobs/#], groups: [{name: sql}]}");
+    stage.make(
+        "ns/mqttbridges/second",
+        "MqttBridge",
+        json!({"metadata": {"creationTimestamp": "2026-03-01T11:00:00Z"}}),
+    );
+    stage.bridge("ns/second", OF_QUEUE).await;
+    assert_eq!(stage.config("ns/first")["from"], json!({"queue": "jobs", "group": "sql"}));
+    assert_eq!(stage.object("ns/mqttusers/first-bridge")["spec"]["allow"][1]["topic"], "jobs/#");
+    assert_eq!(stage.object("ns/mqttqueues/first"), Value::Null);
+    stage.bridge_says("ns/second", "False", "GroupTaken", "MqttBridge first reads");
+}
+
+#[tokio::test]
+async fn an_open_broker_gets_no_user_and_one_with_tls_lends_its_authority() {
+    let mut stage = Stage::for_bridges().await;
+    stage.spec().auth.allow_anonymous = Some(true);
+    stage.spec().listeners = serde_yaml::from_str("[{name: t, type: mqtts, tls: {secretName: tls}}]").unwrap();
+    stage.make("ns/secrets/tls", "Secret", json!({"data": {"ca.crt": "Y2E=", "tls.crt": "Y3J0", "tls.key": "a2V5"}}));
+    stage.bridge("ns/readings", READINGS).await;
+    let broker = json!({"url": "mqtts://mqtt.ns.svc.cluster.local:8883", "caFile": "/etc/mqtt-bridge/broker-ca.crt"});
+    assert_eq!(stage.config("ns/readings")["broker"], broker);
+    assert_eq!(stage.object("ns/configmaps/readings-bridge")["data"]["broker-ca.crt"], "ca");
+    assert_eq!(stage.object("ns/mqttusers/readings-bridge"), Value::Null);
+}
+
+#[tokio::test]
+async fn nothing_is_made_for_a_stranger_for_older_brokers_or_while_they_are_paused() {
+    let mut stage = Stage::for_bridges().await;
+    stage.bridge("stranger/readings", READINGS).await;
+    stage.bridge_says("stranger/readings", "False", "NamespaceNotAllowed", "auth.allowedNamespaces");
+    stage.cluster.lock().unwrap()["cluster_version"] = json!(4);
+    stage.bridge("ns/readings", READINGS).await;
+    stage.bridge_says("ns/readings", "False", "ClusterVersionTooOld", "bridges need 5");
+    stage.cluster.lock().unwrap()["cluster_version"] = json!(5);
+    Arc::make_mut(&mut stage.broker)
+        .annotations_mut()
+        .insert(crate::api::PAUSED_ANNOTATION.to_owned(), "true".to_owned());
+    stage.rounds().await;
+    stage.bridge_says("ns/readings", "False", "BrokerPaused", "resume it");
+    assert!(stage.server.paths().iter().all(|path| !path.contains("/mqttqueues/")));
+
+    stage.server.remove(RESOURCE);
+    run(&stage, 5, async {}).await;
+    stage.bridge_says("ns/readings", "False", "BrokerMissing", "there is no MqttBroker mqtt");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_operator_that_cannot_list_bridges_looks_after_its_brokers() {
+    let stage = Stage::new("{image: i, replicas: 3}").await;
+    stage.server.hide("/apis/mqttbroker.dev/v1alpha1/mqttbridges");
+    run(&stage, 5, async {}).await;
+    assert!(stage.server.get("/apis/apps/v1/namespaces/ns/statefulsets/mqtt").is_some());
+}
