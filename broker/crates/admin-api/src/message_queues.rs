@@ -249,6 +249,9 @@ pub struct FailedIn {
     pub queue: String,
     /// The group.
     pub group: String,
+    /// Why a bridge has rejected it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
 }
 
 /// A queue or a backlog is purged.

@@ -63,8 +63,6 @@ pub(crate) const DESCRIPTION_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// The shortest time between two publications of the status.
 pub(crate) const STATUS_INTERVAL_MIN: Duration = Duration::from_millis(500);
-/// How long the broker keeps the status of a bridge that has stopped.
-pub(crate) const STOPPED_EXPIRY_SECONDS: u32 = 86_400;
 /// Bytes of an error in the status.
 pub(crate) const ERROR_BYTES_MAX: usize = 1_000;
 /// How often the log repeats an error that lasts.

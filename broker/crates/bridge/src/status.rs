@@ -5,11 +5,10 @@ use std::rc::Rc;
 use anyhow::Result;
 use mqtt_admin_api::bridges::{STATUS_TOPIC_PREFIX, State, Status};
 use mqtt_client::{Connection, Event, Message, Options, PublishError, QoS, ReasonCode};
-use mqtt_model::protocol::{PropertiesBuilder, PropertyId};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::bridge::Bridge;
-use crate::limits::{BACKOFF, STATUS_INTERVAL_MIN, STOPPED_EXPIRY_SECONDS};
+use crate::limits::{BACKOFF, STATUS_INTERVAL_MIN};
 use crate::target::Target;
 
 struct Publisher<T> {
@@ -74,14 +73,12 @@ impl<T: Target> Publisher<T> {
         let Bridge { config, target, health, .. } = &*self.bridge;
         let (queue, group, target) = (config.queue.clone(), config.group.clone(), target.description());
         let mut status = Status { queue, group, target, ..health.status.borrow().clone() };
-        let mut properties = PropertiesBuilder::new();
         if has_stopped {
             (status.state, status.error) = (State::Stopped, None);
-            properties = properties.int(PropertyId::MessageExpiryInterval, STOPPED_EXPIRY_SECONDS);
         }
         let payload = serde_json::to_vec(&status).expect("a status has only texts and numbers");
         let message = Message::new(format!("{STATUS_TOPIC_PREFIX}{}", config.name), payload, QoS::AtLeastOnce);
-        Message { retain: true, properties: properties.into_raw().into(), ..message }
+        Message { retain: true, ..message }
     }
 
     fn warn(&mut self, why: &str) {

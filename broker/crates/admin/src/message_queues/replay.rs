@@ -140,6 +140,7 @@ impl Reader {
 
 fn shown(queued: QueuedMessage, times: Times) -> api::QueuedMessage {
     let Origin { id, stored_at_ms } = queued.origin();
+    let reason = queued.reason().map(str::to_owned);
     let QueuedMessage { message, failed_in, .. } = queued;
     api::QueuedMessage {
         id: id.to_string(),
@@ -149,6 +150,10 @@ fn shown(queued: QueuedMessage, times: Times) -> api::QueuedMessage {
         retain: message.retain,
         expires_at_ms: message.expires_at_ms.map(|at_ms| times.wall_at_ms(at_ms)),
         payload: Payload::of(&message.payload, usize::MAX),
-        failed_in: failed_in.map(|(queue, group)| FailedIn { queue: queue.to_string(), group: group.to_string() }),
+        failed_in: failed_in.map(|(queue, group)| FailedIn {
+            queue: queue.to_string(),
+            group: group.to_string(),
+            reason,
+        }),
     }
 }

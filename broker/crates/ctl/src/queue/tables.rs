@@ -59,14 +59,19 @@ pub(super) fn groups(groups: &[GroupFigures]) -> String {
     ])
 }
 
+/// A table, and below it the reason of each dead letter that has one.
 pub(super) fn messages(messages: &[QueuedMessage]) -> String {
-    table!(messages, |message| [
+    let reason = |message: &QueuedMessage| {
+        Some(format!("{}: {}\n", message.id, printable(message.failed_in.as_ref()?.reason.as_ref()?)))
+    };
+    let all = table!(messages, |message| [
         ("ID", message.id),
         ("AGO", ago(message.stored_at_ms)),
         ("TOPIC", message.topic),
         ("FAILED IN", message.failed_in.as_ref().map(|place| format!("{}/{}", place.queue, place.group))),
         ("PAYLOAD", beginning(&payload(message), false)),
-    ])
+    ]);
+    std::iter::once(all).chain(messages.iter().filter_map(reason)).collect()
 }
 
 fn group_declarations(groups: &[GroupDeclaration]) -> String {

@@ -20,7 +20,7 @@ import { list, table } from "../table.js";
  * @typedef {{ name: string, declaration: Declaration, ready: boolean, reason: string | null, backlog: Figure, messages: Figure,
  *   bytes: Figure, oldest_age_seconds: Figure, members: Figure, seconds_until_full: Figure, refused: Figure, dropped: Figure,
  *   groups: Group[] }} Queue
- * @typedef {Message & { id: string, stored_at_ms: number, failed_in: { queue: string, group: string } | null }} Stored
+ * @typedef {Message & { id: string, stored_at_ms: number, failed_in: { queue: string, group: string, reason?: string } | null }} Stored
  */
 
 /** A queue that is full sooner is shown as a warning. */
@@ -73,7 +73,8 @@ export function messageQueuePage() {
     empty: () => "There is no message.",
     limit: 25,
     columns: [
-      { name: "Topic", cell: (message) => [topicLink(message.topic), message.failed_in && h("small", {}, `Failed in group ${message.failed_in.group} of ${message.failed_in.queue}`)] },
+      { name: "Topic", cell: (message) => [topicLink(message.topic), message.failed_in && h("small", {}, `Failed in group ${message.failed_in.group} of ${message.failed_in.queue}`),
+        message.failed_in?.reason && h("small", {}, text(message.failed_in.reason, 300))] },
       { name: "Payload", cell: (message) => opener(message, () => openMessage({ ...message, at_ms: message.stored_at_ms }, [["Id", message.id]])), kind: "long" },
       { name: "Size", cell: (message) => size(message.payload_bytes), kind: "number" },
       { name: "Stored", cell: (message) => ago(message.stored_at_ms), kind: "number" },
