@@ -1,11 +1,11 @@
-//! The way to the broker that has the queue. Passwords and certificates are read for each connection.
+//! The way to an MQTT broker. Passwords and certificates are read for each connection.
 
 use std::cell::Cell;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use mqtt_client::{Address, Connection, Credentials, Options, Transport};
+use anyhow::{Context as _, Result, anyhow, ensure};
+use mqtt_client::{Address, Connection, Credentials, Options, ReasonCode, Transport};
 use mqtt_runtime::pem;
 use rustls::ClientConfig;
 use rustls::sign::SingleCertAndKey;
@@ -13,8 +13,10 @@ use rustls::sign::SingleCertAndKey;
 use crate::config::Credential;
 use crate::limits::{BROKER_SILENCE_MAX, BROKER_TIMEOUT};
 
-/// The section `broker`.
+/// The section `broker`, or the same keys for another broker.
 pub(crate) struct Broker {
+    /// The name of the section.
+    key: &'static str,
     /// With a port, and without credentials.
     pub url: String,
     user: Option<String>,
@@ -31,27 +33,33 @@ pub(crate) struct TlsFiles {
 }
 
 impl Broker {
-    pub(crate) fn new(url: &str, user: Option<String>, password: Option<Credential>, tls: TlsFiles) -> Result<Broker> {
-        ensure!(!url.contains('@'), "broker.url has credentials: put them into broker.user and broker.password");
-        let form = "broker.url: write mqtt://HOST:PORT or mqtts://HOST:PORT";
-        let (scheme, authority) = url.trim().trim_end_matches('/').split_once("://").context(form)?;
+    pub(crate) fn new(
+        key: &'static str,
+        url: &str,
+        user: Option<String>,
+        password: Option<Credential>,
+        tls: TlsFiles,
+    ) -> Result<Broker> {
+        ensure!(!url.contains('@'), "{key}.url has credentials: put them into {key}.user and {key}.password");
+        let form = || anyhow!("{key}.url: write mqtt://HOST:PORT or mqtts://HOST:PORT");
+        let (scheme, authority) = url.trim().trim_end_matches('/').split_once("://").ok_or_else(form)?;
         let (scheme, default_port) = match scheme.to_lowercase().as_str() {
             "mqtt" | "tcp" => ("mqtt", 1883),
             "mqtts" | "ssl" => ("mqtts", 8883),
-            _ => bail!(form),
+            _ => return Err(form()),
         };
         let with_port = authority.rsplit_once(':').filter(|_| !authority.ends_with(']'));
         let (host, port) = with_port.map_or((authority, Ok(default_port)), |(host, port)| (host, port.parse::<u16>()));
-        let port = port.ok().filter(|_| !host.is_empty() && !host.contains(['/', '?', ' '])).context(form)?;
+        let port = port.ok().filter(|_| !host.is_empty() && !host.contains(['/', '?', ' '])).ok_or_else(form)?;
         let has_files = tls.ca_file.is_some() || tls.client.is_some();
         ensure!(
             scheme == "mqtts" || !has_files,
-            "broker.caFile and broker.certFile need TLS: write mqtts:// in broker.url"
+            "{key}.caFile and {key}.certFile need TLS: write mqtts:// in {key}.url"
         );
-        Ok(Broker { url: format!("{scheme}://{host}:{port}"), user, password, tls, attempts: Cell::new(0) })
+        Ok(Broker { key, url: format!("{scheme}://{host}:{port}"), user, password, tls, attempts: Cell::new(0) })
     }
 
-    /// Connects with a session that ends with the connection. `wrap` may put something between the client and its stream.
+    /// Connects. `wrap` may put something between the client and its stream.
     pub(crate) async fn connect<S: Transport, T>(
         &self,
         options: Options,
@@ -60,13 +68,17 @@ impl Broker {
         let options = Options { timeout: BROKER_TIMEOUT, silence_max: BROKER_SILENCE_MAX, ..options };
         let password = self.password.as_ref().map(Credential::read).transpose()?.map(String::into_bytes);
         let credentials = Credentials { user_name: self.user.clone(), password, authentication: None };
-        let address = Address::parse(&self.url, || self.tls.config())?;
+        let address = Address::parse(&self.url, || self.tls.config(self.key))?;
         let stream = address.dial(self.attempts.replace(self.attempts.get() + 1), BROKER_TIMEOUT).await;
         let stream = stream.map_err(mqtt_http::tls::explain)?;
         Connection::open(wrap(stream), &options, &credentials).await.map_err(|error| match error {
+            mqtt_client::Error::Refused(ref reason) if reason.code == ReasonCode::UNSUPPORTED_PROTOCOL_VERSION => {
+                anyhow!("{error}; if it only speaks MQTT 3.1.1, write `version: \"3.1.1\"` in to.mqtt or from.mqtt")
+            }
             mqtt_client::Error::Refused(_) if error.is_permanent() => {
                 anyhow!(
-                    "{error}; check broker.user and its password, and that it may use the client id {}",
+                    "{error}; check {}.user and its password, and that it may use the client id {}",
+                    self.key,
                     options.client_id
                 )
             }
@@ -81,11 +93,13 @@ impl Broker {
 }
 
 impl TlsFiles {
-    fn config(&self) -> Result<Arc<ClientConfig>> {
-        let authorities = self.ca_file.as_deref().map(pem::authorities).transpose().context("broker.caFile")?;
+    fn config(&self, section: &str) -> Result<Arc<ClientConfig>> {
+        let authorities =
+            self.ca_file.as_deref().map(pem::authorities).transpose().with_context(|| format!("{section}.caFile"))?;
         let mut config = mqtt_http::tls::trusting(authorities)?;
         if let Some((cert_file, key_file)) = &self.client {
-            let key = pem::certified_key(cert_file, key_file).context("broker.certFile and broker.keyFile")?;
+            let key = pem::certified_key(cert_file, key_file)
+                .with_context(|| format!("{section}.certFile and {section}.keyFile"))?;
             config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(key));
         }
         Ok(Arc::new(config))

@@ -4,6 +4,7 @@ mod columns;
 mod credential;
 mod error;
 mod file;
+mod mqtt;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -22,6 +23,7 @@ use crate::postgres::{self, TableName};
 pub(crate) struct Config {
     pub name: String,
     pub broker: Broker,
+    /// Empty in an inbound bridge, as is `group`.
     pub queue: String,
     pub group: String,
     /// The key `where`.
@@ -29,9 +31,11 @@ pub(crate) struct Config {
     pub metrics: Option<SocketAddr>,
 }
 
-/// The target and its settings.
+/// The other side and its settings.
 pub(crate) enum Destination {
     Postgres(postgres::Settings),
+    Mqtt(crate::mqtt::Settings),
+    FromMqtt(crate::mqtt::Settings),
 }
 
 impl Config {
@@ -47,11 +51,23 @@ impl Config {
         yaml_limits::check(text).map_err(|excess| anyhow!(excess.what))?;
         let file::File { name, broker, from, condition, to, metrics } =
             serde_yaml::from_str(text).map_err(|failure| anyhow!(error::explain(&failure, text)))?;
-        let (queue, group) = (level("from.queue", from.queue)?, level("from.group", from.group)?);
-        let destination = Destination::Postgres(postgres_settings(to.postgres, &queue, folder)?);
+        let name = name.map(|name| level("name", name)).transpose()?;
+        let (name, queue, group, destination) = if from.is_inbound() {
+            ensure!(to.is_none(), "to: an inbound bridge publishes to `broker`: remove `to`");
+            ensure!(condition.is_none(), "where: only a bridge from a queue has a condition: remove it");
+            let name = name.context("missing key `name`; an inbound bridge needs one")?;
+            let destination = source(from, &name, folder)?;
+            (name, String::new(), String::new(), destination)
+        } else {
+            let queue = level("from.queue", from.queue.context("from: missing key `queue`; add it")?)?;
+            let group = level("from.group", from.group.context("from: missing key `group`; add it")?)?;
+            let name = name.unwrap_or_else(|| format!("{queue}.{group}"));
+            let destination = target(to, &name, &queue, folder)?;
+            (name, queue, group, destination)
+        };
         let config = Config {
-            name: level("name", name.unwrap_or_else(|| format!("{queue}.{group}")))?,
-            broker: broker_settings(broker, folder)?,
+            name,
+            broker: broker_settings("broker", "broker.password", broker, folder)?,
             condition: condition.map(|source| Expression::compile(&source).context("where")).transpose()?,
             metrics: metrics.map(|metrics| listen_address(&metrics.listen)).transpose()?,
             queue,
@@ -59,6 +75,29 @@ impl Config {
         };
         Ok((config, destination))
     }
+}
+
+/// The settings of the one target in `to`.
+fn target(to: Option<file::Destination>, name: &str, queue: &str, folder: &Path) -> Result<Destination> {
+    let file::Destination { postgres, mqtt } = to.context("missing key `to`; add it")?;
+    let targets = [
+        postgres.map(|section| postgres_settings(section, queue, folder).map(Destination::Postgres)),
+        mqtt.map(|section| section.outbound(name, folder).map(Destination::Mqtt)),
+    ];
+    only(targets).context("to: write exactly one of `postgres`, `kafka`, `mqtt` and `http`; a bridge has one target")?
+}
+
+/// The settings of the one source in `from`.
+fn source(from: file::Origin, name: &str, folder: &Path) -> Result<Destination> {
+    let file::Origin { queue, group, mqtt } = from;
+    let sources = [mqtt.map(|section| section.inbound(name, folder).map(Destination::FromMqtt))];
+    let source = only(sources).filter(|_| queue.is_none() && group.is_none());
+    source.context("from: write `queue` and `group`, or `mqtt`, or `kafka`; a bridge has one source")?
+}
+
+fn only<T>(choices: impl IntoIterator<Item = Option<T>>) -> Option<T> {
+    let mut chosen = choices.into_iter().flatten();
+    chosen.next().filter(|_| chosen.next().is_none())
 }
 
 /// A name that becomes a level of a topic.
@@ -73,16 +112,21 @@ fn listen_address(text: &str) -> Result<SocketAddr> {
     whole.parse().map_err(|_| anyhow!("metrics.listen: {text:?}: write ADDRESS:PORT, such as 0.0.0.0:9090"))
 }
 
-fn broker_settings(broker: file::Broker, folder: &Path) -> Result<Broker> {
+fn broker_settings(
+    key: &'static str,
+    password_key: &'static str,
+    broker: file::Broker,
+    folder: &Path,
+) -> Result<Broker> {
     let file::Broker { url, user, password, password_file, ca_file, cert_file, key_file } = broker;
     let beside = |path: PathBuf| folder.join(path);
     let client = match (cert_file, key_file) {
         (Some(cert_file), Some(key_file)) => Some((beside(cert_file), beside(key_file))),
         (None, None) => None,
-        _ => bail!("broker.certFile and broker.keyFile belong together: set both or neither"),
+        _ => bail!("{key}.certFile and {key}.keyFile belong together: set both or neither"),
     };
-    let password = Credential::either("broker.password", password, password_file.map(beside))?;
-    Broker::new(&url, user, password, TlsFiles { ca_file: ca_file.map(beside), client })
+    let password = Credential::either(password_key, password, password_file.map(beside))?;
+    Broker::new(key, &url, user, password, TlsFiles { ca_file: ca_file.map(beside), client })
 }
 
 fn postgres_settings(postgres: file::Postgres, queue: &str, folder: &Path) -> Result<postgres::Settings> {

@@ -1,6 +1,7 @@
-//! What the readers have done and what holds them up: the source of the log's errors, of the status and of the metrics.
+//! What the parts of a bridge have done and what holds them up: the source of the log's errors, of the status and of the metrics.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 
 use mqtt_admin_api::bridges::{State, Status};
 use mqtt_runtime::clock::Clock;
@@ -16,10 +17,21 @@ pub(crate) struct Health {
     /// Only the state and the errors are set.
     pub status: watch::Sender<Status>,
     pub counts: RefCell<Counts>,
-    /// The state and the error of each partition.
-    partitions: RefCell<Vec<(State, Option<String>)>>,
+    /// The state and the error of each part.
+    parts: RefCell<BTreeMap<Part, (State, Option<String>)>>,
     log: RefCell<Log>,
     clock: Clock,
+}
+
+/// A part of a bridge that can fail on its own.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Part {
+    /// The connection to a source, or one to a target that all readers share.
+    OtherSide,
+    /// The connection on which inbound messages are published.
+    Inlet,
+    /// The reader of a partition.
+    Partition(u16),
 }
 
 /// Since the process has started.
@@ -40,46 +52,77 @@ struct Log {
     rejections: LogRate,
 }
 
+impl From<u16> for Part {
+    fn from(index: u16) -> Part {
+        Part::Partition(index)
+    }
+}
+
 impl Health {
     pub(crate) fn new() -> Health {
         let status = watch::Sender::new(Status { state: State::Starting, ..Status::default() });
-        let (counts, partitions, log) = Default::default();
-        Health { status, counts, partitions, log, clock: Clock::system() }
+        let (counts, parts, log) = Default::default();
+        Health { status, counts, parts, log, clock: Clock::system() }
     }
 
     pub(crate) fn set_partitions(&self, count: u16) {
-        self.partitions.borrow_mut().resize(count.into(), (State::Starting, None));
+        let mut parts = self.parts.borrow_mut();
+        parts.retain(|part, _| *part < Part::Partition(count));
+        (0..count).for_each(|index| _ = parts.entry(index.into()).or_insert((State::Starting, None)));
+        drop(parts);
+        self.summarize();
+    }
+
+    /// The bridge has this part, and is not running before it is.
+    pub(crate) fn starting(&self, part: Part) {
+        self.parts.borrow_mut().insert(part, (State::Starting, None));
         self.summarize();
     }
 
     pub(crate) fn set_target_up(&self, is_up: bool) {
-        self.counts.borrow_mut().is_target_up = is_up;
+        let is_connected = self.parts.borrow().get(&Part::OtherSide).is_none_or(|(state, _)| *state == State::Running);
+        self.counts.borrow_mut().is_target_up = is_up && is_connected;
     }
 
-    /// The partition is subscribed, and its target answers.
-    pub(crate) fn running(&self, index: u16) {
+    /// Messages can flow through the part. A partition is subscribed, and its target answers.
+    pub(crate) fn running(&self, part: impl Into<Part>) {
+        self.set(part.into(), State::Running, None);
         self.set_target_up(true);
-        self.set(index, State::Running, None);
     }
 
-    pub(crate) fn failing(&self, index: u16, state: State, error: &str) {
-        let error = printable(&error[..error.floor_char_boundary(ERROR_BYTES_MAX)].replace('\n', " "));
+    pub(crate) fn failing(&self, part: impl Into<Part>, state: State, error: &str) {
+        let (part, error) = (part.into(), one_line(error));
         self.counts.borrow_mut().failures += 1;
-        let is_known = self.partitions.borrow().iter().any(|(_, known)| known.as_ref() == Some(&error));
+        let is_known = self.parts.borrow().values().any(|(_, known)| known.as_ref() == Some(&error));
         let (mut log, now) = (self.log.borrow_mut(), Instant::now());
         let is_due = !is_known || log.last_error_at.is_none_or(|at| now >= at + ERROR_REMINDER_INTERVAL);
         if is_due && log.errors.admit(now).is_some() {
             log.last_error_at = Some(now);
-            match state {
-                State::Gap => tracing::error!(partition = index, "the partition has stopped at a gap: {error}"),
-                _ => tracing::warn!(partition = index, "the messages wait in the queue: {error}"),
+            match (state, part) {
+                (State::Gap, Part::Partition(partition)) => {
+                    tracing::error!(partition, "the partition has stopped at a gap: {error}");
+                }
+                (State::Gap, _) => tracing::error!("the bridge has stopped at a gap: {error}"),
+                (_, Part::Partition(partition)) => tracing::warn!(partition, "the messages wait in the queue: {error}"),
+                _ => tracing::warn!("the messages wait: {error}"),
             }
         }
         if !is_known {
-            let (last_error, at_ms) = (Some(error.clone()), Some(self.clock.wall_ms()));
-            self.status.send_modify(|status| (status.last_error, status.last_error_at_ms) = (last_error, at_ms));
+            self.set_last_error(error.clone());
         }
-        self.set(index, state, Some(error));
+        self.set(part, state, Some(error));
+        if part == Part::OtherSide {
+            self.set_target_up(false);
+        }
+    }
+
+    /// Something has gone wrong that holds up no message.
+    pub(crate) fn note(&self, error: &str) {
+        let error = one_line(error);
+        if let Some(left_out) = self.log.borrow_mut().rejections.admit(Instant::now()) {
+            tracing::warn!(left_out = (left_out > 0).then_some(left_out), "{error}");
+        }
+        self.set_last_error(error);
     }
 
     /// Counts a batch that is committed. Without a dead-letter queue, the log is the only trace of a rejected message.
@@ -98,27 +141,36 @@ impl Health {
         }
     }
 
-    fn set(&self, index: u16, state: State, error: Option<String>) {
+    fn set_last_error(&self, error: String) {
+        let at_ms = self.clock.wall_ms();
+        self.status.send_modify(|status| (status.last_error, status.last_error_at_ms) = (Some(error), Some(at_ms)));
+    }
+
+    fn set(&self, part: Part, state: State, error: Option<String>) {
         // The supervisor may not have seen the latest number of partitions yet.
-        if let Some(partition) = self.partitions.borrow_mut().get_mut(usize::from(index)) {
-            *partition = (state, error);
+        if !matches!(part, Part::Partition(_)) || self.parts.borrow().contains_key(&part) {
+            self.parts.borrow_mut().insert(part, (state, error));
         }
         self.summarize();
     }
 
     fn summarize(&self) {
-        let partitions = self.partitions.borrow();
+        let parts = self.parts.borrow();
         let mut by_urgency = [State::Gap, State::Waiting, State::Starting, State::Running].into_iter();
-        let worst = by_urgency.find_map(|wanted| partitions.iter().find(|(state, _)| *state == wanted));
+        let worst = by_urgency.find_map(|wanted| parts.values().find(|(state, _)| *state == wanted));
         let Some((state, error)) = worst else { return };
         self.status.send_if_modified(|status| {
             let has_changed = (status.state, &status.error) != (*state, error);
             if has_changed && *state == State::Running {
-                tracing::info!(partitions = partitions.len(), "the bridge is running");
+                tracing::info!("the bridge is running");
             }
             status.state = *state;
             status.error.clone_from(error);
             has_changed
         });
     }
+}
+
+fn one_line(error: &str) -> String {
+    printable(&error[..error.floor_char_boundary(ERROR_BYTES_MAX)].replace('\n', " "))
 }

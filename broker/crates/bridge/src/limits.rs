@@ -61,6 +61,25 @@ pub(crate) const DATABASE_BYTES_PER_SECOND_MIN: usize = 64 << 10;
 /// The types of a table's columns are read again when they are so old.
 pub(crate) const DESCRIPTION_AGE_MAX: Duration = Duration::from_secs(1);
 
+/// Messages to another broker that are not acknowledged, unless `inFlight` says otherwise.
+pub(crate) const MQTT_IN_FLIGHT_DEFAULT: usize = 256;
+/// Batches whose messages are on their way to another broker.
+pub(crate) const MQTT_BATCHES_MAX: usize = 4;
+/// Inbound messages that the broker has not acknowledged, and the Receive Maximum at another broker.
+pub(crate) const INBOUND_IN_FLIGHT_MAX: usize = 1_024;
+/// A source reads no further message while the inlet has so many bytes.
+pub(crate) const INBOUND_BYTES_MAX: usize = 8 << 20;
+/// What a message that waits takes beside its own bytes.
+pub(crate) const MESSAGE_OVERHEAD_BYTES: usize = 256;
+/// Bytes of a payload that an inbound dead letter keeps.
+pub(crate) const DEAD_LETTER_BYTES_MAX: usize = 64 << 10;
+/// How long a link waits for the next PUBACK.
+pub(crate) const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(60);
+/// That timeout grows by a second for so many bytes in flight.
+pub(crate) const LINK_BYTES_PER_SECOND_MIN: usize = 4 << 10;
+/// How much of a timer's lateness a rate makes up for.
+pub(crate) const RATE_SLACK: Duration = Duration::from_millis(5);
+
 /// The shortest time between two publications of the status.
 pub(crate) const STATUS_INTERVAL_MIN: Duration = Duration::from_millis(500);
 /// Bytes of an error in the status.

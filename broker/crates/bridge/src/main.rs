@@ -1,7 +1,10 @@
-//! `mqtt-bridge` carries the messages of a message queue into a target, exactly once. `docs/src/bridges.md` is its manual.
+//! `mqtt-bridge` carries messages between the broker and another system. `docs/src/bridges.md` is its manual.
 //!
-//! One [`reader`] for each partition gets pages from the [`broker`], hands them to the [`target`] as a [`batch`], and acknowledges them
+//! [`outbound`]: one [`reader`] for each partition gets pages from the [`broker`], hands them to the [`target`] as a [`batch`], and acknowledges them
 //! when the target has stored the rows together with its [`position`]. After any failure, it reads the position and subscribes anew.
+//!
+//! [`inbound`]: a source hands messages to an inlet, whose [`link`] publishes them, and confirms each after its PUBACK.
+//!
 //! Everything runs on one thread.
 //!
 //! Deliberately absent: a disk. The queue is the buffer, and the target knows how far the bridge is.
@@ -10,13 +13,18 @@ mod config;
 
 mod bridge;
 mod broker;
+mod inbound;
+mod link;
+mod outbound;
 mod reader;
 
 mod batch;
 mod mapping;
 mod position;
-mod postgres;
 mod target;
+
+mod mqtt;
+mod postgres;
 
 mod health;
 mod metrics;
@@ -37,6 +45,8 @@ use tokio::runtime::{Builder, LocalOptions};
 use tracing_subscriber::EnvFilter;
 
 use crate::config::{Config, Destination};
+use crate::inbound::Source;
+use crate::mqtt::Mqtt;
 use crate::postgres::Postgres;
 use crate::target::Target;
 
@@ -48,7 +58,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 #[unsafe(export_name = "_rjem_malloc_conf")]
 static ALLOCATOR_OPTIONS: &std::ffi::CStr = c"background_thread:true,dirty_decay_ms:1000";
 
-/// Carries the messages of a message queue of mqtt-broker into PostgreSQL, exactly once.
+/// Carries messages from mqtt-broker into PostgreSQL, Kafka, another broker or an HTTP server, or from Kafka or another broker into it.
 #[derive(Parser)]
 #[command(name = "mqtt-bridge", version = version(), after_help = "MQTT_BRIDGE_LOG filters the log, as in `debug`.")]
 struct Arguments {
@@ -84,17 +94,30 @@ async fn start(arguments: &Arguments) -> Result<()> {
     let (config, destination) = Config::load(&arguments.config)?;
     match destination {
         Destination::Postgres(settings) => run(arguments, Postgres::new(settings, &config), config, signals).await,
+        Destination::Mqtt(settings) => run(arguments, Mqtt::new(settings, &config), config, signals).await,
+        Destination::FromMqtt(settings) => run_inbound(arguments, Mqtt::new(settings, &config), config, signals).await,
     }
 }
 
 async fn run(arguments: &Arguments, target: impl Target, config: Config, signals: StopSignals) -> Result<()> {
     if !arguments.check && !arguments.dry_run {
-        return bridge::run(config, target, signals).await;
+        return outbound::run(config, target, signals).await;
     }
     signals.give_back();
     match arguments.check {
         true => trial::check(&config, &target).await,
         false => trial::dry_run(&config, &target, arguments.limit).await,
+    }
+}
+
+async fn run_inbound(arguments: &Arguments, source: impl Source, config: Config, signals: StopSignals) -> Result<()> {
+    if !arguments.check && !arguments.dry_run {
+        return inbound::run(config, source, signals).await;
+    }
+    signals.give_back();
+    match arguments.check {
+        true => inbound::check(&config, &source).await,
+        false => inbound::dry_run(&source, arguments.limit).await,
     }
 }
 

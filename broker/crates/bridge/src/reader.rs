@@ -17,11 +17,12 @@ use self::subscription::Subscription;
 use crate::batch::Batch;
 use crate::bridge::Bridge;
 use crate::limits::{BACKOFF, IDLE_CHECK_INTERVAL};
+use crate::outbound::Outbound;
 use crate::position::Position;
 use crate::target::{Failure, Target};
 
 pub(crate) struct Reader<T> {
-    bridge: Rc<Bridge<T>>,
+    outbound: Rc<Outbound<T>>,
     index: u16,
     /// Failures since a batch was written or the reader was idle.
     failures: u32,
@@ -39,8 +40,8 @@ enum Setback {
 }
 
 impl<T: Target> Reader<T> {
-    pub(crate) fn new(bridge: Rc<Bridge<T>>, index: u16) -> Reader<T> {
-        Reader { bridge, index, failures: 0, has_failed_to_write: false }
+    pub(crate) fn new(outbound: Rc<Outbound<T>>, index: u16) -> Reader<T> {
+        Reader { outbound, index, failures: 0, has_failed_to_write: false }
     }
 
     /// Ends when the bridge stops.
@@ -49,14 +50,15 @@ impl<T: Target> Reader<T> {
             self.report(setback);
             let pause = BACKOFF.pause(self.failures);
             self.failures = self.failures.saturating_add(1);
-            if self.bridge.unless_stopping(sleep(pause)).await.is_none() {
+            if self.outbound.bridge.unless_stopping(sleep(pause)).await.is_none() {
                 return;
             }
         }
     }
 
     async fn read(&mut self) -> Result<(), Setback> {
-        let bridge = self.bridge.clone();
+        let outbound = self.outbound.clone();
+        let bridge = &outbound.bridge;
         let Some(begun) = bridge.unless_stopping(self.begin()).await else { return Ok(()) };
         let (mut position, mut subscription) = begun?;
         if !self.has_failed_to_write {
@@ -77,7 +79,7 @@ impl<T: Target> Reader<T> {
     }
 
     async fn begin(&self) -> Result<(Option<Position>, Subscription), Setback> {
-        let Bridge { config, target, health, partitions, large_page, .. } = &*self.bridge;
+        let Outbound { bridge: Bridge { config, health, .. }, target, partitions, large_page } = &*self.outbound;
         let position = target.position(self.index).await?;
         health.set_target_up(!self.has_failed_to_write);
         let client_id = format!("bridge-{}-{}", config.name, self.index);
@@ -89,7 +91,7 @@ impl<T: Target> Reader<T> {
 
     /// Without messages, nothing else would show that the target has gone or was restored.
     async fn verify(&self, known: Option<&Position>) -> Result<(), Failure> {
-        let stored = self.bridge.target.position(self.index).await?;
+        let stored = self.outbound.target.position(self.index).await?;
         let has_moved = T::STORES_POSITIONS && stored.as_ref() != known;
         if has_moved { Err(Failure::MOVED) } else { Ok(()) }
     }
@@ -101,7 +103,7 @@ impl<T: Target> Reader<T> {
         position: Option<&Position>,
         pages: &[Bytes],
     ) -> Result<Position, Setback> {
-        let Bridge { config, target, health, .. } = &*self.bridge;
+        let Outbound { bridge: Bridge { config, health, .. }, target, .. } = &*self.outbound;
         let mut batch = Batch::new(self.index, position, pages, config.condition.as_ref());
         // The write goes on if the broker fails. Otherwise a target that is slower than the broker is patient would never get anything.
         let written = subscription.serve_during(pin!(target.write(&mut batch))).await;
@@ -113,7 +115,7 @@ impl<T: Target> Reader<T> {
     }
 
     fn report(&mut self, setback: Setback) {
-        let Bridge { config, target, health, partitions, .. } = &*self.bridge;
+        let Outbound { bridge: Bridge { config, health, .. }, target, partitions, .. } = &*self.outbound;
         let (state, error) = match setback {
             Setback::Target(Failure::Changed(what)) => {
                 return tracing::warn!(partition = self.index, "{what}; the bridge goes on from the target's position");

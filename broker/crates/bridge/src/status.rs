@@ -1,7 +1,5 @@
 //! Publishes the bridge's status as a retained message, on a connection of its own. Its will says that the bridge has stopped.
 
-use std::rc::Rc;
-
 use anyhow::Result;
 use mqtt_admin_api::bridges::{STATUS_TOPIC_PREFIX, State, Status};
 use mqtt_client::{Connection, Event, Message, Options, PublishError, QoS, ReasonCode};
@@ -9,17 +7,17 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::bridge::Bridge;
 use crate::limits::{BACKOFF, STATUS_INTERVAL_MIN};
-use crate::target::Target;
 
-struct Publisher<T> {
-    bridge: Rc<Bridge<T>>,
+struct Publisher<'a> {
+    bridge: &'a Bridge,
+    other_side: &'a dyn Fn() -> String,
     failures: u32,
     has_warned: bool,
 }
 
 /// Ends when the bridge stops. No failure here holds up a message.
-pub(crate) async fn publish(bridge: Rc<Bridge<impl Target>>) {
-    let mut publisher = Publisher { bridge: bridge.clone(), failures: 0, has_warned: false };
+pub(crate) async fn publish(bridge: &Bridge, other_side: &dyn Fn() -> String) {
+    let mut publisher = Publisher { bridge, other_side, failures: 0, has_warned: false };
     while let Err(error) = publisher.serve().await {
         // The readers say if the broker is away or refuses the user.
         let is_refused = error.downcast_ref().is_none_or(mqtt_client::Error::is_permanent);
@@ -33,9 +31,9 @@ pub(crate) async fn publish(bridge: Rc<Bridge<impl Target>>) {
     }
 }
 
-impl<T: Target> Publisher<T> {
+impl Publisher<'_> {
     async fn serve(&mut self) -> Result<()> {
-        let bridge = self.bridge.clone();
+        let bridge = self.bridge;
         let client_id = format!("bridge-{}-status", bridge.config.name);
         let options = Options { client_id, will: Some(self.message(true)), ..Options::default() };
         let connecting = bridge.config.broker.connect(options, |stream| stream);
@@ -70,8 +68,8 @@ impl<T: Target> Publisher<T> {
     }
 
     fn message(&self, has_stopped: bool) -> Message {
-        let Bridge { config, target, health, .. } = &*self.bridge;
-        let (queue, group, target) = (config.queue.clone(), config.group.clone(), target.description());
+        let Bridge { config, health, .. } = self.bridge;
+        let (queue, group, target) = (config.queue.clone(), config.group.clone(), (self.other_side)());
         let mut status = Status { queue, group, target, ..health.status.borrow().clone() };
         if has_stopped {
             (status.state, status.error) = (State::Stopped, None);

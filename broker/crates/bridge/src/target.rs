@@ -3,13 +3,15 @@
 use mqtt_pages::PageError;
 
 use crate::batch::Batch;
+use crate::bridge::Bridge;
 use crate::mapping::Message;
 use crate::position::Position;
 
 /// A target. The readers of all partitions call it at the same time, each for its own.
 ///
 /// An implementor must never:
-/// - wait without a limit, or repeat a write whose outcome it does not know. The reader begins again with [`Target::position`];
+/// - wait without a limit, unless [`Target::serve`] reports why;
+/// - repeat a write whose outcome it does not know, if it stores positions. The reader begins again with [`Target::position`];
 /// - return success from `write` before everything is durable, or write a partition's messages out of order;
 /// - reject a message for anything but its content. An outage, a missing right or a missing table is a [`Failure`];
 /// - let a topic or a payload become anything but data, or put a secret into an error or a description.
@@ -20,6 +22,9 @@ pub(crate) trait Target: 'static {
 
     /// Where it is, for people.
     fn description(&self) -> String;
+
+    /// Work beside the readers, such as a connection that they share. It ends when the bridge stops and no write needs it.
+    async fn serve(&self, _bridge: &Bridge) {}
 
     /// Makes it ready for writing, and reads the position of a partition from its storage. `None`: it has nothing of that partition.
     async fn position(&self, partition: u16) -> Result<Option<Position>, Failure>;

@@ -22,8 +22,13 @@ use crate::target::Target;
 pub(crate) async fn check(config: &Config, target: &impl Target) -> Result<()> {
     let (of_broker, of_target) = tokio::join!(check_broker(config), target.check());
     let of_target = of_target.map_err(|failure| format!("{}: {failure}", target.description()));
-    let is_valid = of_broker.is_ok() && of_target.is_ok();
-    for finding in [of_broker, of_target] {
+    report([of_broker, of_target])
+}
+
+/// Prints what a check has found on each side.
+pub(crate) fn report(findings: [Result<String, String>; 2]) -> Result<()> {
+    let is_valid = findings.iter().all(Result::is_ok);
+    for finding in findings {
         match finding {
             Ok(found) => print(&found)?,
             Err(error) => note!("{error}"),

@@ -14,7 +14,7 @@ pub(crate) enum Credential {
 
 impl Credential {
     /// The value of `key`, or that of the same key with `File` at its end.
-    pub(super) fn either(key: &'static str, text: Option<String>, path: Option<PathBuf>) -> Result<Option<Credential>> {
+    pub(crate) fn either(key: &'static str, text: Option<String>, path: Option<PathBuf>) -> Result<Option<Credential>> {
         Ok(match (text, path) {
             (Some(_), Some(_)) => bail!("{key} and {key}File are both set: remove one"),
             (Some(text), None) => Some(Credential::Written(text)),

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use serde::Deserialize;
 
 use super::columns::Columns;
+use super::mqtt;
 
 /// The whole file.
 #[derive(Deserialize)]
@@ -16,7 +17,7 @@ pub(crate) struct File {
     /// The bridge's name, without `/`, `+`, `#` and control characters. Its client ids are `bridge-NAME-INDEX` for each partition and
     /// `bridge-NAME-status`, and it publishes its status on `$bridges/NAME`. Brokers that fill one table from queues of the
     /// same name need bridges with different names. `--check` and `--dry-run` use `bridge-NAME-check-RANDOM`.
-    /// Default: `QUEUE.GROUP`.
+    /// Default: `QUEUE.GROUP`. An inbound bridge needs one.
     pub name: Option<String>,
     /// The broker that has the queue.
     pub broker: Broker,
@@ -26,8 +27,8 @@ pub(crate) struct File {
     /// Default: all messages are written.
     #[serde(rename = "where")]
     pub condition: Option<String>,
-    /// Where the bridge writes.
-    pub to: Destination,
+    /// Where the bridge writes. An inbound bridge has none: it publishes to `broker`.
+    pub to: Option<Destination>,
     /// An HTTP server for `/metrics` and `/healthz`.
     /// Default: none.
     pub metrics: Option<Metrics>,
@@ -56,22 +57,40 @@ pub(crate) struct Broker {
     pub key_file: Option<PathBuf>,
 }
 
-/// The section `from`.
+/// The section `from`. It has `queue` and `group`, or one of the other keys.
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields, rename_all = "camelCase", expecting = "the keys `queue` and `group`")]
+#[serde(
+    deny_unknown_fields,
+    rename_all = "camelCase",
+    expecting = "the keys `queue` and `group`, or `mqtt` or `kafka`"
+)]
 pub(crate) struct Origin {
     /// The message queue. The bridge waits until it exists.
-    pub queue: String,
+    pub queue: Option<String>,
     /// A group that the queue declares, and that only this bridge reads.
-    pub group: String,
+    pub group: Option<String>,
+    /// Another broker.
+    pub mqtt: Option<mqtt::Section>,
+}
+
+impl Origin {
+    pub(super) fn is_inbound(&self) -> bool {
+        self.mqtt.is_some()
+    }
 }
 
 /// The section `to`. It has exactly one key.
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields, rename_all = "camelCase", expecting = "the key `postgres`")]
+#[serde(
+    deny_unknown_fields,
+    rename_all = "camelCase",
+    expecting = "one of the keys `postgres`, `kafka`, `mqtt` and `http`"
+)]
 pub(crate) struct Destination {
     /// A table of PostgreSQL.
-    pub postgres: Postgres,
+    pub postgres: Option<Postgres>,
+    /// Another broker.
+    pub mqtt: Option<mqtt::Section>,
 }
 
 /// The section `to.postgres`.

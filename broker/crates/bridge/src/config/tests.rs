@@ -16,7 +16,8 @@ fn a_file_is_read_as_editors_save_it() {
     for bytes in [FILE.as_bytes(), windows.as_bytes(), &utf16] {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("bridge.yaml"), bytes).unwrap();
-        let (config, Destination::Postgres(postgres)) = Config::load(&folder.path().join("bridge.yaml")).unwrap();
+        let (config, destination) = Config::load(&folder.path().join("bridge.yaml")).unwrap();
+        let Destination::Postgres(postgres) = destination else { panic!("another target") };
         assert_eq!((config.name.as_str(), config.broker.url.as_str()), ("readings.sql", "mqtt://127.0.0.1:1883"));
         assert_eq!((postgres.table, postgres.columns.unwrap().len()), (TableName::exactly("readings"), 3));
     }
@@ -43,10 +44,40 @@ fn a_mistake_is_named_and_no_secret_is() {
         ("has(json.temp)", "has(json.temp", "where: "),
         ("postgres://", "mysql://", "to.postgres.url: write postgres://"),
         ("/plant", "/plant?sslmod=require", "sslmod is unknown"),
-        ("  postgres:", "  kafka:", "unknown key `kafka`, expected `postgres`"),
+        ("  postgres:", "  postgresql:", "did you mean `postgres`?"),
         ("  postgres:", "\tpostgres:", "instead of tabs"),
     ] {
         let error = format!("{:#}", Config::parse(&FILE.replacen(right, wrong, 1), Path::new("")).err().expect(wrong));
         assert!(error.contains(expected) && !error.contains("secret"), "{wrong}: {error}");
     }
+}
+
+#[test]
+fn a_mistake_about_another_broker_is_named() {
+    const OUT: &str = "from: { queue: q, group: g }\nto: { mqtt: { url: \"mqtt://hub\", password: secret, KEYS } }";
+    const IN: &str = "name: down\nfrom: { mqtt: { url: \"mqtt://hub\", filters: [a], KEYS } }";
+    let parse = |form: &str, keys| {
+        let text = format!("broker: {{ url: \"mqtt://127.0.0.1\" }}\n{}", form.replace("KEYS", keys));
+        Config::parse(&text, Path::new("")).map(drop).map_err(|error| format!("{error:#}"))
+    };
+    for (form, keys, expected) in [
+        (OUT, "version: 4", "to.mqtt.version"),
+        (OUT, "rate: 0", "to.mqtt.rate"),
+        (OUT, "addPrefix: 'site/#'", "to.mqtt.addPrefix"),
+        (OUT, "filters: [a]", "to.mqtt.inbound.filters"),
+        (OUT, "inbound: { filters: ['a/#/b'] }", "to.mqtt.inbound.filters: \"a/#/b\" is no topic filter"),
+        (OUT, "version: 3.1.1, addPrefix: site/, inbound: { filters: ['site/#'] }", "every message would come back"),
+        (OUT, "caFile: x", "to.mqtt.caFile and to.mqtt.certFile need TLS"),
+        (&OUT.replace("to: {", "to: { postgres: {},"), "", "exactly one"),
+        (&IN.replace("name: down", ""), "", "missing key `name`"),
+        (&IN.replace("name: down", "name: down\nwhere: retain"), "", "where: only"),
+        (&IN.replace("from: {", "from: { queue: q,"), "", "one source"),
+        (&IN.replace("filters: [a],", ""), "", "from.mqtt.filters"),
+        (IN, "inFlight: 5", "keys of to.mqtt"),
+    ] {
+        let error = parse(form, keys).expect_err(expected);
+        assert!(error.contains(expected) && !error.contains("secret"), "{keys}: {error}");
+    }
+    assert_eq!(parse(OUT, "version: 5.0, inbound: { filters: ['#'] }"), Ok(()));
+    assert_eq!(parse(OUT, "version: 3.1.1, addPrefix: site/, inbound: { filters: ['site/cmd/#'] }"), Ok(()));
 }

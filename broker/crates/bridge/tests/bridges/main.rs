@@ -9,6 +9,7 @@ mod access;
 mod backlogs;
 mod commands;
 mod manual;
+mod mqtt;
 mod outages;
 mod proof;
 mod rows;

@@ -20,13 +20,13 @@ const PATIENCE: Duration = Duration::from_secs(90);
 pub(crate) const TABLE: &str = "CREATE TABLE readings (row bigserial, topic text, n integer)";
 pub(crate) const COLUMNS: &str = "columns: { topic: topic, n: json.n }";
 
-pub(crate) struct Scene {
+pub(crate) struct Scene<D = Postgres> {
     /// `None` only while it is started again.
     broker: Option<Broker>,
     pub address: SocketAddr,
     /// The lines of the broker's configuration that admit clients.
     pub listener: String,
-    pub database: Postgres,
+    pub database: D,
     /// The bridges' way to the database.
     pub url: String,
 }
@@ -58,9 +58,44 @@ pub(crate) fn until<T: std::fmt::Debug>(mut look: impl FnMut() -> T, is_wanted: 
 impl Scene {
     /// `flags` are further ones of `ctl queue declare`.
     pub(crate) fn new(flags: &str) -> Scene {
-        let (address, database) = (free_address(), Postgres::start());
+        let database = Postgres::start();
+        Scene { url: database.own_url(), ..Scene::with(database, flags) }
+    }
+
+    #[track_caller]
+    pub(crate) fn until_answer(&self, statement: &str, expected: &str) {
+        until(|| psql(&self.database.own_url(), statement), |said| said.as_deref() == Some(expected));
+    }
+
+    /// Waits until the table has the numbers up to `end`, each once.
+    #[track_caller]
+    pub(crate) fn until_numbers(&self, end: u32) {
+        self.until_answer(
+            "SELECT count(*), count(DISTINCT n), max(n) + 1 FROM readings",
+            &format!("{end}|{end}|{end}"),
+        );
+    }
+
+    /// A configuration with further keys of `to.postgres`, and further lines.
+    pub(crate) fn config(&self, keys: &str, lines: &str) -> String {
+        let Scene { address, url, .. } = self;
+        format!(
+            "broker: {{ url: \"mqtt://{address}\" }}\nfrom: {{ queue: readings, group: sql }}\n\
+             to: {{ postgres: {{ url: \"{url}\", {keys} }} }}\n{lines}\n"
+        )
+    }
+
+    pub(crate) fn bridge(&self, keys: &str) -> Bridge {
+        Bridge::start(&self.config(keys, ""), "")
+    }
+}
+
+impl<D> Scene<D> {
+    /// With another target than a database, or with none.
+    pub(crate) fn with(database: D, flags: &str) -> Scene<D> {
+        let address = free_address();
         let listener = format!("listeners: [{{ url: \"mqtt://{address}\", allow_anonymous: true }}]");
-        let mut scene = Scene { broker: None, address, listener, url: database.own_url(), database };
+        let mut scene = Scene { broker: None, address, listener, url: String::new(), database };
         scene.start_broker(tempfile::tempdir().unwrap(), "");
         scene.ctl("queue declare failed --dead-letters --partitions 1 --group alarm --group later --metadata");
         scene.declare(flags);
@@ -161,39 +196,12 @@ impl Scene {
         self.publish(numbers.map(|n| (format!("plant/{}", n % 16), format!("{{\"n\":{n}}}"))));
     }
 
-    #[track_caller]
-    pub(crate) fn until_answer(&self, statement: &str, expected: &str) {
-        until(|| psql(&self.database.own_url(), statement), |said| said.as_deref() == Some(expected));
-    }
-
-    /// Waits until the table has the numbers up to `end`, each once.
-    #[track_caller]
-    pub(crate) fn until_numbers(&self, end: u32) {
-        self.until_answer(
-            "SELECT count(*), count(DISTINCT n), max(n) + 1 FROM readings",
-            &format!("{end}|{end}|{end}"),
-        );
-    }
-
     /// Waits until the retained status has this state, and returns it.
     #[track_caller]
     pub(crate) fn until_state(&self, state: &str) -> Value {
         let mut client = connected(self.address, &Connect::clean(V5, "console")).0;
         client.subscribe("$bridges/readings.sql", 0);
         until(|| serde_json::from_slice::<Value>(&client.message().payload).unwrap(), |status| status["state"] == state)
-    }
-
-    /// A configuration with further keys of `to.postgres`, and further lines.
-    pub(crate) fn config(&self, keys: &str, lines: &str) -> String {
-        let Scene { address, url, .. } = self;
-        format!(
-            "broker: {{ url: \"mqtt://{address}\" }}\nfrom: {{ queue: readings, group: sql }}\n\
-             to: {{ postgres: {{ url: \"{url}\", {keys} }} }}\n{lines}\n"
-        )
-    }
-
-    pub(crate) fn bridge(&self, keys: &str) -> Bridge {
-        Bridge::start(&self.config(keys, ""), "")
     }
 }
 

@@ -1,0 +1,328 @@
+//! A connection to an MQTT broker that is made again after each failure, and publishes messages until each is acknowledged or
+//! rejected for its content. It reports what holds it up to the bridge's health.
+
+mod pace;
+mod window;
+
+use std::num::NonZeroU32;
+use std::time::Duration;
+
+use anyhow::{Result, anyhow, ensure};
+use futures_util::FutureExt as _;
+use futures_util::future::LocalBoxFuture;
+use mqtt_admin_api::bridges::State;
+use mqtt_client::{
+    Connection, Error, Event, Message, Options, PublishError, QoS, Reason, ReasonCode, Receipt, Subscription,
+    Unreadable, Version,
+};
+use mqtt_model::protocol::{PropertiesBuilder, PropertyId};
+use tokio::time::{Instant, sleep, sleep_until};
+
+use self::pace::Pace;
+use self::window::Window;
+pub(crate) use self::window::{Outcome, Outgoing};
+use crate::broker::Broker;
+use crate::health::{Health, Part};
+use crate::limits::{ACKNOWLEDGEMENT_TIMEOUT, BACKOFF, LINK_BYTES_PER_SECOND_MIN};
+
+/// `T` is the token by which the caller recognizes a message.
+pub(crate) struct Link<'a, T> {
+    broker: &'a Broker,
+    settings: Settings,
+    health: &'a Health,
+    part: Part,
+    window: Window<T>,
+    pace: Pace,
+    phase: Phase<'a>,
+    /// The broker has granted the subscriptions, in this connection or an earlier one.
+    has_subscribed: bool,
+    /// Connections that have failed since one has lasted.
+    failures: u32,
+    /// Failures and pauses since the broker has acknowledged a message.
+    setbacks: u32,
+}
+
+pub(crate) struct Settings {
+    pub options: Options,
+    pub subscriptions: Vec<Subscription>,
+    pub in_flight_max: usize,
+    /// The messages of a second.
+    pub rate: Option<NonZeroU32>,
+}
+
+/// What [`Link::next`] returns.
+pub(crate) enum Report<T> {
+    /// The oldest message is finished.
+    Finished(Message, T, Outcome),
+    /// A message has arrived.
+    Received(Result<Message, Unreadable>, Receipt),
+    /// The connection has ended or was not made. No receipt may be used from now on.
+    Disconnected,
+}
+
+enum Phase<'a> {
+    /// The attempt is kept here, so that it goes on where a dropped `next` has left it.
+    Connecting(LocalBoxFuture<'a, Result<Connection<u64>>>),
+    Connected(Box<Connected>),
+}
+
+struct Connected {
+    /// Its tokens are the numbers of the window.
+    connection: Connection<u64>,
+    since: Instant,
+    /// The last answer, or the last message that was sent while none was in flight.
+    answered_at: Instant,
+    is_subscribing: bool,
+}
+
+impl<'a, T> Link<'a, T> {
+    pub(crate) fn new(broker: &'a Broker, mut settings: Settings, health: &'a Health, part: Part) -> Link<'a, T> {
+        health.starting(part);
+        settings.options.window = settings.in_flight_max;
+        let (window, pace) = (Window::new(), Pace::new(settings.rate, Instant::now()));
+        let phase = Phase::connecting(broker, &settings.options, Duration::ZERO);
+        Link { broker, settings, health, part, window, pace, phase, has_subscribed: false, failures: 0, setbacks: 0 }
+    }
+
+    /// The memory of the messages that are not finished.
+    pub(crate) fn bytes(&self) -> usize {
+        self.window.bytes()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.window.is_empty()
+    }
+
+    /// Whether all messages are finished, or have to wait for the broker to recover.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.window.is_empty() || (self.setbacks > 0 && self.window.in_flight() == 0)
+    }
+
+    pub(crate) fn push(&mut self, message: Outgoing, token: T) {
+        self.window.push(message, token);
+    }
+
+    /// Puts a message in the place of the one that was just reported as finished.
+    pub(crate) fn push_front(&mut self, message: Outgoing, token: T) {
+        self.window.push_front(message, token);
+    }
+
+    pub(crate) fn skip_waiting(&mut self, is_unwanted: impl Fn(&T) -> bool) {
+        self.window.skip_waiting(is_unwanted);
+    }
+
+    pub(crate) fn acknowledge(&mut self, receipt: Receipt) {
+        if let Phase::Connected(connected) = &mut self.phase {
+            connected.connection.acknowledge(receipt, ReasonCode::SUCCESS);
+        }
+    }
+
+    /// Connects, sends and receives until there is something to report. It is cancel-safe.
+    pub(crate) async fn next(&mut self) -> Report<T> {
+        loop {
+            if let Some((message, token, outcome)) = self.window.pop() {
+                return Report::Finished(message, token, outcome);
+            }
+            match self.step().await {
+                Ok(Some(report)) => return report,
+                Ok(None) => {}
+                Err(error) => {
+                    self.reconnect(error);
+                    return Report::Disconnected;
+                }
+            }
+        }
+    }
+
+    /// Sends the acknowledgements that wait, and leaves.
+    pub(crate) async fn disconnect(self) {
+        if let Phase::Connected(connected) = self.phase {
+            // What is not acknowledged comes again.
+            let _ = connected.connection.disconnect().await;
+        }
+    }
+
+    async fn step(&mut self) -> Result<Option<Report<T>>> {
+        let connected = match &mut self.phase {
+            Phase::Connecting(attempt) => {
+                let connection = attempt.await?;
+                return self.begin(connection).map(|()| None);
+            }
+            Phase::Connected(connected) => connected,
+        };
+        let Some(wake_at) = connected.send(&mut self.window, &mut self.pace, self.settings.in_flight_max)? else {
+            return Ok(None);
+        };
+        let event = tokio::select! {
+            biased;
+            event = connected.connection.next() => event?,
+            () = sleep_until(wake_at) => return connected.check_silence(&self.window).map(|()| None),
+        };
+        match event {
+            Event::Message(message, receipt) => return Ok(Some(Report::Received(Ok(message), receipt))),
+            Event::Unreadable(message, receipt) => return Ok(Some(Report::Received(Err(message), receipt))),
+            Event::Published(number, result) => {
+                connected.answered_at = Instant::now();
+                self.answered(number, result);
+            }
+            Event::Subscribed { granted, .. } => {
+                let granted = granted.map_err(Error::from)?;
+                (connected.is_subscribing, self.has_subscribed) = (false, true);
+                if granted.contains(&QoS::AtMostOnce) {
+                    self.health
+                        .note(&self.broker.blame(anyhow!("it grants only QoS 0, at which messages may be lost")));
+                }
+                self.recover_if_idle();
+            }
+            _ => {}
+        }
+        Ok(None)
+    }
+
+    fn begin(&mut self, mut connection: Connection<u64>) -> Result<()> {
+        let Settings { subscriptions, options, .. } = &self.settings;
+        let session_present = connection.accepted().session_present;
+        if self.has_subscribed && !session_present {
+            self.has_subscribed = false;
+            self.health.note(&self.broker.blame(anyhow!(
+                "it has lost the bridge's session, and with it the messages that have waited there; turn on its persistence"
+            )));
+        }
+        // Before 5.0, each SUBSCRIBE brings all retained messages again.
+        let is_subscribing = !subscriptions.is_empty() && (!self.has_subscribed || options.version == Version::V5);
+        if is_subscribing {
+            connection.subscribe(subscriptions)?;
+        }
+        let now = Instant::now();
+        self.phase = Phase::Connected(Box::new(Connected { connection, since: now, answered_at: now, is_subscribing }));
+        self.recover_if_idle();
+        Ok(())
+    }
+
+    /// A broker that accepts connections may still refuse every message, so only an acknowledgement ends a failure while some wait.
+    fn recover_if_idle(&mut self) {
+        if self.window.is_empty() || self.setbacks == 0 {
+            self.recover();
+        }
+    }
+
+    fn recover(&mut self) {
+        if matches!(&self.phase, Phase::Connected(connected) if !connected.is_subscribing) {
+            self.setbacks = 0;
+            self.health.running(self.part);
+        }
+    }
+
+    fn answered(&mut self, number: u64, result: Result<ReasonCode, PublishError>) {
+        let outgoing = self.window.get(number);
+        match result {
+            Ok(_) => self.window.finish(number, Outcome::Acknowledged),
+            Err(PublishError::Refused(reason)) if rejects(&reason, outgoing) => {
+                self.window.finish(number, Outcome::Rejected(format!("the broker refuses it: {reason}")));
+            }
+            Err(error) => {
+                let error = anyhow!("publishing on {}: {error}", outgoing.message.topic);
+                self.window.repeat(number);
+                // The refusals of messages that were in flight together are one setback.
+                if self.pace.not_before <= Instant::now() || self.setbacks == 0 {
+                    self.pace.not_before = Instant::now() + BACKOFF.pause(self.setbacks);
+                    self.set_back(error);
+                }
+                return;
+            }
+        }
+        if self.setbacks > 0 && self.window.in_flight() == 0 {
+            self.recover();
+        }
+    }
+
+    fn reconnect(&mut self, mut error: anyhow::Error) {
+        if matches!(&self.phase, Phase::Connected(connected) if connected.since.elapsed() >= BACKOFF.max) {
+            self.failures = 0;
+        }
+        match (error.downcast_ref(), &self.window.unanswered()[..]) {
+            (Some(Error::Disconnected(reason)), _) if reason.code == ReasonCode::SESSION_TAKEN_OVER => {
+                self.failures = u32::MAX;
+                error = error.context(format!("another client has the id {}", self.settings.options.client_id));
+            }
+            (Some(Error::Disconnected(reason)), &[only]) if rejects(reason, self.window.get(only)) => {
+                self.window.finish(only, Outcome::Rejected(format!("the broker disconnects for it: {reason}")));
+                self.failures = 0;
+            }
+            // Before 5.0, this is how a broker refuses a message, be it for its size, a missing right or a full disk.
+            (Some(Error::Closed | Error::Io(_) | Error::Disconnected(_)), &[only]) if self.setbacks > 0 => {
+                let Message { topic, payload, .. } = &self.window.get(only).message;
+                error = error.context(format!("publishing {} bytes on {topic}", payload.len()));
+            }
+            _ => {}
+        }
+        self.window.disconnected();
+        self.phase = Phase::connecting(self.broker, &self.settings.options, BACKOFF.pause(self.failures));
+        self.failures = self.failures.saturating_add(1);
+        self.set_back(error);
+    }
+
+    fn set_back(&mut self, error: anyhow::Error) {
+        self.setbacks = self.setbacks.saturating_add(1);
+        self.health.failing(self.part, State::Waiting, &self.broker.blame(error));
+    }
+}
+
+impl<'a> Phase<'a> {
+    fn connecting(broker: &'a Broker, options: &Options, pause: Duration) -> Phase<'a> {
+        let (pause, options) = (sleep(pause), options.clone());
+        Phase::Connecting(pause.then(|()| broker.connect(options, |stream| stream)).boxed_local())
+    }
+}
+
+impl Connected {
+    /// Sends what may be sent, and returns when to look again. `None`: at once, since a message has expired.
+    fn send<T>(&mut self, window: &mut Window<T>, pace: &mut Pace, in_flight_max: usize) -> Result<Option<Instant>> {
+        let in_flight_max = in_flight_max.min(self.connection.accepted().receive_maximum.into());
+        let now = Instant::now();
+        if window.in_flight() == 0 {
+            self.answered_at = now;
+        }
+        while let Some(number) = window.due(in_flight_max).filter(|_| self.connection.has_room()) {
+            let Outgoing { message, expires_at, .. } = window.get(number);
+            if expires_at.is_some_and(|at| at <= now) {
+                window.finish(number, Outcome::Skipped);
+                return Ok(None);
+            }
+            if !pace.admit(now) {
+                return Ok(Some(pace.not_before));
+            }
+            let mut message = message.clone();
+            message.retain &= self.connection.accepted().retain_available;
+            if let Some(at) = expires_at {
+                let seconds = (*at - now).as_secs_f64().ceil() as u32;
+                let interval = PropertiesBuilder::new().int(PropertyId::MessageExpiryInterval, seconds);
+                message.properties = [interval.raw(), &message.properties].concat().into();
+            }
+            self.connection.publish(message, number)?;
+            window.sent(number);
+        }
+        Ok(Some(self.answer_deadline(window)))
+    }
+
+    fn answer_deadline<T>(&self, window: &Window<T>) -> Instant {
+        let transfer = Duration::from_secs((window.bytes_in_flight() / LINK_BYTES_PER_SECOND_MIN) as u64);
+        self.answered_at + ACKNOWLEDGEMENT_TIMEOUT + transfer
+    }
+
+    /// Some brokers discard messages beyond their rate without a word, and go on answering PINGREQ.
+    fn check_silence<T>(&self, window: &Window<T>) -> Result<()> {
+        let is_in_time = window.in_flight() == 0 || Instant::now() < self.answer_deadline(window);
+        ensure!(is_in_time, "it has acknowledged no message for {} s", self.answered_at.elapsed().as_secs());
+        Ok(())
+    }
+}
+
+/// Whether a refusal is about the message, and not about the broker's state or the bridge's rights.
+fn rejects(reason: &Reason, message: &Outgoing) -> bool {
+    match reason.code {
+        ReasonCode::TOPIC_NAME_INVALID | ReasonCode::PACKET_TOO_LARGE | ReasonCode::PAYLOAD_FORMAT_INVALID => true,
+        ReasonCode::NOT_AUTHORIZED => message.is_dispensable,
+        _ => false,
+    }
+}

@@ -1,0 +1,196 @@
+//! The one connection to the other broker. It publishes the readers' batches, and hands what arrives to the inlet.
+
+use std::collections::VecDeque;
+use std::pin::pin;
+use std::time::Duration;
+
+use futures_util::future::OptionFuture;
+use mqtt_client::{Message, Options, QoS, Receipt, Unreadable, Version};
+use mqtt_model::protocol::PropertyId;
+use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
+use tokio::time::Instant;
+
+use super::{Mqtt, Settings};
+use crate::bridge::Bridge;
+use crate::health::{Health, Part};
+use crate::inbound::Inlet;
+use crate::limits::{INBOUND_BYTES_MAX, INBOUND_IN_FLIGHT_MAX, MQTT_BATCHES_MAX};
+use crate::link::{self, Link, Outcome, Outgoing, Report};
+
+/// A batch of a reader.
+pub(super) struct Job {
+    /// `None` is skipped.
+    pub messages: Vec<Option<Outgoing>>,
+    /// Gets the index and the outcome of each message that was not acknowledged, once all are finished.
+    pub reply: oneshot::Sender<Vec<(usize, Outcome)>>,
+    pub permit: OwnedSemaphorePermit,
+}
+
+pub(super) struct Relay<'a> {
+    mqtt: &'a Mqtt,
+    bridge: &'a Bridge,
+    /// A token is the index of a message in its job.
+    link: Link<'a, usize>,
+    /// The jobs whose messages are in the link, in order.
+    running: VecDeque<Running>,
+    inlet: Option<Inlet<'a, Arrival>>,
+    /// Counts the connections to the other broker.
+    connection: u64,
+    has_warned_of_echoes: bool,
+}
+
+struct Running {
+    last_index: usize,
+    exceptions: Vec<(usize, Outcome)>,
+    reply: oneshot::Sender<Vec<(usize, Outcome)>>,
+    _permit: OwnedSemaphorePermit,
+}
+
+/// An inbound message that the other broker has to be told about.
+struct Arrival {
+    connection: u64,
+    receipt: Receipt,
+    qos: QoS,
+}
+
+impl<'a> Relay<'a> {
+    pub(super) fn new(mqtt: &'a Mqtt, bridge: &'a Bridge) -> Relay<'a> {
+        let Settings { broker, version, client_id, in_flight_max, outbound, inbound, .. } = &mqtt.settings;
+        let options = Options {
+            version: *version,
+            client_id: client_id.clone(),
+            // The session is the buffer of the inbound direction.
+            session_expiry_seconds: if inbound.is_some() { u32::MAX } else { 0 },
+            receive_maximum: INBOUND_IN_FLIGHT_MAX as u16,
+            reports_unreadable: true,
+            ..Options::default()
+        };
+        let subscriptions = inbound.as_ref().map_or(Vec::new(), |(filters, _)| filters.subscriptions.clone());
+        let settings = link::Settings { options, subscriptions, in_flight_max: *in_flight_max, rate: outbound.rate };
+        let link = Link::new(broker, settings, &bridge.health, Part::OtherSide);
+        let inlet = inbound.as_ref().map(|(_, direction)| Inlet::new(bridge, direction.rate));
+        Relay { mqtt, bridge, link, running: VecDeque::new(), inlet, connection: 0, has_warned_of_echoes: false }
+    }
+
+    /// Ends when the bridge stops, and what is on its way has arrived.
+    pub(super) async fn run(mut self, mut jobs: mpsc::UnboundedReceiver<Job>) {
+        let (mut stopping, mut is_stopping) = (pin!(self.bridge.stopping()), false);
+        while !(is_stopping && self.is_settled()) {
+            let may_read = self.may_read();
+            tokio::select! {
+                biased;
+                () = &mut stopping, if !is_stopping => is_stopping = true,
+                Some(job) = jobs.recv() => self.start(job),
+                report = self.link.next(), if may_read => match report {
+                    Report::Finished(_, index, outcome) => self.finish(index, outcome),
+                    // Without its acknowledgement, the message comes again after the next start.
+                    Report::Received(..) if is_stopping => {}
+                    Report::Received(message, receipt) => self.receive(message, receipt),
+                    Report::Disconnected => self.disconnected(),
+                },
+                Some(arrival) = OptionFuture::from(self.inlet.as_mut().map(Inlet::next)) => {
+                    if arrival.connection == self.connection {
+                        self.link.acknowledge(arrival.receipt);
+                    }
+                }
+            }
+        }
+        drop((jobs, self.running));
+        tokio::join!(self.link.disconnect(), OptionFuture::from(self.inlet.map(Inlet::disconnect)));
+    }
+
+    fn is_settled(&self) -> bool {
+        let has_no_batch = self.mqtt.batches.available_permits() == MQTT_BATCHES_MAX;
+        let is_held_up = !self.link.is_empty() && self.link.is_settled();
+        (has_no_batch || is_held_up) && self.inlet.as_ref().is_none_or(Inlet::is_settled)
+    }
+
+    /// A full inlet holds back the other broker. Outbound messages go on for a while, since the inlet may wait for their space.
+    fn may_read(&self) -> bool {
+        let bytes_max = if self.link.is_empty() { INBOUND_BYTES_MAX } else { 2 * INBOUND_BYTES_MAX };
+        self.inlet.as_ref().is_none_or(|inlet| inlet.bytes() < bytes_max)
+    }
+
+    fn start(&mut self, Job { messages, reply, permit }: Job) {
+        let (mut exceptions, mut last) = (Vec::new(), None);
+        for (index, message) in messages.into_iter().enumerate() {
+            let Some(message) = message else {
+                exceptions.push((index, Outcome::Skipped));
+                continue;
+            };
+            self.warn_of_echo(&message.message.topic);
+            self.link.push(message, index);
+            last = Some(index);
+        }
+        match last {
+            Some(last_index) => self.running.push_back(Running { last_index, exceptions, reply, _permit: permit }),
+            None => _ = reply.send(exceptions),
+        }
+    }
+
+    fn finish(&mut self, index: usize, outcome: Outcome) {
+        if let Some(job) = self.running.front_mut().filter(|_| outcome != Outcome::Acknowledged) {
+            job.exceptions.push((index, outcome));
+        }
+        if let Some(job) = self.running.pop_front_if(|job| job.last_index == index) {
+            // A reader has gone if its partition has.
+            let _ = job.reply.send(job.exceptions);
+        }
+    }
+
+    fn receive(&mut self, message: Result<Message, Unreadable>, receipt: Receipt) {
+        let Some(inlet) = &mut self.inlet else { return self.link.acknowledge(receipt) };
+        let qos = message.as_ref().map_or(QoS::AtLeastOnce, |message| message.qos);
+        let (arrival, health): (_, &Health) =
+            (Arrival { connection: self.connection, receipt, qos }, &self.bridge.health);
+        let message = match message {
+            Ok(message) => message,
+            Err(Unreadable { topic, packet_bytes, error, .. }) => {
+                return inlet.reject(
+                    &topic,
+                    &[],
+                    &format!("its packet of {packet_bytes} bytes is unreadable: {error}"),
+                    arrival,
+                );
+            }
+        };
+        match self.mqtt.inbound(&message) {
+            Ok(Some(_)) if qos == QoS::AtMostOnce && !inlet.has_room() => {
+                health.counts.borrow_mut().rejected += 1;
+                health.note(
+                    "inbound messages of QoS 0 are dropped, since the broker does not take them as fast as they come",
+                );
+            }
+            Ok(Some(local)) => {
+                let interval = message.properties().int(PropertyId::MessageExpiryInterval);
+                // An interval of 0 would let the message expire before its first attempt.
+                let expires_at = interval.map(|seconds| Instant::now() + Duration::from_secs(seconds.max(1).into()));
+                inlet.publish(Outgoing { expires_at, ..local.into() }, arrival);
+            }
+            Ok(None) => {
+                health.counts.borrow_mut().filtered += 1;
+                self.link.acknowledge(arrival.receipt);
+            }
+            Err(reason) => inlet.reject(&message.topic, &message.payload, &reason, arrival),
+        }
+    }
+
+    /// The other broker sends again what was not acknowledged.
+    fn disconnected(&mut self) {
+        self.connection += 1;
+        if let Some(inlet) = &mut self.inlet {
+            inlet.skip_waiting(|arrival| arrival.qos != QoS::AtMostOnce);
+        }
+    }
+
+    fn warn_of_echo(&mut self, topic: &str) {
+        let Settings { version, inbound: Some((filters, _)), .. } = &self.mqtt.settings else { return };
+        if *version < Version::V5 && !self.has_warned_of_echoes && filters.matches(topic) {
+            self.has_warned_of_echoes = true;
+            self.bridge.health.note(&format!(
+                "messages such as that of {topic} come back once, since MQTT 3.1.1 has no No Local; use version 5.0, or \
+                 to.mqtt.inbound.filters that match no outbound topic"
+            ));
+        }
+    }
+}
