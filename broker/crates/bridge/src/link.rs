@@ -73,6 +73,8 @@ struct Connected {
     /// The last answer, or the last message that was sent while none was in flight.
     answered_at: Instant,
     is_subscribing: bool,
+    /// The last answer was a refusal. If the broker closes the connection now, that is the reason.
+    has_refused: bool,
 }
 
 impl<'a, T> Link<'a, T> {
@@ -123,6 +125,9 @@ impl<'a, T> Link<'a, T> {
             if let Some((message, token, outcome)) = self.window.pop() {
                 return Report::Finished(message, token, outcome);
             }
+            if self.setbacks > 0 && self.window.is_empty() {
+                self.recover();
+            }
             match self.step().await {
                 Ok(Some(report)) => return report,
                 Ok(None) => {}
@@ -162,7 +167,7 @@ impl<'a, T> Link<'a, T> {
             Event::Message(message, receipt) => return Ok(Some(Report::Received(Ok(message), receipt))),
             Event::Unreadable(message, receipt) => return Ok(Some(Report::Received(Err(message), receipt))),
             Event::Published(number, result) => {
-                connected.answered_at = Instant::now();
+                (connected.answered_at, connected.has_refused) = (Instant::now(), result.is_err());
                 self.answered(number, result);
             }
             Event::Subscribed { granted, .. } => {
@@ -172,7 +177,7 @@ impl<'a, T> Link<'a, T> {
                     self.health
                         .note(&self.broker.blame(anyhow!("it grants only QoS 0, at which messages may be lost")));
                 }
-                self.recover_if_idle();
+                self.recover_unless_set_back();
             }
             _ => {}
         }
@@ -194,14 +199,20 @@ impl<'a, T> Link<'a, T> {
             connection.subscribe(subscriptions)?;
         }
         let now = Instant::now();
-        self.phase = Phase::Connected(Box::new(Connected { connection, since: now, answered_at: now, is_subscribing }));
-        self.recover_if_idle();
+        self.phase = Phase::Connected(Box::new(Connected {
+            connection,
+            since: now,
+            answered_at: now,
+            is_subscribing,
+            has_refused: false,
+        }));
+        self.recover_unless_set_back();
         Ok(())
     }
 
     /// A broker that accepts connections may still refuse every message, so only an acknowledgement ends a failure while some wait.
-    fn recover_if_idle(&mut self) {
-        if self.window.is_empty() || self.setbacks == 0 {
+    fn recover_unless_set_back(&mut self) {
+        if self.setbacks == 0 {
             self.recover();
         }
     }
@@ -222,13 +233,12 @@ impl<'a, T> Link<'a, T> {
             }
             Err(error) => {
                 let error = anyhow!("publishing on {}: {error}", outgoing.message.topic);
-                self.window.repeat(number);
                 // The refusals of messages that were in flight together are one setback.
-                if self.pace.not_before <= Instant::now() || self.setbacks == 0 {
+                if !self.window.is_draining() {
                     self.pace.not_before = Instant::now() + BACKOFF.pause(self.setbacks);
                     self.set_back(error);
                 }
-                return;
+                return self.window.repeat(number);
             }
         }
         if self.setbacks > 0 && self.window.in_flight() == 0 {
@@ -240,6 +250,8 @@ impl<'a, T> Link<'a, T> {
         if matches!(&self.phase, Phase::Connected(connected) if connected.since.elapsed() >= BACKOFF.max) {
             self.failures = 0;
         }
+        let is_explained =
+            self.setbacks > 0 && matches!(&self.phase, Phase::Connected(connected) if connected.has_refused);
         match (error.downcast_ref(), &self.window.unanswered()[..]) {
             (Some(Error::Disconnected(reason)), _) if reason.code == ReasonCode::SESSION_TAKEN_OVER => {
                 self.failures = u32::MAX;
@@ -259,7 +271,9 @@ impl<'a, T> Link<'a, T> {
         self.window.disconnected();
         self.phase = Phase::connecting(self.broker, &self.settings.options, BACKOFF.pause(self.failures));
         self.failures = self.failures.saturating_add(1);
-        self.set_back(error);
+        if !is_explained {
+            self.set_back(error);
+        }
     }
 
     fn set_back(&mut self, error: anyhow::Error) {

@@ -71,6 +71,11 @@ impl<T> Window<T> {
         self.slots.is_empty()
     }
 
+    /// Whether it waits for the answers of the messages that were in flight at a failure.
+    pub(super) fn is_draining(&self) -> bool {
+        self.credit == 0
+    }
+
     pub(super) fn bytes(&self) -> usize {
         self.bytes
     }

@@ -171,7 +171,7 @@ fn an_outage_and_a_missing_right_are_waited_out_and_only_content_makes_dead_lett
     bridge.until_metric("target_up 0");
 
     hub.run();
-    bridge.until_logged("publishing on a: refused: Not authorized");
+    bridge.until_logged("publishing on a: refused: 0x87 Not authorized");
     assert_eq!(scene.backlog(), "5");
     std::fs::write(&rules, "topic readwrite #\n").unwrap();
     hub.process.signal(libc::SIGHUP).unwrap();
