@@ -2,6 +2,7 @@
 
 mod proof;
 
+use std::collections::BTreeSet;
 use std::net::{SocketAddr, TcpStream};
 use std::process::Command;
 
@@ -51,14 +52,14 @@ impl Mosquitto {
     }
 }
 
-fn outbound(local: SocketAddr, remote: SocketAddr, keys: &str) -> String {
+pub(crate) fn outbound(local: SocketAddr, remote: SocketAddr, keys: &str) -> String {
     format!(
         "broker: {{ url: \"mqtt://{local}\" }}\nfrom: {{ queue: readings, group: sql }}\n\
          to: {{ mqtt: {{ url: \"mqtt://{remote}\", {keys} }} }}\n"
     )
 }
 
-fn inbound(local: SocketAddr, remote: SocketAddr, keys: &str) -> String {
+pub(crate) fn inbound(local: SocketAddr, remote: SocketAddr, keys: &str) -> String {
     format!(
         "name: down\nbroker: {{ url: \"mqtt://{local}\" }}\nfrom: {{ mqtt: {{ url: \"mqtt://{remote}\", {keys} }} }}\n"
     )
@@ -215,6 +216,34 @@ fn inbound_messages_wait_at_the_other_broker_and_a_lost_session_or_message_is_to
     until(|| String::from_utf8(status.message().payload).unwrap(), is_told);
     client(hub.address, "office").publishes(0x02, "plant/a", &[], "3");
     gets(&mut here, "plant/a", "3");
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn a_full_queue_at_the_receiving_broker_is_waited_out_in_either_direction() {
+    let (sender, receiver) = (Scene::with((), ""), Scene::with((), "--partitions 1 --messages-max 100"));
+    let configs = [
+        outbound(sender.address, receiver.address, ""),
+        inbound(receiver.address, sender.address, "filters: ['plant/#']"),
+    ];
+    for (config, first) in configs.iter().zip([0, 300]) {
+        let bridge = running(config);
+        sender.publish_numbers(first..first + 300);
+        bridge.until_logged("0x97");
+        let mut worker = client(receiver.address, "worker");
+        worker.subscribe("$share/sql/plant/#", 1);
+        let mut missing: BTreeSet<String> = (first..first + 300).map(|n| format!("{{\"n\":{n}}}")).collect();
+        while !missing.is_empty() {
+            let message = worker.message();
+            worker.send(&answer(PUBACK, message.id));
+            missing.remove(str::from_utf8(&message.payload).unwrap());
+        }
+        bridge.until_metric("written_total 300");
+        bridge.until_metric("rejected_total 0");
+        bridge.until_metric("running 1");
+        bridge.stop();
+        worker.disconnect();
+    }
 }
 
 #[test]
