@@ -1,5 +1,6 @@
 //! The way of a request to its server: directly, through a proxy's tunnel (HTTPS), or forwarded by a proxy (HTTP).
 
+use std::io::ErrorKind;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
@@ -7,16 +8,19 @@ use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::header::{HOST, HeaderMap, HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
+use hyper::rt::{Read, Write};
 use hyper::service::Service as _;
 use hyper::{Request, Response, Uri};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::legacy::connect::{Connect, HttpConnector};
-use hyper_util::rt::{TokioExecutor, TokioTimer};
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use rustls::{ClientConfig, RootCertStore};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::lookup_host;
+use tokio::time::timeout;
 
 use super::proxy::{PROXIES, Proxy, host_and_port, is_private};
 use super::{single, tls};
@@ -25,6 +29,8 @@ use super::{single, tls};
 const IDLE_MAX: usize = 8;
 /// How long a proxy may take to accept a connection.
 const PROXY_CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a probe waits for the server to close its side.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Firewalls refuse requests without one.
 const AGENT: &str = concat!("mqtt-broker/", env!("CARGO_PKG_VERSION"));
 
@@ -33,6 +39,7 @@ type Connector = HttpsConnector<HttpConnector>;
 type TunnelClient = Client<HttpsConnector<Tunnel<Connector>>, Body>;
 
 pub(super) struct Connections {
+    config: ClientConfig,
     direct: Client<Connector, Body>,
     tunnelled: Option<(&'static Proxy, TunnelClient)>,
     forwarded: Option<(&'static Proxy, Connector)>,
@@ -41,13 +48,9 @@ pub(super) struct Connections {
 impl Connections {
     /// Connections to servers that `config` trusts.
     pub(super) fn new(config: &ClientConfig) -> Result<Connections> {
-        let tunnelled = |proxy: &'static Proxy| {
-            let mut headers = HeaderMap::from_iter([(USER_AGENT, HeaderValue::from_static(AGENT))]);
-            headers.extend(proxy.authorization.clone().map(|value| (PROXY_AUTHORIZATION, value)));
-            let tunnel = Tunnel::new(proxy.address.clone(), connector_to(proxy)?).with_headers(headers);
-            anyhow::Ok((proxy, client(secured(config.clone(), tunnel))))
-        };
+        let tunnelled = |proxy: &'static Proxy| anyhow::Ok((proxy, client(secured(config.clone(), tunnel(proxy)?))));
         Ok(Connections {
+            config: config.clone(),
             direct: client(secured(config.clone(), tcp(None))),
             tunnelled: PROXIES.https.as_ref().map(tunnelled).transpose()?,
             forwarded: PROXIES.http.as_ref().map(|proxy| connector_to(proxy).map(|to| (proxy, to))).transpose()?,
@@ -69,14 +72,61 @@ impl Connections {
             },
             _ => return Ok(self.direct.request(request).await?),
         };
-        let Proxy { variable, address, .. } = proxy;
-        let failure = format!("through the proxy {address} of {variable} (NO_PROXY lists hosts that need none)");
-        // A name such as SERVICE.NAMESPACE looks like any other, and only the cluster resolves it.
-        if !resolves_to_private(request.uri()).await {
-            return Err(error.context(failure));
-        }
-        self.direct.request(request).await.with_context(|| format!("{failure}: {error:#}; and without it"))
+        let failure = allow_direct(proxy, error, request.uri()).await?;
+        self.direct.request(request).await.context(failure)
     }
+
+    /// Opens the connection that a request would take, and closes it. Of a proxy that forwards, that says nothing about the server.
+    pub(super) async fn probe(&self, uri: &Uri) -> Result<()> {
+        let directly = async || {
+            let connector = TowerToHyperService::new(secured(self.config.clone(), tcp(None)));
+            close(connector.call(uri.clone()).await).await
+        };
+        let scheme = uri.scheme_str().filter(|_| !PROXIES.is_bypassed(uri));
+        let (proxy, probed) = match (scheme, &self.tunnelled, &self.forwarded) {
+            (Some("https"), Some((proxy, _)), _) => {
+                let connector = TowerToHyperService::new(secured(self.config.clone(), tunnel(proxy)?));
+                (proxy, close(connector.call(uri.clone()).await).await)
+            }
+            (Some("http"), _, Some((proxy, connector))) => {
+                (proxy, close(TowerToHyperService::new(connector.clone()).call(proxy.address.clone()).await).await)
+            }
+            _ => return directly().await,
+        };
+        let Err(error) = probed else { return Ok(()) };
+        let failure = allow_direct(proxy, error, uri).await?;
+        directly().await.context(failure)
+    }
+}
+
+/// After the failure of a proxy, whether the server may be tried without it. Returns the context of a second failure.
+async fn allow_direct(proxy: &Proxy, error: anyhow::Error, uri: &Uri) -> Result<String> {
+    let Proxy { variable, address, .. } = proxy;
+    let failure = format!("through the proxy {address} of {variable} (NO_PROXY lists hosts that need none)");
+    // A name such as SERVICE.NAMESPACE looks like any other, and only the cluster resolves it.
+    match resolves_to_private(uri).await {
+        true => Ok(format!("{failure}: {error:#}; and without it")),
+        false => Err(error.context(failure)),
+    }
+}
+
+/// In TLS 1.3, a server refuses the client's certificate after the handshake, so only a read finds that out.
+async fn close(opened: Result<impl Read + Write + Unpin, Box<dyn std::error::Error + Send + Sync>>) -> Result<()> {
+    let mut stream = TokioIo::new(opened.map_err(anyhow::Error::from_boxed)?);
+    let closing = async {
+        let _ = stream.shutdown().await;
+        stream.read_u8().await
+    };
+    match timeout(CLOSE_TIMEOUT, closing).await {
+        Ok(Err(alert)) if alert.kind() == ErrorKind::InvalidData => Err(alert.into()),
+        _ => Ok(()),
+    }
+}
+
+fn tunnel(proxy: &Proxy) -> Result<Tunnel<Connector>> {
+    let mut headers = HeaderMap::from_iter([(USER_AGENT, HeaderValue::from_static(AGENT))]);
+    headers.extend(proxy.authorization.clone().map(|value| (PROXY_AUTHORIZATION, value)));
+    Ok(Tunnel::new(proxy.address.clone(), connector_to(proxy)?).with_headers(headers))
 }
 
 /// Has a proxy forward a request, on a connection of its own: the pool of the library cannot send absolute addresses.
@@ -109,6 +159,7 @@ fn connector_to(proxy: &Proxy) -> Result<Connector> {
 fn tcp(timeout: Option<Duration>) -> HttpConnector {
     let mut connector = HttpConnector::new();
     connector.enforce_http(false);
+    connector.set_nodelay(true);
     connector.set_connect_timeout(timeout);
     connector
 }

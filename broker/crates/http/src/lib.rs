@@ -15,8 +15,8 @@ use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
 use hyper::header::{ACCEPT, LOCATION};
-use hyper::{Request, Response, StatusCode};
-use rustls::RootCertStore;
+use hyper::{Request, Response, StatusCode, Uri};
+use rustls::{ClientConfig, RootCertStore};
 use tokio::time::{Instant, timeout_at};
 use url::Url;
 
@@ -25,6 +25,9 @@ pub use self::single::send_over;
 
 /// Redirects that one request follows.
 const REDIRECTS_MAX: usize = 5;
+
+/// How long the beginning of a body may take after the status.
+const BEGINNING_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A client for one server.
 pub struct HttpClient(Connections);
@@ -35,7 +38,15 @@ impl HttpClient {
     /// # Errors
     /// If the system's authorities cannot be read.
     pub fn new(authorities: Option<RootCertStore>) -> Result<HttpClient> {
-        Connections::new(&tls::trusting(authorities)?).map(HttpClient)
+        HttpClient::with_tls(&tls::trusting(authorities)?)
+    }
+
+    /// A client with these settings, which may have a certificate of its own.
+    ///
+    /// # Errors
+    /// If TLS cannot be set up for a proxy.
+    pub fn with_tls(config: &ClientConfig) -> Result<HttpClient> {
+        Connections::new(config).map(HttpClient)
     }
 
     /// A client for addresses without TLS: it needs no certificate authority, and trusts none.
@@ -95,6 +106,37 @@ impl HttpClient {
             Ok(Response::from_parts(head, Bytes::from(bytes)))
         };
         timeout_at(Instant::now() + timeout, sent).await.with_context(|| format!("no answer within {timeout:?}"))?
+    }
+
+    /// Sends a request of whose answer the status counts. Of the body, it returns what arrives soon, up to `bytes_max` bytes.
+    ///
+    /// # Errors
+    /// If no status arrives within `timeout`.
+    pub async fn submit(
+        &self,
+        request: Request<Bytes>,
+        bytes_max: usize,
+        timeout: Duration,
+    ) -> Result<Response<Bytes>> {
+        let answer = timeout_at(Instant::now() + timeout, self.0.request(request.map(Full::new))).await;
+        let answer = answer.map_err(|_| anyhow!("no answer within {timeout:?}"))?;
+        let (head, mut body) = answer.map_err(tls::explain)?.into_parts();
+        let (deadline, mut bytes) = (Instant::now() + BEGINNING_TIMEOUT, Vec::new());
+        while bytes.len() < bytes_max
+            && let Ok(Some(Ok(frame))) = timeout_at(deadline, body.frame()).await
+        {
+            bytes.extend(frame.into_data().unwrap_or_default().iter().take(bytes_max - bytes.len()));
+        }
+        Ok(Response::from_parts(head, Bytes::from(bytes)))
+    }
+
+    /// Opens a connection to the server of this address, with TLS if it has that, and closes it without a request.
+    ///
+    /// # Errors
+    /// If that fails, or takes longer than `timeout`.
+    pub async fn probe(&self, uri: &Uri, timeout: Duration) -> Result<()> {
+        let probed = timeout_at(Instant::now() + timeout, self.0.probe(uri)).await;
+        probed.map_err(|_| anyhow!("no connection within {timeout:?}"))?.map_err(tls::explain)
     }
 
     /// Fetches a public JSON document, without credentials, and follows redirects.
