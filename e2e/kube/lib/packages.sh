@@ -11,7 +11,7 @@ NEEDED_PACKAGES="
 
 # What the tests of broker processes need: other people's clients and tools, and the databases.
 PROCESS_PACKAGES="mosquitto_pub:mosquitto-clients mosquitto:mosquitto openssl:openssl curl:curl lua5.1:lua5.1 ip:iproute2 pgrep:procps jq:jq age:age"
-DATABASE_PACKAGES="psql:postgresql-client /usr/share/doc/postgresql:postgresql setpriv:util-linux redis-server:redis-server pgbouncer:pgbouncer"
+DATABASE_PACKAGES="psql:postgresql-client /usr/share/doc/postgresql:postgresql setpriv:util-linux redis-server:redis-server pgbouncer:pgbouncer python3:python3"
 # What the linters and the client libraries of other languages need.
 LANGUAGE_PACKAGES="python3:python3-venv npm:npm go:golang-go"
 

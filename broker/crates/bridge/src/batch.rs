@@ -17,6 +17,10 @@ pub(crate) struct Batch<'a> {
     /// The position that it stores with the messages.
     pub after: Position,
     pub tally: Tally,
+    /// It takes no further page when it has so many messages. A slow target lowers that, so that pages are acknowledged sooner.
+    pub messages_max: usize,
+    /// Whether the partition had messages beyond the pages that it has taken.
+    pub is_followed: bool,
     pages: &'a [Bytes],
     condition: Option<&'a Expression>,
     reasons: HashSet<Rc<str>>,
@@ -62,7 +66,8 @@ impl<'a> Batch<'a> {
         condition: Option<&'a Expression>,
     ) -> Batch<'a> {
         let (after, tally, reasons) = (before.cloned().unwrap_or_default(), Tally::default(), HashSet::new());
-        Batch { partition, before, after, tally, pages, condition, reasons }
+        let (messages_max, is_followed) = (BATCH_MESSAGES_MAX, false);
+        Batch { partition, before, after, tally, messages_max, is_followed, pages, condition, reasons }
     }
 
     /// Hands the messages that the target is to write to `take`, in order, and returns a ticket for each that it has taken. An error of
@@ -76,10 +81,11 @@ impl<'a> Batch<'a> {
             let mut page = Page::decode(payload)?;
             // A seek forgets the rejections of the pages before it.
             let follows_seek = self.tally.pages > 0 && page.sought_at_ms != self.after.sought_at_ms;
-            if follows_seek || messages >= BATCH_MESSAGES_MAX {
+            if follows_seek || messages >= self.messages_max {
                 break;
             }
             let all = page.entries.len();
+            self.is_followed = page.next < page.end;
             self.after.pass(&mut page);
             self.tally.skipped += (all - page.entries.len()) as u64;
             for entry in &page.entries {

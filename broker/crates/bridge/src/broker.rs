@@ -93,7 +93,8 @@ impl Broker {
 }
 
 impl TlsFiles {
-    fn config(&self, section: &str) -> Result<Arc<ClientConfig>> {
+    /// Reads the files. Errors name them as keys of `section`.
+    pub(crate) fn config(&self, section: &str) -> Result<Arc<ClientConfig>> {
         let authorities =
             self.ca_file.as_deref().map(pem::authorities).transpose().with_context(|| format!("{section}.caFile"))?;
         let mut config = mqtt_http::tls::trusting(authorities)?;

@@ -4,6 +4,7 @@ mod columns;
 mod credential;
 mod error;
 mod file;
+mod http;
 mod mqtt;
 
 use std::net::SocketAddr;
@@ -34,6 +35,7 @@ pub(crate) struct Config {
 /// The other side and its settings.
 pub(crate) enum Destination {
     Postgres(postgres::Settings),
+    Http(Box<crate::http::Settings>),
     Mqtt(crate::mqtt::Settings),
     FromMqtt(crate::mqtt::Settings),
 }
@@ -79,9 +81,10 @@ impl Config {
 
 /// The settings of the one target in `to`.
 fn target(to: Option<file::Destination>, name: &str, queue: &str, folder: &Path) -> Result<Destination> {
-    let file::Destination { postgres, mqtt } = to.context("missing key `to`; add it")?;
+    let file::Destination { postgres, http, mqtt } = to.context("missing key `to`; add it")?;
     let targets = [
         postgres.map(|section| postgres_settings(section, queue, folder).map(Destination::Postgres)),
+        http.map(|section| section.settings(queue, folder).map(Box::new).map(Destination::Http)),
         mqtt.map(|section| section.outbound(name, folder).map(Destination::Mqtt)),
     ];
     only(targets).context("to: write exactly one of `postgres`, `kafka`, `mqtt` and `http`; a bridge has one target")?

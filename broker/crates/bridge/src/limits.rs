@@ -80,6 +80,33 @@ pub(crate) const LINK_BYTES_PER_SECOND_MIN: usize = 4 << 10;
 /// How much of a timer's lateness a rate makes up for.
 pub(crate) const RATE_SLACK: Duration = Duration::from_millis(5);
 
+/// The default of `to.http.timeoutSeconds`, and the most.
+pub(crate) const HTTP_TIMEOUT_SECONDS: (u64, u64) = (30, 3_600);
+/// The default of `to.http.batchSize`.
+pub(crate) const HTTP_BATCH_SIZE: usize = 1_000;
+/// Bytes of a request with several lines. It is below what nginx takes by default.
+pub(crate) const HTTP_BODY_BYTES_MAX: usize = 1_000_000;
+/// What a message becomes may have so many times its bytes, and so many more.
+pub(crate) const HTTP_GROWTH_MAX: (usize, usize) = (16, 8 << 10);
+/// Bytes of the path and the query that a message adds to the URL.
+pub(crate) const HTTP_SUFFIX_BYTES_MAX: usize = 16 << 10;
+/// Bytes of an answer that are read, and that an error quotes.
+pub(crate) const HTTP_ANSWER_BYTES_MAX: (usize, usize) = (64 << 10, 400);
+/// Files are read again, and new connections opened, after so long.
+pub(crate) const HTTP_ENDPOINT_AGE_MAX: Duration = Duration::from_secs(60);
+/// How often an idle bridge opens a connection to see whether the server is there, and how long that may take.
+pub(crate) const HTTP_PROBE_INTERVAL: Duration = Duration::from_secs(10);
+/// The longest Retry-After that is obeyed.
+pub(crate) const HTTP_RETRY_AFTER_MAX: Duration = Duration::from_secs(300);
+/// Messages that are rejected without one that the server accepts between them.
+pub(crate) const HTTP_REJECTIONS_IN_A_ROW_MAX: usize = 100;
+/// Messages that one attempt offers to a server that refuses all.
+pub(crate) const HTTP_DOUBTS_MAX: usize = 50;
+/// Fields of a point in line protocol.
+pub(crate) const POINT_FIELDS_MAX: usize = 1_000;
+/// Bytes of a field's name.
+pub(crate) const FIELD_NAME_BYTES_MAX: usize = 256;
+
 /// The shortest time between two publications of the status.
 pub(crate) const STATUS_INTERVAL_MIN: Duration = Duration::from_millis(500);
 /// Bytes of an error in the status.

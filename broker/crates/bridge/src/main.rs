@@ -23,6 +23,7 @@ mod mapping;
 mod position;
 mod target;
 
+mod http;
 mod mqtt;
 mod postgres;
 
@@ -45,6 +46,7 @@ use tokio::runtime::{Builder, LocalOptions};
 use tracing_subscriber::EnvFilter;
 
 use crate::config::{Config, Destination};
+use crate::http::Http;
 use crate::inbound::Source;
 use crate::mqtt::Mqtt;
 use crate::postgres::Postgres;
@@ -94,6 +96,7 @@ async fn start(arguments: &Arguments) -> Result<()> {
     let (config, destination) = Config::load(&arguments.config)?;
     match destination {
         Destination::Postgres(settings) => run(arguments, Postgres::new(settings, &config), config, signals).await,
+        Destination::Http(settings) => run(arguments, Http::new(*settings), config, signals).await,
         Destination::Mqtt(settings) => run(arguments, Mqtt::new(settings, &config), config, signals).await,
         Destination::FromMqtt(settings) => run_inbound(arguments, Mqtt::new(settings, &config), config, signals).await,
     }

@@ -13,6 +13,7 @@ pub(crate) mod time;
 mod value;
 
 use anyhow::{Result, anyhow, ensure};
+use cel::common::ast::Expr;
 use cel::common::value::{CowVal, Val};
 use cel::context::VariableResolver;
 use cel::{Context, ExecutionError, IdedExpr};
@@ -61,7 +62,13 @@ impl Expression {
         conversion::from_cel(context.resolve(program).map_err(|error| operands.explain(&error))?)
     }
 
-    /// The same for a condition. Null, which a missing field gives, is false.
+    /// The function whose result is that of the whole expression, as `int` is of `int(json.count)`.
+    pub(crate) fn outermost_function(&self) -> Option<&str> {
+        let Expr::Call(call) = &self.program.as_ref()?.expr else { return None };
+        Some(&call.func_name)
+    }
+
+    /// Evaluates a condition. Null, which a missing field gives, is false.
     pub(crate) fn holds(&self, message: &Message<'_>) -> Result<bool, String> {
         match self.evaluate(message)? {
             Value::Bool(holds) => Ok(holds),

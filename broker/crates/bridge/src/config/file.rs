@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use serde::Deserialize;
 
 use super::columns::Columns;
-use super::mqtt;
+use super::{http, mqtt};
 
 /// The whole file.
 #[derive(Deserialize)]
@@ -89,6 +89,8 @@ impl Origin {
 pub(crate) struct Destination {
     /// A table of PostgreSQL.
     pub postgres: Option<Postgres>,
+    /// An HTTP server.
+    pub http: Option<http::Section>,
     /// Another broker.
     pub mqtt: Option<mqtt::Section>,
 }

@@ -5,7 +5,7 @@ use std::process::Command;
 use crate::scene::{COLUMNS, Scene, TABLE, program};
 
 /// Whether it succeeds, and all that it prints.
-fn run(flag: &str, config: &str) -> (bool, String) {
+pub(crate) fn run(flag: &str, config: &str) -> (bool, String) {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("bridge.yaml"), config).unwrap();
     std::fs::write(folder.path().join("password"), "right-secret\r\n").unwrap();

@@ -8,6 +8,8 @@ mod scene;
 mod access;
 mod backlogs;
 mod commands;
+mod database_connections;
+mod http;
 mod manual;
 mod mqtt;
 mod outages;

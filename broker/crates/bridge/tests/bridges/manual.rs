@@ -24,6 +24,12 @@ fn the_walk_to_another_broker_prints_what_the_page_says() {
     walk(include_str!("../../../../../docs/src/bridges-mqtt.md"), &[]);
 }
 
+#[test]
+#[ignore = "e2e/test databases"]
+fn the_walk_to_an_http_server_prints_what_the_page_says() {
+    walk(include_str!("../../../../../docs/src/bridges-http.md"), &[]);
+}
+
 fn blocks(page: &str, tag: &str) -> String {
     page.split("```").filter_map(|block| block.strip_prefix(tag)?.strip_prefix('\n')).collect()
 }

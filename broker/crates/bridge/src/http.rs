@@ -1,0 +1,175 @@
+//! An HTTP server as the target: at least once, and one request at a time for each partition.
+//!
+//! A [`format`] makes a record of each message, [`delivery`] decides which records a request gets and what its [`answer`] means, and
+//! the [`endpoint`] sends it. The server stores no position. The bridge remembers one while it runs, so that only its own end makes
+//! it send a page again.
+
+mod answer;
+mod delivery;
+mod endpoint;
+mod format;
+mod json_lines;
+mod line_protocol;
+mod single;
+
+use std::cell::{Cell, RefCell};
+use std::collections::HashMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use hyper::Method;
+use mqtt_runtime::clock::Clock;
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep_until};
+
+use self::answer::Answer;
+use self::delivery::{Delivery, Progress, Trust};
+use self::endpoint::Endpoint;
+pub(crate) use self::endpoint::Login;
+pub(crate) use self::format::Format;
+use self::format::Record;
+pub(crate) use self::line_protocol::Points;
+pub(crate) use self::single::Single;
+use crate::batch::Batch;
+use crate::limits::{BACKOFF, HTTP_ENDPOINT_AGE_MAX, HTTP_PROBE_INTERVAL};
+use crate::mapping::Message;
+use crate::position::Position;
+use crate::target::{Failure, Target};
+
+/// The section `to.http`.
+pub(crate) struct Settings {
+    pub login: Login,
+    pub method: Method,
+    pub format: Format,
+    pub timeout: Duration,
+    /// The most messages of a request.
+    pub batch_size: usize,
+}
+
+pub(crate) struct Http {
+    settings: Settings,
+    /// What the files said, and when.
+    endpoint: RefCell<Option<(Rc<Endpoint>, Instant)>>,
+    /// That of a partition is absent while it is written.
+    progress: RefCell<HashMap<u16, Progress>>,
+    trust: Trust,
+    /// Until when the server has asked all partitions to wait, and its words.
+    pause: RefCell<Option<(Instant, String)>>,
+    /// When the server was last known to be there.
+    reached_at: Cell<Option<Instant>>,
+    /// The last probe. One runs at a time, for all partitions that wait for it.
+    probe: Mutex<Option<(Instant, Result<(), String>)>>,
+    clock: Clock,
+}
+
+impl Http {
+    pub(crate) fn new(settings: Settings) -> Http {
+        let (endpoint, progress, trust, pause, reached_at, probe) = Default::default();
+        Http { settings, endpoint, progress, trust, pause, reached_at, probe, clock: Clock::system() }
+    }
+
+    fn endpoint(&self) -> Result<Rc<Endpoint>, String> {
+        let known = self.endpoint.borrow().clone().filter(|(_, read_at)| read_at.elapsed() < HTTP_ENDPOINT_AGE_MAX);
+        if let Some((endpoint, _)) = known {
+            return Ok(endpoint);
+        }
+        let Settings { login, format, .. } = &self.settings;
+        let endpoint = Rc::new(Endpoint::read(login, format).map_err(|error| format!("{error:#}"))?);
+        self.endpoint.replace(Some((endpoint.clone(), Instant::now())));
+        Ok(endpoint)
+    }
+
+    /// After a failure, the files are read again, and new connections are opened.
+    fn fail(&self, error: String) -> Failure {
+        self.endpoint.take();
+        Failure::Unavailable(error)
+    }
+
+    /// The end of the pause that the server has asked for. One that is too long to sleep through is an error, which the status shows.
+    fn pause_end(&self) -> Result<Option<Instant>, String> {
+        match &*self.pause.borrow() {
+            Some((end, words)) if *end > Instant::now() + BACKOFF.max => Err(words.clone()),
+            pause => Ok(pause.as_ref().map(|(end, _)| *end).filter(|end| *end > Instant::now())),
+        }
+    }
+
+    /// Whether the server takes connections. A request could have effects, so none is sent.
+    async fn reach(&self) -> Result<(), String> {
+        if self.reached_at.get().is_some_and(|at| at.elapsed() < HTTP_PROBE_INTERVAL) {
+            return Ok(());
+        }
+        let (asked_at, mut last) = (Instant::now(), self.probe.lock().await);
+        if let Some((_, found)) = last.as_ref().filter(|(ended_at, _)| *ended_at > asked_at) {
+            return found.clone();
+        }
+        let found = self.endpoint()?.probe(self.settings.timeout.min(HTTP_PROBE_INTERVAL)).await;
+        self.reached_at.set(found.is_ok().then(Instant::now));
+        *last = Some((Instant::now(), found.clone()));
+        found
+    }
+
+    async fn send(&self, records: &[Record]) -> Result<Answer, String> {
+        while let Some(end) = self.pause_end()? {
+            sleep_until(end).await;
+        }
+        let (endpoint, Settings { method, format, timeout, .. }) = (self.endpoint()?, &self.settings);
+        let sent = endpoint.send(method, format.request(records), *timeout).await;
+        self.reached_at.set(sent.is_ok().then(Instant::now));
+        let response = match sent {
+            Ok(response) => response,
+            Err(error) => return Ok(Answer::Missing(error)),
+        };
+        let answer = Answer::of(&response, |body| endpoint.without_secrets(body));
+        if let (Answer::Unavailable(words), Some(pause)) = (&answer, answer::pause(&response, self.clock.wall_ms())) {
+            self.pause.replace(Some((Instant::now() + pause, words.clone())));
+        }
+        Ok(answer)
+    }
+}
+
+impl Target for Http {
+    const STORES_POSITIONS: bool = false;
+
+    fn description(&self) -> String {
+        self.settings.login.origin().unwrap_or_else(|| "the server of to.http.urlFile".to_owned())
+    }
+
+    async fn position(&self, partition: u16) -> Result<Option<Position>, Failure> {
+        self.pause_end().map_err(Failure::Unavailable)?;
+        self.reach().await.map_err(|error| self.fail(error))?;
+        Ok(self.progress.borrow().get(&partition).and_then(|progress| progress.position.clone()))
+    }
+
+    async fn write(&self, batch: &mut Batch<'_>) -> Result<(), Failure> {
+        let Settings { format, timeout, batch_size, .. } = &self.settings;
+        let mut records = Vec::new();
+        batch.messages_max = *batch_size;
+        let tickets = batch.map(|message| format.record(message).map(|record| records.push(record)))?;
+        let mut progress = self.progress.borrow_mut().remove(&batch.partition).unwrap_or_default();
+        progress.follow_seek(batch.after.sought_at_ms);
+        let (trust, is_followed, batch_size, timeout) = (&self.trust, batch.is_followed, *batch_size, *timeout);
+        let delivery = Delivery { records: &records, is_followed, batch_size, timeout, trust, progress: &mut progress };
+        let delivered = delivery.run(async |records| self.send(records).await).await.map(|rejections| {
+            rejections.iter().for_each(|(index, reason)| batch.reject(tickets[*index], reason));
+            progress.finish(&batch.after);
+        });
+        self.progress.borrow_mut().insert(batch.partition, progress);
+        delivered.map_err(|error| self.fail(error))
+    }
+
+    async fn check(&self) -> Result<String, Failure> {
+        self.reach().await.map_err(Failure::Unavailable)?;
+        Ok(format!(
+            "{}: it takes connections; the path and the credentials need a request to be tested",
+            self.description()
+        ))
+    }
+
+    async fn preview(&self) -> impl Fn(&Message<'_>) -> Result<String, String> {
+        let Settings { method, format, .. } = &self.settings;
+        move |message: &Message<'_>| format.preview(method, message)
+    }
+}
+
+#[cfg(test)]
+mod tests;

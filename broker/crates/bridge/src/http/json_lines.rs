@@ -1,0 +1,48 @@
+//! A message as one line of JSON. Pure.
+
+use std::borrow::Cow;
+use std::sync::LazyLock;
+
+use crate::mapping::{Expression, Message, Value, json};
+
+/// The members that every line has without `body`, beside the payload.
+static ENVELOPE: LazyLock<[(&str, Expression); 9]> = LazyLock::new(|| {
+    let variables = ["id", "time", "topic", "clientId", "user", "qos", "retain", "contentType", "properties"];
+    variables.map(|name| (name, Expression::compile(name).expect("a variable")))
+});
+
+/// Without the line break.
+pub(super) fn line(body: Option<&Expression>, message: &Message<'_>) -> Result<String, String> {
+    let json = match body.map(|body| body.evaluate(message)).transpose().map_err(|error| format!("body: {error}"))? {
+        None => whole_message(message)?,
+        Some(Value::Null) => return Err("body: the value is missing or null".to_owned()),
+        Some(Value::Document(text)) => embedded(text).into_owned(),
+        Some(value) => value.to_json().into_owned(),
+    };
+    // JSON has line breaks only as white space.
+    Ok(if json.contains(['\n', '\r']) { json.replace(['\n', '\r'], " ") } else { json })
+}
+
+/// `payload` is for use, and `payloadBase64` is there if that does not have all of the bytes.
+fn whole_message(message: &Message<'_>) -> Result<String, String> {
+    let mut line = String::with_capacity(256 + message.entry.payload.len());
+    for (name, variable) in &*ENVELOPE {
+        line.extend([if line.is_empty() { "{\"" } else { ",\"" }, name, "\":", &variable.evaluate(message)?.to_json()]);
+    }
+    let text = message.text().ok().filter(|text| !is_binary(text));
+    line.extend([",\"payload\":", &text.map_or("null".into(), embedded)]);
+    if text.is_none_or(|text| text.as_bytes() != message.entry.payload) {
+        line.extend([",\"payloadBase64\":", &Value::Bytes(message.entry.payload.into()).to_json()]);
+    }
+    Ok(line + "}")
+}
+
+/// Small binary numbers are valid UTF-8.
+pub(super) fn is_binary(text: &str) -> bool {
+    text.bytes().any(|byte| byte < b' ' && !byte.is_ascii_whitespace())
+}
+
+/// JSON stays JSON, and another text becomes a string.
+fn embedded(text: &str) -> Cow<'_, str> {
+    json::checked(text).map_or_else(|_| json::string(text).into(), Cow::Borrowed)
+}
