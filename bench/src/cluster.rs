@@ -134,7 +134,7 @@ fn addresses(port: u16, count: u16) -> Vec<SocketAddr> {
 }
 
 /// The first of the ports of a cluster, and one more, that nobody uses.
-fn free_ports(count: u16) -> Result<u16> {
+pub(crate) fn free_ports(count: u16) -> Result<u16> {
     let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
     let all_free = |first: &u16| {
         (*first..=first + count).all(|port| [0, HTTP, PEERS].into_iter().all(|more| is_free(port + more)))

@@ -5,7 +5,7 @@
 //! memory from `/proc`; [`peers`] builds those that Debian does not have, and [`floor`] is the least that a broker can do. [`report`],
 //! [`plot`] and [`bars`] show the results. [`scale`] shows how a cluster grows, and [`failover`] how soon it gets over the loss of a node.
 //! [`backlog`] lets a queue grow on disk and drains it; [`backup`] backs up a full cluster under load, and restores it.
-//! [`broadcast`] measures the memory and the disk space that absent devices take.
+//! [`broadcast`] measures the memory and the disk space that absent devices take. [`bridges`] compares `mqtt-bridge` with its peers.
 //! [`fleet`] measures many devices that each send little, and compares builds; [`storm`] lets a whole fleet connect at once.
 //! [`instructions`] counts what a message costs, for CI. [`wire`] has its own encoder: a load generator must cost less than the
 //! broker, and must not share its bugs. This project's broker runs with its default settings, except for a single
@@ -14,6 +14,8 @@
 pub mod backlog;
 pub mod backup;
 pub mod bars;
+#[doc(hidden)]
+pub mod bridges;
 #[doc(hidden)]
 pub mod broadcast;
 pub mod broker;

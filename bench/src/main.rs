@@ -16,7 +16,8 @@ use mqtt_bench::scale::Growth;
 use mqtt_bench::scenario::{self, Kind, Scenario};
 use mqtt_bench::side_by_side::{self, LOAD_CORE, Plan};
 use mqtt_bench::{
-    backlog, backup, bars, broadcast, failover, fleet, floor, instructions, load, plot, running, scale, storm, trie,
+    backlog, backup, bars, bridges, broadcast, failover, fleet, floor, instructions, load, plot, running, scale, storm,
+    trie,
 };
 
 /// The allocator of the broker, since the trie is measured in this process.
@@ -94,6 +95,8 @@ enum What {
         #[command(flatten)]
         plan: broadcast::Plan,
     },
+    /// Compare mqtt-bridge with Telegraf and with Mosquitto's bridge
+    Bridges(bridges::Options),
     /// Count the instructions that the broker executes for a message, and compare them with the record
     Instructions(Instructions),
     /// Run the minimal broker
@@ -317,6 +320,7 @@ fn main() -> Result<()> {
         What::Drain(asked) => measure_drain(asked),
         What::Backup(asked) => measure_backup(asked),
         What::Broadcast { broker, plan } => broadcast::run(&our_broker(broker)?, plan),
+        What::Bridges(asked) => bridges::run(&our_broker(asked.broker.clone())?, &asked),
         What::Instructions(asked) => count_instructions(asked),
         What::Floor { port } => {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -116,10 +116,8 @@ impl Running {
         let deadline = Instant::now() + START_MAX;
         for address in self.nodes.clone() {
             while let Err(why) = try_connect(address) {
-                for process in &mut self.processes {
-                    if let Some(status) = process.try_wait()? {
-                        bail!("{name} ended at start, {status}: {}", self.last_words());
-                    }
+                if let Some(status) = self.ended()? {
+                    bail!("{name} ended at start, {status}: {}", self.last_words());
                 }
                 if Instant::now() > deadline {
                     bail!("{name} let no client in on {address} within {START_MAX:?}: {why:#}");
@@ -128,6 +126,18 @@ impl Running {
             }
         }
         Ok(())
+    }
+
+    /// Fails if one of its processes has ended.
+    pub(crate) fn ensure_alive(&mut self) -> Result<()> {
+        match self.ended()? {
+            Some(status) => bail!("it has ended, {status}: {}", self.last_words()),
+            None => Ok(()),
+        }
+    }
+
+    fn ended(&mut self) -> std::io::Result<Option<ExitStatus>> {
+        self.processes.iter_mut().find_map(|process| process.try_wait().transpose()).transpose()
     }
 
     /// The id of the process with this number.

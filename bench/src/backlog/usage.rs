@@ -1,7 +1,8 @@
-//! What a node uses, as the kernel counts it: memory, writes and disk space.
+//! What a process uses, as the kernel counts it: CPU time, memory, writes and disk space.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
+use std::time::Duration;
 use std::{fs, io};
 
 use anyhow::{Context as _, Result};
@@ -58,6 +59,23 @@ impl Written {
             to_device: self.to_device.saturating_sub(before.to_device),
         }
     }
+}
+
+/// The CPU time of a process and its descendants, with the threads and the children that have ended. It grows in steps of 10 ms.
+pub(crate) fn cpu_time(process: u32) -> Result<Duration> {
+    let stat = fs::read_to_string(format!("/proc/{process}/stat"))?;
+    // The name may have spaces. Behind it, `utime`, `stime`, `cutime` and `cstime` follow eleven other fields.
+    let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
+    let ticks: u64 = fields.skip(11).take(4).map(str::parse::<u64>).sum::<Result<_, _>>()?;
+    let children = fs::read_to_string(format!("/proc/{process}/task/{process}/children"))?;
+    // A child may have ended since the list was read.
+    let of_children = children.split_whitespace().filter_map(|child| cpu_time(child.parse().ok()?).ok());
+    Ok(Duration::from_millis(ticks * 10) + of_children.sum::<Duration>())
+}
+
+/// The most resident memory that a process has had, with its program and other mapped files.
+pub(crate) fn peak_bytes(process: u32) -> Result<u64> {
+    Ok(field(&fs::read_to_string(format!("/proc/{process}/status"))?, "VmHWM:")? << 10)
 }
 
 /// The bytes of memory that the machine could still give to processes.

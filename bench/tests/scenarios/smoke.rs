@@ -38,7 +38,7 @@ fn measure(arguments: &str) -> Run {
     run
 }
 
-/// The figures in the row of a storm's table that has this heading.
+/// The whole numbers in the row of a table that has this heading.
 fn row(table: &str, heading: &str) -> Vec<u64> {
     let line = table.lines().find_map(|line| line.strip_prefix(&format!("| {heading} |")));
     let cells = line.unwrap_or_else(|| panic!("no row {heading:?} in {table}")).split('|');
@@ -96,6 +96,33 @@ fn a_small_broadcast_is_measured_and_loses_nothing() {
     let Run { stdout, .. } = measure("broadcast --devices 40 --messages 5 --handling-ms 10 --rounds 1");
     for row in ["| lost of 200 broadcast messages | 0 | 0 |", "| lost of 320 messages to single devices | 0 | 0 |"] {
         assert!(stdout.contains(row), "{stdout}");
+    }
+}
+
+#[test]
+#[ignore = "e2e/soak bridge-benchmark"]
+fn every_bridge_delivers_a_small_backlog_and_loses_nothing() {
+    let bridge = std::env::var("BRIDGE").expect("BRIDGE names a bridge with the feature kafka");
+    // PostgreSQL runs as another user, who may not reach a folder in the checkout.
+    let output = Command::new(env!("CARGO_BIN_EXE_mqtt-bench"))
+        .args(["bridges", "--messages", "20000", "--seconds", "1", "--bridge", &bridge, "--broker"])
+        .arg(broker())
+        .output()
+        .expect("mqtt-bench runs");
+    let [stdout, stderr] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    println!("{stdout}");
+    assert!(output.status.success(), "{stderr}");
+    for (target, peer) in [("PostgreSQL", "Telegraf"), ("Kafka", "Telegraf"), ("another broker", "Mosquitto")] {
+        for program in ["mqtt-bridge", peer] {
+            let figures = row(&stdout, &format!("into {target} | {program}"));
+            assert!(
+                matches!(figures[..], [rate, .., 0, _] if rate > 0),
+                "{program} has no rate, or has lost messages: {figures:?}"
+            );
+        }
+    }
+    for program in ["mqtt-bridge", "Telegraf"] {
+        assert_eq!(row(&stdout, program), [100], "the messages whose delay was measured");
     }
 }
 
