@@ -265,3 +265,15 @@ tests:
       - { expr: *firing, eval_time: 8m, exp_samples: [] }
       - { expr: *firing, eval_time: 14m, exp_samples: [{ labels: '{alertname="MqttBridgeBehind", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }] }
       - { expr: *firing, eval_time: 20m, exp_samples: [] }
+
+  - name: an inbound bridge waits for a moment, and then for long, while the node that shows it changes
+    interval: 1m
+    input_series:
+      - { series: 'mqtt_operator_leading{namespace="operator", pod="o-1"}', values: 1x40 }
+      - { series: 'mqtt_message_queue_bridge_running{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", bridge="in"}', values: 0x4 1x4 0x4 stale }
+      - { series: 'mqtt_message_queue_bridge_running{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-1", bridge="in"}', values: _x15 0x10 1x14 }
+      - { series: 'mqtt_message_queue_group_oldest_age_seconds{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-1", queue="q", group="workers", partition="1"}', values: 900x40 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 18m, exp_samples: [] }
+      - { expr: *firing, eval_time: 21m, exp_samples: [{ labels: '{alertname="MqttBridgeDown", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }] }
+      - { expr: *firing, eval_time: 28m, exp_samples: [] }

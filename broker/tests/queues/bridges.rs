@@ -35,4 +35,25 @@ fn a_bridge_is_listed_with_its_backlog_until_it_has_stopped_and_its_group_is_gon
 
     declare("");
     assert_eq!(listed().iter().map(|bridge| &*bridge.name).collect::<Vec<_>>(), ["early"]);
+
+    ('a'..='h').for_each(|name| report(&name.to_string(), r#"{"state": "running"}"#));
+    assert!(listed().is_sorted_by_key(|bridge| &bridge.name), "the statuses are in different shards: {:?}", listed());
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn an_inbound_bridge_is_listed_and_measured_until_its_status_is_deleted() {
+    let scene = scene::Scene::start();
+    for (state, running) in [("running", 1), ("stopped", 0)] {
+        let payload = format!(r#"{{"queue": "", "group": "", "target": "from mqtt://old:1883", "state": "{state}"}}"#);
+        let message = serde_json::json!({ "topic": "$bridges/old", "payload": payload, "retain": true });
+        assert_eq!(scene.broker.call("POST /api/v1/publish", &message.to_string()).0, 200);
+        let listed = scene.broker.answer(list_bridges()).unwrap().bridges;
+        assert_eq!(listed.iter().map(|bridge| (&*bridge.name, bridge.backlog)).collect::<Vec<_>>(), [("old", None)]);
+        let labels = r#"{bridge="old",queue="",group="",target="from mqtt://old:1883"}"#;
+        let sample = format!("mqtt_message_queue_bridge_running{labels} {running}");
+        scene.broker.until(&sample, || scene.broker.ask("GET /metrics").lines().any(|line| line == sample));
+    }
+    assert_eq!(scene.broker.call("DELETE /api/v1/retained/%24bridges%2Fold", "").0, 204);
+    assert_eq!(scene.broker.answer(list_bridges()).unwrap().bridges, []);
 }

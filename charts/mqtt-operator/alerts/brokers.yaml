@@ -207,6 +207,17 @@ groups:
           summary: "the bridge of queue {{ $labels.queue }} in {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} is {{ $value | humanizeDuration }} behind"
           description: "Its messages wait in the queue. The console's page Bridges has the last error of its target."
           runbook_url: "$DOCS/operating/monitoring.html#mqttbridgebehind"
+      # An inbound bridge has no backlog that could grow old.
+      - alert: MqttBridgeDown
+        expr: |
+          max by (namespace, mqttbroker_dev_broker, bridge, queue, group) (mqtt_message_queue_bridge_running) == 0
+          unless on (namespace, mqttbroker_dev_broker, queue, group) mqtt_message_queue_group_oldest_age_seconds > 300
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "bridge {{ $labels.bridge }} in {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} carries no messages"
+          description: "It has stopped, or waits for the other side. The console's page Bridges has its last error."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttbridgedown"
       - alert: MqttMessagesDropped
         expr: sum by (namespace, pod, reason) (rate(mqtt_broker_messages_dropped_total[5m])) > 1
         for: 10m

@@ -9,7 +9,8 @@ pub const STATUS_TOPIC_PREFIX: &str = "$bridges/";
 operations! {
     /// The bridges that have reported their status, with the backlog of each.
     ///
-    /// One that has stopped is listed for as long as its group exists.
+    /// One that has stopped is listed for as long as its group exists. An inbound bridge has no group, and is listed until the retained
+    /// message `$bridges/NAME` is deleted.
     list_bridges: GET "/bridges" {
         answer: 200 BridgeList,
     }
@@ -31,7 +32,7 @@ pub struct Bridge {
     /// What it has last reported.
     #[serde(flatten)]
     pub status: Status,
-    /// The messages that it has yet to write; null if its group is missing, or a partition does not answer.
+    /// The messages that it has yet to write; null if it is inbound, its group is missing, or a partition does not answer.
     pub backlog: Option<u64>,
     /// The age of the oldest of these; also null without a backlog.
     pub oldest_age_seconds: Option<u64>,
@@ -42,11 +43,11 @@ pub struct Bridge {
 #[serde(default)]
 #[schemars(rename = "BridgeStatus")]
 pub struct Status {
-    /// The message queue that it reads.
+    /// The message queue that it reads; empty if it is inbound, which means that it publishes what it reads elsewhere.
     pub queue: String,
-    /// Its group in that queue.
+    /// Its group in that queue, or empty.
     pub group: String,
-    /// Where it writes, for people and without credentials.
+    /// The other side, for people and without credentials. That of an inbound bridge begins with `from`.
     pub target: String,
     /// Whether messages flow.
     pub state: State,
@@ -58,6 +59,13 @@ pub struct Status {
     pub last_error_at_ms: Option<u64>,
 }
 
+impl Status {
+    /// Whether the bridge reads from the other side, and so has no queue.
+    pub fn is_inbound(&self) -> bool {
+        self.queue.is_empty()
+    }
+}
+
 /// Whether messages flow through a bridge.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
@@ -65,9 +73,9 @@ pub struct Status {
 pub enum State {
     /// It connects.
     Starting,
-    /// It reads all partitions, and its target answers.
+    /// It reads all that it should, and the other side answers.
     Running,
-    /// Its target or its queue is unavailable. The messages wait in the queue.
+    /// The other side or its queue is unavailable. The messages wait where they come from.
     Waiting,
     /// Its target has lost messages that the queue no longer keeps. A seek of its group accepts the loss.
     Gap,

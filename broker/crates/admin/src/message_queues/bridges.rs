@@ -18,7 +18,7 @@ pub(crate) async fn list(State(shared): State<Arc<Shared>>) -> Result<Json<Bridg
     let queues = &access.catalog.queues;
     bridges.retain(|Bridge { status, .. }| {
         let group = queues.get(status.queue.as_str()).and_then(|queue| queue.declaration.group(&status.group));
-        group.is_some() || status.state != bridges::State::Stopped
+        group.is_some() || status.is_inbound() || status.state != bridges::State::Stopped
     });
     let read =
         queues.values().filter(|queue| bridges.iter().any(|bridge| bridge.status.queue == *queue.declaration.name));
@@ -33,7 +33,7 @@ pub(crate) async fn list(State(shared): State<Arc<Shared>>) -> Result<Json<Bridg
     Ok(Json(BridgeList { bridges }))
 }
 
-/// The first bridges by name, without figures. A retained message that is no status is left out.
+/// The bridges, ordered by name and without figures. A retained message that is no status is left out.
 pub(crate) async fn reported(shared: &Shared) -> Result<Vec<Bridge>, Response> {
     let (mut bridges, mut after, mut left) = (Vec::new(), None, ADMIN_PAGE_MAX);
     while left > 0 {
@@ -46,5 +46,6 @@ pub(crate) async fn reported(shared: &Shared) -> Result<Vec<Bridge>, Response> {
         let Some(next) = page.next else { break };
         (after, left) = (Some(next.to_string()), left.saturating_sub(page.messages.len().max(1)));
     }
+    bridges.sort_unstable_by(|one, other| one.name.cmp(&other.name));
     Ok(bridges)
 }

@@ -3,7 +3,9 @@
 use std::fmt;
 
 use mqtt_admin_api::bridges::{Bridge, State};
+use mqtt_cluster::control::status::Status;
 use mqtt_cluster::node::api::{ClusterRequest, QueueRequest};
+use mqtt_model::identity::ShardId;
 use mqtt_shard::message_queue::{GroupStatus, PartitionStatus};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _, MetricEncoder};
@@ -52,14 +54,18 @@ const OF_GROUP: [Metric<GroupStatus>; 8] = [
 #[derive(Debug)]
 struct Led {
     partitions: Vec<PartitionStatus>,
-    /// Those that read a queue whose first partition is among these.
+    /// Those that read a queue whose first partition is among these, and the inbound ones if this node leads the first shard.
     bridges: Vec<Bridge>,
     now_ms: u64,
 }
 
 /// Without samples if the cluster thread does not answer: the other metrics are needed most then.
 pub(super) async fn registry(shared: &Shared) -> Registry {
-    let may_have_queues = shared.node.cluster.status.borrow().cluster_version.has_message_queues();
+    let (may_have_queues, shows_inbound) = {
+        let status = shared.node.cluster.status.borrow();
+        let version = status.cluster_version;
+        (version.has_message_queues(), version.has_pages() && leads_first_shard(&status))
+    };
     let mut partitions = Vec::new();
     if may_have_queues {
         let led = ask_cluster(shared, |answer| ClusterRequest::MessageQueues(QueueRequest::Led(answer)));
@@ -67,13 +73,18 @@ pub(super) async fn registry(shared: &Shared) -> Registry {
     }
     let leads = |queue: &str| partitions.iter().any(|led| led.partition.index == 0 && *led.queue == *queue);
     let mut bridges = Vec::new();
-    if !partitions.is_empty() {
+    if shows_inbound || !partitions.is_empty() {
         bridges = timeout(QUEUE_METRICS_WAIT, reported(shared)).await.ok().and_then(Result::ok).unwrap_or_default();
-        bridges.retain(|bridge| leads(&bridge.status.queue));
+        bridges.retain(|Bridge { status, .. }| if status.is_inbound() { shows_inbound } else { leads(&status.queue) });
     }
     let mut registry = Registry::with_prefix("mqtt_message_queue");
     registry.register_collector(Box::new(Led { partitions, bridges, now_ms: shared.node.clock.cluster_ms() }));
     registry
+}
+
+fn leads_first_shard(status: &Status) -> bool {
+    let own = status.members.iter().find(|member| member.name == status.name);
+    status.leaders.get(&ShardId(0)).is_some_and(|(leader, _)| own.is_some_and(|own| own.origin.node == *leader))
 }
 
 impl Collector for Led {
@@ -96,7 +107,7 @@ impl Collector for Led {
                 }
             }
         }
-        let help = "1 while the bridge of a group writes to its target, otherwise 0";
+        let help = "1 while messages flow through a bridge, otherwise 0; an inbound one has no queue and no group";
         let mut family = encoder.encode_descriptor("bridge_running", help, None, Gauge)?;
         for Bridge { name, status, .. } in &self.bridges {
             let labels =

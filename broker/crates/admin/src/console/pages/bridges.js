@@ -1,10 +1,10 @@
-// Bridges, which write the messages of a queue to a target.
+// Bridges, which write the messages of a queue to another system, or publish those of another system. The latter have no queue.
 
 import { address } from "../address.js";
 import { h, text } from "../dom.js";
 import { ago, duration, number } from "../format.js";
 import { read } from "../live.js";
-import { badge, card, heading } from "../parts.js";
+import { badge, card, heading, quiet } from "../parts.js";
 import { list } from "../table.js";
 
 /** @import { Figure } from "../answers.js" */
@@ -25,6 +25,11 @@ function state({ state }) {
 }
 
 /** @param {Bridge} bridge */
+function queue({ queue: name }) {
+  return name ? h("a", { href: address("message-queue", { name }) }, text(name)) : quiet("inbound");
+}
+
+/** @param {Bridge} bridge */
 function lastError({ error, last_error, last_error_at_ms }) {
   if (error) return h("span", { class: "bad" }, text(error, 600));
   return last_error && [text(last_error, 600), h("small", {}, ago(last_error_at_ms))];
@@ -36,17 +41,16 @@ const BRIDGES = {
   key: (bridge) => bridge.name,
   empty: () => "No bridge has reported. Start one with mqtt-bridge --config FILE.",
   columns: [
-    { name: "Bridge", cell: (bridge) => text(bridge.name), by: (bridge) => bridge.name },
+    { name: "Bridge", cell: ({ name, target }) => [text(name), h("small", {}, text(target))], kind: "wide", by: (bridge) => bridge.name },
     { name: "State", cell: state, kind: "short" },
-    { name: "Queue", cell: ({ queue }) => h("a", { href: address("message-queue", { name: queue }) }, text(queue)) },
-    { name: "Target", cell: (bridge) => text(bridge.target) },
-    { name: "Backlog", cell: (bridge) => number(bridge.backlog), kind: "number", by: (bridge) => bridge.backlog ?? -1 },
+    { name: "Queue", cell: queue, kind: "short" },
+    { name: "Backlog", cell: (bridge) => (bridge.queue ? number(bridge.backlog) : ""), kind: "number", by: (bridge) => bridge.backlog ?? -1 },
     { name: "Oldest", cell: ({ oldest_age_seconds: seconds }) => (seconds === null ? "" : duration(seconds)), kind: "number" },
     { name: "Last error", cell: lastError, kind: "long" },
   ],
 };
 
 export const bridgesPage = () => [
-  heading("Bridges", "Programs that write the messages of a queue to a database."),
+  heading("Bridges", "Programs that carry messages between this broker and PostgreSQL, Kafka, HTTP servers or other brokers."),
   card("Bridges", null, list(BRIDGES).element),
 ];
