@@ -888,10 +888,10 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: A bridge from an MQTT broker to another system
+        description: A bridge between an MQTT broker and another system
         properties:
           spec:
-            description: A bridge from an MQTT broker to another system.
+            description: A bridge between an MQTT broker and another system.
             properties:
               broker:
                 description: 'How the bridge connects to that broker. Unset: the operator chooses a listener and makes a user.'
@@ -918,12 +918,24 @@ spec:
                     type: object
                   certificateSecret:
                     description: |-
-                      Secret of type `kubernetes.io/tls` with the bridge's certificate, for a listener with `tls.clientCA`. The operator then makes no
+                      Secret with the bridge's certificate and private key, for a listener with `tls.clientCA`. The operator then makes no
                       `MqttUser`.
                     nullable: true
                     properties:
+                      certificate:
+                        description: Where it has the certificate. Defaults to `tls.crt`; Strimzi uses `user.crt`.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      key:
+                        description: Where it has the private key. Defaults to `tls.key`; Strimzi uses `user.key`.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
                       name:
-                        description: Name of the object.
+                        description: Name of the Secret.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -961,8 +973,8 @@ spec:
                       rule: self.matches('^mqtts?://[^@/]+$')
                   user:
                     description: |-
-                      A user that the broker has already. It must be allowed to read the queue's filters and to publish to the bridge's `status.statusTopic`.
-                      The operator then makes no `MqttUser`.
+                      A user that the broker has already. It must be allowed to read the queue's filters, and to publish to the bridge's
+                      `status.statusTopic`, to `rejected` below that, and to the topics of inbound messages. The operator then makes no `MqttUser`.
                     maxLength: 128
                     minLength: 1
                     nullable: true
@@ -972,7 +984,7 @@ spec:
                 - message: 'broker.passwordSecret needs broker.user: set it'
                   rule: has(self.user) || !has(self.passwordSecret)
               brokerRef:
-                description: The broker whose messages the bridge reads.
+                description: The broker whose messages the bridge reads, or to which it publishes.
                 properties:
                   name:
                     description: Name of the `MqttBroker`.
@@ -989,7 +1001,7 @@ spec:
                 - name
                 type: object
               from:
-                description: 'What the bridge reads: `filters`, or `queue` and `group`.'
+                description: 'What the bridge reads: from the broker `filters`, or `queue` and `group`; into the broker `mqtt` or `kafka`.'
                 properties:
                   filters:
                     description: |-
@@ -1012,6 +1024,309 @@ spec:
                     minLength: 1
                     nullable: true
                     type: string
+                  kafka:
+                    description: Topics of Kafka, whose records the bridge publishes to the broker.
+                    nullable: true
+                    properties:
+                      addPrefix:
+                        description: Is put in front of each MQTT topic, such as `commands/`.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: 'a prefix must have no wildcard: remove + and #'
+                          rule: '!self.matches(''[+#]'')'
+                      brokers:
+                        description: The bootstrap servers, each as `HOST:PORT`.
+                        items:
+                          maxLength: 260
+                          type: string
+                        maxItems: 16
+                        minItems: 1
+                        type: array
+                        x-kubernetes-validations:
+                        - message: 'brokers: write each as HOST:PORT, without a scheme or credentials'
+                          rule: self.all(one, one.matches('^[^@/, ]+:[0-9]+$'))
+                      caSecret:
+                        description: 'Secret with the certificate authority of the server (PEM). `key` defaults to `ca.crt`. Unset: those that the system trusts.'
+                        nullable: true
+                        properties:
+                          key:
+                            description: Key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      certificateSecret:
+                        description: Secret with the bridge's certificate and private key (PEM), for mutual TLS. An authority in this Secret is not trusted.
+                        nullable: true
+                        properties:
+                          certificate:
+                            description: Where it has the certificate. Defaults to `tls.crt`; Strimzi uses `user.crt`.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          key:
+                            description: Where it has the private key. Defaults to `tls.key`; Strimzi uses `user.key`.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      group:
+                        description: The consumer group. Defaults to `status.remoteId`.
+                        maxLength: 249
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      options:
+                        additionalProperties:
+                          maxLength: 256
+                          x-kubernetes-int-or-string: true
+                        description: Properties of librdkafka, such as `client.rack`. Write `"true"` and `"false"` in quotes.
+                        maxProperties: 32
+                        type: object
+                        x-kubernetes-validations:
+                        - message: 'options may name no file, command or credential: set only broker.address.family, broker.address.ttl, client.dns.lookup, client.id, client.rack, connections.max.idle.ms, metadata.max.age.ms, reconnect.backoff.max.ms, reconnect.backoff.ms, retry.backoff.max.ms, retry.backoff.ms, socket.connection.setup.timeout.ms, socket.keepalive.enable, socket.receive.buffer.bytes, socket.send.buffer.bytes, socket.timeout.ms, ssl.cipher.suites, ssl.curves.list, ssl.endpoint.identification.algorithm, ssl.sigalgs.list, topic.metadata.refresh.interval.ms, check.crcs, fetch.min.bytes, fetch.wait.max.ms, receive.message.max.bytes'
+                          rule: self.all(name, name in ["broker.address.family","broker.address.ttl","client.dns.lookup","client.id","client.rack","connections.max.idle.ms","metadata.max.age.ms","reconnect.backoff.max.ms","reconnect.backoff.ms","retry.backoff.max.ms","retry.backoff.ms","socket.connection.setup.timeout.ms","socket.keepalive.enable","socket.receive.buffer.bytes","socket.send.buffer.bytes","socket.timeout.ms","ssl.cipher.suites","ssl.curves.list","ssl.endpoint.identification.algorithm","ssl.sigalgs.list","topic.metadata.refresh.interval.ms","check.crcs","fetch.min.bytes","fetch.wait.max.ms","receive.message.max.bytes"])
+                      rate:
+                        description: 'The most messages a second. Unset: no limit.'
+                        format: int32
+                        maximum: 1000000.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      retain:
+                        description: Whether the messages are retained. Defaults to false.
+                        nullable: true
+                        type: boolean
+                      sasl:
+                        description: The login with a user and a password.
+                        nullable: true
+                        properties:
+                          mechanism:
+                            description: The mechanism of SASL.
+                            enum:
+                            - PLAIN
+                            - SCRAM-SHA-256
+                            - SCRAM-SHA-512
+                            type: string
+                          passwordSecret:
+                            description: Secret with the password, such as that of a `KafkaUser` of Strimzi. `key` defaults to `password`.
+                            properties:
+                              key:
+                                description: Key in the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                nullable: true
+                                type: string
+                              name:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - name
+                            type: object
+                          user:
+                            description: The user name.
+                            maxLength: 1024
+                            minLength: 1
+                            type: string
+                        required:
+                        - mechanism
+                        - passwordSecret
+                        - user
+                        type: object
+                      start:
+                        description: Where a group without offsets begins. Defaults to `earliest`.
+                        enum:
+                        - earliest
+                        - latest
+                        type: string
+                      tls:
+                        description: Whether the bridge uses TLS. Defaults to true if `caSecret` or `certificateSecret` is set.
+                        nullable: true
+                        type: boolean
+                      topicFromKey:
+                        description: 'Whether the MQTT topic is the record''s key. Defaults to false: it is the name of the Kafka topic.'
+                        nullable: true
+                        type: boolean
+                      topics:
+                        description: The names of up to 32 topics.
+                        items:
+                          maxLength: 249
+                          type: string
+                          x-kubernetes-validations:
+                          - message: a topic of Kafka has only letters, digits, '.', '_' and '-'
+                            rule: self.matches('^[a-zA-Z0-9._-]+$')
+                        maxItems: 32
+                        minItems: 1
+                        type: array
+                    required:
+                    - brokers
+                    - topics
+                    type: object
+                    x-kubernetes-validations:
+                    - message: addPrefix must not begin with $
+                      rule: '!has(self.addPrefix) || !self.addPrefix.startsWith(''$'')'
+                    - message: 'caSecret and certificateSecret need TLS: remove tls: false'
+                      rule: '!has(self.tls) || self.tls || !has(self.caSecret) && !has(self.certificateSecret)'
+                  mqtt:
+                    description: Another MQTT broker, whose messages the bridge publishes to this one.
+                    nullable: true
+                    properties:
+                      addPrefix:
+                        description: Is put in front of each topic after that, such as `plant/`.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: 'a prefix must have no wildcard: remove + and #'
+                          rule: '!self.matches(''[+#]'')'
+                      caSecret:
+                        description: 'Secret with the certificate authority of the server (PEM). `key` defaults to `ca.crt`. Unset: those that the system trusts.'
+                        nullable: true
+                        properties:
+                          key:
+                            description: Key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      certificateSecret:
+                        description: Secret with the bridge's certificate and private key (PEM), for mutual TLS. An authority in this Secret is not trusted.
+                        nullable: true
+                        properties:
+                          certificate:
+                            description: Where it has the certificate. Defaults to `tls.crt`; Strimzi uses `user.crt`.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          key:
+                            description: Where it has the private key. Defaults to `tls.key`; Strimzi uses `user.key`.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      clientId:
+                        description: The client id at the other broker. Defaults to `status.remoteId`.
+                        maxLength: 256
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      filters:
+                        description: Up to 16 topic filters at the other broker.
+                        items:
+                          maxLength: 512
+                          minLength: 1
+                          type: string
+                        maxItems: 16
+                        minItems: 1
+                        type: array
+                        x-kubernetes-validations:
+                        - message: 'filters: one is no topic filter, + stands for one whole level and # for the last ones'
+                          rule: self.all(one, one.matches('^(([^/+#]*|[+])/)*([^/+#]*|[+#])$'))
+                      passwordSecret:
+                        description: Secret with the password. `key` defaults to `password`.
+                        nullable: true
+                        properties:
+                          key:
+                            description: Key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      rate:
+                        description: 'The most messages a second. Unset: no limit.'
+                        format: int32
+                        maximum: 1000000.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      retain:
+                        description: Whether messages keep their RETAIN flag. Defaults to true.
+                        nullable: true
+                        type: boolean
+                      stripPrefix:
+                        description: Is removed from the beginning of each topic that has it.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: 'a prefix must have no wildcard: remove + and #'
+                          rule: '!self.matches(''[+#]'')'
+                      url:
+                        description: '`mqtt://HOST:PORT`, or `mqtts://HOST:PORT` with TLS.'
+                        maxLength: 512
+                        minLength: 1
+                        type: string
+                      user:
+                        description: The user name.
+                        maxLength: 1024
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      version:
+                        description: The version of MQTT, with or without quotes. Defaults to `5.0`.
+                        maxLength: 8
+                        nullable: true
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: version must be 5.0 or 3.1.1
+                          rule: string(self) in ['5', '5.0', '3.1.1']
+                    required:
+                    - filters
+                    - url
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'url must be mqtt://HOST:PORT or mqtts://HOST:PORT, without credentials: use user and passwordSecret'
+                      rule: self.url.matches('^mqtts?://[^@/? ]+/?$')
+                    - message: 'caSecret and certificateSecret need TLS: write mqtts:// in url'
+                      rule: self.url.startsWith('mqtts:') || !has(self.caSecret) && !has(self.certificateSecret)
+                    - message: 'passwordSecret needs user: set it'
+                      rule: has(self.user) || !has(self.passwordSecret)
                   queue:
                     description: Name of an `MqttQueue` in the same namespace and of the same broker.
                     maxLength: 253
@@ -1020,14 +1335,27 @@ spec:
                     type: string
                 type: object
                 x-kubernetes-validations:
-                - message: 'from needs either filters or queue: set one of them'
-                  rule: (has(self.filters) && size(self.filters) > 0) != has(self.queue)
+                - message: from needs exactly one of filters, queue, mqtt and kafka
+                  rule: '[has(self.filters) && size(self.filters) > 0, has(self.queue), has(self.mqtt), has(self.kafka)].exists_one(set, set)'
                 - message: 'from.queue and from.group belong together: set both or neither'
                   rule: has(self.queue) == has(self.group)
                 - message: 'from.queue and from.group can''t change, come or go: make a new MqttBridge'
                   rule: has(self.queue) == has(oldSelf.queue) && (!has(self.queue) || self.queue == oldSelf.queue && self.group == oldSelf.group)
+              idSuffix:
+                description: |-
+                  Tells the bridge, at the other side, from bridges of the same name that other brokers have. It becomes part of `status.remoteId` and
+                  of the bridge's name. With MQTT and Kafka, it defaults to a hash of the id of the broker's cluster.
+                maxLength: 32
+                minLength: 1
+                nullable: true
+                type: string
+                x-kubernetes-validations:
+                - message: idSuffix may have only small letters, digits and '-'
+                  rule: self.matches('^[a-z0-9-]+$')
               resources:
-                description: CPU and memory of the bridge. Unless they are set here, it requests 50m CPU and 48Mi, and is limited to 128Mi of memory.
+                description: |-
+                  CPU and memory of the bridge. Unless they are set here, it requests 50m CPU and 48Mi, and is limited to 128Mi of memory, or to
+                  256Mi with Kafka.
                 properties:
                   limits:
                     additionalProperties:
@@ -1041,8 +1369,590 @@ spec:
                     type: object
                 type: object
               to:
-                description: Where the bridge writes.
+                description: Where the bridge writes what it reads from the broker. Unset with `from.mqtt` and `from.kafka`.
+                nullable: true
                 properties:
+                  http:
+                    description: An HTTP server.
+                    nullable: true
+                    properties:
+                      batchSize:
+                        description: The most messages in a request of `jsonLines` or `lineProtocol`. Defaults to 1000.
+                        format: int32
+                        maximum: 8000.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      body:
+                        description: 'For `single` and `jsonLines`: a CEL expression for the body or the line.'
+                        maxLength: 4096
+                        minLength: 1
+                        type: string
+                      caSecret:
+                        description: 'Secret with the certificate authority of the server (PEM). `key` defaults to `ca.crt`. Unset: those that the system trusts.'
+                        nullable: true
+                        properties:
+                          key:
+                            description: Key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      certificateSecret:
+                        description: Secret with the bridge's certificate and private key (PEM), for mutual TLS. An authority in this Secret is not trusted.
+                        nullable: true
+                        properties:
+                          certificate:
+                            description: Where it has the certificate. Defaults to `tls.crt`; Strimzi uses `user.crt`.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          key:
+                            description: Where it has the private key. Defaults to `tls.key`; Strimzi uses `user.key`.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      fields:
+                        additionalProperties:
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                        description: 'For `lineProtocol`: a CEL expression for each field, by its name.'
+                        maxProperties: 200
+                        type: object
+                      format:
+                        description: |-
+                          A request for each message, or one for a batch: with a line of JSON for each message, or in the line protocol of InfluxDB. Defaults
+                          to `single`.
+                        enum:
+                        - single
+                        - jsonLines
+                        - lineProtocol
+                        type: string
+                      headerSecrets:
+                        additionalProperties:
+                          description: A key of a Secret.
+                          properties:
+                            key:
+                              description: Key in the Secret.
+                              maxLength: 253
+                              minLength: 1
+                              nullable: true
+                              type: string
+                            name:
+                              description: Name of the Secret.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        description: |-
+                          A Secret's `name` and `key` for each header, such as `Authorization`. It has the whole value, such as `Bearer TOKEN`. `key`
+                          defaults to `token`.
+                        maxProperties: 16
+                        type: object
+                      headers:
+                        additionalProperties:
+                          maxLength: 4096
+                          type: string
+                        description: A fixed text for each header, by the header's name.
+                        maxProperties: 32
+                        type: object
+                        x-kubernetes-validations:
+                        - message: 'headers must have no credentials: put Authorization into headerSecrets'
+                          rule: self.all(name, !name.matches('^(?i)authorization$'))
+                      measurement:
+                        description: |-
+                          For `lineProtocol`: a CEL expression for the measurement. A fixed name needs quotes of its own: `"'readings'"`. Defaults to the name
+                          of the `MqttQueue`.
+                        maxLength: 4096
+                        minLength: 1
+                        type: string
+                      messageHeaders:
+                        additionalProperties:
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                        description: 'For `single`: a CEL expression for each further header, by its name.'
+                        maxProperties: 200
+                        type: object
+                      method:
+                        description: Defaults to `POST`.
+                        enum:
+                        - POST
+                        - PUT
+                        - PATCH
+                        type: string
+                      passwordSecret:
+                        description: Secret with the password of `user`. `key` defaults to `password`.
+                        nullable: true
+                        properties:
+                          key:
+                            description: Key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      path:
+                        description: 'For `single`: a CEL expression whose value is appended to the path of the URL.'
+                        maxLength: 4096
+                        minLength: 1
+                        type: string
+                      query:
+                        additionalProperties:
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                        description: 'For `single`: a CEL expression for each parameter of the query, by its name.'
+                        maxProperties: 200
+                        type: object
+                      tags:
+                        additionalProperties:
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                        description: 'For `lineProtocol`: a CEL expression for each tag, by its name. Defaults to the tag `topic`.'
+                        maxProperties: 200
+                        type: object
+                      time:
+                        description: 'For `lineProtocol`: a CEL expression for the time of the point.'
+                        maxLength: 4096
+                        minLength: 1
+                        type: string
+                      timeoutSeconds:
+                        description: How long a request may take. Defaults to 30.
+                        format: int32
+                        maximum: 3600.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      url:
+                        description: '`http://…` or `https://…`, without credentials.'
+                        maxLength: 2048
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      urlSecret:
+                        description: Secret with the whole URL, for one that has a token in it. `key` defaults to `url`.
+                        nullable: true
+                        properties:
+                          key:
+                            description: Key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      user:
+                        description: The user name, for Basic authentication.
+                        maxLength: 1024
+                        minLength: 1
+                        nullable: true
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'to.http needs either url or urlSecret: set one of them'
+                      rule: has(self.url) != has(self.urlSecret)
+                    - message: to.http.url must begin with http:// or https://
+                      rule: '!has(self.url) || self.url.matches(''^https?://'')'
+                    - message: 'to.http.url must have no credentials: use user and passwordSecret, or urlSecret'
+                      rule: '!has(self.url) || !self.url.matches(''^[a-z]+://[^/?]*@|[?&]password='')'
+                    - message: 'caSecret and certificateSecret need TLS: write https:// in url'
+                      rule: '!has(self.url) || !self.url.startsWith(''http:'') || !has(self.caSecret) && !has(self.certificateSecret)'
+                    - message: 'passwordSecret needs user: set it'
+                      rule: has(self.user) || !has(self.passwordSecret)
+                    - message: 'batchSize is for the formats jsonLines and lineProtocol: set format, or remove it'
+                      rule: '!(!has(self.format) || self.format == ''single'') || !has(self.batchSize)'
+                    - message: 'path, query and messageHeaders are for the format single: remove them'
+                      rule: (!has(self.format) || self.format == 'single') || !(has(self.path) || has(self.query) || has(self.messageHeaders))
+                    - message: 'body is not for the format lineProtocol: use fields'
+                      rule: '!(has(self.format) && self.format == ''lineProtocol'') || !has(self.body)'
+                    - message: 'measurement, tags, fields and time are for the format lineProtocol: set format, or remove them'
+                      rule: (has(self.format) && self.format == 'lineProtocol') || !(has(self.measurement) || has(self.tags) || has(self.fields) || has(self.time))
+                  kafka:
+                    description: A topic of Kafka.
+                    nullable: true
+                    properties:
+                      brokers:
+                        description: The bootstrap servers, each as `HOST:PORT`.
+                        items:
+                          maxLength: 260
+                          type: string
+                        maxItems: 16
+                        minItems: 1
+                        type: array
+                        x-kubernetes-validations:
+                        - message: 'brokers: write each as HOST:PORT, without a scheme or credentials'
+                          rule: self.all(one, one.matches('^[^@/, ]+:[0-9]+$'))
+                      caSecret:
+                        description: 'Secret with the certificate authority of the server (PEM). `key` defaults to `ca.crt`. Unset: those that the system trusts.'
+                        nullable: true
+                        properties:
+                          key:
+                            description: Key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      certificateSecret:
+                        description: Secret with the bridge's certificate and private key (PEM), for mutual TLS. An authority in this Secret is not trusted.
+                        nullable: true
+                        properties:
+                          certificate:
+                            description: Where it has the certificate. Defaults to `tls.crt`; Strimzi uses `user.crt`.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          key:
+                            description: Where it has the private key. Defaults to `tls.key`; Strimzi uses `user.key`.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      delivery:
+                        description: '`exactlyOnce` writes in transactions, for consumers with `read_committed`. It is the default.'
+                        enum:
+                        - exactlyOnce
+                        - atLeastOnce
+                        type: string
+                      headers:
+                        additionalProperties:
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                        description: A CEL expression for each header of the record besides `mqtt-id`, by its name. Defaults to the message's properties.
+                        maxProperties: 200
+                        type: object
+                      key:
+                        description: A CEL expression for the record's key. Defaults to the MQTT topic.
+                        maxLength: 4096
+                        minLength: 1
+                        type: string
+                      options:
+                        additionalProperties:
+                          maxLength: 256
+                          x-kubernetes-int-or-string: true
+                        description: Properties of librdkafka, such as `compression.type`. Write `"true"` and `"false"` in quotes.
+                        maxProperties: 32
+                        type: object
+                        x-kubernetes-validations:
+                        - message: 'options may name no file, command or credential: set only broker.address.family, broker.address.ttl, client.dns.lookup, client.id, client.rack, connections.max.idle.ms, metadata.max.age.ms, reconnect.backoff.max.ms, reconnect.backoff.ms, retry.backoff.max.ms, retry.backoff.ms, socket.connection.setup.timeout.ms, socket.keepalive.enable, socket.receive.buffer.bytes, socket.send.buffer.bytes, socket.timeout.ms, ssl.cipher.suites, ssl.curves.list, ssl.endpoint.identification.algorithm, ssl.sigalgs.list, topic.metadata.refresh.interval.ms, allow.auto.create.topics, batch.num.messages, batch.size, compression.level, compression.type, linger.ms, message.max.bytes, message.timeout.ms, partitioner, request.timeout.ms, transaction.timeout.ms'
+                          rule: self.all(name, name in ["broker.address.family","broker.address.ttl","client.dns.lookup","client.id","client.rack","connections.max.idle.ms","metadata.max.age.ms","reconnect.backoff.max.ms","reconnect.backoff.ms","retry.backoff.max.ms","retry.backoff.ms","socket.connection.setup.timeout.ms","socket.keepalive.enable","socket.receive.buffer.bytes","socket.send.buffer.bytes","socket.timeout.ms","ssl.cipher.suites","ssl.curves.list","ssl.endpoint.identification.algorithm","ssl.sigalgs.list","topic.metadata.refresh.interval.ms","allow.auto.create.topics","batch.num.messages","batch.size","compression.level","compression.type","linger.ms","message.max.bytes","message.timeout.ms","partitioner","request.timeout.ms","transaction.timeout.ms"])
+                      positionsTopic:
+                        description: The topic in which the bridge notes how far it has written. Defaults to `mqtt-bridge-positions`.
+                        maxLength: 249
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a topic of Kafka has only letters, digits, '.', '_' and '-'
+                          rule: self.matches('^[a-zA-Z0-9._-]+$')
+                      sasl:
+                        description: The login with a user and a password.
+                        nullable: true
+                        properties:
+                          mechanism:
+                            description: The mechanism of SASL.
+                            enum:
+                            - PLAIN
+                            - SCRAM-SHA-256
+                            - SCRAM-SHA-512
+                            type: string
+                          passwordSecret:
+                            description: Secret with the password, such as that of a `KafkaUser` of Strimzi. `key` defaults to `password`.
+                            properties:
+                              key:
+                                description: Key in the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                nullable: true
+                                type: string
+                              name:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - name
+                            type: object
+                          user:
+                            description: The user name.
+                            maxLength: 1024
+                            minLength: 1
+                            type: string
+                        required:
+                        - mechanism
+                        - passwordSecret
+                        - user
+                        type: object
+                      tls:
+                        description: Whether the bridge uses TLS. Defaults to true if `caSecret` or `certificateSecret` is set.
+                        nullable: true
+                        type: boolean
+                      topic:
+                        description: The name of the topic. Defaults to the name of the `MqttQueue`.
+                        maxLength: 249
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a topic of Kafka has only letters, digits, '.', '_' and '-'
+                          rule: self.matches('^[a-zA-Z0-9._-]+$')
+                      topicFrom:
+                        description: A CEL expression for the topic of each record, instead of `topic`.
+                        maxLength: 4096
+                        minLength: 1
+                        type: string
+                      value:
+                        description: A CEL expression for the record's value. Defaults to the payload.
+                        maxLength: 4096
+                        minLength: 1
+                        type: string
+                    required:
+                    - brokers
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'topic and topicFrom are both set: remove one'
+                      rule: '!has(self.topic) || !has(self.topicFrom)'
+                    - message: 'positionsTopic is of no use with atLeastOnce: remove it'
+                      rule: '!has(self.positionsTopic) || !has(self.delivery) || self.delivery == ''exactlyOnce'''
+                    - message: 'caSecret and certificateSecret need TLS: remove tls: false'
+                      rule: '!has(self.tls) || self.tls || !has(self.caSecret) && !has(self.certificateSecret)'
+                  mqtt:
+                    description: Another MQTT broker.
+                    nullable: true
+                    properties:
+                      addPrefix:
+                        description: Is put in front of each topic after that, such as `plant/`.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: 'a prefix must have no wildcard: remove + and #'
+                          rule: '!self.matches(''[+#]'')'
+                      caSecret:
+                        description: 'Secret with the certificate authority of the server (PEM). `key` defaults to `ca.crt`. Unset: those that the system trusts.'
+                        nullable: true
+                        properties:
+                          key:
+                            description: Key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      certificateSecret:
+                        description: Secret with the bridge's certificate and private key (PEM), for mutual TLS. An authority in this Secret is not trusted.
+                        nullable: true
+                        properties:
+                          certificate:
+                            description: Where it has the certificate. Defaults to `tls.crt`; Strimzi uses `user.crt`.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          key:
+                            description: Where it has the private key. Defaults to `tls.key`; Strimzi uses `user.key`.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      clientId:
+                        description: The client id at the other broker. Defaults to `status.remoteId`.
+                        maxLength: 256
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      inFlight:
+                        description: The most messages that the other broker has not acknowledged yet, and never more than its Receive Maximum. Defaults to 256.
+                        format: int32
+                        maximum: 65535.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      inbound:
+                        description: |-
+                          The way back, on the same connection: what the bridge takes from the other broker. With 3.1.1, its filters must match no
+                          topic that the bridge sends.
+                        nullable: true
+                        properties:
+                          addPrefix:
+                            description: Is put in front of each topic after that, such as `plant/`.
+                            maxLength: 256
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: 'a prefix must have no wildcard: remove + and #'
+                              rule: '!self.matches(''[+#]'')'
+                          filters:
+                            description: Up to 16 topic filters at the other broker.
+                            items:
+                              maxLength: 512
+                              minLength: 1
+                              type: string
+                            maxItems: 16
+                            minItems: 1
+                            type: array
+                            x-kubernetes-validations:
+                            - message: 'filters: one is no topic filter, + stands for one whole level and # for the last ones'
+                              rule: self.all(one, one.matches('^(([^/+#]*|[+])/)*([^/+#]*|[+#])$'))
+                          rate:
+                            description: 'The most messages a second. Unset: no limit.'
+                            format: int32
+                            maximum: 1000000.0
+                            minimum: 1.0
+                            nullable: true
+                            type: integer
+                          retain:
+                            description: Whether messages keep their RETAIN flag. Defaults to true.
+                            nullable: true
+                            type: boolean
+                          stripPrefix:
+                            description: Is removed from the beginning of each topic that has it.
+                            maxLength: 256
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: 'a prefix must have no wildcard: remove + and #'
+                              rule: '!self.matches(''[+#]'')'
+                        required:
+                        - filters
+                        type: object
+                      passwordSecret:
+                        description: Secret with the password. `key` defaults to `password`.
+                        nullable: true
+                        properties:
+                          key:
+                            description: Key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      payloadBytesMax:
+                        description: 'A larger payload becomes a dead letter. A broker of 3.1.1 would close the connection for it. Unset: no limit.'
+                        format: int32
+                        maximum: 268435455.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      rate:
+                        description: 'The most messages a second. Unset: no limit.'
+                        format: int32
+                        maximum: 1000000.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      retain:
+                        description: Whether messages keep their RETAIN flag. Defaults to true.
+                        nullable: true
+                        type: boolean
+                      stripPrefix:
+                        description: Is removed from the beginning of each topic that has it.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: 'a prefix must have no wildcard: remove + and #'
+                          rule: '!self.matches(''[+#]'')'
+                      url:
+                        description: '`mqtt://HOST:PORT`, or `mqtts://HOST:PORT` with TLS.'
+                        maxLength: 512
+                        minLength: 1
+                        type: string
+                      user:
+                        description: The user name.
+                        maxLength: 1024
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      version:
+                        description: The version of MQTT, with or without quotes. Defaults to `5.0`.
+                        maxLength: 8
+                        nullable: true
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: version must be 5.0 or 3.1.1
+                          rule: string(self) in ['5', '5.0', '3.1.1']
+                    required:
+                    - url
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'url must be mqtt://HOST:PORT or mqtts://HOST:PORT, without credentials: use user and passwordSecret'
+                      rule: self.url.matches('^mqtts?://[^@/? ]+/?$')
+                    - message: 'caSecret and certificateSecret need TLS: write mqtts:// in url'
+                      rule: self.url.startsWith('mqtts:') || !has(self.caSecret) && !has(self.certificateSecret)
+                    - message: 'passwordSecret needs user: set it'
+                      rule: has(self.user) || !has(self.passwordSecret)
                   postgres:
                     description: A table of PostgreSQL.
                     nullable: true
@@ -1107,11 +2017,6 @@ spec:
                         minLength: 1
                         nullable: true
                         type: string
-                        x-kubernetes-validations:
-                        - message: to.postgres.url must begin with postgres://
-                          rule: self.matches('^postgres(ql)?://')
-                        - message: 'to.postgres.url must have no password: use passwordSecret or urlSecret'
-                          rule: '!self.matches(''://[^/@]*:.*@|[?&]password='')'
                       urlSecret:
                         description: Secret with the whole URL, such as `CLUSTER-app` of CloudNativePG. `key` defaults to `uri`.
                         nullable: true
@@ -1134,10 +2039,16 @@ spec:
                     x-kubernetes-validations:
                     - message: 'to.postgres needs either url or urlSecret: set one of them'
                       rule: has(self.url) != has(self.urlSecret)
+                    - message: to.postgres.url must begin with postgres://
+                      rule: '!has(self.url) || self.url.matches(''^postgres(ql)?://'')'
+                    - message: 'to.postgres.url must have no password: use passwordSecret or urlSecret'
+                      rule: '!has(self.url) || !self.url.matches(''://[^/@]*:.*@|[?&]password='')'
+                    - message: 'to.postgres.url must name no file, since the pod has none of yours: use caSecret'
+                      rule: '!has(self.url) || !self.url.matches(''[?&]ssl(cert=|key=|rootcert=[^&]*[./%])'')'
                 type: object
                 x-kubernetes-validations:
-                - message: 'to names no target: set to.postgres'
-                  rule: has(self.postgres)
+                - message: to needs exactly one of postgres, mqtt, http and kafka
+                  rule: '[has(self.postgres), has(self.mqtt), has(self.http), has(self.kafka)].exists_one(set, set)'
               where:
                 description: 'A CEL expression, such as `has(json.temp)`. Messages for which it is false are acknowledged and not written. Unset: all are written.'
                 maxLength: 4096
@@ -1147,8 +2058,16 @@ spec:
             required:
             - brokerRef
             - from
-            - to
             type: object
+            x-kubernetes-validations:
+            - message: 'a bridge that reads a queue needs a target: set to'
+              rule: has(self.to) || has(self.from.mqtt) || has(self.from.kafka)
+            - message: 'from.mqtt and from.kafka publish to the broker: remove to, or use to.mqtt.inbound for both directions'
+              rule: '!has(self.to) || !(has(self.from.mqtt) || has(self.from.kafka))'
+            - message: 'where selects the messages of a queue: remove it from a bridge with from.mqtt or from.kafka'
+              rule: '!has(self.where) || !(has(self.from.mqtt) || has(self.from.kafka))'
+            - message: 'the direction can''t change: make a new MqttBridge'
+              rule: has(self.to) == has(oldSelf.to)
           status:
             default:
               observedGeneration: -1
@@ -1156,7 +2075,7 @@ spec:
             nullable: true
             properties:
               backlog:
-                description: Messages that are not written yet. It is unset while unknown, and about ten seconds old at most.
+                description: Messages that are not written yet. It is unset while unknown and for an inbound bridge, and about ten seconds old at most.
                 format: int64
                 nullable: true
                 type: integer
@@ -1165,7 +2084,7 @@ spec:
                 nullable: true
                 properties:
                   backlog:
-                    description: A number, or `unknown`.
+                    description: A number, `unknown`, or `n/a` for an inbound bridge, whose messages wait at the other side.
                     type: string
                   target:
                     description: The target, or `unknown`.
@@ -1176,7 +2095,7 @@ spec:
                 type: object
               conditions:
                 default: []
-                description: 'The condition `Ready`: the queue stores every matching message, and the bridge reads it and reaches its target.'
+                description: 'The condition `Ready`: the bridge reaches the broker and the other side, and its queue, if it has one, stores every matching message.'
                 items:
                   properties:
                     lastTransitionTime:
@@ -1230,14 +2149,20 @@ spec:
                 description: When the oldest of them was stored. Unset also where there is none.
                 format: date-time
                 type: string
+              remoteId:
+                description: |-
+                  `bridge-NAME_SUFFIX`: the default of the client id at another MQTT broker and of the consumer group in Kafka, and the beginning of
+                  the transactional ids. The suffix stays until `idSuffix` names another.
+                nullable: true
+                type: string
               statusTopic:
                 description: |-
-                  Where the bridge reports its state: `$bridges/NAME`, or `$bridges/NAMESPACE.NAME` outside of the broker's namespace. Its last level
-                  is the bridge's name in the admin API and in metrics.
+                  Where the bridge reports its state: `$bridges/NAME`, or `$bridges/NAMESPACE.NAME` outside of the broker's namespace. With `to.kafka`
+                  or `idSuffix`, `_SUFFIX` follows. Its last level is the bridge's name in the admin API and in metrics.
                 nullable: true
                 type: string
               target:
-                description: Where the bridge writes, in its own words and without credentials.
+                description: The other side, in the bridge's own words and without credentials. That of an inbound bridge begins with `from`.
                 nullable: true
                 type: string
             type: object

@@ -34,7 +34,7 @@ annotations:
       version: v1alpha1
       name: mqttbridges.mqttbroker.dev
       displayName: MQTT bridge
-      description: A bridge from an MQTT broker to another system
+      description: A bridge between an MQTT broker and another system
     - kind: MqttBackup
       version: v1alpha1
       name: mqttbackups.mqttbroker.dev

@@ -47,8 +47,8 @@ pub use behaviour::{
 #[doc(hidden)]
 pub use bridge::{
     BridgeColumns, BridgeConnection, BridgeSource, BridgeTarget, MqttBridge, MqttBridgeSpec, MqttBridgeStatus,
-    PostgresTarget,
 };
+pub(crate) use bridge::{CertificateSecret, KafkaSource, Side, Subscription};
 pub use definitions::{crds, listener_policy};
 pub use issuer::IssuerRef;
 pub use listeners::{

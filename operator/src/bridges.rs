@@ -2,13 +2,16 @@
 //! bridges report to the brokers, the objects of each bridge, and the statuses.
 //!
 //! A bridge gets its queues and its user as `MqttQueue`s and an `MqttUser`. Deliberately absent: a finalizer. The garbage collector
-//! deletes what a bridge owns, and `queues` keeps the messages of a queue that goes in this way.
+//! deletes what a bridge owns, `queues` keeps the messages of a queue that goes in this way, and [`leftovers`] deletes its status.
 
 mod build;
 mod children;
+mod config;
 mod connection;
 mod judge;
+mod leftovers;
 mod names;
+mod rights;
 mod round;
 mod state;
 mod tell;
@@ -38,6 +41,8 @@ use crate::{
 const INTERVAL: Duration = Duration::from_secs(10);
 /// The same while a bridge waits for something that passes by itself.
 const WAITING_INTERVAL: Duration = Duration::from_secs(2);
+/// The same for a broker that has no bridges, and has not had any of late.
+const IDLE_INTERVAL: Duration = Duration::from_secs(3600);
 /// How many bridges are looked after at the same time.
 const CONCURRENCY: usize = 16;
 
@@ -50,28 +55,35 @@ pub(crate) async fn look_after(
 ) -> Option<Duration> {
     let names = Names::of(broker);
     let bridges = resources(&names, context);
-    if bridges.is_empty() {
-        return None;
-    }
     let frozen = frozen(&names, outcome);
     let queues = context.caches.mqtt_queues.naming(&names).map(|queue| fingerprint(&*queue));
     let mut fingerprints: Vec<u64> = bridges.iter().map(|bridge| fingerprint(&**bridge)).chain(queues).collect();
     fingerprints.sort_unstable();
-    let version = observed.known_cluster().ok().map(|cluster| cluster.cluster_version);
-    let inputs = (broker.metadata.generation, version, frozen.is_some(), fingerprints);
+    let cluster = observed.known_cluster().ok();
+    let is_complete = context.caches.mqtt_bridges.is_complete();
+    let version = cluster.map(|cluster| cluster.cluster_version);
+    let inputs = (broker.metadata.generation, version, frozen.is_some(), is_complete, fingerprints);
     let uid = broker.uid().unwrap_or_default();
     if let Some(wait) = context.bridge_schedule.wait(&uid, &inputs) {
-        return Some(wait);
+        return (!bridges.is_empty()).then_some(wait);
+    }
+    let judged = judge::judge(broker, &bridges, &context.settings);
+    let may_sweep = frozen.is_none() && version.is_some_and(|version| cluster_version(version).has_pages());
+    let is_swept = !may_sweep || sweep(&judged, is_complete, &names, observed, context).await;
+    if bridges.is_empty() {
+        // The broker's own reconciles are frequent enough.
+        context.bridge_schedule.note(uid, &inputs, if is_swept { IDLE_INTERVAL } else { INTERVAL }, ());
+        return None;
     }
     let reports = list(&names, observed, context).await;
-    let round = &Round { broker, observed, frozen, context };
+    let cluster_id = cluster.map(|cluster| cluster.cluster_id.as_str());
+    let round = &Round { broker, observed, cluster_id, frozen, context };
     let (names, reports) = (&names, &reports);
-    let judged = judge::judge(broker, &bridges, &context.settings);
     let states = stream::iter(judged).map(|(bridge, admitted)| async move {
         let (verdict, report) = match admitted.and_then(|()| reports.as_ref().map_err(Verdict::clone)) {
             Err(verdict) => (verdict, None),
             Ok(reports) => {
-                let name = BridgeNames::of(&bridge, names).in_broker;
+                let name = BridgeNames::of(&bridge, names, cluster_id).in_broker;
                 let report = reports.iter().find(|report| report.name == name);
                 // On the heap, because a reconcile needs much of a thread's stack.
                 (Box::pin(round.look_after(&bridge, report)).await.unwrap_or_else(|verdict| verdict), report.cloned())
@@ -81,7 +93,7 @@ pub(crate) async fn look_after(
     });
     let states: Vec<BridgeState> = states.buffered(CONCURRENCY).collect().await;
     let wait = if states.iter().any(|state| state.verdict.passes) { WAITING_INTERVAL } else { INTERVAL };
-    tell(states, names, context).await;
+    tell(states, names, cluster_id, context).await;
     context.bridge_schedule.note(uid, &inputs, wait, ());
     Some(wait)
 }
@@ -99,7 +111,7 @@ pub(crate) async fn tell_unknown(broker: &Names, why: &str, context: &Context) {
 
 async fn tell_all(broker: &Names, verdict: &Verdict, context: &Context) {
     let state = |bridge| BridgeState { bridge, verdict: verdict.clone(), report: None };
-    tell(resources(broker, context).into_iter().map(state).collect(), broker, context).await;
+    tell(resources(broker, context).into_iter().map(state).collect(), broker, None, context).await;
 }
 
 /// The resources of a broker, the oldest first.
@@ -107,6 +119,29 @@ fn resources(broker: &Names, context: &Context) -> Vec<Arc<MqttBridge>> {
     let mut bridges = context.caches.mqtt_bridges.of_broker(broker);
     bridges.sort_by_cached_key(|bridge| (bridge.creation_timestamp().map(|time| time.0), bridge.uid()));
     bridges
+}
+
+/// Returns whether nothing is left of deleted bridges. A failure is only logged: the next round tries again.
+async fn sweep(
+    judged: &[(Arc<MqttBridge>, Result<(), Verdict>)],
+    is_complete: bool,
+    broker: &Names,
+    observed: &Observed,
+    context: &Context,
+) -> bool {
+    let (Some((address, token)), Ok(cluster)) = (observed.serving_broker(), observed.known_cluster()) else {
+        return false;
+    };
+    let name = |bridge: &MqttBridge| BridgeNames::of(bridge, broker, Some(&cluster.cluster_id)).in_broker;
+    let resources = leftovers::Resources {
+        admitted: judged.iter().filter(|(_, verdict)| verdict.is_ok()).map(|(bridge, _)| name(bridge)).collect(),
+        existing: is_complete.then(|| context.caches.mqtt_bridges.naming(broker).map(|bridge| name(&bridge)).collect()),
+    };
+    let swept = leftovers::sweep(resources, &context.brokers, (address, &token)).await;
+    if let Err(error) = &swept {
+        tracing::info!(error = error.words(), "the statuses of deleted bridges can't be looked for");
+    }
+    swept.is_ok_and(|has_leftovers| !has_leftovers)
 }
 
 /// What the bridges have reported. Older brokers have no program for a bridge in their image, so nothing is made for them.

@@ -1,6 +1,6 @@
-# Health checks with which Argo CD waits for an MqttBroker, an MqttUser and an MqttQueue. This is a patch for its ConfigMap:
+# Health checks with which Argo CD waits for an MqttBroker, MqttUser, MqttQueue and MqttBridge. This is a patch for its ConfigMap:
 #   kubectl patch configmap argocd-cm -n argocd --patch-file argocd-health.yaml
-# With the Helm chart of Argo CD, put the three keys under `configs.cm`.
+# With the Helm chart of Argo CD, put the four keys under `configs.cm`.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -54,6 +54,23 @@ data:
     -- These pass by themselves, or when the broker or a dead-letter queue of the same sync is ready.
     local passing = {
       Pending = true, PartitionsNotReady = true, BrokerUnavailable = true, BrokerMissing = true, DeadLetterQueueMissing = true,
+    }
+    if obj.status ~= nil and obj.status.observedGeneration == obj.metadata.generation then
+      for _, condition in ipairs(obj.status.conditions or {}) do
+        if condition.type == "Ready" then
+          if condition.status == "True" then
+            return { status = "Healthy", message = condition.message }
+          end
+          return { status = passing[condition.reason] and "Progressing" or "Degraded", message = condition.message }
+        end
+      end
+    end
+    return { status = "Progressing", message = "waiting for the operator" }
+  resource.customizations.health.mqttbroker.dev_MqttBridge: |
+    -- These pass by themselves, or when the broker, a queue or a Secret of the same sync is ready.
+    local passing = {
+      Pending = true, Starting = true, BrokerUnavailable = true, BrokerMissing = true, QueueMissing = true, GroupMissing = true,
+      SecretMissing = true,
     }
     if obj.status ~= nil and obj.status.observedGeneration == obj.metadata.generation then
       for _, condition in ipairs(obj.status.conditions or {}) do

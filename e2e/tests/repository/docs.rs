@@ -257,7 +257,7 @@ fn reasons() -> BTreeSet<String> {
     for folder in ["broker/status", "broker/plan", "broker/apply", "broker/reconcile", "queues", "bridges"] {
         let entries = fs::read_dir(root().join("operator/src").join(folder)).unwrap();
         let paths = entries.map(|entry| entry.unwrap().path());
-        files.extend(paths.filter(|path| path.file_stem().is_some_and(|stem| stem != "tests")));
+        files.extend(paths.filter(|path| path.is_file() && path.file_stem().is_some_and(|stem| stem != "tests")));
     }
     for file in files {
         let text = fs::read_to_string(&file).unwrap();

@@ -1,19 +1,29 @@
-//! The `MqttBridge` resource: writes the messages of a queue to another system. Its fields are those of the configuration of
+//! The `MqttBridge` resource: carries messages between a broker and another system. Its fields are those of the configuration of
 //! `mqtt-bridge`, with Secrets in place of files. Deliberately absent: what becomes of it (`bridges`).
 
-use std::collections::BTreeMap;
+mod http;
+mod kafka;
+mod mqtt;
+mod postgres;
+mod schema;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{CustomResource, KubeSchema};
-use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
+use self::{
+    http::HttpTarget,
+    kafka::KafkaTarget,
+    mqtt::{MqttSource, MqttTarget},
+    postgres::PostgresTarget,
+};
+pub(crate) use self::{kafka::KafkaSource, mqtt::Subscription, schema::CertificateSecret};
 use super::{
     BrokerRef, Resources, SecretKey,
     status::{conditions, time},
 };
 
-/// A bridge from an MQTT broker to another system.
+/// A bridge between an MQTT broker and another system.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "mqttbroker.dev",
@@ -22,7 +32,7 @@ use super::{
     plural = "mqttbridges",
     category = "mqtt",
     namespaced,
-    doc = "A bridge from an MQTT broker to another system",
+    doc = "A bridge between an MQTT broker and another system",
     status = "MqttBridgeStatus",
     derive = "PartialEq",
     validation = Rule::new("self.spec.brokerRef == oldSelf.spec.brokerRef")
@@ -47,16 +57,25 @@ use super::{
         json_path = ".status.conditions[?(@.type==\"Ready\")].message"
     )
 )]
+#[x_kube(
+    validation = Rule::new("has(self.to) || has(self.from.mqtt) || has(self.from.kafka)")
+        .message("a bridge that reads a queue needs a target: set to"),
+    validation = Rule::new("!has(self.to) || !(has(self.from.mqtt) || has(self.from.kafka))")
+        .message("from.mqtt and from.kafka publish to the broker: remove to, or use to.mqtt.inbound for both directions"),
+    validation = Rule::new("!has(self.where) || !(has(self.from.mqtt) || has(self.from.kafka))")
+        .message("where selects the messages of a queue: remove it from a bridge with from.mqtt or from.kafka"),
+    validation = Rule::new("has(self.to) == has(oldSelf.to)").message("the direction can't change: make a new MqttBridge")
+)]
 #[serde(rename_all = "camelCase")]
 pub struct MqttBridgeSpec {
-    /// The broker whose messages the bridge reads.
+    /// The broker whose messages the bridge reads, or to which it publishes.
     pub broker_ref: BrokerRef,
 
     /// How the bridge connects to that broker. Unset: the operator chooses a listener and makes a user.
     #[serde(default, skip_serializing_if = "super::is_default")]
     pub broker: BridgeConnection,
 
-    /// What the bridge reads: `filters`, or `queue` and `group`.
+    /// What the bridge reads: from the broker `filters`, or `queue` and `group`; into the broker `mqtt` or `kafka`.
     pub from: BridgeSource,
 
     /// A CEL expression, such as `has(json.temp)`. Messages for which it is false are acknowledged and not written. Unset: all are written.
@@ -64,10 +83,19 @@ pub struct MqttBridgeSpec {
     #[schemars(length(min = 1, max = 4096))]
     pub condition: Option<String>,
 
-    /// Where the bridge writes.
-    pub to: BridgeTarget,
+    /// Where the bridge writes what it reads from the broker. Unset with `from.mqtt` and `from.kafka`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<BridgeTarget>,
 
-    /// CPU and memory of the bridge. Unless they are set here, it requests 50m CPU and 48Mi, and is limited to 128Mi of memory.
+    /// Tells the bridge, at the other side, from bridges of the same name that other brokers have. It becomes part of `status.remoteId` and
+    /// of the bridge's name. With MQTT and Kafka, it defaults to a hash of the id of the broker's cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 32))]
+    #[x_kube(validation = Rule::new("self.matches('^[a-z0-9-]+$')").message("idSuffix may have only small letters, digits and '-'"))]
+    pub id_suffix: Option<String>,
+
+    /// CPU and memory of the bridge. Unless they are set here, it requests 50m CPU and 48Mi, and is limited to 128Mi of memory, or to
+    /// 256Mi with Kafka.
     #[serde(default, skip_serializing_if = "Resources::is_empty")]
     pub resources: Resources,
 }
@@ -89,8 +117,8 @@ pub struct BridgeConnection {
     )]
     pub url: Option<String>,
 
-    /// A user that the broker has already. It must be allowed to read the queue's filters and to publish to the bridge's `status.statusTopic`.
-    /// The operator then makes no `MqttUser`.
+    /// A user that the broker has already. It must be allowed to read the queue's filters, and to publish to the bridge's
+    /// `status.statusTopic`, to `rejected` below that, and to the topics of inbound messages. The operator then makes no `MqttUser`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]
     pub user: Option<String>,
@@ -104,17 +132,19 @@ pub struct BridgeConnection {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_secret: Option<SecretKey>,
 
-    /// Secret of type `kubernetes.io/tls` with the bridge's certificate, for a listener with `tls.clientCA`. The operator then makes no
+    /// Secret with the bridge's certificate and private key, for a listener with `tls.clientCA`. The operator then makes no
     /// `MqttUser`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub certificate_secret: Option<super::NameRef>,
+    pub certificate_secret: Option<CertificateSecret>,
 }
 
 /// What a bridge reads.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
 #[x_kube(
-    validation = Rule::new("(has(self.filters) && size(self.filters) > 0) != has(self.queue)")
-        .message("from needs either filters or queue: set one of them"),
+    validation = Rule::new(
+        "[has(self.filters) && size(self.filters) > 0, has(self.queue), has(self.mqtt), has(self.kafka)].exists_one(set, set)"
+    )
+    .message("from needs exactly one of filters, queue, mqtt and kafka"),
     validation = Rule::new("has(self.queue) == has(self.group)").message("from.queue and from.group belong together: set both or neither"),
     validation = Rule::new(
         "has(self.queue) == has(oldSelf.queue) && (!has(self.queue) || self.queue == oldSelf.queue && self.group == oldSelf.group)"
@@ -137,64 +167,56 @@ pub struct BridgeSource {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub group: Option<String>,
+
+    /// Another MQTT broker, whose messages the bridge publishes to this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mqtt: Option<MqttSource>,
+
+    /// Topics of Kafka, whose records the bridge publishes to the broker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kafka: Option<KafkaSource>,
 }
 
 /// Where a bridge writes.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
-#[x_kube(validation = Rule::new("has(self.postgres)").message("to names no target: set to.postgres"))]
+#[x_kube(
+    validation = Rule::new("[has(self.postgres), has(self.mqtt), has(self.http), has(self.kafka)].exists_one(set, set)")
+        .message("to needs exactly one of postgres, mqtt, http and kafka")
+)]
 pub struct BridgeTarget {
     /// A table of PostgreSQL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub postgres: Option<PostgresTarget>,
+
+    /// Another MQTT broker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mqtt: Option<MqttTarget>,
+
+    /// An HTTP server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub http: Option<HttpTarget>,
+
+    /// A topic of Kafka.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kafka: Option<KafkaTarget>,
 }
 
-/// A table of PostgreSQL.
-#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, PartialEq)]
-#[x_kube(
-    validation = Rule::new("has(self.url) != has(self.urlSecret)").message("to.postgres needs either url or urlSecret: set one of them")
-)]
-#[serde(rename_all = "camelCase")]
-pub struct PostgresTarget {
-    /// `postgres://USER@HOST:PORT/DATABASE?sslmode=…`, without a password.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 2048))]
-    #[x_kube(
-        validation = Rule::new("self.matches('^postgres(ql)?://')").message("to.postgres.url must begin with postgres://"),
-        validation = Rule::new("!self.matches('://[^/@]*:.*@|[?&]password=')")
-            .message("to.postgres.url must have no password: use passwordSecret or urlSecret")
-    )]
-    pub url: Option<String>,
-
-    /// Secret with the whole URL, such as `CLUSTER-app` of CloudNativePG. `key` defaults to `uri`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub url_secret: Option<SecretKey>,
-
-    /// Secret with the password, which replaces that of the URL. `key` defaults to `password`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub password_secret: Option<SecretKey>,
-
-    /// Secret with the certificate authority of the database (PEM). `key` defaults to `ca.crt`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ca_secret: Option<SecretKey>,
-
-    /// `TABLE` or `SCHEMA.TABLE`, as in SQL. Without `columns`, the bridge creates it if it is missing. Defaults to the name of the
-    /// `MqttQueue`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 256))]
-    pub table: Option<String>,
-
-    /// A CEL expression for each column, by the column's name. The other columns get their defaults. Unset: the columns of the table that
-    /// the bridge creates, which takes any message.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    #[schemars(schema_with = "columns")]
-    pub columns: BTreeMap<String, String>,
+/// The system at the other end of a bridge.
+#[derive(Clone, Copy)]
+pub(crate) enum Side<'a> {
+    ToPostgres(&'a PostgresTarget),
+    ToMqtt(&'a MqttTarget),
+    ToHttp(&'a HttpTarget),
+    ToKafka(&'a KafkaTarget),
+    FromMqtt(&'a MqttSource),
+    FromKafka(&'a KafkaSource),
 }
 
 /// Observed state of a bridge.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct MqttBridgeStatus {
-    /// The condition `Ready`: the queue stores every matching message, and the bridge reads it and reaches its target.
+    /// The condition `Ready`: the bridge reaches the broker and the other side, and its queue, if it has one, stores every matching message.
     #[serde(default)]
     #[schemars(schema_with = "conditions")]
     pub conditions: Vec<Condition>,
@@ -203,16 +225,21 @@ pub struct MqttBridgeStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
 
-    /// Where the bridge reports its state: `$bridges/NAME`, or `$bridges/NAMESPACE.NAME` outside of the broker's namespace. Its last level
-    /// is the bridge's name in the admin API and in metrics.
+    /// Where the bridge reports its state: `$bridges/NAME`, or `$bridges/NAMESPACE.NAME` outside of the broker's namespace. With `to.kafka`
+    /// or `idSuffix`, `_SUFFIX` follows. Its last level is the bridge's name in the admin API and in metrics.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status_topic: Option<String>,
 
-    /// Where the bridge writes, in its own words and without credentials.
+    /// `bridge-NAME_SUFFIX`: the default of the client id at another MQTT broker and of the consumer group in Kafka, and the beginning of
+    /// the transactional ids. The suffix stays until `idSuffix` names another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remote_id: Option<String>,
+
+    /// The other side, in the bridge's own words and without credentials. That of an inbound bridge begins with `from`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target: Option<String>,
 
-    /// Messages that are not written yet. It is unset while unknown, and about ten seconds old at most.
+    /// Messages that are not written yet. It is unset while unknown and for an inbound bridge, and about ten seconds old at most.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backlog: Option<i64>,
 
@@ -240,67 +267,44 @@ pub struct MqttBridgeStatus {
 pub struct BridgeColumns {
     /// The target, or `unknown`.
     pub target: String,
-    /// A number, or `unknown`.
+    /// A number, `unknown`, or `n/a` for an inbound bridge, whose messages wait at the other side.
     pub backlog: String,
 }
 
-fn columns(_: &mut SchemaGenerator) -> Schema {
-    json_schema!({
-        "type": "object",
-        "maxProperties": 200,
-        "additionalProperties": { "type": "string", "minLength": 1, "maxLength": 4096 },
-    })
+impl MqttBridgeSpec {
+    /// Its other side. None unless it names exactly one, with the queue that this needs.
+    pub(crate) fn side(&self) -> Option<Side<'_>> {
+        let BridgeSource { filters, queue, mqtt, kafka, .. } = &self.from;
+        let targets = self.to.iter().flat_map(|BridgeTarget { postgres, mqtt, http, kafka }| {
+            [
+                postgres.as_ref().map(Side::ToPostgres),
+                mqtt.as_ref().map(Side::ToMqtt),
+                http.as_ref().map(Side::ToHttp),
+                kafka.as_ref().map(Side::ToKafka),
+            ]
+        });
+        let mut sides =
+            targets.chain([mqtt.as_ref().map(Side::FromMqtt), kafka.as_ref().map(Side::FromKafka)]).flatten();
+        let has_queue = !filters.is_empty() || queue.is_some();
+        sides.next().filter(|side| sides.next().is_none() && side.is_inbound() != has_queue)
+    }
+
+    /// Whether it reads from the other side, and so has no queue.
+    pub(crate) fn is_inbound(&self) -> bool {
+        self.side().is_some_and(Side::is_inbound)
+    }
+}
+
+impl Side<'_> {
+    /// Whether it is in `from`.
+    pub(crate) fn is_inbound(self) -> bool {
+        matches!(self, Self::FromMqtt(_) | Self::FromKafka(_))
+    }
+
+    pub(crate) fn is_kafka(self) -> bool {
+        matches!(self, Self::ToKafka(_) | Self::FromKafka(_))
+    }
 }
 
 #[cfg(test)]
-mod tests {
-    use kube::{CustomResourceExt, core::cel::Validator};
-    use serde_json::{Value, json};
-
-    use super::*;
-
-    /// What the API server's rules say of a bridge with this name, whose spec differs from a plain one by these keys.
-    fn refusal(name: &str, keys: &str, before: Option<&str>) -> String {
-        let resource = |keys: &str| {
-            let mut spec = json!({"brokerRef": {"name": "mqtt"}, "from": {"filters": ["a"]}});
-            spec["to"] = json!({"postgres": {"urlSecret": {"name": "db"}}});
-            spec.as_object_mut().unwrap().extend(serde_yaml::from_str::<serde_json::Map<String, Value>>(keys).unwrap());
-            json!(MqttBridge::new(name, serde_json::from_value(spec).unwrap()))
-        };
-        let schema = &json!(MqttBridge::crd())["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
-        let verdict = Validator::new().validate(schema, &resource(keys), before.map(resource).as_ref());
-        verdict.err().map(|errors| format!("{errors:?}")).unwrap_or_default()
-    }
-
-    #[test]
-    fn each_rule_names_its_field() {
-        let (plain, of_queue) = (Some("{}"), "{from: {queue: q, group: g}}");
-        let rows = [
-            ("{from: {filters: [b, c/#]}, where: has(json.a)}", plain, ""),
-            (of_queue, Some(of_queue), ""),
-            ("{broker: {url: 'mqtts://[::1]:8883', user: u, passwordSecret: {name: s}}}", None, ""),
-            ("{to: {postgres: {url: 'postgresql://app@db:5432/plant?sslmode=require'}}}", None, ""),
-            ("{brokerRef: {name: other}}", plain, "brokerRef can"),
-            ("{broker: {passwordSecret: {name: s}}}", None, "needs broker.user"),
-            ("{broker: {url: 'mqtt://u:p@host'}}", None, "broker.url must"),
-            ("{from: {}}", None, "either filters or queue"),
-            ("{from: {filters: [a], queue: q, group: g}}", None, "either filters or queue"),
-            ("{from: {filters: [a+]}}", None, "no topic filter"),
-            ("{from: {queue: q}}", None, "belong together"),
-            (of_queue, plain, "change, come or go"),
-            ("{from: {queue: q, group: other}}", Some(of_queue), "change, come or go"),
-            ("{to: {}}", None, "names no target"),
-            ("{to: {postgres: {}}}", None, "either url or urlSecret"),
-            ("{to: {postgres: {url: 'host=db password=p'}}}", None, "must begin with"),
-            ("{to: {postgres: {url: 'postgres://app:p/w@db/plant'}}}", None, "no password"),
-            ("{to: {postgres: {url: 'postgres://db/plant?user=a&password=p'}}}", None, "no password"),
-        ];
-        for (keys, before, words) in rows {
-            let said = refusal("readings", keys, before);
-            assert!(said.contains(words) && said.is_empty() == words.is_empty(), "{keys}: {said}");
-        }
-        for name in ["team.readings", &"a".repeat(51)] {
-            assert!(refusal(name, "{}", None).contains("metadata.name must"), "{name}");
-        }
-    }
-}
+mod tests;

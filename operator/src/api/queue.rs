@@ -259,16 +259,19 @@ pub struct QueueColumns {
     pub members: String,
 }
 
+/// The rule for a list of topic filters, and its message.
+pub(super) const FILTERS_RULE: (&str, &str) = (
+    "self.all(one, one.matches('^(([^/+#]*|[+])/)*([^/+#]*|[+#])$'))",
+    "filters: one is no topic filter, + stands for one whole level and # for the last ones",
+);
+
 pub(super) fn filters(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "array",
         "maxItems": 16,
         "items": { "type": "string", "minLength": 1, "maxLength": 512 },
         "x-kubernetes-validations": [
-            {
-                "rule": "self.all(one, one.matches('^(([^/+#]*|[+])/)*([^/+#]*|[+#])$'))",
-                "message": "filters: one is no topic filter, + stands for one whole level and # for the last ones",
-            },
+            { "rule": FILTERS_RULE.0, "message": FILTERS_RULE.1 },
             {
                 "rule": "self.all(one, !one.startsWith('$share/') && !one.startsWith('$dead/'))",
                 "message": "filters: none may begin with $share/ or $dead/, use groups and their deadLetterQueue",

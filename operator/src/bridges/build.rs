@@ -6,26 +6,20 @@ use k8s_openapi::api::core::v1::PodSpec;
 use serde_json::{Value, json};
 
 use super::{
-    connection::{Connection, Login},
+    config::{BROKER_CA_FILE, Config, FOLDER, SecretFile},
     names::BridgeNames,
+    rights,
 };
 use crate::{
-    api::{
-        Access, Amount, CA_KEY, MqttBridgeSpec, MqttUser, Permission, PostgresTarget, Resources, SecretKey, URL_KEY,
-    },
+    api::{Access, Amount, MqttBridgeSpec, MqttUser, Permission, Resources, Side},
     broker::names::{BROKER_CONTAINER, RESTART_HASH_ANNOTATION},
     kubernetes::{content_hash, quantity},
-    settings::ListenOn,
 };
 
 pub(super) const CONTAINER: &str = "mqtt-bridge";
 const PROGRAM: &str = "/usr/local/bin/mqtt-bridge";
-/// Where the configuration and the credentials are mounted.
-const FOLDER: &str = "/etc/mqtt-bridge";
 const CONFIG_FILE: &str = "config.yaml";
-const BROKER_CA_FILE: &str = "broker-ca.crt";
-const PASSWORD_KEY: &str = "password";
-const METRICS_PORT: i32 = 9090;
+pub(super) const METRICS_PORT: i32 = 9090;
 
 /// What a bridge's own queue keeps of written messages, to replay what a database has lost in a failover.
 const KEEP_SECONDS: i64 = 3600;
@@ -35,27 +29,16 @@ const RULES_MAX: usize = 64;
 
 const REQUESTS: [(&str, &str); 2] = [("cpu", "50m"), ("memory", "48Mi")];
 const MEMORY_LIMIT: &str = "128Mi";
+/// librdkafka has threads and buffers of its own for each of Kafka's brokers.
+const KAFKA_MEMORY_LIMIT: &str = "256Mi";
 
 /// What the program of a bridge is given.
 pub(super) struct Program<'a> {
     pub spec: &'a MqttBridgeSpec,
     pub names: &'a BridgeNames,
-    pub postgres: &'a PostgresTarget,
-    pub connection: &'a Connection,
-    /// What the brokers call its queue.
-    pub queue: &'a str,
+    pub config: Config,
     /// The authority of the listener's certificate, if it is known.
     pub broker_ca: Option<String>,
-    pub listen_on: ListenOn,
-}
-
-/// A key of a Secret that is mounted as a file.
-pub(super) struct SecretFile {
-    pub secret: String,
-    pub key: String,
-    file: &'static str,
-    /// The place in the configuration that names the file.
-    setting: (&'static str, &'static str),
 }
 
 /// The queue of a bridge with `from.filters`.
@@ -73,10 +56,13 @@ pub(super) fn dead_letter_queue(spec: &MqttBridgeSpec) -> Value {
     json!({ "spec": { "brokerRef": spec.broker_ref, "deadLetters": true } })
 }
 
-/// The user that may read these filters and report the bridge's status. It keeps the filters that it had `before`: the queue may still
-/// hold messages of those, and a reader gets no further than the first that it may not read.
+/// The user that may read these filters, publish inbound messages and their dead letters, and report the bridge's status. It keeps the filters that it had
+/// `before`: the queue may still hold messages of those, and a reader gets no further than the first that it may not read.
 pub(super) fn user(spec: &MqttBridgeSpec, names: &BridgeNames, filters: &[String], before: Option<&MqttUser>) -> Value {
-    let mut allow = vec![Permission { topic: names.status_topic(), access: Access::Publish }];
+    let inbound = spec.side().map(rights::published).unwrap_or_default();
+    let rejected = (!inbound.is_empty()).then(|| format!("{}/rejected", names.status_topic()));
+    let published = std::iter::once(names.status_topic()).chain(rejected).chain(inbound);
+    let mut allow: Vec<_> = published.map(|topic| Permission { topic, access: Access::Publish }).collect();
     allow.extend(filters.iter().map(|filter| Permission { topic: filter.clone(), access: Access::Subscribe }));
     let earlier = before.into_iter().flat_map(|user| &user.spec.allow);
     allow.extend(earlier.filter(|rule| rule.access == Access::Subscribe && !filters.contains(&rule.topic)).cloned());
@@ -85,49 +71,26 @@ pub(super) fn user(spec: &MqttBridgeSpec, names: &BridgeNames, filters: &[String
 }
 
 impl Program<'_> {
-    /// The credentials. The program reads them again for each connection, so a change needs no restart.
-    pub(super) fn secret_files(&self) -> Vec<SecretFile> {
-        let (broker, postgres) = (&self.spec.broker, self.postgres);
-        let whole = |name: String| SecretKey { name, key: None };
-        let made = (self.connection.login == Login::Made).then(|| whole(self.names.child()));
-        let certificate = broker.certificate_secret.as_ref().map(|secret| whole(secret.name.clone()));
-        let files = [
-            (
-                made.as_ref().or(broker.password_secret.as_ref()),
-                PASSWORD_KEY,
-                "broker-password",
-                ("/broker", "passwordFile"),
-            ),
-            (broker.ca_secret.as_ref(), CA_KEY, BROKER_CA_FILE, ("/broker", "caFile")),
-            (certificate.as_ref(), "tls.crt", "tls.crt", ("/broker", "certFile")),
-            (certificate.as_ref(), "tls.key", "tls.key", ("/broker", "keyFile")),
-            (postgres.url_secret.as_ref(), URL_KEY, "postgres-url", ("/to/postgres", "urlFile")),
-            (postgres.password_secret.as_ref(), PASSWORD_KEY, "postgres-password", ("/to/postgres", "passwordFile")),
-            (postgres.ca_secret.as_ref(), CA_KEY, "postgres-ca.crt", ("/to/postgres", "caFile")),
-        ];
-        let files = files.into_iter().filter_map(|(secret, default_key, file, setting)| {
-            let (secret, key) = secret?.or(default_key);
-            Some(SecretFile { secret: secret.to_owned(), key: key.to_owned(), file, setting })
-        });
-        files.collect()
-    }
-
     /// The configuration and the broker's authority, none of which is secret.
     pub(super) fn config_map(&self) -> Value {
         // Plain data can always be YAML.
-        let config = serde_yaml::to_string(&self.config()).unwrap_or_default();
-        without_nulls(json!({ "data": { CONFIG_FILE: config, BROKER_CA_FILE: self.broker_ca } }))
+        let mut data = json!({ CONFIG_FILE: serde_yaml::to_string(&self.config.content).unwrap_or_default() });
+        if let Some(authority) = &self.broker_ca {
+            data[BROKER_CA_FILE] = json!(authority);
+        }
+        json!({ "data": data })
     }
 
     /// One pod with this image. It runs on the nodes of the `brokers` if it is in their namespace.
     pub(super) fn deployment(&self, image: &str, brokers: &PodSpec, is_beside_brokers: bool) -> Value {
-        let secrets = self.secret_files().into_iter().map(|SecretFile { secret, key, file, .. }| {
+        let secrets = self.config.secret_files.iter().map(|SecretFile { secret, key, file }| {
             json!({ "secret": { "name": secret, "items": [{ "key": key, "path": file }] } })
         });
         let sources: Vec<Value> =
             std::iter::once(json!({ "configMap": { "name": self.names.child() } })).chain(secrets).collect();
         let broker = brokers.containers.iter().find(|container| container.name == BROKER_CONTAINER);
         let placed = is_beside_brokers.then_some(brokers);
+        let memory_limit = if self.spec.side().is_some_and(Side::is_kafka) { KAFKA_MEMORY_LIMIT } else { MEMORY_LIMIT };
         let container = json!({
             "name": CONTAINER,
             "image": image,
@@ -137,7 +100,7 @@ impl Program<'_> {
             "livenessProbe": {
                 "httpGet": { "path": "/healthz", "port": "metrics" }, "periodSeconds": 10, "timeoutSeconds": 5, "failureThreshold": 6,
             },
-            "resources": resources(&self.spec.resources),
+            "resources": resources(&self.spec.resources, memory_limit),
             "securityContext": { "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": { "drop": ["ALL"] } },
             // The status shows the last log lines of a program that has failed.
             "terminationMessagePolicy": "FallbackToLogsOnError",
@@ -154,7 +117,7 @@ impl Program<'_> {
             "containers": [container],
             "volumes": [{ "name": "config", "projected": { "sources": sources } }],
         });
-        let annotations = json!({ RESTART_HASH_ANNOTATION: content_hash::of(&self.config()) });
+        let annotations = json!({ RESTART_HASH_ANNOTATION: content_hash::of(&self.config.content) });
         json!({ "spec": {
             "replicas": 1,
             // Two pods would take each other's client ids.
@@ -163,51 +126,21 @@ impl Program<'_> {
             "template": { "metadata": { "labels": self.names.labels(), "annotations": annotations }, "spec": pod },
         } })
     }
-
-    fn config(&self) -> Value {
-        let (names, postgres, path) = (self.names, self.postgres, |file: &str| format!("{FOLDER}/{file}"));
-        let user =
-            (self.connection.login == Login::Made).then(|| names.user()).or_else(|| self.spec.broker.user.clone());
-        let mut config = json!({
-            "name": names.in_broker,
-            "broker": { "url": self.connection.url, "user": user, "caFile": self.broker_ca.as_ref().map(|_| path(BROKER_CA_FILE)) },
-            "from": { "queue": self.queue, "group": names.group },
-            "where": self.spec.condition,
-            "to": { "postgres": {
-                "url": postgres.url,
-                // The program's own default would have the namespace in it.
-                "table": postgres.table.clone().unwrap_or_else(|| format!("\"{}\"", names.queue)),
-                "columns": (!postgres.columns.is_empty()).then_some(&postgres.columns),
-            } },
-            "metrics": { "listen": self.listen_on.at(METRICS_PORT) },
-        });
-        for SecretFile { file, setting: (section, key), .. } in self.secret_files() {
-            if let Some(section) = config.pointer_mut(section) {
-                section[key] = json!(path(file));
-            }
-        }
-        without_nulls(config)
-    }
 }
 
 /// What is written, over the defaults. Where a request would exceed its limit, the default gives way.
-fn resources(written: &Resources) -> Value {
+fn resources(written: &Resources, memory_limit: &str) -> Value {
     let texts = |amounts: &BTreeMap<String, Amount>| -> BTreeMap<String, String> {
         amounts.iter().map(|(name, amount)| (name.clone(), amount.to_string())).collect()
     };
     let (mut requests, mut limits) = (texts(&written.requests), texts(&written.limits));
-    let larger = requests.get("memory").filter(|request| quantity::milli(request) > quantity::milli(MEMORY_LIMIT));
-    limits.entry("memory".to_owned()).or_insert_with(|| larger.map_or(MEMORY_LIMIT, String::as_str).to_owned());
+    let larger = requests.get("memory").filter(|request| quantity::milli(request) > quantity::milli(memory_limit));
+    limits.entry("memory".to_owned()).or_insert_with(|| larger.map_or(memory_limit, String::as_str).to_owned());
     for (name, request) in REQUESTS {
         let smaller = limits.get(name).filter(|limit| quantity::milli(limit) < quantity::milli(request));
         requests.entry(name.to_owned()).or_insert_with(|| smaller.map_or(request, String::as_str).to_owned());
     }
     json!({ "requests": requests, "limits": limits })
-}
-
-fn without_nulls(value: Value) -> Value {
-    let Value::Object(fields) = value else { return value };
-    fields.into_iter().filter(|(_, value)| !value.is_null()).map(|(key, value)| (key, without_nulls(value))).collect()
 }
 
 #[cfg(test)]
@@ -221,7 +154,7 @@ mod tests {
             ("{requests: {memory: 1Gi}}", "50m", "1Gi", "1Gi"),
             ("{limits: {cpu: 10m, memory: 32Mi}}", "10m", "32Mi", "32Mi"),
         ] {
-            let built = resources(&serde_yaml::from_str(written).unwrap());
+            let built = resources(&serde_yaml::from_str(written).unwrap(), MEMORY_LIMIT);
             assert_eq!(built["requests"], json!({"cpu": cpu, "memory": memory}), "{written}");
             assert_eq!(built["limits"]["memory"], limit, "{written}");
         }

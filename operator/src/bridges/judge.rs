@@ -23,27 +23,28 @@ pub(super) fn judge(
     settings: &Settings,
 ) -> Vec<(Arc<MqttBridge>, Result<(), Verdict>)> {
     let host = Names::of(broker);
-    let mut readers = BTreeMap::new();
+    let (mut readers, mut count) = (BTreeMap::new(), 0);
     let mut verdict = |bridge: &MqttBridge| {
         let namespace = bridge.namespace().unwrap_or_default();
         admit(broker, &namespace, settings)?;
-        let BridgeNames { resource, queue, group, .. } = BridgeNames::of(bridge, &host);
-        let source = (namespace, queue, group);
-        if let Some(other) = readers.get(&source) {
+        let BridgeNames { resource, queue, group, .. } = BridgeNames::of(bridge, &host, None);
+        let source = (!bridge.spec.is_inbound()).then_some((namespace, queue, group));
+        if let Some(other) = source.as_ref().and_then(|source| readers.get(source)) {
             let message = format!("MqttBridge {other} reads this group: give the queue a group for each bridge");
             return Err(Verdict::no("GroupTaken", message));
         }
-        if readers.len() >= BRIDGES_MAX {
+        if count >= BRIDGES_MAX {
             let message = format!("{} has {BRIDGES_MAX} bridges already: delete one", host.broker);
             return Err(Verdict::no("TooManyBridges", message));
         }
-        readers.insert(source, resource);
+        readers.extend(source.map(|source| (source, resource)));
+        count += 1;
         Ok(())
     };
     bridges.iter().map(|bridge| (bridge.clone(), verdict(bridge))).collect()
 }
 
-/// Another namespace may read by a bridge exactly when it may by a user.
+/// Another namespace may read and publish by a bridge exactly when it may by a user.
 fn admit(broker: &MqttBroker, namespace: &str, settings: &Settings) -> Result<(), Verdict> {
     if settings.namespace.as_deref() == Some(namespace) && !settings.serve_own_namespace {
         let message = format!(
@@ -57,7 +58,7 @@ fn admit(broker: &MqttBroker, namespace: &str, settings: &Settings) -> Result<()
         return Ok(());
     }
     users::admit(&host, &broker.spec.auth, namespace).map_err(|Refusal { reason, message }| {
-        Verdict::no(reason, format!("a bridge reads what users of its namespace may: {message}"))
+        Verdict::no(reason, format!("a bridge may do what users of its namespace may: {message}"))
     })
 }
 

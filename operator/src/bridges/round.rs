@@ -10,14 +10,15 @@ use kube::{Api, ResourceExt, api::ListParams};
 use mqtt_admin_api::bridges::Bridge;
 
 use super::{
-    build::{self, Program, SecretFile},
+    build::{self, METRICS_PORT, Program},
     children::{Children, unreadable},
+    config::{self, Config, SecretFile},
     connection::{self, Connection, Login},
     names::{BRIDGE_LABEL, BridgeNames},
     state,
 };
 use crate::{
-    api::{CA_KEY, MqttBridge, MqttBroker, MqttQueue, MqttUser},
+    api::{CA_KEY, MqttBridge, MqttBroker, MqttQueue, MqttUser, Side},
     broker::{image, names::Names, observe::Observed},
     controller::Context,
     kubernetes::{
@@ -30,6 +31,7 @@ use crate::{
 pub(super) struct Round<'a> {
     pub broker: &'a MqttBroker,
     pub observed: &'a Observed,
+    pub cluster_id: Option<&'a str>,
     /// Why nothing may change.
     pub frozen: Option<Verdict>,
     pub context: &'a Context,
@@ -39,36 +41,42 @@ impl Round<'_> {
     /// Makes the objects of a bridge as far as they can be made, and says how it is. `report` is what it has told the brokers.
     pub(super) async fn look_after(&self, bridge: &MqttBridge, report: Option<&Bridge>) -> Result<Verdict, Verdict> {
         let (spec, settings, host) = (&bridge.spec, &self.context.settings, Names::of(self.broker));
-        let postgres =
-            spec.to.postgres.as_ref().ok_or_else(|| Verdict::no("Invalid", "to names no target: set to.postgres"))?;
-        let names = &BridgeNames::of(bridge, &host);
+        let side = side_of(bridge)?;
+        let names = &BridgeNames::of(bridge, &host, self.cluster_id);
         let children = &Children { bridge, names, frozen: self.frozen.as_ref(), context: self.context };
 
-        let queue =
-            if spec.from.queue.is_some() { self.named_queue(children)? } else { self.own_queue(children).await? };
+        let queue = match spec.from.queue {
+            _ if side.is_inbound() => None,
+            Some(_) => Some(self.named_queue(children)?),
+            None => Some(self.own_queue(children).await?),
+        };
         let connection = &connection::choose(self.broker, &spec.broker, &settings.cluster_domain)?;
         let user = match connection.login {
-            Login::Made => Some(self.user(children, &queue).await?),
+            Login::Made => Some(self.user(children, queue.as_ref()).await?),
             Login::Given | Login::Anonymous => None,
         };
-        // Only a queue that is the resource's own has its name in the status.
-        let Some(queue_name) = queue.status.as_ref().and_then(|status| status.queue_name.as_deref()) else {
-            return Err(state::of_queue(&queue)
-                .err()
-                .unwrap_or_else(|| Verdict::not_yet("Pending", "the queue is declared")));
-        };
+        let queue_name = queue.as_ref().map(name_in_broker).transpose()?;
         // A pod that starts before its Secrets are there waits for them with growing pauses.
         user.as_ref().map_or(Ok(()), state::of_user)?;
         let broker_ca = self.broker_ca(connection).await?;
-        let program =
-            Program { spec, names, postgres, connection, queue: queue_name, broker_ca, listen_on: settings.listen_on };
+        let config = Config::of(&config::Input {
+            spec,
+            side,
+            names,
+            connection,
+            queue: queue_name,
+            has_broker_ca: broker_ca.is_some(),
+            metrics_address: settings.listen_on.at(METRICS_PORT),
+        });
         if !was_ready(bridge) {
-            check_secrets(children, program.secret_files()).await?;
+            check_secrets(children, &config.secret_files).await?;
         }
-        let deployment = self.run(children, &program).await?;
+        let deployment = self.run(children, &Program { spec, names, config, broker_ca }).await?;
 
-        match state::of_program(&deployment, report) {
-            Some(running @ Verdict { ready: Some(true), .. }) => state::of_queue(&queue).map(|()| running),
+        match state::of_program(&deployment, report, side.is_inbound()) {
+            Some(running @ Verdict { ready: Some(true), .. }) => {
+                queue.as_ref().map_or(Ok(()), state::of_queue).map(|()| running)
+            }
             Some(verdict) => Ok(verdict),
             None => {
                 let labelled = ListParams::default().labels(&format!("{BRIDGE_LABEL}={}", names.resource));
@@ -104,10 +112,11 @@ impl Round<'_> {
         children.put(name, queue, build::queue(&bridge.spec, names)).await
     }
 
-    async fn user(&self, children: &Children<'_>, queue: &MqttQueue) -> Result<MqttUser, Verdict> {
+    async fn user(&self, children: &Children<'_>, queue: Option<&MqttQueue>) -> Result<MqttUser, Verdict> {
         let (Children { bridge, names, .. }, name) = (children, &children.names.child());
         let present = children.get(name, self.context.caches.mqtt_users.beside(*bridge, name)).await?;
-        let user = build::user(&bridge.spec, names, &self.filters_of(queue), present.as_ref());
+        let filters = queue.map(|queue| self.filters_of(queue)).unwrap_or_default();
+        let user = build::user(&bridge.spec, names, &filters, present.as_ref());
         children.put(name, present, user).await
     }
 
@@ -161,6 +170,26 @@ impl Round<'_> {
     }
 }
 
+/// The other side of a bridge. This repeats the rules of the definition on which the pod's safety rests.
+fn side_of(bridge: &MqttBridge) -> Result<Side<'_>, Verdict> {
+    let invalid = |message: &str| Verdict::no("Invalid", message);
+    let side = bridge.spec.side();
+    let side =
+        side.ok_or_else(|| invalid("set either one target in to, or from.mqtt or from.kafka without a queue"))?;
+    match side.forbidden_option() {
+        Some(name) => Err(invalid(&format!("options: a resource may not set {name:.100}: remove it"))),
+        None => Ok(side),
+    }
+}
+
+/// Only a queue that is the resource's own has its name in the status.
+fn name_in_broker(queue: &MqttQueue) -> Result<&str, Verdict> {
+    let name = queue.status.as_ref().and_then(|status| status.queue_name.as_deref());
+    name.ok_or_else(|| {
+        state::of_queue(queue).err().unwrap_or_else(|| Verdict::not_yet("Pending", "the queue is declared"))
+    })
+}
+
 /// Whether the bridge ran with its present spec in the last round.
 fn was_ready(bridge: &MqttBridge) -> bool {
     let ready = bridge.status.as_ref().and_then(|status| readiness::ready(&status.conditions));
@@ -168,11 +197,11 @@ fn was_ready(bridge: &MqttBridge) -> bool {
 }
 
 /// A pod would wait for a missing Secret without a word, after it has replaced one that works.
-async fn check_secrets(children: &Children<'_>, files: Vec<SecretFile>) -> Result<(), Verdict> {
+async fn check_secrets(children: &Children<'_>, files: &[SecretFile]) -> Result<(), Verdict> {
     for SecretFile { secret: name, key, .. } in files {
-        let secret = children.api::<Secret>().get_opt(&name).await;
+        let secret = children.api::<Secret>().get_opt(name).await;
         let secret = secret.map_err(|error| unreadable(&format!("Secret {name}"), &error))?;
-        if !secret.and_then(|secret| secret.data).is_some_and(|data| data.contains_key(&key)) {
+        if !secret.and_then(|secret| secret.data).is_some_and(|data| data.contains_key(key)) {
             return Err(Verdict::no("SecretMissing", format!("Secret {name} is missing or has no key {key}: add it")));
         }
     }

@@ -51,7 +51,7 @@ fn of_child<K: Resource<DynamicType = ()>>(
 }
 
 /// What the program says of itself, unless it starts or has stopped. A report counts only while the pod of the present template runs.
-pub(super) fn of_program(deployment: &Deployment, report: Option<&Bridge>) -> Option<Verdict> {
+pub(super) fn of_program(deployment: &Deployment, report: Option<&Bridge>, is_inbound: bool) -> Option<Verdict> {
     let rollout =
         deployment.status.as_ref().filter(|status| status.observed_generation == deployment.metadata.generation)?;
     let is_up = [rollout.replicas, rollout.updated_replicas, rollout.ready_replicas] == [Some(1); 3];
@@ -59,6 +59,10 @@ pub(super) fn of_program(deployment: &Deployment, report: Option<&Bridge>) -> Op
     let error =
         one_line(status.error.as_deref().or(status.last_error.as_deref()).unwrap_or("the bridge names no cause"));
     match status.state {
+        State::Running if is_inbound => {
+            Some(Verdict::yes("Running", "the bridge reads from the other side, and publishes"))
+        }
+        State::Waiting if is_inbound => Some(Verdict::no("Waiting", format!("no messages arrive: {error}"))),
         State::Running => Some(Verdict::yes("Running", "the bridge reads its queue, and its target answers")),
         State::Waiting => Some(Verdict::no("Waiting", format!("the messages wait in the queue: {error}"))),
         State::Gap => Some(Verdict::no("Gap", format!("the bridge writes nothing more: {error}"))),

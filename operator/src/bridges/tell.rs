@@ -34,16 +34,22 @@ pub(super) struct BridgeState {
 }
 
 /// Writes the statuses that say something else.
-pub(super) async fn tell(mut states: Vec<BridgeState>, broker: &Names, context: &Context) {
+pub(super) async fn tell(mut states: Vec<BridgeState>, broker: &Names, cluster_id: Option<&str>, context: &Context) {
     let now = (context.now)();
     states.sort_by_key(|state| state.report.is_none());
-    let statuses = states.into_iter().map(|state| (status(&state, broker, now), state));
+    let statuses = states.into_iter().map(|state| (status(&state, broker, cluster_id, now), state));
     let changes: Vec<_> =
         statuses.filter(|(status, state)| state.bridge.status.as_ref() != Some(status)).take(WRITES_MAX).collect();
     stream::iter(changes).for_each_concurrent(CONCURRENCY, |(status, state)| publish(state, status, context)).await;
 }
 
-fn status(BridgeState { bridge, verdict, report }: &BridgeState, broker: &Names, now: Timestamp) -> MqttBridgeStatus {
+fn status(
+    BridgeState { bridge, verdict, report }: &BridgeState,
+    broker: &Names,
+    cluster_id: Option<&str>,
+    now: Timestamp,
+) -> MqttBridgeStatus {
+    let names = BridgeNames::of(bridge, broker, cluster_id);
     let (report, before) = (report.as_ref(), bridge.status.as_ref());
     let reported = report.map(|report| &report.status);
     let backlog = report.and_then(|report| report.backlog);
@@ -58,14 +64,18 @@ fn status(BridgeState { bridge, verdict, report }: &BridgeState, broker: &Names,
     MqttBridgeStatus {
         conditions: vec![verdict.condition(said(bridge), bridge.metadata.generation, now)],
         observed_generation: bridge.metadata.generation,
-        status_topic: Some(BridgeNames::of(bridge, broker).status_topic()),
+        status_topic: Some(names.status_topic()),
+        remote_id: names.remote_id,
         backlog: backlog.map(u64::cast_signed),
         oldest_message_time: readiness::oldest_message_time(oldest_age, backlog, oldest_before, now),
         last_error: reported.and_then(|status| status.last_error.as_deref()).map(one_line),
         last_error_time: error_time.map(|time| Time(whole_seconds(time))),
         columns: Some(BridgeColumns {
             target: column(target.clone()),
-            backlog: column(backlog.map(|count| count.to_string())),
+            backlog: match bridge.spec.is_inbound() {
+                true => "n/a".to_owned(),
+                false => column(backlog.map(|count| count.to_string())),
+            },
         }),
         target,
     }

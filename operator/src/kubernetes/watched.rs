@@ -119,7 +119,15 @@ impl<K: Dependent> Watched<K> {
     /// A single cache, which somebody else fills.
     #[cfg(test)]
     pub(crate) fn of(store: Store<K>) -> Self {
-        Self(vec![(K::watched_kind(), store)])
+        let kind = K::watched_kind();
+        kind.note(true);
+        Self(vec![(kind, store)])
+    }
+
+    /// Says what its watches would have found out.
+    #[cfg(test)]
+    pub(crate) fn note_listed(&self, has_listed: bool) {
+        self.0.iter().for_each(|(kind, _)| kind.note(has_listed));
     }
 
     /// Waits until the caches are filled, or the kind is known to be missing.
@@ -128,6 +136,11 @@ impl<K: Dependent> Watched<K> {
         Box::pin(async move {
             join_all(caches.iter().map(|(kind, _)| kind.looked_for())).await;
         })
+    }
+
+    /// Whether a resource that is in no cache does not exist. That is not so while a watch has not listed them.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.0.iter().all(|(kind, _)| kind.is_known())
     }
 
     /// All of them, also those that are being deleted.

@@ -60,7 +60,7 @@ struct Stage {
     catalog: Arc<Mutex<message_queues::Catalog>>,
     balance: Arc<Mutex<rebalance::Balance>>,
     /// What the bridges have reported to the brokers.
-    reports: Arc<Mutex<Value>>,
+    retained: Arc<Mutex<bridges::Retained>>,
 }
 
 impl Stage {
@@ -77,8 +77,8 @@ impl Stage {
         let admin_api = admin_api(cluster.clone(), node.clone(), reload.clone(), connected.clone(), limits.clone());
         let balance = Arc::<Mutex<rebalance::Balance>>::default();
         let admin_api = admin_api.merge(rebalance::admin_api(balance.clone()));
-        let reports = Arc::new(Mutex::new(json!([])));
-        let admin_api = admin_api.merge(bridges::admin_api(reports.clone()));
+        let retained = Arc::<Mutex<bridges::Retained>>::default();
+        let admin_api = admin_api.merge(bridges::admin_api(retained.clone()));
         let broker = broker(spec);
         server.insert(RESOURCE, serde_json::to_value(&*broker).unwrap());
         let context = Arc::new(Context {
@@ -97,7 +97,7 @@ impl Stage {
             metrics: Metrics::default(),
             now,
         });
-        Self { server, writers, context, broker, cluster, node, reload, connected, limits, catalog, balance, reports }
+        Self { server, writers, context, broker, cluster, node, reload, connected, limits, catalog, balance, retained }
     }
 
     /// With three running brokers and nothing left to do.

@@ -1,13 +1,42 @@
 //! `MqttBridge`s, with brokers that keep a catalog of queues and the reports of bridges.
 
+use axum::extract::Query;
+use mqtt_admin_api::retained::{Matching, RetainedBatch};
+
 use super::{message_queues::run, *};
 
 const READINGS: &str = "{from: {filters: [plant/#]}, to: {postgres: {urlSecret: {name: db}}}}";
 const OF_QUEUE: &str = "{from: {queue: jobs, group: sql}, to: {postgres: {urlSecret: {name: db}}}}";
+const FROM_MQTT: &str = "{from: {mqtt: {url: 'mqtt://old', filters: [a/+], stripPrefix: a/, addPrefix: old/}}}";
 
-pub(super) fn admin_api(reports: Arc<Mutex<Value>>) -> Router {
-    let list = move || std::future::ready(Json(json!({"bridges": *reports.lock().unwrap()})));
-    Router::new().route("/api/v1/bridges", get(list))
+/// What the brokers have retained below `$bridges`.
+#[derive(Default)]
+pub(super) struct Retained {
+    reports: Vec<Value>,
+    /// The operator's own messages, with their expiry.
+    marks: std::collections::BTreeMap<String, Option<u32>>,
+}
+
+pub(super) fn admin_api(retained: Arc<Mutex<Retained>>) -> Router {
+    use axum::extract::State;
+    type Held = State<Arc<Mutex<Retained>>>;
+    let bridges = async |State(held): Held| Json(json!({"bridges": held.lock().unwrap().reports}));
+    let list = async |State(held): Held| {
+        let marks = held.lock().unwrap().marks.clone().into_iter();
+        let marks: Vec<_> = marks.map(|(topic, expiry)| json!({"topic": topic, "expires_at_ms": expiry})).collect();
+        Json(json!({"retained": marks}))
+    };
+    let store = async |State(held): Held, body: String| {
+        let batch: RetainedBatch = serde_json::from_str(&body).unwrap();
+        held.lock().unwrap().marks.extend(batch.retained.into_iter().map(|one| (one.topic, one.expiry_seconds)));
+        StatusCode::NO_CONTENT
+    };
+    let delete = async |State(held): Held, Query(Matching { filter }): Query<Matching>| {
+        held.lock().unwrap().reports.retain(|report| filter.strip_prefix("$bridges/") != report["name"].as_str());
+        Json(json!({}))
+    };
+    let routes = Router::new().route("/api/v1/bridges", get(bridges));
+    routes.route("/api/v1/retained", get(list).post(store).delete(delete)).with_state(retained)
 }
 
 /// The path of `NAMESPACE/PLURAL/NAME`.
@@ -79,7 +108,7 @@ impl Stage {
     }
 
     async fn hear(&mut self, report: &str) {
-        *self.reports.lock().unwrap() = json!([serde_yaml::from_str::<Value>(report).unwrap()]);
+        self.retained.lock().unwrap().reports = vec![serde_yaml::from_str(report).unwrap()];
         self.round().await;
     }
 
@@ -344,10 +373,125 @@ async fn nothing_is_made_for_a_stranger_for_older_brokers_or_while_they_are_paus
     stage.bridge_says("ns/readings", "False", "BrokerMissing", "there is no MqttBroker mqtt");
 }
 
+#[tokio::test]
+async fn an_inbound_bridge_has_no_queue_may_only_publish_and_is_as_ready_as_it_reports() {
+    let mut stage = Stage::for_bridges().await;
+    stage.bridge("ns/old", FROM_MQTT).await;
+    assert!(stage.server.paths().iter().all(|path| !path.contains("/mqttqueues/")));
+    let rules = json!(
+        ["$bridges/old", "$bridges/old/rejected", "old/+"].map(|topic| json!({"topic": topic, "access": "Publish"}))
+    );
+    assert_eq!(stage.object("ns/mqttusers/old-bridge")["spec"]["allow"], rules);
+    stage.start_bridge("ns/old");
+    stage.hear("{name: old, state: running, target: 'from mqtt://old:1883'}").await;
+    stage.bridge_says("ns/old", "True", "Running", "reads from the other side");
+    stage
+        .hear("{name: old, state: waiting, target: 'from mqtt://old:1883', error: refused, last_error: refused}")
+        .await;
+    stage.bridge_says("ns/old", "False", "Waiting", "no messages arrive: refused");
+    let status = stage.object("ns/mqttbridges/old")["status"].take();
+    assert_eq!(status["columns"], json!({"target": "from mqtt://old:1883", "backlog": "n/a"}));
+    assert_eq!((&status["lastError"], &status["oldestMessageTime"]), (&json!("refused"), &Value::Null));
+}
+
+#[tokio::test]
+async fn a_bridge_in_both_directions_has_a_queue_and_both_rights() {
+    let mut stage = Stage::for_bridges().await;
+    stage
+        .bridge("ns/cloud", "{from: {filters: [up/#]}, to: {mqtt: {url: 'mqtt://c', inbound: {filters: [down/#]}}}}")
+        .await;
+    assert_eq!(stage.declared("cloud")["filters"], json!(["up/#"]));
+    let rules = stage.object("ns/mqttusers/cloud-bridge")["spec"]["allow"].take();
+    let expected = [json!({"topic": "down/#", "access": "Publish"}), json!({"topic": "up/#", "access": "Subscribe"})];
+    assert_eq!(rules.as_array().unwrap()[2..], expected);
+}
+
+#[tokio::test]
+async fn bridges_of_one_name_differ_at_the_other_side_and_keep_their_ids() {
+    let mut stage = Stage::for_bridges().await;
+    let id = |stage: &Stage, bridge: &str| stage.config(bridge)["from"]["mqtt"]["clientId"].take();
+    stage.bridge("ns/old", FROM_MQTT).await;
+    stage.bridge("team/old", FROM_MQTT).await;
+    let first = id(&stage, "ns/old");
+    assert_ne!(first, id(&stage, "team/old"));
+    assert_eq!(first, stage.object("ns/mqttbridges/old")["status"]["remoteId"]);
+
+    stage.cluster.lock().unwrap()["cluster_id"] = json!("c2");
+    stage.rounds().await;
+    assert_eq!(first, id(&stage, "ns/old"));
+    // As for the same resource in another Kubernetes cluster.
+    stage.server.change(&path("ns/mqttbridges/old"), |bridge| bridge["status"] = json!({}));
+    stage.rounds().await;
+    assert_ne!(first, id(&stage, "ns/old"));
+}
+
+#[tokio::test]
+async fn a_bridge_to_kafka_has_the_suffix_in_the_name_of_which_its_transactional_ids_are_made() {
+    let mut stage = Stage::for_bridges().await;
+    let spec = "{from: {filters: [a]}, to: {kafka: {brokers: ['k:9092']}}}";
+    stage.bridge("ns/events", spec).await;
+    let name = stage.config("ns/events")["name"].as_str().unwrap().to_owned();
+    let status = stage.object("ns/mqttbridges/events")["status"].take();
+    assert!(name.starts_with("events_") && status["remoteId"] == format!("bridge-{name}"), "{name} {status}");
+    assert_eq!(stage.object("ns/mqttusers/events-bridge")["spec"]["allow"][0]["topic"], format!("$bridges/{name}"));
+    stage.start_bridge("ns/events");
+    stage.hear(&format!("{{name: {name}, state: running}}")).await;
+    stage.bridge_says("ns/events", "True", "Running", "");
+
+    stage.bridge("ns/events", &spec.replace("{from", "{idSuffix: site-7, from")).await;
+    let config = stage.config("ns/events");
+    assert_eq!([&config["name"], &config["from"]["group"]], ["events_site-7", "bridge-events"]);
+    assert_eq!(stage.retained.lock().unwrap().reports, [Value::Null; 0], "the status under the former name goes");
+}
+
+#[tokio::test]
+async fn kafka_gets_more_memory_and_no_option_that_names_a_file() {
+    let mut stage = Stage::for_bridges().await;
+    let spec = "{from: {kafka: {brokers: ['k:9092'], topics: [a], options: {ssl.key.location: /x}}}}";
+    stage.bridge("ns/readings", spec).await;
+    stage.bridge_says("ns/readings", "False", "Invalid", "may not set ssl.key.location");
+    assert_eq!(stage.template(), Value::Null);
+    stage.bridge("ns/readings", &spec.replace("ssl.key.location: /x", "fetch.min.bytes: 1000")).await;
+    assert_eq!(stage.template()["spec"]["containers"][0]["resources"]["limits"]["memory"], "256Mi");
+}
+
+#[tokio::test]
+async fn the_status_of_a_deleted_bridge_is_deleted_and_that_of_a_bridge_elsewhere_is_not() {
+    let mut stage = Stage::with_bridge().await;
+    let retained = stage.retained.clone();
+    let marks = || json!(retained.lock().unwrap().marks);
+    assert_eq!(marks(), json!({"$bridges/readings/resource": null}));
+    let resource = stage.object("ns/mqttbridges/readings");
+    stage.server.remove(&path("ns/mqttbridges/readings"));
+    // The second is the last word of its pod.
+    for state in ["running", "stopped"] {
+        retained.lock().unwrap().reports =
+            vec![json!({"name": "readings", "state": state}), json!({"name": "by-hand"})];
+        stage.round().await;
+        assert_eq!(retained.lock().unwrap().reports, [json!({"name": "by-hand"})]);
+    }
+    assert_eq!(marks(), json!({"$bridges/readings/resource": 180}));
+
+    stage.make("ns/mqttbridges/readings", "MqttBridge", resource);
+    stage.hear("{name: readings, state: running}").await;
+    assert_eq!((marks(), retained.lock().unwrap().reports.len()), (json!({"$bridges/readings/resource": null}), 1));
+}
+
 #[tokio::test(start_paused = true)]
 async fn an_operator_that_cannot_list_bridges_looks_after_its_brokers() {
     let stage = Stage::new("{image: i, replicas: 3}").await;
     stage.server.hide("/apis/mqttbroker.dev/v1alpha1/mqttbridges");
     run(&stage, 5, async {}).await;
     assert!(stage.server.get("/apis/apps/v1/namespaces/ns/statefulsets/mqtt").is_some());
+}
+
+#[tokio::test]
+async fn an_operator_that_cannot_list_bridges_deletes_no_status() {
+    let mut stage = Stage::with_bridge().await;
+    stage.server.remove(&path("ns/mqttbridges/readings"));
+    for (has_listed, statuses) in [(false, 1), (true, 0)] {
+        stage.context.caches.mqtt_bridges.note_listed(has_listed);
+        stage.round().await;
+        assert_eq!(stage.retained.lock().unwrap().reports.len(), statuses);
+    }
 }

@@ -43,7 +43,7 @@ fn kstatus_waits_during_every_change_and_gives_up_where_only_the_user_can_help()
 #[ignore = "e2e/test processes"]
 fn argo_cd_waits_until_a_resource_is_ready() {
     let unseen = json!({"observedGeneration": -1, "conditions": []});
-    for kind in ["MqttBroker", "MqttUser"] {
+    for kind in ["MqttBroker", "MqttUser", "MqttBridge"] {
         assert_eq!([health(kind, 1, &Value::Null), health(kind, 1, &unseen)], ["Progressing"; 2], "{kind}");
     }
 
@@ -64,16 +64,21 @@ fn argo_cd_waits_until_a_resource_is_ready() {
         assert_eq!(health("MqttBroker", generation, &json!(situation.status())), expected, "{what}");
     }
 
-    for (status, reason, generation, expected) in [
-        ("True", "Known", 1, "Healthy"),
-        ("True", "Known", 2, "Progressing"),
-        ("False", "Spreading", 1, "Progressing"),
-        ("False", "BrokerMissing", 1, "Progressing"),
-        ("False", "UsernameTaken", 1, "Degraded"),
+    for (kind, status, reason, generation, expected) in [
+        ("MqttUser", "True", "Known", 1, "Healthy"),
+        ("MqttUser", "True", "Known", 2, "Progressing"),
+        ("MqttUser", "False", "Spreading", 1, "Progressing"),
+        ("MqttUser", "False", "BrokerMissing", 1, "Progressing"),
+        ("MqttUser", "False", "UsernameTaken", 1, "Degraded"),
+        ("MqttBridge", "True", "Running", 1, "Healthy"),
+        ("MqttBridge", "True", "Running", 2, "Progressing"),
+        ("MqttBridge", "False", "Starting", 1, "Progressing"),
+        ("MqttBridge", "False", "SecretMissing", 1, "Progressing"),
+        ("MqttBridge", "False", "Waiting", 1, "Degraded"),
     ] {
         let ready = json!({"type": "Ready", "status": status, "reason": reason, "message": "so it is"});
         let status = json!({"observedGeneration": 1, "conditions": [ready]});
-        assert_eq!(health("MqttUser", generation, &status), expected, "{reason}");
+        assert_eq!(health(kind, generation, &status), expected, "{kind} {reason}");
     }
 }
 
