@@ -67,7 +67,8 @@ target_directory() {
 
 # What is shipped, compiled as the Dockerfiles do: without the flags of .cargo/config.toml, which tests alone need.
 compile_shipped() {
-  RUSTFLAGS='' cargo build --release --locked --no-default-features -p mqtt-broker -p mqtt-bridge -p mqtt-operator --manifest-path "$ROOT/Cargo.toml"
+  RUSTFLAGS='' cargo build --release --locked --no-default-features --features mqtt-bridge/kafka \
+    -p mqtt-broker -p mqtt-bridge -p mqtt-operator --manifest-path "$ROOT/Cargo.toml"
 }
 
 # fail WHAT REMEDY: the step that failed and what to do about it.

@@ -5,6 +5,7 @@ mod credential;
 mod error;
 mod file;
 mod http;
+mod kafka;
 mod mqtt;
 
 use std::net::SocketAddr;
@@ -38,6 +39,10 @@ pub(crate) enum Destination {
     Http(Box<crate::http::Settings>),
     Mqtt(crate::mqtt::Settings),
     FromMqtt(crate::mqtt::Settings),
+    #[cfg_attr(not(feature = "kafka"), expect(dead_code, reason = "the program refuses it"))]
+    Kafka(Box<crate::kafka::Outbound>),
+    #[cfg_attr(not(feature = "kafka"), expect(dead_code, reason = "the program refuses it"))]
+    FromKafka(crate::kafka::Inbound),
 }
 
 impl Config {
@@ -81,19 +86,23 @@ impl Config {
 
 /// The settings of the one target in `to`.
 fn target(to: Option<file::Destination>, name: &str, queue: &str, folder: &Path) -> Result<Destination> {
-    let file::Destination { postgres, http, mqtt } = to.context("missing key `to`; add it")?;
+    let file::Destination { postgres, http, mqtt, kafka } = to.context("missing key `to`; add it")?;
     let targets = [
         postgres.map(|section| postgres_settings(section, queue, folder).map(Destination::Postgres)),
         http.map(|section| section.settings(queue, folder).map(Box::new).map(Destination::Http)),
         mqtt.map(|section| section.outbound(name, folder).map(Destination::Mqtt)),
+        kafka.map(|section| section.settings(queue, folder).map(Box::new).map(Destination::Kafka)),
     ];
     only(targets).context("to: write exactly one of `postgres`, `kafka`, `mqtt` and `http`; a bridge has one target")?
 }
 
 /// The settings of the one source in `from`.
 fn source(from: file::Origin, name: &str, folder: &Path) -> Result<Destination> {
-    let file::Origin { queue, group, mqtt } = from;
-    let sources = [mqtt.map(|section| section.inbound(name, folder).map(Destination::FromMqtt))];
+    let file::Origin { queue, group, mqtt, kafka } = from;
+    let sources = [
+        mqtt.map(|section| section.inbound(name, folder).map(Destination::FromMqtt)),
+        kafka.map(|section| section.settings(name, folder).map(Destination::FromKafka)),
+    ];
     let source = only(sources).filter(|_| queue.is_none() && group.is_none());
     source.context("from: write `queue` and `group`, or `mqtt`, or `kafka`; a bridge has one source")?
 }

@@ -5,7 +5,7 @@
 //!
 //! [`inbound`]: a source hands messages to an inlet, whose [`link`] publishes them, and confirms each after its PUBACK.
 //!
-//! Everything runs on one thread.
+//! Everything runs on one thread, except the clients of [`kafka`].
 //!
 //! Deliberately absent: a disk. The queue is the buffer, and the target knows how far the bridge is.
 
@@ -24,6 +24,7 @@ mod position;
 mod target;
 
 mod http;
+mod kafka;
 mod mqtt;
 mod postgres;
 
@@ -99,6 +100,17 @@ async fn start(arguments: &Arguments) -> Result<()> {
         Destination::Http(settings) => run(arguments, Http::new(*settings), config, signals).await,
         Destination::Mqtt(settings) => run(arguments, Mqtt::new(settings, &config), config, signals).await,
         Destination::FromMqtt(settings) => run_inbound(arguments, Mqtt::new(settings, &config), config, signals).await,
+        #[cfg(feature = "kafka")]
+        Destination::Kafka(settings) => match settings.mapping.positions_topic {
+            Some(_) => run(arguments, kafka::Kafka::<true>::new(*settings, &config), config, signals).await,
+            None => run(arguments, kafka::Kafka::<false>::new(*settings, &config), config, signals).await,
+        },
+        #[cfg(feature = "kafka")]
+        Destination::FromKafka(settings) => {
+            run_inbound(arguments, kafka::FromKafka::new(settings), config, signals).await
+        }
+        #[cfg(not(feature = "kafka"))]
+        Destination::Kafka(_) | Destination::FromKafka(_) => anyhow::bail!(kafka::ABSENT),
     }
 }
 

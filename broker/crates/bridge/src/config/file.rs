@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use serde::Deserialize;
 
 use super::columns::Columns;
-use super::{http, mqtt};
+use super::{http, kafka, mqtt};
 
 /// The whole file.
 #[derive(Deserialize)]
@@ -71,11 +71,13 @@ pub(crate) struct Origin {
     pub group: Option<String>,
     /// Another broker.
     pub mqtt: Option<mqtt::Section>,
+    /// Topics of Kafka.
+    pub kafka: Option<kafka::FromKafka>,
 }
 
 impl Origin {
     pub(super) fn is_inbound(&self) -> bool {
-        self.mqtt.is_some()
+        self.mqtt.is_some() || self.kafka.is_some()
     }
 }
 
@@ -93,6 +95,8 @@ pub(crate) struct Destination {
     pub http: Option<http::Section>,
     /// Another broker.
     pub mqtt: Option<mqtt::Section>,
+    /// A topic of Kafka.
+    pub kafka: Option<kafka::ToKafka>,
 }
 
 /// The section `to.postgres`.

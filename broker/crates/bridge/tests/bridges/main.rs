@@ -10,6 +10,7 @@ mod backlogs;
 mod commands;
 mod database_connections;
 mod http;
+mod kafka;
 mod manual;
 mod mqtt;
 mod outages;

@@ -14,20 +14,20 @@ use crate::scene::{Bridge, COLUMNS, Scene, TABLE, until};
 
 /// The numbers that a device has published. It repeats none, since the broker would store that as a new message.
 #[derive(Default)]
-struct Ledger {
-    published: u32,
-    acknowledged: BTreeSet<u32>,
+pub(crate) struct Ledger {
+    pub published: u32,
+    pub acknowledged: BTreeSet<u32>,
 }
 
 #[derive(Debug, Default, PartialEq)]
-struct Balance {
-    lost: usize,
-    twice: usize,
+pub(crate) struct Balance {
+    pub lost: usize,
+    pub twice: usize,
     out_of_order: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Fault {
+pub(crate) enum Fault {
     KillBridge,
     FreezeBridge,
     KillBroker,
@@ -36,7 +36,7 @@ enum Fault {
     RestoreBroker,
 }
 
-const FAULTS: [Fault; 6] = [
+pub(crate) const FAULTS: [Fault; 6] = [
     Fault::KillBridge,
     Fault::FreezeBridge,
     Fault::KillBroker,
@@ -47,7 +47,7 @@ const FAULTS: [Fault; 6] = [
 
 impl Ledger {
     /// Publishes fifty messages on a new connection, unless that fails.
-    async fn publish(&mut self, address: SocketAddr) -> Option<()> {
+    pub(crate) async fn publish(&mut self, address: SocketAddr) -> Option<()> {
         let stream = tokio::net::TcpStream::connect(address).await.ok()?;
         let mut connection = Connection::open(stream, &Options::default(), &Credentials::default()).await.ok()?;
         for n in self.published..self.published + 50 {
@@ -64,8 +64,12 @@ impl Ledger {
     }
 
     fn balance(&self, scene: &Scene) -> Balance {
+        self.balance_of(scene.database.ask("SELECT n FROM readings ORDER BY row").lines().map(|n| n.parse().unwrap()))
+    }
+
+    pub(crate) fn balance_of(&self, written: impl IntoIterator<Item = u32>) -> Balance {
         let (mut balance, mut seen, mut last) = (Balance::default(), BTreeSet::new(), BTreeMap::new());
-        for n in scene.database.ask("SELECT n FROM readings ORDER BY row").lines().map(|n| n.parse::<u32>().unwrap()) {
+        for n in written {
             match seen.insert(n) {
                 true => balance.out_of_order += usize::from(last.insert(n % 16, n).is_some_and(|before| before > n)),
                 false => balance.twice += 1,
@@ -76,7 +80,7 @@ impl Ledger {
 }
 
 /// Ends the device also when the test fails.
-struct Switch<'a>(&'a AtomicBool);
+pub(crate) struct Switch<'a>(pub &'a AtomicBool);
 
 impl Drop for Switch<'_> {
     fn drop(&mut self) {

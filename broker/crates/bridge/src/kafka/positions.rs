@@ -1,0 +1,162 @@
+//! Reads the topic of the positions: once from its beginning, and then what has been added. All are in its first partition.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
+
+use anyhow::{Result, bail, ensure};
+use mqtt_runtime::mutex::lock;
+use rdkafka::consumer::Consumer as _;
+use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};
+use rdkafka::{Message as _, Offset, TopicPartitionList};
+use tokio::time::Instant;
+
+use super::Access;
+use super::client::{Consumer, code_of};
+use super::limits::{ANSWER_TIMEOUT, OPEN_TRANSACTION_PATIENCE, POLL_INTERVAL};
+use super::topics::Probe;
+
+pub(super) const PARTITION: i32 = 0;
+
+/// The offset and the value of a partition's last committed record.
+pub(super) type Latest = (i64, Option<Vec<u8>>);
+
+/// The names under which Kafka knows a bridge.
+pub(super) struct Names {
+    pub topic: String,
+    /// `bridge-NAME`.
+    pub bridge: String,
+    /// `NAME/QUEUE/GROUP/`.
+    pub key_prefix: String,
+}
+
+pub(super) struct Positions {
+    names: &'static Names,
+    consumer: Consumer,
+    /// It is not held during a wait, which another partition may have to end.
+    known: Mutex<Known>,
+}
+
+#[derive(Default)]
+struct Known {
+    /// Everything before this offset has been read.
+    next: i64,
+    /// For each of the bridge's partitions.
+    latest: BTreeMap<u16, Latest>,
+}
+
+impl Names {
+    pub(super) fn key(&self, partition: u16) -> String {
+        format!("{}{partition}", self.key_prefix)
+    }
+
+    pub(super) fn transactional_id(&self, partition: u16) -> String {
+        format!("{}-{partition}", self.bridge)
+    }
+}
+
+impl Positions {
+    pub(super) fn new(access: &Access, names: &'static Names) -> Result<Positions> {
+        Ok(Positions { names, consumer: consumer(access, names, "read_committed")?, known: Mutex::default() })
+    }
+
+    /// Waits until every transaction before the high watermark `end` has ended. An open one hides all later positions, also committed
+    /// ones. `fence` gets the bridge's partitions that have records behind one that lasts.
+    pub(super) fn wait_until_stable(
+        &self,
+        access: &Access,
+        end: i64,
+        mut fence: impl FnMut(BTreeSet<u16>),
+    ) -> Result<()> {
+        let (began, mut has_fenced) = (Instant::now(), false);
+        loop {
+            let stable = self.stable_end()?;
+            if stable >= end {
+                return Ok(());
+            }
+            if !has_fenced && began.elapsed() >= OPEN_TRANSACTION_PATIENCE {
+                let (all, mut partitions) = (consumer(access, self.names, "read_uncommitted")?, BTreeSet::new());
+                read(&all, self.names, stable..end, |partition, _, _| _ = partitions.insert(partition))?;
+                fence(partitions);
+                has_fenced = true;
+                continue;
+            }
+            ensure!(
+                began.elapsed() < ANSWER_TIMEOUT,
+                "another producer has an open transaction in the topic {}; Kafka ends it at its timeout, and kafka-transactions.sh finds one that hangs",
+                self.names.topic
+            );
+            std::thread::park_timeout(POLL_INTERVAL / 5);
+        }
+    }
+
+    /// Reads what is committed and not hidden by an open transaction. Returns the high watermark, and the partition's last record.
+    pub(super) fn catch_up(&self, probe: &Probe, partition: u16) -> Result<(i64, Option<Latest>)> {
+        let mut known = lock(&self.known);
+        let (first, end) = probe.offsets(&self.names.topic, PARTITION)?;
+        ensure!(known.next <= end, "the topic {} has become shorter", self.names.topic);
+        if known.next < end {
+            let stable = self.stable_end()?;
+            read(&self.consumer, self.names, known.next.max(first)..stable, |partition, offset, value| {
+                known.latest.insert(partition, (offset, value.map(<[u8]>::to_vec)));
+            })?;
+            known.next = known.next.max(stable);
+        }
+        Ok((end, known.latest.get(&partition).cloned()))
+    }
+
+    /// The offset of the first open transaction, or else the high watermark.
+    fn stable_end(&self) -> Result<i64> {
+        let offsets = self.consumer.fetch_watermarks(&self.names.topic, PARTITION, ANSWER_TIMEOUT);
+        let explain =
+            |error| self.consumer.context().explain(format!("the topic {}: {}", self.names.topic, code_of(&error)));
+        Ok(offsets.map_err(explain)?.1)
+    }
+}
+
+/// librdkafka demands the name of a group, which this consumer never joins.
+fn consumer(access: &Access, names: &Names, isolation: &str) -> Result<Consumer> {
+    let mut config = access.consumer_config(&names.bridge)?;
+    config.set("isolation.level", isolation).set("enable.partition.eof", "true").set("fetch.wait.max.ms", "10");
+    config.set("allow.auto.create.topics", "false").remove("message.max.bytes");
+    Access::create(&config)
+}
+
+/// Hands the partition, the offset and the value of each of the bridge's records at these offsets to `visit`.
+fn read(
+    consumer: &Consumer,
+    names: &Names,
+    offsets: std::ops::Range<i64>,
+    mut visit: impl FnMut(u16, i64, Option<&[u8]>),
+) -> Result<()> {
+    if offsets.is_empty() {
+        return Ok(());
+    }
+    let mut assignment = TopicPartitionList::new();
+    assignment.add_partition_offset(&names.topic, PARTITION, Offset::Offset(offsets.start))?;
+    consumer.assign(&assignment)?;
+    let mut progress_at = Instant::now();
+    loop {
+        match consumer.poll(POLL_INTERVAL) {
+            Some(Ok(record)) if record.offset() < offsets.end => {
+                let index = record.key().and_then(|key| key.strip_prefix(names.key_prefix.as_bytes()));
+                if let Some(partition) = index.and_then(|index| str::from_utf8(index).ok()?.parse().ok()) {
+                    visit(partition, record.offset(), record.payload());
+                }
+                progress_at = Instant::now();
+            }
+            Some(Ok(_) | Err(KafkaError::PartitionEOF(_))) => return Ok(consumer.unassign()?),
+            Some(Err(error)) if !is_passing(code_of(&error)) => {
+                bail!(consumer.context().explain(format!("reading the topic {}: {}", names.topic, code_of(&error))));
+            }
+            _ if progress_at.elapsed() >= ANSWER_TIMEOUT => {
+                bail!(consumer.context().explain(format!("reading the topic {} takes too long", names.topic)));
+            }
+            _ => {}
+        }
+    }
+}
+
+/// The consumer needs no right to its group, and connects again by itself. Any other error may mean that it has skipped a record.
+fn is_passing(code: Code) -> bool {
+    matches!(code, Code::GroupAuthorizationFailed | Code::BrokerTransportFailure | Code::AllBrokersDown)
+}
