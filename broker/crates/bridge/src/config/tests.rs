@@ -81,3 +81,15 @@ fn a_mistake_about_another_broker_is_named() {
     assert_eq!(parse(OUT, "version: 5.0, inbound: { filters: ['#'] }"), Ok(()));
     assert_eq!(parse(OUT, "version: 3.1.1, addPrefix: site/, inbound: { filters: ['site/cmd/#'] }"), Ok(()));
 }
+
+/// The operator and this program share no types. The operator's tests keep the file current, and see to it that it has every field.
+#[test]
+fn every_configuration_that_the_operator_writes_is_taken() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../operator/src/bridges/snapshots/configs.yaml");
+    let configs: serde_yaml::Mapping = serde_yaml::from_str(&std::fs::read_to_string(path).unwrap()).unwrap();
+    assert!(configs.len() >= 6, "there is one for each side at least");
+    for (name, config) in configs {
+        let parsed = Config::parse(&serde_yaml::to_string(&config).unwrap(), Path::new(""));
+        assert_eq!(parsed.map(drop).map_err(|error| format!("{error:#}")), Ok(()), "{name:?}");
+    }
+}
