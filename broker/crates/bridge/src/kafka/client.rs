@@ -136,7 +136,7 @@ impl Observer {
         lock(&self.trouble).was_down
     }
 
-    /// Whether Kafka has refused the login, or the bridge has refused Kafka's certificate.
+    /// Whether Kafka has refused the password, or one side the other's certificate.
     pub(super) fn is_refused(&self) -> bool {
         lock(&self.trouble).is_refused
     }
@@ -175,6 +175,8 @@ impl ClientContext for Observer {
         match code_of(&error) {
             Code::AllBrokersDown => trouble.was_down = true,
             Code::Authentication | Code::SSL => (trouble.last, trouble.is_refused) = (Some(reason), true),
+            // In TLS 1.3, Kafka refuses the bridge's certificate after the handshake.
+            _ if reason.contains("SSL alert number") => (trouble.last, trouble.is_refused) = (Some(reason), true),
             _ if trouble.is_refused => {}
             _ => trouble.last = Some(reason),
         }

@@ -180,7 +180,12 @@ impl<'a> Consumption<'a> {
         let found = self.consumer.committed_offsets(asked, ANSWER_TIMEOUT);
         let found =
             found.and_then(|found| found.elements().iter().map(|at| at.error().map(|()| at.offset())).collect());
-        let committed: Vec<Offset> = found.map_err(|error| self.explain("asking for the group's offsets", &error))?;
+        let committed: Vec<Offset> = found.map_err(|error| {
+            // Without the right to the group, the request only times out, and the cause comes on the side.
+            let mut reported = std::iter::from_fn(|| self.consumer.poll(POLL_INTERVAL)?.err());
+            let cause = reported.find(|error| code_of(error) == Code::GroupAuthorizationFailed);
+            self.explain("asking for the group's offsets", &cause.unwrap_or(error))
+        })?;
         // A partition that was added later has only new records.
         let skips_old = skips_old && committed.iter().all(|offset| !matches!(offset, Offset::Offset(_)));
         let partition = |(index, committed)| {

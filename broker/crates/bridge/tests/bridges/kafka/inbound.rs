@@ -44,6 +44,8 @@ fn every_record_arrives_in_order_through_kills_in_every_compression() {
     for (round, codec) in (0..).zip(["none", "gzip", "snappy", "lz4", "zstd"]) {
         produce(&scene.database, &format!("-z {codec}"), round * 2000..(round + 1) * 2000);
     }
+    let dry_run = || trial("--dry-run", &config(&scene, "topics: [orders]")).1;
+    until(dry_run, |said| said.contains("0 -> plant/") && said.contains("100 messages were shown"));
     let mut bridge = Bridge::start(&config(&scene, "topics: [orders], rate: 1000"), "");
     let flows = |scene: &Scene<Kafka>| {
         let backlog = || scene.backlog().parse::<u32>().unwrap_or(0);
@@ -59,21 +61,18 @@ fn every_record_arrives_in_order_through_kills_in_every_compression() {
     }
     scene.database.kill_and_start();
     produce(&scene.database, "", 10_000..10_100);
-    // The offsets of the group reach the ends of the partitions.
-    until(
-        || trial("--dry-run", &config(&scene, "topics: [orders]")).1,
-        |said| said.contains("\n0 messages") || said.starts_with("0 messages"),
-    );
-    bridge.stop();
+    until(|| scene.backlog().parse::<u32>().unwrap_or(0), |backlog| *backlog >= 10_100);
 
-    let (mut member, count) = (subscriber(&scene, "$share/sql/plant/#"), scene.backlog().parse::<usize>().unwrap());
+    // The queue has all that the bridge has published. The wait for a lost record would time out.
+    let (mut member, mut count) = (subscriber(&scene, "$share/sql/plant/#"), 0);
     let (mut seen, mut last) = (BTreeSet::new(), BTreeMap::new());
-    for _ in 0..count {
+    while seen.len() < 10_100 {
         let n: u32 = next(&mut member).0.parse().unwrap();
         assert!(!seen.insert(n) || last.insert(n % 16, n).is_none_or(|before| before < n), "{n} is out of order");
+        count += 1;
     }
-    println!("{} of 10100 records have arrived, and {} twice", seen.len(), count - seen.len());
-    assert_eq!(seen.len(), 10_100);
+    println!("all {} records have arrived, and {} twice", seen.len(), count - seen.len());
+    bridge.stop();
 }
 
 #[test]
