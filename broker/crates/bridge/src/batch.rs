@@ -108,6 +108,12 @@ impl<'a> Batch<'a> {
         self.record(ticket, reason);
     }
 
+    /// Counts so many messages that were taken as filtered, because they would make a loop or have expired.
+    pub(crate) fn leave_out(&mut self, count: usize) {
+        self.tally.written -= count as u64;
+        self.tally.filtered += count as u64;
+    }
+
     fn record(&mut self, Ticket { place, id }: Ticket, reason: &str) {
         let mut reason = &reason[..reason.floor_char_boundary(REASON_BYTES_MAX)];
         if self.reasons.len() >= REASONS_MAX && !self.reasons.contains(reason) {

@@ -65,7 +65,7 @@ fn text(health: &Health) -> String {
     let state = health.status.borrow().state;
     let metrics = [
         ("written_total", written, "Messages that the target has committed."),
-        ("filtered_total", filtered, "Messages for which the condition was false."),
+        ("filtered_total", filtered, "Messages for which the condition was false, or that would have made a loop."),
         ("rejected_total", rejected, "Messages that could not be mapped, or whose content the target has refused."),
         ("skipped_total", skipped, "Messages that came again and that the target already had."),
         (

@@ -140,6 +140,10 @@ impl Target for Mqtt {
     async fn write(&self, batch: &mut Batch<'_>) -> Result<(), Failure> {
         let (arrived, ended) = (Instant::now(), || Failure::Unavailable("the bridge stops".to_owned()));
         let permit = self.batches.clone().acquire_owned().await.map_err(|_| ended())?;
+        if let Some(rate) = self.settings.outbound.rate {
+            // A restart repeats the batch.
+            batch.messages_max = batch.messages_max.min(rate.get() as usize);
+        }
         let (mut messages, partition) = (Vec::new(), batch.partition);
         let tickets = batch.map(|message| {
             let expires_at = self.clocks.borrow_mut().entry(partition).or_default().expiry(message.entry, arrived);
@@ -151,7 +155,7 @@ impl Target for Mqtt {
         for (index, outcome) in answer.await.map_err(|_| ended())? {
             match outcome {
                 Outcome::Rejected(reason) => batch.reject(tickets[index], &reason),
-                _ => (batch.tally.written, batch.tally.filtered) = (batch.tally.written - 1, batch.tally.filtered + 1),
+                _ => batch.leave_out(1),
             }
         }
         Ok(())

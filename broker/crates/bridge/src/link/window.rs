@@ -24,8 +24,10 @@ pub(crate) struct Outgoing {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     Acknowledged,
-    /// It has expired, or is no longer wanted.
+    /// It has expired, or would make a loop.
     Skipped,
+    /// Its source will hand it over again.
+    Withdrawn,
     /// The broker will never take it, for this reason.
     Rejected(String),
 }
@@ -170,7 +172,7 @@ impl<T> Window<T> {
 
     pub(super) fn skip_waiting(&mut self, is_unwanted: impl Fn(&T) -> bool) {
         for slot in self.slots.iter_mut().filter(|slot| slot.state == State::Waiting && is_unwanted(&slot.token)) {
-            slot.state = State::Finished(Outcome::Skipped);
+            slot.state = State::Finished(Outcome::Withdrawn);
         }
     }
 
