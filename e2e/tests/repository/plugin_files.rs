@@ -113,12 +113,15 @@ fn saved_resources_are_complete_and_always_restore() {
     };
     assert_eq!(
         items.iter().map(name).collect::<Vec<_>>().join(" "),
-        "issuer proxy backups authority device further key login mqtt-admin-token mqtt-user till tls \
-         mqtt till device orders nightly team/chosen team/guest"
+        "issuer proxy backups authority device further key login mqtt-admin-token mqtt-user till tls web-token \
+         mqtt till device orders kafka web nightly team/chosen team/guest"
     );
     assert_eq!(items[2]["metadata"], json!({ "name": "backups", "labels": { "mqttbroker.dev/backups": "true" } }));
     assert_eq!(broker(&items)["metadata"], json!({ "name": "mqtt", "annotations": { "note": "stays" } }));
     assert!(items.iter().all(|item| item["status"].is_null()));
+    let suffixes =
+        items.iter().filter(|item| item["kind"] == "MqttBridge").map(|item| item["spec"]["idSuffix"].as_str());
+    assert_eq!(suffixes.collect::<Vec<_>>(), [Some("3f9a1c2e"), None]);
     let from = |file: &str| json!({ "source": { "volume": { "claimName": "backups" } }, "file": file });
     assert_eq!(broker(&items)["spec"]["restoreFrom"], from("newest"));
     let waiting = broker(&saved("no-backup"))["spec"]["restoreFrom"].take();
