@@ -127,6 +127,31 @@ fn a_refusal_names_the_thing_and_a_group_has_members_or_a_reader() {
 }
 
 #[test]
+fn a_reader_that_peeks_commits_nothing_and_disturbs_neither_members_nor_the_reader() {
+    let scene = with_jobs(jobs());
+    scene.store(&["1"]);
+    let mut peeking = peeking(scene.address);
+    commits(&mut peeking, &["1"]);
+    let mut member = scene.member("sql", "member");
+    assert_eq!(member.message().payload, b"1");
+    scene.store(&["2"]);
+    commits(&mut peeking, &["2"]);
+    assert_eq!(member.message().payload, b"2");
+    member.disconnect();
+    until_figure(&scene.broker, "jobs", "/groups/0/members", 0);
+
+    let mut client = reader(scene.address, "bridge", None);
+    let page = client.message();
+    assert_eq!(payloads(&page), ["1", "2"]);
+    scene.store(&["3"]);
+    commits(&mut peeking, &["3"]);
+    until_figure(&scene.broker, "jobs", "/backlog", 3);
+    client.send(&answer(PUBACK, page.id));
+    commits(&mut client, &["3"]);
+    until_figure(&scene.broker, "jobs", "/groups/0/acknowledged", 3);
+}
+
+#[test]
 fn a_reader_gets_user_names_and_never_a_message_that_it_may_not_read() {
     let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
     ["ann", "sql"].iter().for_each(|name| passwd(&folder.path().join("users"), name, "secret", &[]));
@@ -228,13 +253,13 @@ fn k15_a_reader_gets_every_message_and_rejects_each_once_while_every_node_is_kil
         cluster.until_replicated();
         let (address, end) = (cluster.addresses[(node + 1) % 3], (node + 1) * ROUND);
         let connect = Connect::clean(V5, "bridge").with(&two(RECEIVE_MAXIMUM, 2));
-        let (mut client, ..) = subscribed(address, &connect, TOPIC, resume);
+        let (mut client, ..) = subscribed(address, &connect, TOPIC, resume.clone());
         let (mut publisher, _) = connected(address, &Connect::clean(V5, "publisher"));
         (end - ROUND..end).for_each(|number| publisher.publishes(0x02, "jobs/a", &[], &number.to_string()));
         let folder = cluster.brokers.remove(node).kill();
         while target.len() < end {
             let Some(page) = client.receive().filter(|packet| packet.first >> 4 == 3) else {
-                (client, ..) = subscribed(address, &connect, TOPIC, resume);
+                (client, ..) = subscribed(address, &connect, TOPIC, resume.clone());
                 continue;
             };
             let page = page.message(V5);

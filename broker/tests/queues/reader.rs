@@ -1,6 +1,6 @@
 //! A client that reads a partition in pages.
 
-use mqtt_pages::{Page, Rejection, Resume};
+use mqtt_pages::{PEEK_PROPERTY, Page, Rejection, Resume};
 use mqtt_test_support::client::{Message, Received};
 
 use super::*;
@@ -9,7 +9,7 @@ use super::*;
 pub(crate) const TOPIC: &str = "$pages/jobs/sql/0";
 
 /// Subscribes; returns the reason code and the SUBACK, or `None` if the connection ends.
-pub(crate) fn try_subscribe(client: &mut Client, topic: &str, resume: Option<Resume>) -> Option<(u8, Received)> {
+pub(crate) fn try_subscribe(client: &mut Client, topic: &str, resume: Option<&Resume>) -> Option<(u8, Received)> {
     let resume = resume.map(|resume| user(Resume::PROPERTY, &resume.value())).unwrap_or_default();
     client.try_send(&subscribe(V5, 1, &resume, &[(topic, 1)]));
     let suback = client.receive().filter(|packet| packet.first == 0x90)?;
@@ -26,7 +26,7 @@ pub(crate) fn subscribed(
     let deadline = Instant::now() + PATIENCE;
     loop {
         let (mut client, _) = connected(address, connect);
-        if let Some((code, suback)) = try_subscribe(&mut client, topic, resume) {
+        if let Some((code, suback)) = try_subscribe(&mut client, topic, resume.as_ref()) {
             return (client, code, suback);
         }
         assert!(Instant::now() < deadline, "{topic} has no final answer");
@@ -37,6 +37,15 @@ pub(crate) fn subscribed(
 pub(crate) fn reader(address: SocketAddr, client_id: &str, resume: Option<Resume>) -> Client {
     let (client, code, suback) = subscribed(address, &Connect::clean(V5, client_id), TOPIC, resume);
     assert_eq!(code, 1, "{suback:?}");
+    client
+}
+
+/// A reader that only peeks, and takes one page at a time.
+#[track_caller]
+pub(crate) fn peeking(address: SocketAddr) -> Client {
+    let (mut client, _) = connected(address, &Connect::clean(V5, "peeking").with(&two(RECEIVE_MAXIMUM, 1)));
+    client.send(&subscribe(V5, 1, &user(PEEK_PROPERTY, "true"), &[(TOPIC, 1)]));
+    assert_eq!(client.receive().unwrap().body.last(), Some(&1));
     client
 }
 
@@ -54,7 +63,8 @@ pub(crate) fn payloads(page: &Message) -> Vec<String> {
 
 /// How far a target is that has this page.
 pub(crate) fn after(page: &Message) -> Option<Resume> {
-    Page::decode(&page.payload).map(|Page { sought_at_ms, next, .. }| Resume::After { sought_at_ms, next }).ok()
+    let Page { sought_at_ms, history, next, .. } = Page::decode(&page.payload).ok()?;
+    Some(Resume::After { sought_at_ms, histories: vec![(history, next)] })
 }
 
 /// Receives and commits a page with exactly these payloads.

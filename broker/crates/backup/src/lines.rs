@@ -20,7 +20,7 @@ use mqtt_shard::Owner;
 use mqtt_shard::backup::{
     BroadcastRecord, PartitionRecord, ProgressRecord, QueuedRecord, Receiver, Record, SessionRecord, StoredRecord,
 };
-use mqtt_shard::message_queue::pages::Progress;
+use mqtt_shard::message_queue::pages::{Progress, Surplus};
 use mqtt_shard::message_queue::{MessageId, Origin};
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -127,6 +127,9 @@ pub(crate) enum Line {
         committed: u64,
         kept_from: u64,
         sought_at_ms: u64,
+        /// Its history in hexadecimal digits, `next` and `before`.
+        #[serde(default, skip_serializing_if = "is_default")]
+        surplus: Option<(String, u64, u64)>,
     },
     End {
         records: u64,
@@ -240,8 +243,10 @@ impl Line {
                 Line::Stored { message, stored_at_ms, failed_in, finished_by, begun_by, offset, origin, reason }
             }
             Record::Progress(ProgressRecord { group, progress, .. }) => {
-                let Progress { is_paged: paged, began, committed, kept_from, sought_at_ms } = progress;
-                Line::Progress { group, paged, began, committed, kept_from, sought_at_ms }
+                let Progress { is_paged: paged, began, committed, kept_from, sought_at_ms, surplus } = progress;
+                let surplus =
+                    surplus.map(|Surplus { history, next, before }| (format!("{history:016x}"), next, before));
+                Line::Progress { group, paged, began, committed, kept_from, sought_at_ms, surplus }
             }
             Record::Complete => return None,
         })
@@ -352,12 +357,16 @@ impl Context {
                 Record::Stored(stored.with_identity(offset, origin, reason.as_deref()))
             }
             (
-                Line::Progress { group, paged, began, committed, kept_from, sought_at_ms },
+                Line::Progress { group, paged, began, committed, kept_from, sought_at_ms, surplus },
                 Context::Partition(queue, index),
             ) => {
                 ensure!(committed.max(sought_at_ms) < NUMBER_MAX, "committed or sought_at_ms is too large");
                 ensure!(began.max(kept_from) <= committed, "began or kept_from is above committed");
-                let progress = Progress { is_paged: paged, began, committed, kept_from, sought_at_ms };
+                let read = |(digits, next, before): (String, u64, u64)| {
+                    u64::from_str_radix(&digits, 16).map(|history| Surplus { history, next, before })
+                };
+                let surplus = surplus.map(read).transpose().context("surplus")?;
+                let progress = Progress { is_paged: paged, began, committed, kept_from, sought_at_ms, surplus };
                 Record::Progress(ProgressRecord { queue: queue.clone(), index: *index, group, progress })
             }
             (Line::Subscription { .. } | Line::Queued { .. }, _) => bail!("it does not follow a session"),

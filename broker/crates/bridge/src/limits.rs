@@ -25,7 +25,7 @@ pub(crate) const PAGE_BYTES_MAX: u32 = 17 << 20;
 pub(crate) const BATCH_MESSAGES_MAX: usize = 8_000;
 
 /// Histories of a partition that a position remembers.
-pub(crate) const HISTORIES_MAX: usize = 8;
+pub(crate) const HISTORIES_MAX: usize = mqtt_pages::HISTORIES_MAX;
 /// Rejections that a position keeps although they are committed, for a broker that is restored to a time before that.
 pub(crate) const COMMITTED_REJECTIONS_MAX: usize = 256;
 /// Different reasons in one batch. Further messages are rejected for a common one.

@@ -16,7 +16,7 @@ pub(crate) struct Position {
     pub sought_at_ms: u64,
     /// The offset at which the target's next page begins.
     pub next: u64,
-    /// Histories, the latest last, each with the highest offset that was written, filtered or rejected.
+    /// Histories, the latest last, each with the highest offset that the target has passed, with a message or without.
     pub histories: Vec<(u64, u64)>,
     /// The reasons of rejected messages, by offset and history. Without them, a crash before the PUBACK would lose the dead letters.
     pub rejected: BTreeMap<(u64, u64), Rc<str>>,
@@ -25,16 +25,19 @@ pub(crate) struct Position {
 impl Position {
     /// What SUBSCRIBE says about a target with this position, or with none.
     pub(crate) fn resume(stored: Option<&Position>) -> Resume {
-        stored.map_or(Resume::Empty, |stored| Resume::After { sought_at_ms: stored.sought_at_ms, next: stored.next })
+        let Some(Position { sought_at_ms, histories, .. }) = stored else { return Resume::Empty };
+        let histories = histories.iter().map(|(history, highest)| (*history, highest.saturating_add(1))).collect();
+        Resume::After { sought_at_ms: *sought_at_ms, histories }
     }
 
     /// Moves past a page, and leaves only those entries in it that the target does not have.
     pub(crate) fn pass(&mut self, page: &mut Page<'_>) {
         if page.sought_at_ms > self.sought_at_ms {
-            // An administrator wants the messages again.
-            *self = Position::default();
+            self.follow_seek(page.committed);
         }
         page.entries.retain(|entry| self.take(entry.place));
+        // The page may end with messages that have expired or are for another group.
+        self.take(Id { history: page.history, offset: page.next.saturating_sub(1), ..Id::default() });
         // A page that only repeats messages does not take `next` back, since a predecessor may yet commit what it has written.
         let only_repeats = page.entries.is_empty() && page.sought_at_ms == self.sought_at_ms && self.next <= page.end;
         self.next = if only_repeats { self.next.max(page.next) } else { page.next };
@@ -51,6 +54,12 @@ impl Position {
 
     pub(crate) fn rejection(&self, place: Id) -> Option<&str> {
         self.rejected.get(&(place.offset, place.history)).map(Rc::as_ref)
+    }
+
+    /// An administrator wants the messages from an offset on again. The histories below it stay, for a broker that is restored to them.
+    fn follow_seek(&mut self, offset: u64) {
+        let below = |(history, highest): &(u64, u64)| Some((*history, offset.checked_sub(1)?.min(*highest)));
+        *self = Position { histories: self.histories.iter().filter_map(below).collect(), ..Position::default() };
     }
 
     /// Whether the message is new to the target, which has it from now on.

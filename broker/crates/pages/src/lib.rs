@@ -1,7 +1,8 @@
 //! The protocol by which a *reader* gets a partition of a message queue in pages, over MQTT 5.0. `docs/internals/pages.md` explains it.
 //!
 //! The reader subscribes to a [`Partition`], and says in a [`Resume`] how far its target is. Each PUBLISH is a [`Page`]. Its PUBACK
-//! commits the page, with a [`Rejection`] for each message that is to become a dead letter.
+//! commits the page, with a [`Rejection`] for each message that is to become a dead letter. A reader that only [peeks](PEEK_PROPERTY)
+//! commits nothing.
 //!
 //! Deliberately absent: connections, and the position in the target, which only the reader knows.
 
@@ -11,7 +12,7 @@ mod properties;
 use std::fmt;
 
 pub use page::{Entry, Id, Page, PageError};
-pub use properties::{PARTITIONS_PROPERTY, REASON_BYTES_MAX, Rejection, Resume};
+pub use properties::{HISTORIES_MAX, PARTITIONS_PROPERTY, PEEK_PROPERTY, REASON_BYTES_MAX, Rejection, Resume};
 
 /// What the topic of every partition begins with.
 pub const TOPIC_PREFIX: &str = "$pages/";

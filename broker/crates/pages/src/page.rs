@@ -15,6 +15,8 @@ pub struct Page<'a> {
     pub committed: u64,
     /// The offset at which the next page begins.
     pub next: u64,
+    /// The history of the offset before `next`, which may have no entry.
+    pub history: u64,
     /// The offset that the partition's next new message gets.
     pub end: u64,
     /// In the order of their offsets.

@@ -4,22 +4,26 @@ use serde::{Deserialize, Serialize};
 
 /// In SUBACK: the number of the queue's partitions.
 pub const PARTITIONS_PROPERTY: &str = "partitions";
+/// In SUBSCRIBE, with the value `true`: the reader gets the messages that the group has not finished, and changes nothing.
+pub const PEEK_PROPERTY: &str = "peek";
+/// Histories in a [`Resume`].
+pub const HISTORIES_MAX: usize = 8;
 /// Bytes of the reason of a dead letter. A longer one is cut.
 pub const REASON_BYTES_MAX: usize = 256;
 
 /// In SUBSCRIBE: how far the target is. Without it, the reader begins at the group's position.
 ///
 /// If the group has committed more than the target has, it goes back. If those messages are gone, the subscription is refused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Resume {
     /// The target has nothing of this partition.
     Empty,
-    /// The target has the pages up to one with these fields.
+    /// The target has some pages.
     After {
-        /// [`Page::sought_at_ms`](crate::Page::sought_at_ms).
+        /// [`Page::sought_at_ms`](crate::Page::sought_at_ms) of the last.
         sought_at_ms: u64,
-        /// [`Page::next`](crate::Page::next).
-        next: u64,
+        /// Histories, each with the offset after the last one that the target has passed in it. The latest is last.
+        histories: Vec<(u64, u64)>,
     },
 }
 
@@ -36,20 +40,26 @@ impl Resume {
     /// The name of its property.
     pub const PROPERTY: &str = "resume";
 
-    /// The value of its property: `empty`, or `SOUGHT_AT_MS-NEXT`.
-    pub fn value(self) -> String {
-        match self {
-            Resume::Empty => "empty".to_owned(),
-            Resume::After { sought_at_ms, next } => format!("{sought_at_ms}-{next}"),
-        }
+    /// The value of its property: `empty`, or `SOUGHT_AT_MS HISTORY-NEXT HISTORY-NEXT` with histories in hexadecimal digits.
+    pub fn value(&self) -> String {
+        let Resume::After { sought_at_ms, histories } = self else { return "empty".to_owned() };
+        let histories = histories.iter().map(|(history, next)| format!(" {history:016x}-{next}"));
+        std::iter::once(sought_at_ms.to_string()).chain(histories).collect()
     }
 
     /// Reads that value.
     pub fn parse(value: &str) -> Option<Resume> {
-        let Some((sought_at_ms, next)) = value.split_once('-') else {
-            return (value == "empty").then_some(Resume::Empty);
+        if value == "empty" {
+            return Some(Resume::Empty);
+        }
+        let history = |word: &str| {
+            let (history, next) = word.split_once('-')?;
+            Some((u64::from_str_radix(history, 16).ok()?, next.parse().ok()?))
         };
-        Some(Resume::After { sought_at_ms: sought_at_ms.parse().ok()?, next: next.parse().ok()? })
+        let mut words = value.split(' ');
+        let sought_at_ms = words.next()?.parse().ok()?;
+        let histories = words.by_ref().take(HISTORIES_MAX).map(history).collect::<Option<_>>()?;
+        words.next().is_none().then_some(Resume::After { sought_at_ms, histories })
     }
 }
 

@@ -18,7 +18,7 @@ fn page() -> Page<'static> {
         properties: &[1, 1],
         payload: b"21.5",
     };
-    Page { sought_at_ms: 5, committed: 290, next: 302, end: 400, entries: vec![full, Entry::default()] }
+    Page { sought_at_ms: 5, committed: 290, next: 302, history: 0xab, end: 400, entries: vec![full, Entry::default()] }
 }
 
 #[test]
@@ -48,12 +48,15 @@ fn a_partition_has_one_topic() {
 
 #[test]
 fn properties_have_these_values() {
-    for (resume, value) in [(Resume::Empty, "empty"), (Resume::After { sought_at_ms: 5, next: 9 }, "5-9")] {
+    let after = Resume::After { sought_at_ms: 5, histories: vec![(0xab, 9), (1, 7)] };
+    for (resume, value) in [(Resume::Empty, "empty"), (after, "5 00000000000000ab-9 0000000000000001-7")] {
         assert_eq!((resume.value().as_str(), Resume::parse(value)), (value, Some(resume)));
     }
     let rejection = Rejection { offsets: vec![4, 7], reason: "no number".into() };
     assert_eq!((rejection.value().as_str(), Rejection::parse("4,7 no number")), ("4,7 no number", Some(rejection)));
-    assert!(["", "5", "5-", "a-1"].iter().all(|value| Resume::parse(value).is_none()));
+    assert!(["", "5-9", "5 ", "5 a", "5 a-", "5 x-1", "a 1-1"].iter().all(|value| Resume::parse(value).is_none()));
+    let is_read = |count| Resume::parse(&format!("5{}", " a-1".repeat(count))).is_some();
+    assert!(is_read(HISTORIES_MAX) && !is_read(HISTORIES_MAX + 1));
     assert!(["", "4", " why", "4,x why"].iter().all(|value| Rejection::parse(value).is_none()));
 }
 

@@ -250,6 +250,8 @@ pub const GROUP_DELIVERIES_MAX: u64 = 1000;
 pub(crate) const PAGE_BYTES_MAX: usize = 256 << 10;
 /// Messages in such a page.
 pub(crate) const PAGE_ENTRIES_MAX: usize = 2_000;
+/// Histories of a partition that a backup names although they have no message left: as many as a reader's target remembers.
+pub(crate) const PAST_HISTORIES_MAX: usize = mqtt_pages::HISTORIES_MAX;
 
 // Limits that depend on each other.
 const _: () = {

@@ -8,7 +8,7 @@ fn place(history: u64, offset: u64) -> Id {
 
 fn page(history: u64, offsets: std::ops::Range<u64>) -> Page<'static> {
     let entries = offsets.clone().map(|offset| Entry { place: place(history, offset), ..Entry::default() }).collect();
-    Page { sought_at_ms: 0, committed: 0, next: offsets.end, end: 1000, entries }
+    Page { sought_at_ms: 0, committed: 0, next: offsets.end, history, end: 1000, entries }
 }
 
 /// The offsets that are new to the position.
@@ -43,6 +43,17 @@ fn only_a_later_seek_brings_messages_again() {
     assert_eq!(position.rejection(place(1, 1)), None);
     assert_eq!(pass(&mut position, Page { sought_at_ms: 5, ..page(1, 1..3) }), [0; 0]);
     assert_eq!(pass(&mut position, page(1, 0..3)), [0; 0], "a broker that is restored to before the seek");
+}
+
+#[test]
+fn the_broker_is_told_of_each_history_also_of_a_page_without_messages_and_below_a_seek() {
+    let mut position = Position::default();
+    let resume = |sought_at_ms, histories: &[(u64, u64)]| Resume::After { sought_at_ms, histories: histories.to_vec() };
+    pass(&mut position, page(1, 0..10));
+    pass(&mut position, Page { entries: Vec::new(), ..page(2, 5..20) });
+    assert_eq!(Position::resume(Some(&position)), resume(0, &[(1, 10), (2, 20)]));
+    assert_eq!(pass(&mut position, Page { sought_at_ms: 5, committed: 8, ..page(2, 8..10) }), [8, 9]);
+    assert_eq!(Position::resume(Some(&position)), resume(5, &[(1, 8), (2, 10)]));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use mqtt_client::{Connection, Error, Event, Options, QoS, ReasonCode, Receipt, RefusedFilter};
 use mqtt_model::protocol::{Properties, PropertiesBuilder, PropertyValue};
-use mqtt_pages::{PARTITIONS_PROPERTY, Page, Partition, Resume};
+use mqtt_pages::{PARTITIONS_PROPERTY, PEEK_PROPERTY, Page, Partition, Resume};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
@@ -30,7 +30,7 @@ pub(crate) struct Subscription {
 }
 
 /// The code with which the broker has refused a subscription or ended a connection.
-pub(crate) fn reason_code(error: &anyhow::Error) -> Option<ReasonCode> {
+pub(super) fn reason_code(error: &anyhow::Error) -> Option<ReasonCode> {
     match error.downcast_ref()? {
         Error::Subscription(RefusedFilter { reason, .. }) => Some(reason.code),
         Error::Disconnected(reason) if reason.code == ReasonCode::SESSION_TAKEN_OVER => Some(reason.code),
@@ -39,6 +39,7 @@ pub(crate) fn reason_code(error: &anyhow::Error) -> Option<ReasonCode> {
 }
 
 impl Subscription {
+    /// Becomes the only reader of the group in a partition.
     pub(crate) async fn open(
         config: &Config,
         client_id: String,
@@ -46,13 +47,29 @@ impl Subscription {
         resume: Option<Resume>,
         large_page: Arc<Semaphore>,
     ) -> Result<Subscription> {
+        let properties = resume.map(|resume| PropertiesBuilder::new().user(Resume::PROPERTY, &resume.value()));
+        Subscription::subscribe(config, client_id, index, properties.unwrap_or_default(), large_page).await
+    }
+
+    /// Gets the messages that wait for the group, beside its reader or its members. Its acknowledgements commit nothing.
+    pub(crate) async fn peek(config: &Config, index: u16) -> Result<Subscription> {
+        let client_id = format!("bridge-{}-check-{:08x}", config.name, fastrand::u32(..));
+        let properties = PropertiesBuilder::new().user(PEEK_PROPERTY, "true");
+        Subscription::subscribe(config, client_id, index, properties, Arc::new(Semaphore::new(1))).await
+    }
+
+    async fn subscribe(
+        config: &Config,
+        client_id: String,
+        index: u16,
+        properties: PropertiesBuilder,
+        large_page: Arc<Semaphore>,
+    ) -> Result<Subscription> {
         let (receive_maximum, packet_bytes_max) = (PAGES_IN_FLIGHT_MAX, PAGE_BYTES_MAX);
         let options = Options { client_id, receive_maximum, packet_bytes_max, ..Options::default() };
         let intake = Intake::new(large_page);
         let mut connection = config.broker.connect(options, |stream| intake.throttle(stream)).await?;
         let filter = Partition { queue: &config.queue, group: &config.group, index }.to_string();
-        let properties = resume.map(|resume| PropertiesBuilder::new().user(Resume::PROPERTY, &resume.value()));
-        let properties = properties.unwrap_or_default();
         connection
             .subscribe_with(&[mqtt_client::Subscription::new(filter, QoS::AtLeastOnce)], properties.properties())?;
         let answer = timeout(BROKER_TIMEOUT, suback(&mut connection)).await;
@@ -98,7 +115,7 @@ impl Subscription {
     }
 
     /// Commits the first pages, with the rejections that the position has for them.
-    pub(super) fn acknowledge(&mut self, count: usize, position: &Position) -> Result<()> {
+    pub(crate) fn acknowledge(&mut self, count: usize, position: &Position) -> Result<()> {
         let bytes_max = self.connection.accepted().packet_bytes_max;
         for (page, receipt) in self.pages.drain(..count) {
             let properties = match position.rejected.is_empty() {

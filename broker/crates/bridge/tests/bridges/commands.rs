@@ -2,7 +2,9 @@
 
 use std::process::Command;
 
-use crate::scene::{COLUMNS, Scene, TABLE, program};
+use mqtt_test_support::broker::passwd;
+
+use crate::scene::{COLUMNS, Scene, TABLE, program, until};
 
 /// Whether it succeeds, and all that it prints.
 pub(crate) fn run(flag: &str, config: &str) -> (bool, String) {
@@ -56,4 +58,45 @@ fn a_check_names_what_is_wrong_and_a_dry_run_changes_nothing() {
         scene.database.ask("SELECT count(*), to_regclass('mqtt_bridge_positions'), to_regclass('fresh') FROM readings"),
         "0||"
     );
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn a_dry_run_reads_beyond_the_pages_in_flight_and_leaves_a_running_bridge_alone() {
+    let scene = Scene::new("--partitions 1");
+    scene.database.ask(TABLE);
+    let (bridge, config) = (scene.bridge(COLUMNS), scene.config(COLUMNS, ""));
+    scene.publish_numbers(0..1);
+    scene.until_numbers(1);
+    scene.until_drained();
+    bridge.process.signal(libc::SIGSTOP).unwrap();
+    scene.publish((1..40).map(|n| ("plant/a", format!("{{\"n\":{n}}}{}", " ".repeat(60_000)))));
+    let (has_run, said) = run("--dry-run", &config);
+    assert!(has_run && said.contains("39 of the waiting messages were shown"), "{said}");
+    assert!(run("--check", &config).0);
+    assert_eq!(scene.backlog(), "39");
+    bridge.process.signal(libc::SIGCONT).unwrap();
+    scene.until_numbers(40);
+    scene.until_drained();
+    bridge.until_metric("failures_total 0");
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn a_check_tests_the_right_to_read() {
+    let (mut scene, folder) = (Scene::new(""), tempfile::tempdir().unwrap());
+    let (files, address) = (folder.path().display(), scene.address);
+    ["all", "some"].iter().for_each(|user| passwd(&folder.path().join("users"), user, "right-secret", &[]));
+    std::fs::write(folder.path().join("acl"), "user all\ntopic read plant/#\nuser some\ntopic read plant/a\n").unwrap();
+    scene.listener = format!(
+        "listeners: [{{ url: \"mqtt://{address}\" }}]\nauth: {{ password_file: {files}/users, acl_file: {files}/acl }}"
+    );
+    scene.kill_and_start_broker();
+    let check = |user: &str| {
+        let login = format!("broker: {{ user: {user}, passwordFile: password,");
+        run("--check", &scene.config("", "").replace("broker: {", &login))
+    };
+    until(|| check("all"), |(is_valid, _)| *is_valid);
+    let (is_valid, said) = check("some");
+    assert!(!is_valid && said.contains("the queue stores \"plant/#\", and the user may not read"), "{said}");
 }

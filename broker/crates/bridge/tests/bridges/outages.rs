@@ -114,6 +114,37 @@ fn a_gap_stops_the_bridge_until_a_seek_accepts_it() {
 
 #[test]
 #[ignore = "e2e/test databases"]
+fn a_database_that_is_restored_to_before_the_restore_of_the_broker_gets_a_replay_or_a_gap() {
+    let mut scene = Scene::new("--partitions 1 --keep-seconds 3600");
+    let early = |statements: &str| statements.replace("saved_", "early_");
+    scene.database.ask(TABLE);
+    let _bridge = scene.bridge(COLUMNS);
+    scene.publish_numbers(0..100);
+    scene.back_up_broker();
+    for (numbers, save) in [(100..150, early(SAVE)), (150..200, SAVE.to_owned())] {
+        scene.publish_numbers(numbers.clone());
+        scene.until_numbers(numbers.end);
+        scene.database.ask(&save);
+    }
+    // The offsets from 100 on are used again.
+    scene.restore_broker();
+    scene.publish_numbers(200..400);
+    scene.until_numbers(400);
+    scene.until_drained();
+    scene.database.ask(RESTORE);
+    scene.until_numbers(400);
+
+    scene.until_drained();
+    scene.database.ask(&early(RESTORE));
+    let status = scene.until_state("gap");
+    assert!(status["error"].as_str().unwrap().contains("lacks offsets 150 to 199 of history"), "{status}");
+    assert_eq!(scene.database.ask("SELECT count(*) FROM readings"), "150");
+    scene.ctl("queue seek readings --group sql --to earliest");
+    scene.until_answer("SELECT count(DISTINCT n), max(n) FROM readings", "350|399");
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
 fn a_queue_that_is_declared_anew_is_read_with_its_new_partitions() {
     let scene = Scene::new("--partitions 2");
     scene.database.ask(TABLE);

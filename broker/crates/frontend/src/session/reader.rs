@@ -20,7 +20,10 @@ pub(crate) struct Reader {
     pub packet_id: u16,
     /// The subscription identifier.
     pub identifier: Option<u32>,
+    /// How far its target is, until the shard is told.
     pub resume: Option<Resume>,
+    /// It opens and commits nothing, so a PUBACK only makes room for the next page.
+    pub peeks: bool,
     /// `None` until the catalog has come.
     pub source: Option<ReaderSource>,
     /// `None` until SUBACK.

@@ -114,11 +114,14 @@ impl Core {
         let (now, is_memory_scarce) = (self.now(), self.memory.pressure() > Pressure::None);
         let Some(params) = self.connections.session(key).map(|session| &session.params) else { return };
         let (receive_maximum, packet_bytes_max) = (params.receive_maximum, params.packet_bytes_max);
-        let Some(Reader { topic, number, source: Some(source), pages: Some(pages), has_unsubscribed, .. }) =
+        let Some(Reader { topic, number, source: Some(source), pages: Some(pages), peeks, has_unsubscribed, .. }) =
             self.reader(key)
         else {
             return;
         };
+        while *peeks && pages.next_commit(now).is_some() {
+            pages.committed();
+        }
         let commit = pages.next_commit(now).map(|(span, rejections)| {
             ReaderRequest::Command(source.shard, source.reader.clone(), ReaderCommand::Commit(span, rejections))
         });
@@ -126,7 +129,7 @@ impl Core {
         let pages_max = if is_memory_scarce { 1 } else { receive_maximum };
         let bytes_max = packet_bytes_max.saturating_sub(topic.len() as u32 + PUBLISH_HEADER_BYTES_MAX);
         let from = if *has_unsubscribed { None } else { pages.next_query(pages_max, now) };
-        let query = from.map(|from| PageQuery { reader: source.reader.clone(), from, bytes_max });
+        let query = from.map(|from| PageQuery { reader: source.reader.clone(), from, bytes_max, peeks: *peeks });
         let (query, number) = (query.map(|query| ReaderRequest::Page(source.shard, query)), *number);
         commit.into_iter().chain(query).for_each(|request| self.ask_for_reader(key, number, request));
     }

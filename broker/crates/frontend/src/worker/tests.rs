@@ -14,6 +14,7 @@ mod order;
 mod outages;
 mod persistent;
 mod promises;
+mod readers;
 mod rebalance;
 mod retained;
 mod sessions;

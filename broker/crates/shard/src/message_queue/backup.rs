@@ -11,6 +11,7 @@ use super::metadata::{Origin, append_reason, reason_in};
 use super::partition::Partition;
 use crate::backlog::run::Item;
 use crate::backup::{PartitionRecord, Piece, Record, StoredRecord};
+use crate::limits::PAST_HISTORIES_MAX;
 
 /// The record cannot gain fields, so from cluster version 5 on the recipient of its message has these three.
 #[doc(hidden)]
@@ -40,13 +41,15 @@ impl StoredRecord {
 }
 
 impl Partition {
-    fn record(&self) -> Record {
+    fn record(&self, version: ClusterVersion) -> Record {
+        // A reader's target names its position by a history, whose messages may all have left.
+        let past_max = if version.has_pages() { PAST_HISTORIES_MAX } else { 0 };
         Record::Partition(PartitionRecord {
             queue: self.queue.declaration.name.clone(),
             index: self.id.index,
             first: self.log.first(),
             filters: self.state.filters.clone(),
-            histories: self.histories(),
+            histories: self.histories(past_max),
         })
     }
 
@@ -93,7 +96,7 @@ impl MessageQueues {
                 let record = move |item: Item| {
                     (!has_gaps || partition.is_kept(item.offset)).then(|| partition.record_of(&item, has_gaps))
                 };
-                let records = once(partition.record()).chain(partition.progress_records(has_gaps));
+                let records = once(partition.record(version)).chain(partition.progress_records(has_gaps));
                 once(Piece::of(records.collect())).chain(Piece::of_backlog(
                     &partition.log,
                     self.totals.segments(),

@@ -16,7 +16,7 @@ use mqtt_pages::{Rejection, Resume};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::commit::Committing;
-pub use self::progress::Progress;
+pub use self::progress::{Progress, Surplus};
 pub use self::reading::{NextPage, UnreadPage};
 use super::address::PartitionId;
 use super::catalog::Catalog;
@@ -59,6 +59,15 @@ pub enum Opened {
         /// The partition has the messages from this offset on.
         kept_from: u64,
     },
+    /// The target has lost a part of its [`Surplus`].
+    LostSurplus {
+        /// The history of the lost messages.
+        history: u64,
+        /// The target has the messages of that history below this offset.
+        from: u64,
+        /// It had those below this one.
+        next: u64,
+    },
 }
 
 /// The part of a partition that one page covers, or consecutive ones.
@@ -76,7 +85,7 @@ pub struct Span {
     pub expired: u64,
 }
 
-/// A reader's question for its next page. The leader holds it until there is one.
+/// A reader's question for its next page. The leader holds it until there is one, unless the reader peeks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PageQuery {
     /// The reader.
@@ -85,6 +94,8 @@ pub struct PageQuery {
     pub from: u64,
     /// The largest payload that its client takes.
     pub bytes_max: u32,
+    /// The reader has not opened the group, and commits nothing.
+    pub peeks: bool,
 }
 
 /// The answer to a [`PageQuery`].

@@ -129,15 +129,19 @@ impl Partition {
 
     /// The next message is a new one. If the partition of a backup has ended with a gap, it must not get an id from there.
     pub(super) fn end_restored_ids(&mut self) {
+        if self.state.restored.last().is_some_and(|(below, _)| *below > self.log.end()) {
+            self.note_early_end();
+        }
         self.state.restored.iter_mut().for_each(|(below, _)| *below = self.log.end().min(*below));
     }
 
-    /// Below each of these offsets, the ids of the messages have this history.
-    pub(super) fn histories(&self) -> Vec<(u64, u64)> {
+    /// Below each of these offsets, the ids of the messages have this history. Up to `past_max` of the histories have no message left.
+    pub(super) fn histories(&self, past_max: usize) -> Vec<(u64, u64)> {
         let (restored, recoveries) = (self.state.restored.iter(), self.state.recoveries.iter());
         let changes = restored.map(|(below, _)| *below).chain(recoveries.map(|(from, _)| *from));
-        let ends: BTreeSet<u64> = changes.chain([self.log.end()]).filter(|end| *end > self.log.first()).collect();
-        ends.into_iter().map(|end| (end, self.message_id(end - 1).history)).collect()
+        let ends: BTreeSet<u64> = changes.chain([self.log.end()]).filter(|end| *end > 0).collect();
+        let forgotten = ends.range(..=self.log.first()).count().saturating_sub(past_max);
+        ends.into_iter().skip(forgotten).map(|end| (end, self.message_id(end - 1).history)).collect()
     }
 
     /// Has an empty partition continue one of a backup, whose messages follow.

@@ -6,15 +6,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use mqtt_model::identity::{ConnectionId, NodeIncarnation};
-use mqtt_shard::message_queue::PartitionId;
 use mqtt_shard::message_queue::pages::{NextPage, PageAnswer, PageQuery};
+use mqtt_shard::message_queue::{Membership, PartitionId};
 
 use super::{Handle, Leader};
 use crate::host::frames::ShardFrame;
 
-/// The unanswered queries, by partition and group. A group has one reader, so the catalog bounds their number.
+/// The unanswered queries. A group has one reader, so the catalog bounds their number. The query of a reader that peeks is only here
+/// while its page is read.
 #[derive(Default)]
-pub(super) struct PageQueries(BTreeMap<(PartitionId, Arc<str>), Held>);
+pub(super) struct PageQueries(BTreeMap<Key, Held>);
+
+/// The partition, the group, and the reader if it peeks.
+type Key = (PartitionId, Arc<str>, Option<(NodeIncarnation, Membership)>);
 
 struct Held {
     asked: Asked,
@@ -29,8 +33,9 @@ struct Asked {
 }
 
 impl Asked {
-    fn key(&self) -> (PartitionId, Arc<str>) {
-        (self.query.reader.partition, self.query.reader.group.clone())
+    fn key(&self) -> Key {
+        let PageQuery { reader, peeks, .. } = &self.query;
+        (reader.partition, reader.group.clone(), peeks.then_some((self.node, reader.membership)))
     }
 }
 
@@ -58,7 +63,7 @@ impl Leader {
         self.page_queries.0 = queries;
     }
 
-    /// False if the query is answered.
+    /// False if the query is not held any longer.
     fn begin_answer(&self, held: &mut Held) -> bool {
         match self.read(|state| state.next_page(held.asked.node, &held.asked.query)) {
             NextPage::Never(answer) => {
@@ -73,7 +78,7 @@ impl Leader {
                     leader.with(|leader| leader.end_read(&asked, answer));
                 });
             }
-            NextPage::Ready | NextPage::NotYet => {}
+            NextPage::Ready | NextPage::NotYet => return !held.asked.query.peeks,
         }
         true
     }

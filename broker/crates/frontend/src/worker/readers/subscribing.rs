@@ -7,7 +7,7 @@ use mqtt_model::message::QoS;
 use mqtt_model::protocol::{
     PacketType, Properties, PropertiesBuilder, PropertyId, ReasonCode, SubAck, Subscribe, Version,
 };
-use mqtt_pages::{PARTITIONS_PROPERTY, Partition, Resume, TOPIC_PREFIX};
+use mqtt_pages::{HISTORIES_MAX, PARTITIONS_PROPERTY, PEEK_PROPERTY, Partition, Resume, TOPIC_PREFIX};
 use mqtt_runtime::memory::Pressure;
 use mqtt_shard::Outcome;
 use mqtt_shard::limits::FILTER_BYTES_MAX;
@@ -27,10 +27,10 @@ type Refused = (ReasonCode, String);
 
 impl Core {
     /// Whether a SUBSCRIBE asks for pages, or comes from a reader. Before cluster version 5 a filter that begins with `$pages/` is an
-    /// ordinary one, unless a reader reveals itself by its property.
+    /// ordinary one, unless a reader reveals itself by a property.
     pub(crate) fn concerns_pages(&mut self, key: ConnectionKey, subscribe: &Subscribe<'_>) -> bool {
-        let may_ask = self.cluster_version.has_pages()
-            || user_properties(subscribe.properties, Resume::PROPERTY).next().is_some();
+        let has = |name| user_properties(subscribe.properties, name).next().is_some();
+        let may_ask = self.cluster_version.has_pages() || has(Resume::PROPERTY) || has(PEEK_PROPERTY);
         self.reader(key).is_some()
             || (may_ask && subscribe.filters.iter().any(|(filter, _)| filter.starts_with(TOPIC_PREFIX)))
     }
@@ -82,9 +82,17 @@ impl Core {
             let words = "the filter names no partition; use $pages/QUEUE/GROUP/INDEX";
             return Err((ReasonCode::TOPIC_FILTER_INVALID, words.to_owned()));
         }
-        let wrong_resume = || unfit("the user property \"resume\" must be \"empty\" or SOUGHT_AT_MS-NEXT");
+        let wrong_resume = || {
+            let form = format!("SOUGHT_AT_MS and up to {HISTORIES_MAX} of HISTORY-NEXT, separated by spaces");
+            unfit(&format!("the user property \"resume\" must be \"empty\", or {form}"))
+        };
         let resume = user_properties(subscribe.properties, Resume::PROPERTY).next();
         let resume = resume.map(|value| Resume::parse(value).ok_or_else(wrong_resume)).transpose()?;
+        let peeks = match user_properties(subscribe.properties, PEEK_PROPERTY).next() {
+            None => false,
+            Some("true") if resume.is_none() => true,
+            Some(_) => return Err(unfit("the user property \"peek\" must be \"true\", and come without \"resume\"")),
+        };
         if self.readers.len() >= READERS_MAX.div_ceil(self.peers.workers()) {
             self.connections.counters.refused_subscriptions_max += 1;
             let words =
@@ -97,17 +105,19 @@ impl Core {
             packet_id: subscribe.packet_id,
             identifier: subscribe.properties.int(PropertyId::SubscriptionIdentifier),
             resume,
+            peeks,
             source: None,
             pages: None,
             has_unsubscribed: false,
         })
     }
 
-    /// The catalog has come: asks the shard to open the group, if there is one and the client may read it.
+    /// The catalog has come: asks the shard to open the group, if there is one and the client may read it. A reader that peeks
+    /// needs no shard for its SUBACK.
     pub(super) fn open_group(&mut self, key: ConnectionKey, catalog: &Catalog, shards: u16) {
         let worker = self.index;
         let Some(reader) = self.reader(key) else { return };
-        let (number, resume) = (reader.number, reader.resume);
+        let (number, resume, peeks) = (reader.number, reader.resume.take(), reader.peeks);
         let source = match find(catalog, shards, &reader.topic, Membership { worker, number }) {
             Ok(source) => source,
             Err(words) => return self.refuse_reader(key, (ReasonCode::TOPIC_FILTER_INVALID, words)),
@@ -122,7 +132,11 @@ impl Core {
         }
         let request = ReaderRequest::Command(source.shard, source.reader.clone(), ReaderCommand::Open(resume));
         self.reader(key).into_iter().zip([source]).for_each(|(reader, source)| reader.source = Some(source));
-        self.ask_for_reader(key, number, request);
+        match peeks {
+            // No page begins below the group's position.
+            true => self.group_opened(key, &Outcome::Reading(Opened::At(0))),
+            false => self.ask_for_reader(key, number, request),
+        }
     }
 
     /// The shard has answered.
@@ -147,6 +161,15 @@ impl Core {
                      passed and the queue no longer has in full; `mqtt-broker ctl queue seek` accepts the gap, and the queue's \
                      `keep` prevents the next",
                     kept_from - 1
+                ),
+            ),
+            Outcome::Reading(Opened::LostSurplus { history, from, next }) => (
+                ReasonCode::IMPLEMENTATION_SPECIFIC_ERROR,
+                format!(
+                    "the target lacks offsets {from} to {} of history {history:016x} of partition {index} of queue {queue:?}, which \
+                     only the target had since the broker was restored or the queue was declared anew; restore a later state of the \
+                     target, or accept the gap with `mqtt-broker ctl queue seek` for group {group:?}",
+                    next - 1
                 ),
             ),
             // The shard may not have the catalog yet, or another reader has come at the same time.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use mqtt_model::identity::NodeIncarnation;
 use mqtt_pages::Resume;
 
-use super::{Opened, Progress, Reader, ReaderCommand};
+use super::{Opened, Progress, Reader, ReaderCommand, Surplus};
 use crate::command::{Effect, Outcome, Refusal};
 use crate::message_queue::group::Group;
 use crate::message_queue::members::MemberKey;
@@ -25,8 +25,8 @@ impl Shard {
     ) -> Option<Outcome> {
         match command {
             _ if !self.version.has_pages() => Some(Outcome::Refused(Refusal::Unavailable)),
-            ReaderCommand::Open(resume) => {
-                self.open_group((requester.0, reader.membership), &reader, resume, effects);
+            ReaderCommand::Open(ref resume) => {
+                self.open_group((requester.0, reader.membership), &reader, resume.as_ref(), effects);
                 Some(self.reader_outcome(requester.0, &reader, &command))
             }
             ReaderCommand::Commit(span, rejections) => self.begin_commit(requester, reader, span, rejections, effects),
@@ -39,7 +39,7 @@ impl Shard {
         match (command, group.check_reader((node, reader.membership))) {
             (ReaderCommand::Open(_), Ok(())) => Outcome::Reading(Opened::At(group.state.next)),
             (ReaderCommand::Open(resume), Err(fenced)) => {
-                partition.plan_opening(group, *resume).map_or_else(Outcome::Reading, |_| fenced)
+                partition.plan_opening(group, resume.as_ref()).map_or_else(Outcome::Reading, |_| fenced)
             }
             (ReaderCommand::Commit(..), Err(fenced)) => fenced,
             (ReaderCommand::Commit(span, _), Ok(())) if span.next <= group.progress.committed => Outcome::Done,
@@ -51,7 +51,7 @@ impl Shard {
         &mut self,
         key: MemberKey,
         reader: &Reader,
-        resume: Option<Resume>,
+        resume: Option<&Resume>,
         effects: &mut Vec<Effect>,
     ) -> Option<()> {
         let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
@@ -59,6 +59,7 @@ impl Shard {
         self.work += partition.log.work();
         // Going back must not bring finished messages back.
         partition.discard_finished(totals);
+        partition.end_restored_ids();
         let (position, progress) = partition.plan_opening(partition.groups.get(&reader.group)?, resume).ok()?;
         let group = partition.groups.get_mut(&reader.group)?;
         group.seek(position, totals);
@@ -88,7 +89,7 @@ impl Group {
 
 impl Partition {
     /// The position and the progress of a group once a reader with this target has opened it, or the refusal.
-    fn plan_opening(&self, group: &Group, resume: Option<Resume>) -> Result<(u64, Progress), Opened> {
+    fn plan_opening(&self, group: &Group, resume: Option<&Resume>) -> Result<(u64, Progress), Opened> {
         if group.has_seats() {
             return Err(Opened::HasMembers);
         }
@@ -96,10 +97,9 @@ impl Partition {
         // A group that has no commits, such as one that was declared again, counts as committed up to its position. So a target that
         // is behind it is never skipped.
         let known = if group.progress.is_paged { group.progress } else { self.progress_at(position, sought_at_ms) };
-        let wanted = match resume {
-            None => known.committed,
-            Some(Resume::After { sought_at_ms: seen_ms, next }) if seen_ms >= sought_at_ms => next,
-            Some(Resume::After { .. } | Resume::Empty) => known.began,
+        let (wanted, surplus) = match resume {
+            Some(resume) => self.compare_target(known, resume)?,
+            None => (known.committed, known.surplus),
         };
         if wanted < known.kept_from {
             return Err(Opened::Gap { from: wanted, kept_from: known.kept_from });
@@ -107,10 +107,32 @@ impl Partition {
         if wanted < known.committed {
             position = position.min(wanted.max(self.log.first()));
         }
-        // A restored partition may end before its last commit.
         let committed = known.committed.min(wanted).min(position);
         let (began, kept_from) = (known.began.min(committed), known.kept_from.min(committed));
-        Ok((position, Progress { began, committed, kept_from, ..known }))
+        Ok((position, Progress { began, committed, kept_from, surplus, ..known }))
+    }
+
+    /// The first offset that a target lacks, and its surplus. It fails if the target has lost its known surplus.
+    ///
+    /// Offsets are only compared within one history, up to where the partition has left it.
+    fn compare_target(&self, known: Progress, resume: &Resume) -> Result<(u64, Option<Surplus>), Opened> {
+        let (histories, has_seen_seek) = match resume {
+            Resume::Empty => (&[][..], false),
+            Resume::After { sought_at_ms, histories } => (&histories[..], *sought_at_ms >= known.sought_at_ms),
+        };
+        let (current, own) = (if has_seen_seek { histories } else { &[] }, self.histories(usize::MAX));
+        let end_of = |wanted: u64| own.iter().rfind(|(_, history)| *history == wanted).map(|(end, _)| *end);
+        let shared = current.iter().filter_map(|(history, next)| Some(end_of(*history)?.min(*next)));
+        let wanted = shared.max().unwrap_or(known.began);
+        // A target that is further may have forgotten that history.
+        if let Some(Surplus { history, next, .. }) = known.surplus.filter(|surplus| wanted <= surplus.before) {
+            let from = histories.iter().find(|(its, _)| *its == history).map_or(0, |(_, next)| *next);
+            if from < next {
+                return Err(Opened::LostSurplus { history, from, next });
+            }
+        }
+        let latest = current.iter().rfind(|(history, next)| *next > end_of(*history).unwrap_or(0));
+        Ok((wanted, latest.map(|&(history, next)| Surplus { history, next, before: wanted }).or(known.surplus)))
     }
 
     /// Sets the progress of a group. The routes tell workers whether it takes members.

@@ -21,6 +21,19 @@ pub struct Progress {
     pub kept_from: u64,
     /// The time of the last seek or purge; 0 for none. Each is greater than the one before.
     pub sought_at_ms: u64,
+    /// The latest messages that only the target has. A seek forgets them.
+    pub surplus: Option<Surplus>,
+}
+
+/// Messages that a target has and its partition has not, since the broker was restored or the queue was declared anew.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Surplus {
+    /// The history of the last of them.
+    pub history: u64,
+    /// The offset after that message.
+    pub next: u64,
+    /// The target has got them before any of the partition's messages from this offset on.
+    pub before: u64,
 }
 
 impl Partition {
@@ -29,7 +42,7 @@ impl Partition {
         let (first, older) = (self.log.first(), self.held().items - self.held_from(offset).items);
         // Why an older message has left is not known.
         let kept_from = if first + older as u64 == offset { first } else { offset };
-        Progress { is_paged: true, began: offset, committed: offset, kept_from, sought_at_ms }
+        Progress { is_paged: true, began: offset, committed: offset, kept_from, sought_at_ms, surplus: None }
     }
 
     /// An administrator has set the position of one group, or of all. Their readers have to open them again.
@@ -46,6 +59,20 @@ impl Partition {
     pub(in crate::message_queue) fn note_removal(&mut self, below: u64) {
         for Group { progress, .. } in self.groups.values_mut() {
             progress.kept_from = progress.kept_from.max(below.min(progress.committed));
+        }
+    }
+
+    /// A restored partition ends with its last message, and so before the commits of finished ones. Its new messages reuse those offsets.
+    pub(in crate::message_queue) fn note_early_end(&mut self) {
+        let (end, Partition { groups, state, queue, id, .. }) = (self.log.end(), self);
+        for Group { progress, .. } in groups.values_mut() {
+            let Progress { began, committed, kept_from: next, surplus, .. } = *progress;
+            if next > end.max(began) && surplus.is_none_or(|known| known.before < next) {
+                let history = state.message_id(queue, *id, next - 1).history;
+                progress.surplus = Some(Surplus { history, next, before: end });
+            }
+            (progress.began, progress.committed, progress.kept_from) =
+                (began.min(end), committed.min(end), next.min(end));
         }
     }
 

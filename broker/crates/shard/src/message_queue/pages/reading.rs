@@ -19,8 +19,8 @@ use crate::message_queue::dispatch::delivered_topic;
 use crate::message_queue::metadata::Origin;
 use crate::state_machine::Shard;
 
-/// The most bytes of a page besides its entries: the format, four numbers and the count.
-const HEADER_BYTES_MAX: usize = 1 + 4 * 10 + 3;
+/// The most bytes of a page besides its entries: the format, five numbers and the count.
+const HEADER_BYTES_MAX: usize = 1 + 5 * 10 + 3;
 
 /// What a leader has for a [`PageQuery`].
 pub enum NextPage {
@@ -40,7 +40,7 @@ pub struct UnreadPage {
     places: Vec<MessageId>,
     /// The place of the last message of the run or tail, or else of the partition.
     last: MessageId,
-    /// The page without its entries and its `next`.
+    /// The page without its entries, its `next` and its `history`.
     header: Page<'static>,
     query: PageQuery,
     is_dead_letter: bool,
@@ -50,14 +50,14 @@ pub struct UnreadPage {
 impl Shard {
     /// Whether there is a page for a reader on this node.
     #[doc(hidden)]
-    pub fn next_page(&self, node: NodeIncarnation, PageQuery { reader, from, .. }: &PageQuery) -> NextPage {
+    pub fn next_page(&self, node: NodeIncarnation, PageQuery { reader, from, peeks, .. }: &PageQuery) -> NextPage {
         let Some((partition, group)) = self.message_queues.group_of(reader) else {
             return NextPage::Never(PageAnswer::Reset);
         };
-        match group.check_reader((node, reader.membership)) {
+        match if *peeks { Ok(()) } else { group.check_reader((node, reader.membership)) } {
             Err(Outcome::Stale) => NextPage::Never(PageAnswer::Superseded),
             Err(_) => NextPage::Never(PageAnswer::Reset),
-            Ok(()) if group.state.next.max(*from) < partition.log.end() => NextPage::Ready,
+            Ok(()) if group.finished_to().max(*from) < partition.log.end() => NextPage::Ready,
             Ok(()) => NextPage::NotYet,
         }
     }
@@ -66,14 +66,15 @@ impl Shard {
     #[doc(hidden)]
     pub fn read_page(&self, query: PageQuery, now_ms: u64) -> Option<UnreadPage> {
         let (partition, group) = self.message_queues.group_of(&query.reader)?;
-        let (from, end) = (group.state.next.max(query.from), partition.log.end());
+        let (from, end) = (group.finished_to().max(query.from), partition.log.end());
         let (run, tail) = match partition.log.part_from(Start::Offset(from)) {
             Part::Run(run) => (Some((run.clone(), self.message_queues.totals.segments().read_of(run)?)), Vec::new()),
             Part::Tail(tail) => (None, tail),
         };
         let next = run.as_ref().map(|(run, _)| run.span().end).or(tail.last().map(|last| last.offset + 1));
         let offsets = run.iter().flat_map(|(run, _)| run.offsets()).chain(tail.iter().map(|item| item.offset));
-        let wanted = offsets.filter(|offset| *offset >= from && !partition.sweep.removed.contains(*offset));
+        // Members finish messages in any order, and a reader may peek at their group.
+        let wanted = offsets.filter(|at| *at >= from && group.needs(*at) && !partition.sweep.removed.contains(*at));
         let (sought_at_ms, committed) = (group.progress.sought_at_ms, group.progress.committed);
         Some(UnreadPage {
             places: wanted.map(|offset| partition.message_id(offset)).collect(),
@@ -124,7 +125,7 @@ impl UnreadPage {
             entries.push(entry);
         }
         let (next, count) = (last.offset + 1, entries.len() as u64);
-        let payload = Page { next, entries, ..self.header }.encode();
+        let payload = Page { next, history: last.history, entries, ..self.header }.encode();
         if payload.len() > bytes_max {
             return Some(PageAnswer::TooLarge(payload.len() as u64));
         }

@@ -1,6 +1,8 @@
 //! Groups that are read in pages.
 
-use mqtt_pages::{Page, Rejection, Resume};
+mod restores;
+
+use mqtt_pages::{Entry, Page, Rejection, Resume};
 
 use super::version_5::{REFUSED, expiring, with_dead_letters};
 use super::*;
@@ -18,8 +20,13 @@ fn keeping(keep_seconds: Option<u64>) -> Queues {
     Queues::of(&[Declaration { keep_seconds, ..jobs(&[group("a")]) }]).upgraded()
 }
 
+fn having(sought_at_ms: u64, histories: &[(u64, u64)]) -> Option<Resume> {
+    Some(Resume::After { sought_at_ms, histories: histories.to_vec() })
+}
+
+/// A target in the queue's first history.
 fn after(next: u64) -> Option<Resume> {
-    Some(Resume::After { sought_at_ms: 0, next })
+    having(0, &[(7, next)])
 }
 
 fn at(offset: u64) -> Outcome {
@@ -48,7 +55,11 @@ impl Queues {
     }
 
     fn ask(&self, reader: u64, from: u64, bytes_max: u32) -> Option<PageAnswer> {
-        let (query, leader) = (PageQuery { reader: self.reader(reader), from, bytes_max }, &self.replicas.leader);
+        self.answer(PageQuery { reader: self.reader(reader), from, bytes_max, peeks: false })
+    }
+
+    fn answer(&self, query: PageQuery) -> Option<PageAnswer> {
+        let leader = &self.replicas.leader;
         let page = match leader.next_page(NODE_A, &query) {
             NextPage::NotYet => return None,
             NextPage::Never(answer) => return Some(answer),
@@ -60,8 +71,8 @@ impl Queues {
 
     fn page(&self, reader: u64, from: u64) -> Option<Read> {
         let PageAnswer::Page(span, payload) = self.ask(reader, from, u32::MAX)? else { panic!("it was fenced") };
-        let Page { entries, sought_at_ms, next, .. } = Page::decode(&payload).unwrap();
-        assert_eq!((next, entries.len() as u64), (span.next, span.entries));
+        let Page { entries, sought_at_ms, next, history, .. } = Page::decode(&payload).unwrap();
+        assert_eq!((next, history, entries.len() as u64), (span.next, span.history, span.entries));
         assert!(entries.len() <= limits::PAGE_ENTRIES_MAX && payload.len() <= limits::PAGE_BYTES_MAX);
         Some(Read { span, numbers: entries.iter().map(|entry| number_of(entry.payload)).collect(), sought_at_ms })
     }
@@ -183,7 +194,7 @@ fn a_newer_reader_and_a_seek_fence_the_pages_in_flight() {
             (queues.commit(2, span, Vec::new()), queues.ask(2, 5, 99)),
             (Outcome::NotFound, Some(PageAnswer::Reset))
         );
-        assert_eq!(queues.open(2, Some(Resume::After { sought_at_ms: sought_at_ms - 1, next: 5 })), at(2));
+        assert_eq!(queues.open(2, having(sought_at_ms - 1, &[(7, 5)])), at(2));
         assert_eq!(queues.page(2, 2).unwrap().sought_at_ms, sought_at_ms);
         assert_eq!(queues.read_all(2, 2), [2, 3, 4]);
     }
@@ -199,7 +210,7 @@ fn a_target_that_has_lost_messages_gets_them_again_while_they_are_kept() {
     queues.open(1, None);
     queues.read_all(1, 0);
     assert_eq!(
-        [after(12), None, after(4), after(9)].map(|resume| queues.open(1, resume)),
+        [after(10), None, after(4), after(9)].map(|resume| queues.open(1, resume)),
         [at(10), at(10), at(4), at(4)]
     );
     assert_eq!(queues.open(1, Some(Resume::Empty)), at(0));
@@ -216,20 +227,24 @@ fn a_target_that_has_lost_messages_gets_them_again_while_they_are_kept() {
 }
 
 #[test]
-fn finished_messages_behind_an_unfinished_one_are_a_gap_also_after_a_restore() {
-    let mut queues = Queues::of(&[jobs(&[group("a"), group("b")])]).upgraded();
-    queues.publish(0..10, 1);
-    queues.join(1, "$share/b/#", 10);
+fn a_reader_that_peeks_gets_what_is_unfinished_beside_members_and_beside_the_reader() {
+    let mut queues = keeping(Some(60));
+    let peek = |queues: &Queues| {
+        let query = PageQuery { reader: queues.reader(9), from: 0, bytes_max: u32::MAX, peeks: true };
+        let PageAnswer::Page(_, payload) = queues.answer(query)? else { panic!("it was fenced") };
+        Some(Vec::from_iter(Page::decode(&payload).unwrap().entries.iter().map(|entry| number_of(entry.payload))))
+    };
+    queues.publish(0..4, 1);
+    queues.join(1, "$share/a/#", 4);
     let got = queues.leases();
-    queues.settle(&got[1..], Verdict::Done);
-    queues.open(2, None);
-    queues.read_all(2, 0);
-    let mut restored = queues.restored(0);
-    assert_eq!([queues.open(3, after(5)), restored.open(2, after(5))], [gap(5, 10), gap(5, 10)]);
-    // The restored partition ends with its only message, so offsets repeat.
-    assert_eq!(restored.open(2, after(10)), at(1));
-    restored.publish(10..12, 1);
-    assert_eq!((restored.open(2, after(3)), restored.read_all(2, 1)), (at(1), vec![10, 11]));
+    queues.settle(&got[..1], Verdict::Done);
+    queues.settle(&got[2..3], Verdict::Done);
+    assert_eq!(peek(&queues), Some(vec![1, 3]));
+    queues.settle(&got, Verdict::Done);
+    queues.member(1, MemberCommand::Leave);
+    queues.publish(4..6, 1);
+    assert_eq!((queues.open(2, None), peek(&queues)), (at(4), Some(vec![4, 5])));
+    assert_eq!((queues.read_all(2, 4), peek(&queues)), (vec![4, 5], None));
 }
 
 #[test]
@@ -253,7 +268,7 @@ fn a_restore_is_no_seek_and_keeps_the_progress() {
     queues.open(1, None);
     queues.read_all(1, 2);
     let mut queues = queues.restored(100);
-    assert_eq!(queues.open(1, Some(Resume::After { sought_at_ms: 900, next: 6 })), at(6));
+    assert_eq!(queues.open(1, having(900, &[(7, 6)])), at(6));
     assert_eq!((queues.page(1, 6).unwrap().sought_at_ms, queues.open(1, Some(Resume::Empty))), (900, at(2)));
     queues.change("jobs", Change::Seek("a".into(), Start::Offset(0)));
     queues.open(1, None);

@@ -64,6 +64,11 @@ impl Queues {
 
     /// Another cluster, at this time, with a backup of this one.
     pub(super) fn restored(&self, now_ms: u64) -> Queues {
+        self.restored_as(now_ms, 100)
+    }
+
+    /// The same, with new histories that are greater by `step`.
+    pub(super) fn restored_as(&self, now_ms: u64, step: u64) -> Queues {
         let mut records = Vec::new();
         for piece in self.replicas.leader.export(&self.catalog) {
             let parts = piece.needs().map(|read| read.in_memory().unwrap()).unwrap_or_default();
@@ -73,7 +78,7 @@ impl Queues {
         let mut other = Queues::of(&[]).upgraded();
         other.replicas.now_ms = now_ms;
         for queue in self.catalog.queues.values() {
-            other.catalog.declare(queue.declaration.clone(), queue.history + 100, 0).unwrap();
+            other.catalog.declare(queue.declaration.clone(), queue.history + step, 0).unwrap();
             other.declare(queue.declaration.clone());
         }
         for (first, records) in (0..).step_by(500).zip(records.chunks(500)) {
