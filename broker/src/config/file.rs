@@ -225,8 +225,8 @@ pub struct ListenerTls {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Auth {
-    /// Password file: one `USER:HASH` per line, written by `mqtt-broker passwd`. Mosquitto's `$6$` and `$7$` hashes are read. The
-    /// files in a folder are read as one, in the order of their names.
+    /// Password file: one `USER:HASH` per line, written by `mqtt-broker passwd`. Mosquitto's `$6$` and `$7$` hashes are read, and so
+    /// are bcrypt and EMQX's hashes. The files in a folder are read as one, in the order of their names.
     /// Default: none; no client has a password.
     /// Reload: yes.
     pub password_file: Option<PathBuf>,

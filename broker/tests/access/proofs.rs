@@ -108,3 +108,17 @@ fn a_verified_password_outlasts_a_kill_a_roll_and_a_reload_but_not_its_change() 
     assert_eq!(second.metric(HASHES), 1, "of the refusal");
     assert!(!second.accepts(0, "secret") && !second.accepts(1, "secret") && !second.accepts(2, "new"));
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn bcrypt_is_computed_once_and_a_salted_digest_needs_no_proof() {
+    let (folder, address) = (tempfile::tempdir().unwrap(), mqtt_test_support::broker::free_address());
+    let users = "device-0:$2a$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW\n\
+                 device-1:$sha256$suffix$c2FsdA==$+E+iFJ27Yu1ODPH1UNKUmzOmUT06dwfghQJRHHnMsO4=\n";
+    fs::write(folder.path().join("users"), users).unwrap();
+    let config = format!("auth: {{ password_file: FOLDER/users }}\nlisteners: [{{ url: \"mqtt://{address}\" }}]");
+    let node = Node { broker: Broker::start(folder, &config), address, config };
+    assert!([0, 1, 0, 1].into_iter().all(|device| node.accepts(device, "secret")));
+    assert_eq!((node.metric(HASHES), node.metric(PROOFS)), (1, 1));
+    assert!(!node.accepts(0, "wrong") && !node.accepts(1, "wrong"));
+}

@@ -130,6 +130,12 @@ pub const CHECKED_REMEMBERED: Duration = Duration::from_secs(600);
 pub const CHECKED_REMEMBERED_MAX: usize = 65_536;
 /// Iterations of PBKDF2 up to which a worker checks a password itself. Generated passwords have so many.
 pub(crate) const FAST_ITERATIONS_MAX: NonZeroU32 = NonZeroU32::new(101).unwrap();
+/// Cost of a bcrypt hash; each step doubles the time of a check. With more, the password file is refused.
+pub(crate) const BCRYPT_COST_MAX: u32 = 14;
+/// Iterations of a `$pbkdf2-…$` hash; same policy.
+pub(crate) const IMPORTED_ITERATIONS_MAX: NonZeroU32 = NonZeroU32::new(1_000_000).unwrap();
+/// Bytes of the salt of such a hash, or of a `$sha…$` one; same policy.
+pub(crate) const IMPORTED_SALT_BYTES_MAX: usize = 256;
 /// Proofs of verified passwords that are looked at for one answer to another node; the next page has the rest.
 pub(crate) const PROOFS_PAGE_MAX: usize = 2048;
 /// Their bytes, not counting the last one.

@@ -1,5 +1,7 @@
 //! The password file, with one `USER:HASH` per line. The hash is an argon2id PHC string, one of Mosquitto's formats
-//! (`$6$`, `$7$`), or a SCRAM-SHA-256 verifier; a user may have one password hash and one SCRAM verifier.
+//! (`$6$`, `$7$`), one of `imported`, or a SCRAM-SHA-256 verifier; a user may have one password hash and one SCRAM verifier.
+
+mod imported;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
@@ -11,6 +13,7 @@ use aws_lc_rs::{constant_time, digest, pbkdf2, rand};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 
+use self::imported::{ImportedHash, Scheme};
 use super::lines::{Warning, entries, lines};
 use super::scram::{ScramDecoys, ScramVerifier};
 use super::server::{LoginServer, Question};
@@ -111,6 +114,7 @@ enum Cost {
     Sha512,
     Pbkdf2(NonZeroU32),
     Scram(NonZeroU32),
+    Imported(Scheme),
 }
 
 /// The hash of a password. Most kinds are slow by design, and never checked on a worker.
@@ -136,6 +140,9 @@ pub enum Verifier {
     },
     /// The SCRAM verifier of a user without a password hash.
     Scram(ScramVerifier),
+    /// bcrypt, or a hash of EMQX.
+    #[doc(hidden)]
+    Imported(ImportedHash),
 }
 
 impl std::fmt::Debug for Verifier {
@@ -273,6 +280,7 @@ impl Cost {
             Cost::Sha512 => Verifier::Sha512 { salt, hash },
             Cost::Pbkdf2(iterations) => Verifier::Pbkdf2 { iterations: *iterations, salt, hash },
             Cost::Scram(iterations) => Verifier::Scram(ScramVerifier::of_nobody(*iterations, salt)),
+            Cost::Imported(scheme) => Verifier::Imported(ImportedHash::of_nobody(*scheme)),
         })
     }
 }
@@ -287,7 +295,7 @@ impl Verifier {
         let iterations = match kind {
             "6" => None,
             "7" => Some(parts.next()?.parse().ok()?),
-            _ => return None,
+            _ => return ImportedHash::parse(proof).map(Verifier::Imported),
         };
         let (salt, hash) = (STANDARD.decode(parts.next()?).ok()?, STANDARD.decode(parts.next()?).ok()?);
         if parts.next().is_some() || hash.len() != digest::SHA512_OUTPUT_LEN {
@@ -306,6 +314,7 @@ impl Verifier {
             Verifier::Sha512 { .. } => Cost::Sha512,
             Verifier::Pbkdf2 { iterations, .. } => Cost::Pbkdf2(*iterations),
             Verifier::Scram(scram) => Cost::Scram(scram.iterations()),
+            Verifier::Imported(imported) => Cost::Imported(imported.scheme()),
         }
     }
 
@@ -315,6 +324,7 @@ impl Verifier {
             Verifier::Sha512 { .. } => true,
             Verifier::Pbkdf2 { iterations, .. } => *iterations <= FAST_ITERATIONS_MAX,
             Verifier::Argon2(_) | Verifier::Scram(_) => false,
+            Verifier::Imported(imported) => imported.is_fast(),
         }
     }
 
@@ -325,6 +335,7 @@ impl Verifier {
             Verifier::Sha512 { salt, hash } => [&salt[..], hash].concat(),
             Verifier::Pbkdf2 { iterations, salt, hash } => [&iterations.get().to_be_bytes()[..], salt, hash].concat(),
             Verifier::Scram(scram) => scram.to_string().into_bytes(),
+            Verifier::Imported(imported) => imported.fingerprint(),
         }
     }
 
@@ -340,6 +351,7 @@ impl Verifier {
                 pbkdf2::verify(pbkdf2::PBKDF2_HMAC_SHA512, *iterations, salt, password, hash).is_ok()
             }
             Verifier::Scram(scram) => scram.is_of(password),
+            Verifier::Imported(imported) => imported.is_of(password),
         }
     }
 }
@@ -380,7 +392,14 @@ fn split_entry(line: &str) -> Option<(&str, &str)> {
 fn why_unreadable(hash: &str) -> &'static str {
     match hash.split('$').collect::<Vec<_>>()[..] {
         ["PBKDF2", _, ..] => "the hash is mosquitto-go-auth's PBKDF2, which is not supported",
-        ["", "2" | "2a" | "2b" | "2x" | "2y", ..] => "the hash is bcrypt, which is not supported",
+        ["", "2" | "2x", ..] => "the hash is bcrypt of the faulty versions $2$ and $2x$, which are not supported",
+        ["", "2a" | "2b" | "2y", ..] => "the bcrypt hash is damaged or cut short, or its cost is not from 4 to 14",
+        ["", "sha1" | "sha256" | "sha384" | "sha512", ..] => {
+            "the hash is damaged or cut short, or its salt has more than 256 bytes"
+        }
+        ["", kind, ..] if kind.starts_with("pbkdf2-") => {
+            "the PBKDF2 hash is damaged, or does not have 16 to 64 bytes and 1 to 1000000 iterations"
+        }
         ["", "argon2i" | "argon2d", ..] => "the hash is argon2i or argon2d, and only argon2id is supported",
         // 64 bytes are 86 characters in the encoding of crypt(3), and 88 in Mosquitto's.
         ["", "6", .., hash] if hash.len() == 86 => {

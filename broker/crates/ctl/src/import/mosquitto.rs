@@ -30,6 +30,7 @@ const USERS_MAX: usize = 10_000;
 const NAME_BYTES_MAX: usize = 128;
 const HASH_BYTES_MAX: usize = 256;
 const ROUNDS_MAX: u32 = 250_000;
+const BCRYPT_COST_MAX: u32 = 12;
 /// Memory in KiB, passes and lanes of argon2id.
 const ARGON2_COSTS_MAX: [(&str, u32); 3] = [("m=", 65_536), ("t=", 10), ("p=", 16)];
 
@@ -162,8 +163,9 @@ fn is_affordable(hash: &str) -> bool {
     let is_within = |number: &str, max: u32| number.parse::<u32>().is_ok_and(|number| number <= max);
     hash.len() <= HASH_BYTES_MAX
         && match hash.split('$').collect::<Vec<_>>()[..] {
-            ["", "6", ..] => true,
-            ["", "7", rounds, ..] => is_within(rounds, ROUNDS_MAX),
+            ["", "6", ..] | ["", _, "prefix" | "suffix", _, _] => true,
+            ["", kind, rounds, ..] if kind == "7" || kind.starts_with("pbkdf2-") => is_within(rounds, ROUNDS_MAX),
+            ["", "2a" | "2b" | "2y", cost, _] => is_within(cost, BCRYPT_COST_MAX),
             ["", "argon2id", "v=19", costs, _, _] => {
                 let mut costs = costs.split(',');
                 let is_next = |(key, max): (&str, u32)| {
