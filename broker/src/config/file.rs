@@ -350,6 +350,11 @@ pub struct LoginServer {
     /// Range: 1 to 31536000.
     /// Reload: yes.
     pub known_seconds: Option<u64>,
+    /// The form of requests and answers: `native`, or `emqx` for a server that was written for EMQX 5 or later.
+    /// Default: `native`.
+    /// Reload: yes.
+    #[doc(hidden)]
+    pub format: Option<String>,
 }
 
 /// The section `log`.

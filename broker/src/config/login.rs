@@ -121,7 +121,15 @@ pub(super) fn server(file: file::LoginServer) -> Result<LoginServerSettings, Con
             ));
         }
     };
+    let is_for_emqx = match file.format.as_deref() {
+        None | Some("native") => false,
+        Some("emqx") => true,
+        Some(other) => {
+            return Err(ConfigError::value("auth.http.format", format!("{other:?}"), "choose native or emqx"));
+        }
+    };
     Ok(LoginServerSettings {
+        is_for_emqx,
         url: web_address("auth.http.url", file.url)?,
         ca_file: file.ca_file,
         token_file: file.token_file,

@@ -181,3 +181,43 @@ fn zero_values_in_an_answer_leave_each_client_its_user_and_its_session() {
     login(address, "nameless", "", "right").refused(0x86, 4);
     ann.nothing();
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_server_for_emqx_gets_its_request_and_its_answers_are_obeyed() {
+    let (server, _broker, address) = start("cache_seconds: 0, format: emqx", "");
+    let attempt = |status, body: &str| {
+        server.answers(status, body);
+        login(address, "door", "ann", "right")
+    };
+    let acl = json!([
+        { "permission": "allow", "action": "all", "topic": "home/${clientid}/#" },
+        { "permission": "deny", "action": "all", "topic": "#" },
+    ]);
+    let mut ann = attempt(200, &json!({ "result": "allow", "is_superuser": false, "acl": acl }).to_string());
+    ann.accepted();
+    let expected = json!({ "username": "ann", "password": "right", "clientid": "door", "peerhost": "127.0.0.1" });
+    assert_eq!(*server.last.lock().unwrap(), expected);
+    assert_eq!((ann.subscribe("home/door/none", 0), ann.subscribe("home/window", 0)), (0, 0x87));
+    for (id, topic, is_allowed) in [(1, "home/door/lock", true), (2, "home/window", false)] {
+        ann.send(&publish(V5, 0x32, topic, id, &[], "x"));
+        assert_eq!(ann.answered(PUBACK, id) < 0x80, is_allowed, "{topic}");
+    }
+    for (status, body, reason) in [(204, "", 0x87), (200, r#"{"result":"allow","is_superuser":true}"#, 0)] {
+        let mut ann = attempt(status, body);
+        ann.accepted();
+        assert_eq!(ann.subscribe("#", 0), reason, "{status}");
+    }
+    let answers = [(503, ""), (200, r#"{"result":"deny"}"#), (503, ""), (200, r#"{"result":"ignore"}"#), (200, ALLOW)];
+    assert_eq!(answers.map(|(status, body)| attempt(status, body).next().body[1]), [0, 0x86, 0x88, 0x86, 0x88]);
+
+    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap().as_secs();
+    let expiring = |at: u64| attempt(200, &json!({ "result": "allow", "expire_at": at }).to_string()).next().body[1];
+    assert_eq!([expiring(now + 3600), expiring(now - 1)], [0, 0x86]);
+
+    server.answers(204, "");
+    let mut binary = Client::dial(address, V5);
+    let (user, password) = (Some(b"ann".to_vec()), Some(vec![0xff]));
+    binary.send(&Connect { user, password, ..Connect::clean(V5, "door") }.bytes());
+    binary.refused(0x86, 4);
+}

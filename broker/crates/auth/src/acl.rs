@@ -16,6 +16,7 @@
 //! rule are denied, and a `deny` rule takes precedence over all others, with the one exception that [`AclMode`] describes.
 
 mod file;
+mod ordered;
 mod rule;
 
 use std::collections::BTreeMap;
@@ -24,7 +25,9 @@ use mqtt_model::protocol::parse_filter;
 use mqtt_runtime::rate::UserLimits;
 use serde::Deserialize;
 
-use self::rule::{Access, Rule};
+pub(crate) use self::ordered::{Effect, OrderedRules};
+pub(crate) use self::rule::Access;
+use self::rule::Rule;
 use super::lines::Warning;
 
 /// An error in an access control list.
@@ -51,13 +54,20 @@ pub struct Client<'a> {
 /// The rules in a signed token, or in the answer of a login server. They are valid beside those of the access control list, as
 /// `pattern` lines are.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Granted(Vec<Rule>);
+pub struct Granted {
+    rules: Vec<Rule>,
+    ordered: OrderedRules,
+}
 
 impl Granted {
     /// Parses rules such as `readwrite home/#`; `None` if one is invalid.
     pub fn parse(rules: &[&str]) -> Option<Granted> {
         let rules = rules.iter().map(|rule| Rule::parse(rule.trim(), true).ok());
-        rules.collect::<Option<_>>().map(Granted)
+        Some(Granted { rules: rules.collect::<Option<_>>()?, ordered: OrderedRules::default() })
+    }
+
+    pub(crate) fn ordered(ordered: OrderedRules) -> Granted {
+        Granted { rules: Vec::new(), ordered }
     }
 }
 
@@ -126,6 +136,9 @@ impl Acl {
     pub fn grant(&self, client: Client<'_>, subscription: &str) -> Grant {
         let parsed = parse_filter(subscription);
         let filter = parsed.map_or(subscription, |parsed| parsed.filter);
+        if client.granted.is_some_and(|granted| granted.ordered.refusing(client, filter).is_some()) {
+            return Grant::Nothing;
+        }
         if self.may_receive(client, filter) {
             return Grant::All;
         }
@@ -140,6 +153,7 @@ impl Acl {
     /// Whether a client may read some of the topics that a filter matches.
     pub fn may_receive_part(&self, client: Client<'_>, filter: &str) -> bool {
         let readable = self.rules_of(client).filter(|rule| rule.access.allows(Access::Read));
+        let readable = readable.chain(client.granted.into_iter().flat_map(|granted| granted.ordered.readable()));
         let mut parts = readable.filter_map(|rule| rule.intersection(client, filter));
         parts.any(|part| self.allows(client, Access::Read, &part, |deny| deny.covers(client, &part)))
     }
@@ -149,7 +163,8 @@ impl Acl {
         let allows = |rule: &Rule| rule.access.allows(wanted) && rule.covers(client, asked);
         let denies = |rule: &Rule| rule.access == Access::Deny && applies(rule);
         let of_user = self.rules_of_user(client);
-        let of_connection = self.rules_of_connection(client);
+        let first_ordered = client.granted.and_then(|granted| granted.ordered.first(client, wanted, asked, &applies));
+        let of_connection = self.rules_of_connection(client).chain(first_ordered);
         if of_user.iter().chain(of_connection.clone()).any(denies) {
             return false;
         }
@@ -163,11 +178,16 @@ impl Acl {
 
     /// The filter of the rule that denies a topic or a subscription, if one does.
     pub fn denied_by<'a>(&'a self, client: Client<'a>, asked: &str, subscribes: bool) -> Option<&'a str> {
-        let denies = |rule: &&Rule| match subscribes {
+        let applies = |rule: &Rule| match subscribes {
             true => rule.overlaps(client, asked),
             false => rule.covers(client, asked),
         };
-        self.rules_of(client).filter(|rule| rule.access == Access::Deny).find(denies).map(|rule| &*rule.filter)
+        let of_login = client.granted.and_then(|Granted { ordered, .. }| match subscribes {
+            true => ordered.refusing(client, asked).or_else(|| ordered.first(client, Access::Read, asked, applies)),
+            false => ordered.first(client, Access::Write, asked, applies),
+        });
+        let mut rules = self.rules_of(client).chain(of_login);
+        rules.find(|rule| rule.access == Access::Deny && applies(rule)).map(|rule| &*rule.filter)
     }
 
     /// The limits of a user, if it has any.
@@ -198,7 +218,7 @@ impl Acl {
 
     /// The rules of the client id and of the login. Mosquitto has neither, and neither overrides `pattern deny`.
     fn rules_of_connection<'a>(&'a self, client: Client<'a>) -> impl Iterator<Item = &'a Rule> + Clone {
-        let granted = client.granted.map(|granted| &granted.0);
+        let granted = client.granted.map(|granted| &granted.rules);
         self.clients.get(client.client_id).into_iter().chain(granted).flatten()
     }
 }

@@ -3,13 +3,14 @@
 //!
 //! Answers are remembered for a while, under a keyed hash of what was asked. Deliberately absent: which logins need an answer (`auth`).
 
+mod emqx;
 mod reply;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result};
 use arc_swap::ArcSwap;
@@ -107,6 +108,10 @@ impl Requests {
 
 impl Shared {
     async fn decide(&self, question: &Question) -> Verdict {
+        // EMQX has no field for such a password, and a server might not check a request that has none.
+        if self.settings.is_for_emqx && std::str::from_utf8(&question.password).is_err() {
+            return Verdict::Wrong("the password is not UTF-8, which auth.http.format: emqx cannot send");
+        }
         let tag = self.tag(question);
         if let Some(login) = lock(&self.known).get(&tag, self.settings.remembered) {
             return Verdict::Login(Box::new(login));
@@ -158,16 +163,18 @@ impl Shared {
             Err(error) => return Reply::Invalid(error),
         };
         match self.client.load_full().exchange(request, LOGIN_ANSWER_BYTES_MAX, self.settings.patience).await {
+            Ok((status, body)) if self.settings.is_for_emqx => emqx::read(status, body, &question.user, wall_time()),
             Ok((status, body)) => Reply::read(status, body, &question.user),
             Err(error) => Reply::Outage(error),
         }
     }
 
     fn request(&self, question: &Question) -> Result<Request<Full<Bytes>>> {
-        let mut body = json!({
-            "user": question.user, "client_id": question.client_id,
-            "address": question.address.map(|address| address.to_canonical().to_string()),
-        });
+        let address = question.address.map(|address| address.to_canonical().to_string());
+        let mut body = match self.settings.is_for_emqx {
+            true => json!({ "username": question.user, "clientid": question.client_id, "peerhost": address }),
+            false => json!({ "user": question.user, "client_id": question.client_id, "address": address }),
+        };
         // Passwords may be any bytes.
         match std::str::from_utf8(&question.password) {
             Ok(password) => body["password"] = json!(password),
@@ -195,6 +202,11 @@ impl Shared {
         let address = address.map(|address| address.to_canonical().to_string()).unwrap_or_default();
         keyed_tag(&self.key, &[user.as_bytes(), client_id.as_bytes(), address.as_bytes(), password])
     }
+}
+
+#[expect(clippy::disallowed_methods, reason = "`expire_at` is wall time, and simulations have no login server")]
+fn wall_time() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
 /// The clients that the server has accepted. Beyond the limit, the oldest are forgotten.

@@ -25,6 +25,9 @@ pub struct LoginServerSettings {
     pub allows_known: bool,
     /// For how long after the server has last accepted it a client counts as known.
     pub known_age_max: Duration,
+    /// The server was written for EMQX.
+    #[doc(hidden)]
+    pub is_for_emqx: bool,
 }
 
 /// A login to decide about.

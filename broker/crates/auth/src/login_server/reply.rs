@@ -42,6 +42,7 @@ impl Reply {
     pub(super) fn read(status: StatusCode, body: Result<Bytes>, claimed: &str) -> Reply {
         let json = body.as_ref().ok().and_then(|body| serde_json::from_slice::<Value>(body).ok());
         let allow = json.as_ref().and_then(|json| json.get("allow")?.as_bool());
+        let result = json.as_ref().and_then(|json| json.get("result")?.as_str());
         match (status.as_u16(), allow) {
             (_, Some(false)) => Reply::Refused("the login server of auth.http refuses the client"),
             (408 | 429 | 500..=599, _) => Reply::Outage(anyhow!("the answer is {status}")),
@@ -51,10 +52,14 @@ impl Reply {
             (400..=499, _) => Reply::Refused(
                 "the login server of auth.http answers with a status 4xx: it refuses the client, or auth.http.url is wrong",
             ),
+            (200..=299, Some(true)) if result == Some("deny") => {
+                Reply::Invalid(anyhow!("the answer has both \"allow\": true and \"result\": \"deny\"; send one of them"))
+            }
             (200..=299, Some(true)) => body.and_then(|body| accept(&body, claimed)).unwrap_or_else(Reply::Invalid),
             _ => Reply::Invalid(body.err().unwrap_or_else(|| {
                 anyhow!(
-                    "the answer ({status}) is no decision; answer 200 with {{\"allow\": true}} or {{\"allow\": false}}"
+                    "the answer ({status}) is no decision; answer 200 with {{\"allow\": true}} or {{\"allow\": false}}, \
+                     or set auth.http.format: emqx for a server that was written for EMQX"
                 )
             })),
         }
@@ -124,6 +129,8 @@ mod tests {
             (200, "[true]", "invalid"),
             (200, r#"{"allow":"false"}"#, "invalid"),
             (200, r#"{"result":"deny"}"#, "invalid"),
+            (200, r#"{"result":"deny","allow":true}"#, "invalid"),
+            (200, r#"{"result":"allow","is_superuser":true}"#, "invalid"),
             (200, r#"{"allow":true,"rules":["all #"]}"#, "invalid"),
             (200, r#"{"allow":true,"user":"a\nb"}"#, "invalid"),
             (200, long_name.as_str(), "invalid"),
