@@ -1,17 +1,13 @@
 //! `mqtt-broker ctl import mosquitto`, with files of the real `mosquitto_passwd`.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::process::Command;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use mqtt_test_support::broker::{Broker, free_address, program};
+use mqtt_test_support::broker::{Broker, free_address};
 use mqtt_test_support::client::Client;
 use mqtt_test_support::wire::*;
-use serde::Deserialize as _;
 use serde_json::{Value, json};
 
+use crate::deployment::imported::{self, noted, users};
 use crate::deployment::old_broker::mosquitto_passwd;
 
 const ACL: &str = "topic read news/#
@@ -30,75 +26,8 @@ user gone
 topic secret/#
 ";
 
-/// Whether the command has succeeded, its standard output, and its standard error.
 fn import(folder: &Path, words: &str) -> (bool, String, String) {
-    let mut command = Command::new(program());
-    let done =
-        command.args(["ctl", "import", "mosquitto"]).args(words.split(' ')).current_dir(folder).output().unwrap();
-    (done.status.success(), String::from_utf8(done.stdout).unwrap(), String::from_utf8(done.stderr).unwrap())
-}
-
-/// The spec of each `MqttUser` and the hash in its Secret, by user name. Panics if Kubernetes would refuse one.
-fn users(yaml: &str) -> BTreeMap<String, (Value, String)> {
-    let definition: Value = serde_yaml::from_str(include_str!("../../../crds/mqttusers.yaml")).unwrap();
-    let schema = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
-    let documents: Vec<Value> =
-        serde_yaml::Deserializer::from_str(yaml).map(|one| Value::deserialize(one).unwrap()).collect();
-    let mut names = BTreeSet::new();
-    for name in documents.iter().map(|one| one["metadata"]["name"].as_str().unwrap()) {
-        let is_plain = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
-        assert!(
-            is_plain && name.trim_matches('-') == name && (1..=253).contains(&name.len()) && names.insert(name),
-            "{name}"
-        );
-    }
-    let with_hash = |user: &Value| {
-        let spec = &user["spec"];
-        fits(schema, spec);
-        assert_eq!(
-            (&user["apiVersion"], &spec["password"]["hashed"]),
-            (&json!("mqttbroker.dev/v1alpha1"), &json!(true))
-        );
-        let secret = documents.iter().find(|one| one["metadata"]["name"] == spec["password"]["secretName"]).unwrap();
-        assert_eq!(
-            (&secret["kind"], &secret["metadata"]["namespace"]),
-            (&json!("Secret"), &user["metadata"]["namespace"])
-        );
-        let hash =
-            STANDARD.decode(secret["data"][spec["password"]["key"].as_str().unwrap()].as_str().unwrap()).unwrap();
-        (spec["username"].as_str().unwrap().to_owned(), (spec.clone(), String::from_utf8(hash).unwrap()))
-    };
-    documents.iter().filter(|one| one["kind"] == "MqttUser").map(with_hash).collect()
-}
-
-fn fits(schema: &Value, value: &Value) {
-    let is_within = |count: usize, key: &str| schema[key].as_u64().is_none_or(|max| count as u64 <= max);
-    let is_valid = match (schema["type"].as_str(), value) {
-        (Some("object"), Value::Object(fields)) => {
-            fields.iter().for_each(|(name, field)| fits(&schema["properties"][name], field));
-            schema["required"].as_array().into_iter().flatten().all(|name| fields.contains_key(name.as_str().unwrap()))
-        }
-        (Some("array"), Value::Array(items)) => {
-            items.iter().for_each(|item| fits(&schema["items"], item));
-            is_within(items.len(), "maxItems")
-        }
-        (Some("string"), Value::String(text)) => {
-            !text.is_empty()
-                && is_within(text.len(), "maxLength")
-                && schema["enum"].as_array().is_none_or(|all| all.contains(value))
-        }
-        (kind, value) => kind == Some("boolean") && value.is_boolean(),
-    };
-    assert!(is_valid, "{value} does not fit {schema}");
-}
-
-/// The places that the notes name; each note is a comment too.
-fn noted<'n>(notes: &'n str, yaml: &str) -> Vec<&'n str> {
-    let notes = notes.lines().filter(|line| !line.starts_with("users: "));
-    notes
-        .inspect(|note| assert!(yaml.contains(&format!("# {note}\n")), "{note}"))
-        .map(|note| note.split_once(": ").unwrap().0)
-        .collect()
+    imported::run(folder, &format!("mosquitto {words}"))
 }
 
 #[test]

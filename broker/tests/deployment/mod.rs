@@ -3,6 +3,7 @@
 mod certificates;
 mod import_retained;
 mod import_users;
+mod imported;
 mod limited_broker;
 mod local;
 mod manual;

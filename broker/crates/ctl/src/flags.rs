@@ -20,6 +20,8 @@ use serde::de::DeserializeOwned;
 pub use self::backup::{BackupAction, BackupArguments};
 pub use self::bans::*;
 pub use self::clients::*;
+#[doc(hidden)]
+pub use self::import::ImportTarget;
 pub use self::import::{ImportArguments, ImportFiles, ImportSource, MosquittoFiles};
 pub use self::monitoring::*;
 pub use self::publish::*;
@@ -227,7 +229,7 @@ pub enum Question {
     /// `sub` with `--queue`.
     #[command(skip)]
     Replay(Replay),
-    /// Copy the retained messages of another broker, or turn Mosquitto's users into resources
+    /// Copy the retained messages of another broker, or turn its files into resources
     Import(Box<ImportArguments>),
     /// See [`TopicQuestion`].
     #[command(flatten)]

@@ -4,8 +4,12 @@
 mod completeness;
 mod listing;
 mod mosquitto;
+mod notes;
+mod resources;
 mod retained;
+mod rules;
 mod source;
+mod users;
 
 use anyhow::Result;
 

@@ -83,6 +83,22 @@ pub struct MosquittoFiles {
     pub allow_partial: bool,
 }
 
+/// The `MqttBroker` that imported resources are for.
+#[derive(Clone, Debug, Args)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct ImportTarget {
+    /// Name of the MqttBroker
+    #[arg(long, value_name = "NAME", default_value = "mqtt", value_parser = label)]
+    pub broker: String,
+    /// Its namespace, which the resources get too [default: none; kubectl chooses]
+    #[arg(long, value_parser = label)]
+    pub namespace: Option<String>,
+    /// Succeed even if something is left out
+    #[arg(long)]
+    pub allow_partial: bool,
+}
+
 fn label(text: &str) -> Result<String, String> {
     let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '-';
     match (1..=63).contains(&text.len()) && text.chars().all(is_plain) && text.trim_matches('-') == text {

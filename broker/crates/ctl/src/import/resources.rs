@@ -1,21 +1,45 @@
-//! The YAML of one user. Every text is quoted: Kubernetes reads YAML 1.1, in which `no`, `on` and `0123` are no strings.
+//! The YAML that an import prints. Every text is quoted: Kubernetes reads YAML 1.1, in which `no`, `on` and `0123` are no strings.
 
+use anyhow::Result;
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use mqtt_model::protocol::is_control_character;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
 
 use super::rules::Rights;
-use crate::flags::MosquittoFiles;
+use crate::flags::Output;
+use crate::output::{say, say_unchanged};
 
 /// The most bytes of a user name in the name of its resource.
 const STEM_BYTES_MAX: usize = 48;
 
+/// The `MqttBroker` that the resources are for. They get its namespace.
+#[derive(Clone, Copy)]
+pub(super) struct Owner<'a> {
+    pub broker: &'a str,
+    pub namespace: Option<&'a str>,
+}
+
+/// Prints the documents as they are, or as a list in JSON.
+pub(super) fn print(yaml: &str, output: Output) -> Result<()> {
+    match output {
+        // In YAML, an escape means something only between double quotes.
+        Output::Table => say_unchanged(yaml.as_bytes()),
+        Output::Json => {
+            let items =
+                serde_yaml::Deserializer::from_str(yaml).map(Value::deserialize).collect::<Result<Vec<_>, _>>()?;
+            say(&format!("{:#}\n", json!({ "apiVersion": "v1", "kind": "List", "items": items })))
+        }
+    }
+}
+
 /// Two documents: the Secret with the hash, and the `MqttUser`.
-pub(super) fn of_user(user: &str, hash: &str, rights: &Rights, files: &MosquittoFiles) -> String {
+pub(super) fn of_user(user: &str, hash: &str, rights: &Rights, owner: Owner<'_>) -> String {
     let name = resource_name(user);
     let (secret, name) = (quoted(&format!("{name}-password-hash")), quoted(&name));
-    let namespace = files.namespace.as_deref().map(|name| format!(", namespace: {}", quoted(name))).unwrap_or_default();
+    let namespace = owner.namespace.map(|name| format!(", namespace: {}", quoted(name))).unwrap_or_default();
     let mut lines = vec![
         "---\napiVersion: v1\nkind: Secret".to_owned(),
         format!("metadata: {{ name: {secret}{namespace} }}"),
@@ -23,7 +47,7 @@ pub(super) fn of_user(user: &str, hash: &str, rights: &Rights, files: &Mosquitto
         "---\napiVersion: mqttbroker.dev/v1alpha1\nkind: MqttUser".to_owned(),
         format!("metadata: {{ name: {name}{namespace} }}"),
         "spec:".to_owned(),
-        format!("  brokerRef: {{ name: {} }}", quoted(&files.broker)),
+        format!("  brokerRef: {{ name: {} }}", quoted(owner.broker)),
         format!("  username: {}", quoted(user)),
         format!("  password: {{ secretName: {secret}, key: hash, hashed: true }}"),
     ];
@@ -49,7 +73,7 @@ fn resource_name(user: &str) -> String {
     format!("{}-{digest}", if stem.is_empty() { "user" } else { stem.trim_end_matches('-') })
 }
 
-fn quoted(text: &str) -> String {
+pub(super) fn quoted(text: &str) -> String {
     format!("\"{}\"", escaped(&text.replace('\\', "\\\\").replace('"', "\\\"")))
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use mqtt_auth::{Acl, AclError, Client, entries};
 use mqtt_model::protocol::is_control_character;
 
-use super::Notes;
+use super::notes::Notes;
 
 // What the definition of `MqttUser` accepts.
 const RULES_MAX: usize = 64;

@@ -1,0 +1,87 @@
+//! What an import of files tells its user: each line that needs a look, and whether any is left out.
+
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use anyhow::{Result, ensure};
+use mqtt_runtime::note;
+
+use super::resources::escaped;
+
+/// Notes about one line: a pattern may have one for each user.
+const LINE_NOTES_MAX: usize = 10;
+
+/// What needs a look in one file, by line.
+#[derive(Default)]
+pub(super) struct Notes {
+    pub by_line: BTreeMap<usize, Vec<String>>,
+    /// The lines that do not come along, or not for every user.
+    left_out: BTreeSet<usize>,
+}
+
+/// The notes about all files.
+#[derive(Default)]
+pub(super) struct Report {
+    notes: Vec<String>,
+    left_out: usize,
+}
+
+impl Notes {
+    pub(super) fn add(&mut self, line: usize, what: impl Into<String>) {
+        let (notes, what) = (self.by_line.entry(line).or_default(), what.into());
+        match notes.len().cmp(&LINE_NOTES_MAX) {
+            Ordering::Less => notes.push(what),
+            Ordering::Equal => notes.push("the same holds for further users".to_owned()),
+            Ordering::Greater => {}
+        }
+    }
+
+    pub(super) fn leave_out(&mut self, line: usize, what: String) {
+        self.left_out.insert(line);
+        self.add(line, what);
+    }
+}
+
+impl Report {
+    /// Adds a note that is about no line.
+    pub(super) fn add(&mut self, what: &str) {
+        self.notes.push(escaped(what));
+    }
+
+    pub(super) fn add_file(&mut self, file: &Path, notes: Notes) {
+        self.add_places(notes, |line| format!("{}:{line}", file.display()));
+    }
+
+    /// Adds notes whose numbers `place` names.
+    pub(super) fn add_places(&mut self, notes: Notes, place: impl Fn(usize) -> String) {
+        self.left_out += notes.left_out.len();
+        for (number, notes) in notes.by_line {
+            notes.iter().for_each(|what| self.add(&format!("{}: {what}", place(number))));
+        }
+    }
+
+    /// Writes the notes to standard error.
+    pub(super) fn tell(&self) {
+        self.notes.iter().for_each(|note| note!("{note}"));
+    }
+
+    /// Writes how much was imported, such as `users: 3`, to standard error.
+    pub(super) fn sum_up(&self, imported: &str) {
+        note!("{imported}, notes that need a look: {}", self.notes.len());
+    }
+
+    pub(super) fn comments(&self) -> String {
+        self.notes.iter().map(|note| format!("# {note}\n")).collect()
+    }
+
+    /// Fails if anything is left out.
+    pub(super) fn judge(&self, allows_partial: bool) -> Result<()> {
+        ensure!(
+            self.left_out == 0 || allows_partial,
+            "the printed resources lack {} of the lines; correct those as the notes say, or accept that with --allow-partial",
+            self.left_out
+        );
+        Ok(())
+    }
+}
