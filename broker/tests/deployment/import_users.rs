@@ -138,3 +138,24 @@ fn too_many_rules_never_allow_more_and_a_wrong_file_gives_nothing() {
         assert!(!is_done && yaml.is_empty() && said.contains(why) && !said.contains("$7$1"), "{words}: {said}");
     }
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn the_stock_line_for_the_state_of_bridges_comes_along() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    mosquitto_passwd(&folder.join("old"), "edge", "secret", &[]);
+    let imported = |lines: &str| {
+        std::fs::write(folder.join("acl"), format!("user edge\ntopic site/#\n{lines}\n")).unwrap();
+        let (is_done, yaml, _) = import(folder, "--password-file old --acl-file acl");
+        let (spec, _) = &users(&yaml)["edge"];
+        json!([is_done, spec["allow"][1], spec["deny"]])
+    };
+    let state = json!({ "topic": "$SYS/broker/connection/+/state", "access": "Publish" });
+    let stock = "pattern write $SYS/broker/connection/%c/state";
+    assert_eq!(imported(stock), json!([true, state, null]));
+    assert_eq!(imported(&format!("{stock}\npattern deny #")), json!([true, state, null]));
+    assert_eq!(imported(&format!("{stock}\npattern deny $SYS/#")), json!([true, state, ["$SYS/#"]]));
+    assert_eq!(imported(&stock.replace("write", "readwrite")), json!([false, state, null]));
+    assert_eq!(imported(&stock.replace("write", "read")), json!([false, null, null]));
+}

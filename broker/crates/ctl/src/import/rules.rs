@@ -11,11 +11,18 @@ use super::notes::Notes;
 const RULES_MAX: usize = 64;
 const FILTER_BYTES_MAX: usize = 1024;
 
+/// Where Mosquitto's bridges report whether they are connected. They do not connect if they may not.
+const BRIDGE_STATE: &str = "$SYS/broker/connection/%c/state";
+/// The broker lets a client publish only to the one of these topics that has its own id, whatever a rule allows.
+const ANY_BRIDGE_STATE: &str = "$SYS/broker/connection/+/state";
+
 /// The rules that `MqttUser`s can have.
 #[derive(Default)]
 pub(super) struct Rules<'t> {
     users: BTreeMap<&'t str, Vec<Rule<'t>>>,
     patterns: Vec<Rule<'t>>,
+    /// The right to publish to [`BRIDGE_STATE`], which all users have.
+    bridge_state: Option<Rule<'t>>,
 }
 
 /// `allow` and `deny` of one `MqttUser`.
@@ -81,6 +88,14 @@ impl<'t> Rules<'t> {
                 _ if rule.filter.contains(is_control_character) => {
                     note("is left out: its filter has a control character")
                 }
+                ("pattern", _) if rule.filter == BRIDGE_STATE && matches!(rule.access, Some("Publish" | "All")) => {
+                    if rule.access == Some("All") {
+                        note(
+                            "is left out for reading, since an MqttUser has no %c; bridges may still report their state",
+                        );
+                    }
+                    rules.bridge_state = Some(Rule { line, access: Some("Publish"), filter: ANY_BRIDGE_STATE });
+                }
                 ("pattern", _) => {
                     note(match (rule.access, rule.filter.contains("%c")) {
                         (Some(_), true) => {
@@ -114,6 +129,10 @@ impl<'t> Rules<'t> {
                 }
             }
         }
+        // Among the patterns, the rule brings along the `pattern deny` that may take from it.
+        if rules.patterns.iter().any(|pattern| pattern.access.is_none() && pattern.filter.starts_with("$SYS")) {
+            rules.patterns.extend(rules.bridge_state.take());
+        }
         for warning in checked.warnings() {
             notes.by_line.entry(warning.line).or_insert_with(|| vec![warning.what.clone()]);
         }
@@ -124,6 +143,7 @@ impl<'t> Rules<'t> {
         let own = self.users.get(user).map(Vec::as_slice).unwrap_or_default();
         let mut rules: Vec<(&Rule<'_>, String)> = own.iter().map(|rule| (rule, rule.filter.to_owned())).collect();
         rules.extend(self.patterns_of(user, own, notes));
+        rules.extend(self.bridge_state.iter().map(|rule| (rule, rule.filter.to_owned())));
         let mut rights = Rights::default();
         for (rule, filter) in rules {
             match rule.access {
