@@ -4,6 +4,7 @@ mod backup;
 mod bans;
 mod clients;
 mod confirmation;
+mod emqx;
 mod import;
 mod monitoring;
 mod publish;
@@ -20,6 +21,8 @@ use serde::de::DeserializeOwned;
 pub use self::backup::{BackupAction, BackupArguments};
 pub use self::bans::*;
 pub use self::clients::*;
+#[doc(hidden)]
+pub use self::emqx::EmqxUsers;
 #[doc(hidden)]
 pub use self::import::ImportTarget;
 pub use self::import::{ImportArguments, ImportFiles, ImportSource, MosquittoFiles};

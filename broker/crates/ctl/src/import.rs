@@ -2,6 +2,7 @@
 //! turns files into resources. Deliberately absent: sessions and their queues, which MQTT shows to nobody but their clients.
 
 mod completeness;
+mod emqx;
 mod listing;
 mod mosquitto;
 mod notes;
@@ -18,6 +19,7 @@ use crate::locator::Locator;
 
 pub(super) fn run(asked: &CtlArguments, locator: &Locator, wanted: &ImportArguments) -> Result<()> {
     match &wanted.files {
+        Some(ImportFiles::Emqx(users)) => emqx::print(users, asked.output),
         Some(ImportFiles::Mosquitto(files)) => mosquitto::print(files, asked.output),
         None => retained::copy(asked, locator, &wanted.source),
     }

@@ -57,6 +57,10 @@ pub struct ImportSource {
 #[derive(Clone, Debug, Subcommand)]
 #[non_exhaustive]
 pub enum ImportFiles {
+    /// Print MqttUsers and their Secrets with the passwords of EMQX's built-in database, and name superusers and what is left out. It
+    /// needs no broker
+    #[doc(hidden)]
+    Emqx(super::EmqxUsers),
     /// Print MqttUsers and their Secrets with the passwords and rules of Mosquitto's files, and name each line that needs a look. It
     /// needs no broker
     Mosquitto(MosquittoFiles),

@@ -1,0 +1,37 @@
+//! The arguments of `mqtt-broker ctl import emqx`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use super::ImportTarget;
+
+/// A file with EMQX's users, and the settings of the authenticator that had them.
+#[derive(Clone, Debug, Args)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct EmqxUsers {
+    /// CSV or JSON with user_id, password_hash, salt and is_superuser, or with password; or the JSON of EMQX 4's `data export`
+    pub file: PathBuf,
+    /// The `name` in the authenticator's `password_hash_algorithm`; users with md5 are left out
+    #[arg(long, value_parser = ["sha256", "sha512", "sha", "bcrypt", "pbkdf2", "plain", "md5"])]
+    pub algorithm: Option<String>,
+    /// Its `salt_position`. With the wrong one, no password is accepted
+    #[arg(long, value_parser = ["prefix", "suffix", "disable"])]
+    pub salt_position: Option<String>,
+    /// Its `mac_fun`, for pbkdf2
+    #[arg(long, value_parser = ["sha", "sha256", "sha384", "sha512"])]
+    pub mac_fun: Option<String>,
+    /// Its `iterations`, for pbkdf2
+    #[arg(long, value_name = "N")]
+    pub iterations: Option<u32>,
+    /// The users' rules, in Mosquitto's format [default: only superusers may use a topic]
+    #[arg(long, value_name = "FILE")]
+    pub acl_file: Option<PathBuf>,
+    /// Print a password file instead of resources: without Kubernetes, or for more than 10,000 users
+    #[arg(long, conflicts_with_all = ["acl_file", "broker", "namespace"])]
+    pub as_password_file: bool,
+    /// Where the users go.
+    #[command(flatten)]
+    pub target: ImportTarget,
+}
