@@ -23,9 +23,9 @@ pub use self::bans::*;
 pub use self::clients::*;
 #[doc(hidden)]
 pub use self::emqx::EmqxUsers;
-#[doc(hidden)]
-pub use self::import::ImportTarget;
 pub use self::import::{ImportArguments, ImportFiles, ImportSource, MosquittoFiles};
+#[doc(hidden)]
+pub use self::import::{ImportTarget, MosquittoConf};
 pub use self::monitoring::*;
 pub use self::publish::*;
 pub use self::queue::{DeclarationFlags, DeclareArguments, QueueQuestion, Replay};

@@ -5,6 +5,7 @@ mod completeness;
 mod emqx;
 mod listing;
 mod mosquitto;
+mod mosquitto_conf;
 mod notes;
 mod resources;
 mod retained;
@@ -21,6 +22,7 @@ pub(super) fn run(asked: &CtlArguments, locator: &Locator, wanted: &ImportArgume
     match &wanted.files {
         Some(ImportFiles::Emqx(users)) => emqx::print(users, asked.output),
         Some(ImportFiles::Mosquitto(files)) => mosquitto::print(files, asked.output),
+        Some(ImportFiles::MosquittoConf(conf)) => mosquitto_conf::print(conf, asked.output),
         None => retained::copy(asked, locator, &wanted.source),
     }
 }

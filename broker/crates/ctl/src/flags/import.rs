@@ -64,6 +64,9 @@ pub enum ImportFiles {
     /// Print MqttUsers and their Secrets with the passwords and rules of Mosquitto's files, and name each line that needs a look. It
     /// needs no broker
     Mosquitto(MosquittoFiles),
+    /// Print an MqttBroker, MqttBridges and Secrets for a whole mosquitto.conf, and name each line that is left out. It needs no broker
+    #[doc(hidden)]
+    MosquittoConf(MosquittoConf),
 }
 
 /// The arguments of `mqtt-broker ctl import mosquitto`.
@@ -85,6 +88,21 @@ pub struct MosquittoFiles {
     /// Succeed even if users or rules are left out
     #[arg(long)]
     pub allow_partial: bool,
+}
+
+/// The arguments of `mqtt-broker ctl import mosquitto-conf`.
+#[derive(Clone, Debug, Args)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct MosquittoConf {
+    /// The mosquitto.conf
+    pub file: PathBuf,
+    /// Folder in which to look for the paths that it names, if Mosquitto's files were copied from a machine or a container
+    #[arg(long, value_name = "FOLDER")]
+    pub root: Option<PathBuf>,
+    /// The broker that it becomes.
+    #[command(flatten)]
+    pub target: ImportTarget,
 }
 
 /// The `MqttBroker` that imported resources are for.

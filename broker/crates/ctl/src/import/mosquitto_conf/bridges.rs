@@ -1,0 +1,194 @@
+//! A `connection` of Mosquitto as `MqttBridge`s, with the Secrets for the other broker.
+
+use std::net::{IpAddr, Ipv6Addr};
+
+use anyhow::{Context as _, Result};
+use serde_json::{Value, json};
+
+use super::access::Access;
+use super::routes::{self, Route, Topic};
+use super::settings::{Section, Setting};
+use super::{Translation, leftovers, listeners};
+
+const DEFAULT_PORT: u16 = 1883;
+
+/// Adds the bridges of a connection, and returns their number.
+pub(super) fn translate(
+    (head, mut section): (Setting, Section),
+    access: &mut Access,
+    translation: &mut Translation<'_>,
+) -> Result<usize> {
+    let (routes, version) = match why_left_out(&section) {
+        Some(why) => {
+            translation.leave_out(&head, why);
+            (Vec::new(), "")
+        }
+        None => route(&head, &mut section, translation),
+    };
+    if routes.is_empty() {
+        section.0.iter().for_each(|setting| translation.leave_out(setting, "its connection is"));
+        return Ok(0);
+    }
+    let names: Vec<String> = routes.iter().map(|_| translation.manifest.name_bridge(&head.value)).collect();
+    if names.len() > 1 {
+        let what =
+            format!("becomes the MqttBridges {}, each with a connection and a client id of its own", names.join(", "));
+        translation.note(&head, &what);
+    }
+    let mut remote = remote_broker(&names[0], &mut section, translation)?;
+    remote["version"] = json!(version);
+    let client_id = section.take("remote_clientid clientid");
+    if client_id.is_none() {
+        translation
+            .note(&head, "gets a new client id at the other broker; set clientId to keep Mosquitto's HOSTNAME.NAME");
+    }
+    let retain = section.take_if("bridge_outgoing_retain", false)?.map(|_| false);
+    for (number, (name, Route { outbound, inbound })) in (1..).zip(names.iter().zip(&routes)) {
+        let suffix = if number == 1 { String::new() } else { format!("-{number}") };
+        remote["clientId"] = json!(client_id.as_ref().map(|id| format!("{}{suffix}", id.value)));
+        let locals = |topics: &[Topic]| topics.iter().map(|topic| topic.local.clone()).collect::<Vec<_>>();
+        let login = access.admit(&head, name, (&locals(outbound), &locals(inbound)), translation)?;
+        let mut spec = json!({ "brokerRef": { "name": translation.manifest.broker() }, "broker": login });
+        let subscribing = |mut mqtt: Value| {
+            let first = inbound.first()?;
+            mqtt["filters"] = inbound.iter().map(|topic| topic.remote.as_str()).collect();
+            Some(with_prefixes(mqtt, &first.remote_prefix, &first.local_prefix))
+        };
+        match outbound.first() {
+            None => spec["from"]["mqtt"] = json!(subscribing(remote.clone())),
+            Some(first) => {
+                let mut mqtt = with_prefixes(remote.clone(), &first.local_prefix, &first.remote_prefix);
+                (mqtt["retain"], mqtt["inbound"]) = (json!(retain), json!(subscribing(Value::Null)));
+                (spec["from"]["filters"], spec["to"]["mqtt"]) = (json!(locals(outbound)), mqtt);
+            }
+        }
+        translation.manifest.add("MqttBridge", name, &spec);
+    }
+    leftovers::name(section, translation);
+    Ok(routes.len())
+}
+
+fn why_left_out(section: &Section) -> Option<&'static str> {
+    let value = |key: &str| section.0.iter().rfind(|setting| setting.key == key).map(Setting::first_word);
+    let has = |key: &str| value(key).is_some();
+    if !has("address") && !has("addresses") {
+        Some("it has no address")
+    } else if has("bridge_psk") {
+        Some("there is no TLS with pre-shared keys; use certificates")
+    } else if has("bridge_certfile") != has("bridge_keyfile") {
+        Some("it needs both bridge_certfile and bridge_keyfile, or neither")
+    } else {
+        (value("start_type") == Some("manual")).then_some("Mosquitto does not start it either")
+    }
+}
+
+/// The routes of a connection, and the version of MQTT that they need.
+fn route(head: &Setting, section: &mut Section, translation: &mut Translation<'_>) -> (Vec<Route>, &'static str) {
+    let mut topics = Vec::new();
+    for setting in section.take_all("topic") {
+        match Topic::parse(&setting.value) {
+            Ok(topic) => topics.push((setting, topic)),
+            Err(why) => translation.leave_out(&setting, why),
+        }
+    }
+    let echoing = topics.iter().find(|(_, one)| topics.iter().any(|(_, other)| one.echoes(other)));
+    let version = section.take("bridge_protocol_version");
+    let is_version_5 = match (version.as_ref().map(|version| (version, version.first_word())), echoing) {
+        (Some((_, "mqttv50")), _) => true,
+        (_, Some((setting, _))) => {
+            translation.note(
+                setting,
+                "overlaps the other direction, so the bridge uses MQTT 5.0, which the other broker must have",
+            );
+            true
+        }
+        (Some((version, word)), None) if word != "mqttv311" => {
+            translation.note(version, "becomes MQTT 3.1.1, the oldest that a bridge has");
+            false
+        }
+        _ => false,
+    };
+    let mut routes = Vec::new();
+    for (setting, topic) in &topics {
+        let Some(is_repeated) = routes::add(&mut routes, topic, is_version_5) else {
+            let why = "it overlaps the other direction of a line that needs another MqttBridge, so messages would come back; \
+                       give both lines the same prefixes";
+            translation.leave_out(setting, why);
+            continue;
+        };
+        if is_repeated {
+            translation.note(setting, "overlaps a line in another MqttBridge, and both carry such messages");
+        }
+        if topic.is_exactly_once {
+            translation.note(setting, "travels at QoS 1, so a message may arrive twice");
+        }
+    }
+    if routes.is_empty() {
+        translation.leave_out(head, "it has no topic that comes along");
+    }
+    (routes, if is_version_5 { "5.0" } else { "3.1.1" })
+}
+
+/// Address, login and TLS of the other broker. The names of the Secrets begin with `name`.
+fn remote_broker(name: &str, section: &mut Section, translation: &mut Translation<'_>) -> Result<Value> {
+    let (mut remote, secret) = (json!({}), format!("{name}-bridge-remote"));
+    let mut texts = Vec::new();
+    if let Some(user) = section.take("remote_username username") {
+        remote["user"] = json!(user.value);
+        if let Some(password) = section.take("remote_password password") {
+            remote["passwordSecret"] = json!({ "name": secret });
+            texts.push(("password", password.value));
+        }
+    }
+    let mut has_tls = section.take_if("bridge_tls_use_os_certs", true)?.is_some();
+    if let Some(folder) = section.take("bridge_capath") {
+        translation
+            .note(&folder, "is not read: without a bridge_cafile, the bridge trusts the authorities of its system");
+        has_tls = true;
+    }
+    if let Some(authority) = section.take("bridge_cafile") {
+        remote["caSecret"] = json!({ "name": secret });
+        texts.push(("ca.crt", translation.read(&authority)?));
+        has_tls = true;
+    }
+    if !texts.is_empty() {
+        translation
+            .manifest
+            .add_secret(&secret, &texts.iter().map(|(key, text)| (*key, text.as_str())).collect::<Vec<_>>());
+    }
+    if let Some(pair) = section.take("bridge_certfile").zip(section.take("bridge_keyfile")) {
+        let secret = format!("{secret}-tls");
+        listeners::add_certificate(&secret, &pair, None, translation)?;
+        remote["certificateSecret"] = json!({ "name": secret });
+        has_tls = true;
+    }
+    let address = section.take("address addresses").context("the connection has no address")?;
+    let (host, port) =
+        host_and_port(address.first_word()).with_context(|| address.invalid("write HOST or HOST:PORT"))?;
+    if address.value.split_whitespace().nth(1).is_some_and(|word| !word.starts_with('#')) {
+        translation.leave_out(&address, "all but its first address, since a bridge has one");
+    }
+    if host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback()) {
+        translation.note(&address, "is on loopback, which is now the bridge's own pod: change the url");
+    }
+    let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
+    remote["url"] = json!(format!("{}://{host}:{port}", if has_tls { "mqtts" } else { "mqtt" }));
+    Ok(remote)
+}
+
+/// Mosquitto takes an IPv6 address without brackets, and then needs the port.
+fn host_and_port(address: &str) -> Option<(&str, u16)> {
+    let (host, port) = match address.rsplit_once(':') {
+        Some((host, port)) => (host.trim_matches(['[', ']']), port.parse().ok().filter(|port| *port > 0)?),
+        None => (address, DEFAULT_PORT),
+    };
+    let is_name = !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+    (is_name || host.parse::<Ipv6Addr>().is_ok()).then_some((host, port))
+}
+
+fn with_prefixes(mut mqtt: Value, stripped: &str, added: &str) -> Value {
+    for (field, prefix) in [("stripPrefix", stripped), ("addPrefix", added)] {
+        mqtt[field] = json!(Some(prefix).filter(|prefix| !prefix.is_empty()));
+    }
+    mqtt
+}
