@@ -56,6 +56,8 @@ pub use listeners::{
     LISTENERS_MAX, Listener, ListenerTls, ListenerType, ProxyProtocol, RESERVED_LISTENER_NAMES, Served, ServiceType,
     TlsVersion, TrafficDistribution, UserFrom,
 };
+#[doc(hidden)]
+pub use login::LoginFormat;
 pub use login::{Algorithm, Jwt, LoginServer, WithoutAnswer};
 pub use monitoring::Monitoring;
 pub use network::NetworkPolicySettings;

@@ -135,6 +135,21 @@ pub struct LoginServer {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 31_536_000))]
     pub known_seconds: Option<i32>,
+
+    /// The form of requests and answers: `Native`, or `Emqx` for a server that was written for EMQX 5 or later. Defaults to `Native`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub format: Option<LoginFormat>,
+}
+
+/// The form of requests and answers.
+#[derive(Serialize, Deserialize, JsonSchema, Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum LoginFormat {
+    /// That of this broker.
+    Native,
+    /// That of EMQX.
+    Emqx,
 }
 
 /// What happens while the server does not answer.

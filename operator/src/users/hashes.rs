@@ -10,6 +10,7 @@ use std::{
 
 use futures_util::Stream;
 use kube::{Client, runtime::reflector::ObjectRef};
+use mqtt_model::cluster_version::ClusterVersion;
 
 use super::{
     Account, Refusal, Verdicts,
@@ -27,8 +28,9 @@ use crate::{
         observe::Observed,
         stored::Stored,
     },
+    broker_client::cluster_version,
     mutex::lock,
-    users::password_hash::{Password, Salt, SaltKey},
+    users::password_hash::{Password, Salt, SaltKey, is_imported},
 };
 
 /// The most hashes that are remembered for a broker, before those are forgotten that its files do not have.
@@ -92,12 +94,19 @@ impl Hashes {
             _ => None,
         });
         hashes.secrets.follow(chosen, client, &wakeup);
-        hashes.complete(logins, &stored_users(&observed.users), key)
+        let version = observed.known_cluster().ok().map(|cluster| cluster_version(cluster.cluster_version));
+        hashes.complete(logins, &stored_users(&observed.users), key, version)
     }
 }
 
 impl BrokerHashes {
-    fn complete(&mut self, logins: Logins, stored: &BTreeMap<&str, StoredUser<'_>>, key: &SaltKey) -> Verdicts {
+    fn complete(
+        &mut self,
+        logins: Logins,
+        stored: &BTreeMap<&str, StoredUser<'_>>,
+        key: &SaltKey,
+        version: Option<ClusterVersion>,
+    ) -> Verdicts {
         self.remember(stored);
         let mut jobs = BTreeMap::new();
         let mut complete = |user: &MqttUser, (account, login): (Account, Login)| match login {
@@ -116,7 +125,13 @@ impl BrokerHashes {
                     };
                     meanwhile(user, account, stored).ok_or(why)
                 }
-                Reading::Hashed(Some(hash)) => Ok(Account { hash, ..account }),
+                Reading::Hashed(Some(hash)) => {
+                    let is_stored = stored.get(account.name.as_str()).is_some_and(|stored| stored.hash == hash);
+                    if is_stored || !is_imported(&hash) || version.is_some_and(ClusterVersion::has_imported_hashes) {
+                        return Ok(Account { hash, ..account });
+                    }
+                    meanwhile(user, account, stored).ok_or_else(Refusal::hash_too_new)
+                }
                 Reading::Hashed(None) => Err(Refusal::hash_invalid(&secret.secret_name, &secret.key)),
                 Reading::Found(password) => {
                     let salt = key.salt(&account.name, &password);

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use kube::ResourceExt;
+use mqtt_model::cluster_version::ClusterVersion;
 
 use crate::{
     api::{Access, Auth, MqttUser, MqttUserSpec, PasswordSecret, UserFrom},
@@ -65,10 +66,19 @@ impl Refusal {
     /// The Secret that the user names has something else than a hash that brokers take.
     pub(super) fn hash_invalid(secret: &str, key: &str) -> Self {
         let message = format!(
-            "key {key} of Secret {secret} has no $6$, $7$ or argon2id hash, or one that is too costly: copy it from a password file, \
+            "key {key} of Secret {secret} has no hash that brokers read, or one that is too costly: copy it from a password file, \
              without the user name, or remove password.hashed"
         );
         Self::new("HashInvalid", message)
+    }
+
+    /// Some brokers might refuse all users for the hash of this one.
+    pub(super) fn hash_too_new() -> Self {
+        let needed = ClusterVersion::first_with(ClusterVersion::has_imported_hashes);
+        let message = format!(
+            "bcrypt and the hashes of EMQX wait until the brokers report cluster version {needed}: upgrade them, and finalize the upgrade"
+        );
+        Self::new("ClusterVersionTooOld", message)
     }
 
     /// The Secret that the user names cannot be read.

@@ -28,6 +28,7 @@ const GIVEN_ROUNDS_MAX: u32 = 250_000;
 const GIVEN_MEMORY_KIB_MAX: u32 = 65_536;
 const GIVEN_PASSES_MAX: u32 = 10;
 const GIVEN_LANES_MAX: u32 = 16;
+const GIVEN_BCRYPT_COSTS: [&str; 9] = ["04", "05", "06", "07", "08", "09", "10", "11", "12"];
 
 /// A password, with the rounds that its hash needs.
 #[derive(Clone, PartialEq, Eq)]
@@ -99,6 +100,7 @@ pub(crate) fn given_hash(bytes: &[u8]) -> Option<String> {
     let is_sha512 = |salt: &str, hash: &str| {
         STANDARD.decode(salt).is_ok() && STANDARD.decode(hash).is_ok_and(|hash| hash.len() == SHA512_OUTPUT_LEN)
     };
+    let bytes_of = |salt: &str, hash: &str| Some(STANDARD.decode(salt).and(STANDARD.decode(hash)).ok()?.len());
     let is_valid = match hash.split('$').collect::<Vec<_>>()[..] {
         ["", "6", salt, hash] => is_sha512(salt, hash),
         ["", "7", rounds, salt, hash] => number(rounds, GIVEN_ROUNDS_MAX).is_some() && is_sha512(salt, hash),
@@ -111,9 +113,24 @@ pub(crate) fn given_hash(bytes: &[u8]) -> Option<String> {
                 && STANDARD_NO_PAD.decode(salt).ok()?.len() >= 8
                 && STANDARD_NO_PAD.decode(hash).ok()?.len() >= 10
         }
+        ["", "2a" | "2b" | "2y", cost, rest] => {
+            let is_digit = |byte: u8| byte.is_ascii_alphanumeric() || b"./".contains(&byte);
+            GIVEN_BCRYPT_COSTS.contains(&cost) && rest.len() == 53 && rest.bytes().all(is_digit)
+        }
+        ["", function, "prefix" | "suffix", salt, hash] => {
+            matches!((function, bytes_of(salt, hash)?), ("sha1", 20) | ("sha256", 32) | ("sha384", 48) | ("sha512", 64))
+        }
+        ["", "pbkdf2-sha1" | "pbkdf2-sha256" | "pbkdf2-sha384" | "pbkdf2-sha512", rounds, salt, hash] => {
+            number(rounds, GIVEN_ROUNDS_MAX).is_some() && (16..=64).contains(&bytes_of(salt, hash)?)
+        }
         _ => false,
     };
     is_valid.then(|| hash.to_owned())
+}
+
+/// Whether a given hash is bcrypt or one of EMQX, which older brokers do not read.
+pub(crate) fn is_imported(hash: &str) -> bool {
+    !["$6$", "$7$", "$argon2id$"].iter().any(|head| hash.starts_with(head))
 }
 
 #[cfg(test)]
@@ -152,6 +169,20 @@ mod tests {
             format!("$6${}${sha512}", "AAAA".repeat(50)),
         ];
         for hash in costs.map(argon2).into_iter().chain(["0", "250001", "x"].map(pbkdf2)).chain(others) {
+            assert_eq!(given_hash(hash.as_bytes()), None, "{hash}");
+        }
+    }
+
+    #[test]
+    fn bcrypt_and_the_hashes_of_emqx_are_taken_within_their_limits() {
+        let bcrypt = |head: &str| format!("${head}$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW");
+        let salted = |head: &str, bytes: usize| format!("${head}$c2FsdA==${}", STANDARD.encode(vec![1; bytes]));
+        for hash in [bcrypt("2a$04"), bcrypt("2y$12"), salted("sha256$suffix", 32), salted("pbkdf2-sha1$250000", 16)] {
+            assert_eq!(given_hash(hash.as_bytes()), Some(hash));
+        }
+        let others = [("sha256$prefix", 20), ("md5$prefix", 16), ("pbkdf2-sha1$250001", 20), ("pbkdf2-sha1$1", 15)];
+        let others = others.map(|(head, bytes)| salted(head, bytes));
+        for hash in ["2b$13", "2b$03", "2x$10"].map(bcrypt).into_iter().chain(others) {
             assert_eq!(given_hash(hash.as_bytes()), None, "{hash}");
         }
     }

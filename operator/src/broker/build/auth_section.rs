@@ -8,7 +8,7 @@ use super::{
     user_files::{ACLS_KEY, PASSWORDS_KEY},
 };
 use crate::{
-    api::{AclMode, CA_KEY, JWKS_KEY, Jwt, LoginServer, SecretKey, TOKEN_KEY, WithoutAnswer},
+    api::{AclMode, CA_KEY, JWKS_KEY, Jwt, LoginFormat, LoginServer, SecretKey, TOKEN_KEY, WithoutAnswer},
     users::KEYS_KEY,
 };
 
@@ -83,7 +83,8 @@ fn issuer(given: &Jwt) -> Value {
 }
 
 fn server(given: &LoginServer) -> Value {
-    let LoginServer { url, ca_secret, token_secret, timeout_ms, cache_seconds, without_answer, known_seconds } = given;
+    let LoginServer { url, ca_secret, token_secret, timeout_ms, cache_seconds, without_answer, known_seconds, format } =
+        given;
     let without_answer = without_answer.map(|what| match what {
         WithoutAnswer::Refuse => json!("refuse"),
         WithoutAnswer::AllowKnown => json!("allow_known"),
@@ -96,6 +97,7 @@ fn server(given: &LoginServer) -> Value {
         ("cache_seconds", cache_seconds.map(|seconds| json!(seconds))),
         ("without_answer", without_answer),
         ("known_seconds", known_seconds.map(|seconds| json!(seconds))),
+        ("format", (*format == Some(LoginFormat::Emqx)).then(|| json!("emqx"))),
     ]))
 }
 

@@ -139,6 +139,21 @@ async fn a_given_hash_reaches_the_brokers_as_it_is_and_nothing_else_does() {
 }
 
 #[tokio::test]
+async fn bcrypt_waits_until_all_brokers_read_it() {
+    const HASH: &str = "$2b$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW";
+    let mut stage = Stage::settled().await;
+    stage.cluster.lock().unwrap()["cluster_version"] = json!(4);
+    stage.choose(&[("ann", HASH)]);
+    stage.add_user("ann", "{password: {secretName: chosen, key: ann, hashed: true}}");
+    stage.follow(|stage| stage.reason("ann") == "ClusterVersionTooOld").await;
+    assert_eq!(stage.hash("ann"), None);
+
+    stage.cluster.lock().unwrap()["cluster_version"] = json!(5);
+    stage.reconcile().await.unwrap();
+    assert_eq!(stage.hash("ann").unwrap(), HASH);
+}
+
+#[tokio::test]
 async fn a_chosen_password_is_read_and_hashed_once_and_its_change_costs_no_other_user_anything() {
     let mut stage = Stage::settled().await;
     stage.choose(&[("ann", "one"), ("bob", "two")]);
