@@ -44,14 +44,19 @@ pub(crate) struct Scene {
 }
 
 impl Stage {
-    fn set() -> Stage {
+    /// A broker with these further lines of configuration, and perhaps an access control list.
+    fn set(settings: &str, acl: Option<&str>) -> Stage {
         let [plain, users, web] = std::array::from_fn(|_| free_address());
         let folder = tempfile::tempdir().unwrap();
         passwd(&folder.path().join("users"), USER_NAME, PASSWORD, &["--scram"]);
+        let acl_file = acl.map_or("", |acl| {
+            std::fs::write(folder.path().join("acl"), acl).unwrap();
+            ", acl_file: FOLDER/acl"
+        });
         let config = format!(
             "
-limits: {{ receive_maximum: {RECEIVE_MAXIMUM}, packet_bytes_max: {PACKET_BYTES_MAX}, connect_ms: {CONNECT_MS} }}
-auth: {{ password_file: FOLDER/users }}
+{settings}
+auth: {{ password_file: FOLDER/users{acl_file} }}
 listeners:
   - {{ url: \"mqtt://{plain}\", allow_anonymous: true }}
   - {{ url: \"mqtt://{users}\", allow_anonymous: false }}
@@ -65,9 +70,18 @@ listeners:
 impl Scene {
     pub(crate) fn new(version: Version) -> Scene {
         let mut shared = STAGE.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        let stage = shared.upgrade().unwrap_or_else(|| Arc::new(Stage::set()));
+        let limits = format!(
+            "limits: {{ receive_maximum: {RECEIVE_MAXIMUM}, packet_bytes_max: {PACKET_BYTES_MAX}, connect_ms: {CONNECT_MS} }}"
+        );
+        let stage = shared.upgrade().unwrap_or_else(|| Arc::new(Stage::set(&limits, None)));
         *shared = Arc::downgrade(&stage);
         Scene { stage, version, number: SCENES.fetch_add(1, Ordering::Relaxed) }
+    }
+
+    /// One for each protocol version, on a broker of their own that has default limits, these settings and these rules.
+    pub(crate) fn apart(settings: &str, acl: Option<&str>) -> [Scene; 2] {
+        let stage = Arc::new(Stage::set(settings, acl));
+        [V3, V5].map(|version| Scene { stage: stage.clone(), version, number: SCENES.fetch_add(1, Ordering::Relaxed) })
     }
 
     /// One for each protocol version.
@@ -124,6 +138,12 @@ impl Scene {
         client.send(bytes);
         client.ended(reason);
     }
+}
+
+/// The same CONNECT with the will that a Mosquitto bridge has by default.
+pub(crate) fn of_edge(connect: Connect) -> Connect {
+    let state = format!("$SYS/broker/connection/{}/state", connect.client_id);
+    connect.will(&state, "0")
 }
 
 /// Runs the test for both versions in parallel, because it takes a while.

@@ -173,7 +173,8 @@ pub fn is_reserved(topic: &str) -> bool {
 
 /// Whether a topic is `$SYS/broker/connection/CLIENT_ID/state` of this client. Mosquitto's bridges publish there whether they are
 /// connected, as their will too, and do not connect if they may not.
-fn is_bridge_state(client_id: &str, topic: &str) -> bool {
+#[doc(hidden)]
+pub fn is_bridge_state(client_id: &str, topic: &str) -> bool {
     let named = topic.strip_prefix("$SYS/broker/connection/").and_then(|rest| rest.strip_suffix("/state"));
     named == Some(client_id)
 }

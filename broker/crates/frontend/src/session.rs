@@ -58,6 +58,8 @@ pub(crate) struct ConnectParams {
     pub version: Version,
     /// The client is a bridge with a version before 5.0: its subscriptions have No Local and Retain As Published.
     pub bridge: bool,
+    /// The client is the bridge of another broker, such as Mosquitto: it has the flag `bridge`, or a will that reports its state.
+    pub is_edge: bool,
     /// The session outlives its connection.
     pub persistent: bool,
     /// The client's Receive Maximum.

@@ -1,6 +1,7 @@
 //! The parameters of a CONNECT, and the checks that it must pass.
 
 use bytes::Bytes;
+use mqtt_auth::is_bridge_state;
 use mqtt_auth::limits::ClientLimits;
 use mqtt_model::identity::{ClientId, Principal};
 use mqtt_model::message::{Message, MessageFields};
@@ -65,6 +66,7 @@ pub(crate) fn opening(connect: &Connect<'_>, client_id: ClientId, limits: &Clien
         awaits_wills: false,
         version: connect.version,
         bridge: connect.bridge,
+        is_edge: connect.bridge || connect.will.is_some_and(|will| is_bridge_state(connect.client_id, will.topic)),
         receive_maximum: receive_maximum.min(limits.in_flight_max),
         packet_bytes_max: packet_bytes_max(connect),
         wants_reason_strings: properties.int(PropertyId::RequestProblemInformation) != Some(0),

@@ -16,6 +16,7 @@ fn session(persistent: bool, receive_maximum: u16) -> Session {
         epoch: 1,
         version: Version::V5,
         bridge: false,
+        is_edge: false,
         persistent,
         receive_maximum,
         packet_bytes_max: u32::MAX,
