@@ -1,6 +1,6 @@
 //! Chapter 4: the flows of QoS 1 and 2 on one connection, and order.
 
-use crate::scene::Scene;
+use crate::scene::{Scene, of_edge};
 use crate::wire::*;
 
 /// 5.0: MQTT-4.3.2-5.
@@ -142,6 +142,40 @@ fn messages_come_in_the_order_in_which_they_were_published() {
                     assert_eq!(client.gets(&number.to_string()).qos(), qos);
                 }
             }
+        }
+    }
+}
+
+/// While 20 exchanges are open, a Mosquitto edge acknowledges and discards every further message above QoS 0.
+#[test]
+fn an_edge_before_5_has_at_most_20_messages_in_flight_once_it_gets_qos_2() {
+    const SENT: usize = 30;
+    let scene = Scene::new(V3);
+    let mut flagged = scene.kept("flagged").bytes();
+    // The protocol level.
+    flagged[8] |= 0x80;
+    for (case, (connect, qos, window)) in [
+        (flagged, 2, 20),
+        (of_edge(scene.kept("kept")).bytes(), 2, 20),
+        (of_edge(scene.clean("clean")).bytes(), 2, 20),
+        (of_edge(scene.kept("once")).bytes(), 1, SENT),
+        (scene.kept("device").bytes(), 2, SENT),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let (topic, mut edge, mut publisher) = (scene.name(&case.to_string()), scene.dial(), scene.client("pub"));
+        edge.send(&connect);
+        edge.accepted();
+        assert_eq!(edge.subscribe(&topic, qos), qos);
+        (0..SENT).for_each(|number| publisher.publishes(qos << 1, &topic, &[], &number.to_string()));
+        let open: Vec<u16> = (0..window).map(|_| edge.message().id).collect();
+        edge.nothing();
+        for (id, next) in open.into_iter().zip(window..SENT) {
+            edge.send(&answer(PUBREC, id));
+            edge.answered(PUBREL, id);
+            edge.send(&answer(PUBCOMP, id));
+            assert_eq!(edge.message().payload, next.to_string().as_bytes(), "case {case}");
         }
     }
 }

@@ -131,6 +131,9 @@ pub const LEASED_BYTES_MAX: usize = 16 << 20;
 pub const LEASE_IDS: u64 = 32_768;
 /// Those packet ids begin so far after that of the session's next own message.
 pub const LEASE_IDS_DISTANCE: u64 = 16_384;
+/// Unacknowledged messages to an edge before MQTT 5.0, once it gets QoS 2. This is Mosquitto's `max_inflight_messages`: while so many
+/// exchanges are open, it acknowledges and discards further messages, and it has no Receive Maximum to say so.
+pub(crate) const EDGE_IN_FLIGHT_MAX: u16 = 20;
 /// Milliseconds for which a worker keeps a message of a message queue that its member may not read, or that is too large for it. The
 /// partition may lease it to the same member again at once.
 pub const UNSENDABLE_LEASE_MS: u64 = 1_000;

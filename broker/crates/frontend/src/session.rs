@@ -44,6 +44,8 @@ pub(crate) use request::Opening;
 pub(crate) use retained_reads::{Page, RetainedRead, RetainedReads};
 pub(crate) use subscriptions::{Awaited, AwaitedKind, Change, Deferred, Interrupted, Request, Subscriptions};
 
+use crate::limits::EDGE_IN_FLIGHT_MAX;
+
 /// Bytes that a new topic alias adds to a PUBLISH at most: the property, and two lengths that may need one more byte.
 const ALIAS_BYTES_MAX: usize = 5;
 
@@ -186,7 +188,21 @@ impl Session {
         {
             overlaps.add(&subscription.filter);
         }
+        // A persistent queue may have QoS 2 without such a subscription, so there the messages decide.
+        if subscription.options.qos == QoS::ExactlyOnce && !self.params.persistent && self.has_unannounced_window() {
+            self.narrow_window();
+        }
         self.subscriptions.put(subscription);
+    }
+
+    /// Whether the client limits its open QoS 2 exchanges, and cannot announce that.
+    fn has_unannounced_window(&self) -> bool {
+        self.params.is_edge && self.params.version < Version::V5
+    }
+
+    /// From now on, such a client is sent no more than it takes.
+    fn narrow_window(&mut self) {
+        self.params.receive_maximum = self.params.receive_maximum.min(EDGE_IN_FLIGHT_MAX);
     }
 
     /// Removes a subscription and returns its options.

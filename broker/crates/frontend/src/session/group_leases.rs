@@ -4,12 +4,15 @@
 //! so a lease takes one that is far from those. If an own message needs it all the same, or leases have used up the Receive Maximum, that
 //! message waits: in the backlog of an ephemeral session, and here if it comes from a persistent queue. While both kinds wait they take
 //! turns, so that neither starves.
+//!
+//! The messages of a persistent queue also wait here for an edge, whose window is narrower than the one that its shard was told.
 
 mod handover;
 mod pace;
 
 use std::collections::{HashSet, VecDeque};
 
+use bytes::Bytes;
 use mqtt_model::identity::ShardId;
 use mqtt_model::message::{Message, QoS, SubscriptionOptions};
 use mqtt_shard::Delivery;
@@ -78,7 +81,7 @@ pub(super) struct GroupLeases {
     has_suspended: bool,
     pace: Pace,
     handover: Handover,
-    /// Messages of the persistent queue that wait because of leases, in order.
+    /// Messages of the persistent queue that wait because of leases or the window of an edge, in order.
     displaced: VecDeque<Delivery>,
 }
 
@@ -120,7 +123,7 @@ impl GroupLeases {
 }
 
 impl Session {
-    /// Whether the connection has ever had a lease or a handover.
+    /// Whether the connection has ever had a lease, a handover or displaced messages.
     #[inline]
     pub(crate) fn has_had_leases(&self) -> bool {
         self.extras.group_leases.is_some()
@@ -313,8 +316,12 @@ impl Session {
     }
 
     /// Takes the next messages of the persistent queue. Returns those to be sent now, which count as in flight; the others wait for
-    /// leases, and a later call returns them.
+    /// leases or for the window of an edge, and a later call returns them.
     pub(crate) fn admit_deliveries(&mut self, mut deliveries: Vec<Delivery>) -> Vec<Delivery> {
+        if self.has_unannounced_window() && deliveries.iter().any(|delivery| delivery.qos == QoS::ExactlyOnce) {
+            self.narrow_window();
+            self.ensure_group_leases();
+        }
         let Some(leases) = self.group_leases() else {
             deliveries.retain(|delivery| self.deliver(delivery).is_some());
             return deliveries;
@@ -335,12 +342,18 @@ impl Session {
         deliveries
     }
 
-    /// Whether a message of the persistent queue has waited for leases and can be sent now.
+    /// Whether a message of the persistent queue has waited and can be sent now.
     pub(crate) fn may_send_displaced(&self) -> bool {
         let Some(leases) = &self.extras.group_leases else { return false };
         leases.displaced.front().is_some_and(|next| {
             leases.allows(Delivery::packet_id(next.seq), self.window.in_flight(), self.params.receive_maximum)
+                && (!self.has_unannounced_window() || self.window.has_room(self.params.receive_maximum))
         })
+    }
+
+    /// The encoded messages of the persistent queue that wait.
+    pub(crate) fn displaced(&self) -> impl Iterator<Item = &Bytes> {
+        self.extras.group_leases.iter().flat_map(|leases| &leases.displaced).map(|delivery| delivery.message.bytes())
     }
 
     /// One of the session's own messages is sent.

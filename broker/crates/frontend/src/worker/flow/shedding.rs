@@ -102,7 +102,8 @@ fn held_bytes(connection: &Connection, seen: &mut Map<usize, ()>) -> usize {
         State::Closing { .. } => None,
         State::Opening(_) | State::Orphan(_) => return 0,
     };
-    let payloads = connection.output.shared().map(|payload| (payload.as_ptr().addr(), payload.len()));
+    let payloads = connection.output.shared().chain(session.into_iter().flat_map(|session| session.displaced()));
+    let payloads = payloads.map(|payload| (payload.as_ptr().addr(), payload.len()));
     let messages = session.into_iter().flat_map(|session| session.held_messages().chain(session.leased_messages()));
     let messages = messages.map(|message| (std::ptr::from_ref(&**message).addr(), message.size()));
     let unseen = payloads.chain(messages).filter(|(address, _)| seen.insert(*address, ()).is_none());
