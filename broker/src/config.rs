@@ -135,6 +135,9 @@ pub struct Config {
     pub limits: ClientLimits,
     /// `limits.packet_bytes_max` as written, if it had to be lowered.
     pub excessive_packet_bytes_max: Option<u64>,
+    /// The largest packet of another broker's bridge.
+    #[doc(hidden)]
+    pub edge_packet_bytes_max: u32,
     /// How to choose a member of a shared subscription.
     pub shared_subscriptions: Strategy,
     /// Seconds after which the session of an absent client ends; 0: only its own expiry counts.
@@ -316,6 +319,7 @@ impl Config {
             },
             pause_max_ms: pause_max_ms(replication.pause_max_ms)?,
             excessive_packet_bytes_max: limits.excessive_packet_bytes_max(),
+            edge_packet_bytes_max: limits.edge_packet_bytes_max(),
             limits: limits.resolve()?,
             absence_seconds_max: absence_seconds_max(file.sessions.unwrap_or_default())?,
             shared_subscriptions: strategy(file.shared_subscriptions.and_then(|shared| shared.strategy))?,

@@ -391,6 +391,7 @@ fn policy(config: &Config) -> Result<Policy> {
         server: config.login_server.clone().map(login_server::connect).transpose().context("auth.http")?,
         acl: crate::reload::acl_in_force(config, acl),
         limits: config.limits.clone(),
+        edge_packet_bytes_max: config.edge_packet_bytes_max,
         strategy: config.shared_subscriptions,
         client_id: config.client_id.clone(),
         allow_control_characters: config.allow_control_characters,

@@ -185,6 +185,7 @@ impl Reloader {
         let Config { allow_control_characters, allow_revoked_publishers, .. } = self.config;
         let mut policy = Policy {
             limits,
+            edge_packet_bytes_max: self.config.edge_packet_bytes_max,
             strategy,
             client_id,
             allow_control_characters,
@@ -294,6 +295,7 @@ impl Reloader {
             take_over_after_seconds,
             limits,
             excessive_packet_bytes_max,
+            edge_packet_bytes_max,
             shared_subscriptions,
             absence_seconds_max,
         } = new;
@@ -361,8 +363,8 @@ impl Reloader {
             old.admin = admin;
         }
         let limits = ClientLimits { peer_batches_max: old.limits.peer_batches_max, ..limits };
-        if limits != old.limits {
-            old.limits = limits;
+        if limits != old.limits || edge_packet_bytes_max != old.edge_packet_bytes_max {
+            (old.limits, old.edge_packet_bytes_max) = (limits, edge_packet_bytes_max);
             report.reloaded.push("limits".to_owned());
         }
         old.excessive_packet_bytes_max = excessive_packet_bytes_max;

@@ -571,6 +571,12 @@ impl Limits {
         self.packet_bytes_max.filter(|bytes| (LARGEST_PACKET_BYTES as u64 + 1..=MQTT_PACKET_BYTES_MAX).contains(bytes))
     }
 
+    /// The largest packet of another broker's bridge. It repeats a refused message after each reconnect and sends nothing behind it, so
+    /// by default it may send all that the broker can replicate.
+    pub(super) fn edge_packet_bytes_max(&self) -> u32 {
+        self.packet_bytes_max.unwrap_or(u64::MAX).min(LARGEST_PACKET_BYTES as u64) as u32
+    }
+
     /// The limits that are set, and the defaults of the others. Some defaults follow another limit if that is set.
     pub(super) fn resolve(mut self) -> Result<ClientLimits, ConfigError> {
         if self.excessive_packet_bytes_max().is_some() {

@@ -187,6 +187,7 @@ fn every_default_that_is_a_value_is_the_parsers() {
         let (mut said, silent) = (said.unwrap(), silent.unwrap());
         // Each of these is also the default of another limit, but only if it is set.
         match key.path.as_str() {
+            "limits.packet_bytes_max" => said.edge_packet_bytes_max = silent.edge_packet_bytes_max,
             "limits.congestion_ms" => said.limits.stall_ms = silent.limits.stall_ms,
             "limits.topic_aliases_max" => {
                 said.limits.persistent_topic_aliases_max = silent.limits.persistent_topic_aliases_max;

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use mqtt_test_support::timing::bound;
 
-use crate::scene::{PACKET_BYTES_MAX, PASSWORD, RECEIVE_MAXIMUM as BROKERS, Scene, USER_NAME, at_the_same_time};
+use crate::scene::{
+    PACKET_BYTES_MAX, PASSWORD, RECEIVE_MAXIMUM as BROKERS, Scene, USER_NAME, at_the_same_time, of_edge,
+};
 use crate::wire::*;
 
 /// 5.0: MQTT-3.1.0-1.
@@ -486,6 +488,33 @@ fn a_packet_that_is_too_large_for_the_broker_ends_the_connection() {
         let mut client = scene.client("c");
         client.publishes(2, &topic, &[], &"x".repeat(fits));
         scene.breaks(&publish(scene.version, 0x32, &topic, 1, &[], "x".repeat(fits + 1)), 0x95);
+    }
+}
+
+/// An edge repeats a refused message after each reconnect, and sends nothing behind it.
+#[test]
+fn an_edge_may_send_the_largest_packets_unless_a_limit_is_set() {
+    // More than a subscriber's socket takes at once, and than it may leave unread in messages of the default limit.
+    let large = "x".repeat(15 << 20);
+    for scene in Scene::apart("", None) {
+        let (topic, mut subscriber, mut edge) = (scene.name("a"), scene.client("sub"), scene.dial());
+        assert_eq!(subscriber.subscribe(&topic, 1), 1);
+        edge.send(&of_edge(scene.kept("edge")).bytes());
+        let announced = edge.next().property(2, PACKET_MAXIMUM);
+        assert_eq!(announced, (scene.version == V5).then(|| (16_u32 << 20).to_be_bytes().to_vec()));
+        edge.publishes(2, &topic, &[], &large);
+        edge.publishes(2, &topic, &[], "small");
+        assert_eq!(subscriber.message().payload.len(), large.len());
+        subscriber.gets("small");
+        // The fixed header is enough for a refusal.
+        scene.breaks(&[&[0x30][..], &variable(1 << 20)].concat(), 0x95);
+        edge.send(&[&[0x30][..], &variable(16 << 20)].concat());
+        edge.ended(0x95);
+    }
+    for scene in Scene::both() {
+        let (mut edge, _) = scene.open(&of_edge(scene.clean("edge")));
+        edge.send(&[&[0x30][..], &variable(PACKET_BYTES_MAX)].concat());
+        edge.ended(0x95);
     }
 }
 

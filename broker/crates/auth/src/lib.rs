@@ -53,6 +53,9 @@ pub struct Policy {
     pub acl: Option<Arc<Acl>>,
     /// The limits of clients.
     pub limits: ClientLimits,
+    /// The largest packet of another broker's bridge, if that is more than [`ClientLimits::packet_bytes_max`].
+    #[doc(hidden)]
+    pub edge_packet_bytes_max: u32,
     /// How to choose a member of a shared subscription.
     pub strategy: Strategy,
     /// Which client ids a user may have.
@@ -97,6 +100,13 @@ impl Policy {
     pub fn may_publish(&self, client: Client<'_>, topic: &str) -> bool {
         let open = !is_reserved(topic) || is_bridge_state(client.client_id, topic);
         open && self.acl.as_ref().is_none_or(|acl| acl.may_publish(client, topic))
+    }
+
+    /// The largest packet that a client may send after CONNECT.
+    #[doc(hidden)]
+    #[inline]
+    pub fn packet_bytes_max(&self, is_edge: bool) -> u32 {
+        self.limits.packet_bytes_max.max(if is_edge { self.edge_packet_bytes_max } else { 0 })
     }
 
     /// Whether a client may have a subscription.

@@ -8,7 +8,7 @@ use std::time::Duration;
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct ClientLimits {
     /// Largest packet a client may send. A 5.0 client is told this as Maximum Packet Size. A larger packet ends the connection
-    /// (0x95).
+    /// (0x95). Unless this is set, the bridge of another broker may send 16 MiB.
     pub packet_bytes_max: u32,
     /// Largest CONNECT packet, with its will, properties and password; `packet_bytes_max` limits it too. A larger one ends the
     /// connection (0x95).

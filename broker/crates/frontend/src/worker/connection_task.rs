@@ -222,8 +222,7 @@ impl Core {
 
     fn process_packets(&mut self, key: ConnectionKey, bytes: &[u8], whole: Option<&Bytes>) {
         let limits = &self.connections.limits;
-        let packet_bytes_max = limits.packet_bytes_max as usize;
-        let connect_bytes_max = packet_bytes_max.min(limits.connect_bytes_max as usize);
+        let connect_bytes_max = limits.packet_bytes_max.min(limits.connect_bytes_max) as usize;
         let is_limited = self.connections.get(key).is_some_and(|connection| {
             connection.extras.limited.is_some() || !connection.listener_state.rate.is_unlimited()
         });
@@ -237,7 +236,9 @@ impl Core {
                 return;
             };
             let (version, packet_bytes_max) = match &connection.state {
-                State::Open(session) => (session.params.version, packet_bytes_max),
+                State::Open(session) => {
+                    (session.params.version, self.policy.packet_bytes_max(session.params.is_edge) as usize)
+                }
                 // [MQTT-3.1.0-1]: any other packet is refused as soon as its first byte arrives.
                 State::Connecting if rest.first().is_some_and(|first| *first != CONNECT) => {
                     return self.refuse_foreign(key, rest);

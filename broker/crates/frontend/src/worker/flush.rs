@@ -213,7 +213,9 @@ impl Core {
         };
         // Topic, properties and payload are each copied if they are small.
         output.copied_len() > most(3 * SHARED_PAYLOAD_BYTES_MIN)
-            || output.len() > most(limits.packet_bytes_max as usize)
+            || (output.len() > most(limits.packet_bytes_max as usize)
+                // The message of an edge, or one that was stored under a higher limit, is larger.
+                && output.len() > most(output.shared().map(|payload| payload.len()).max().unwrap_or(0)))
     }
 
     fn after_flush(&mut self, slot: u32) {

@@ -118,7 +118,8 @@ impl Core {
             }
             ReasonCode::PACKET_TOO_LARGE => {
                 let words = "the packet has more than {} bytes, the Maximum Packet Size here";
-                error.reason.with_reason(ReasonString::with(words, self.connections.limits.packet_bytes_max))
+                let is_edge = self.connections.session(key).is_some_and(|session| session.params.is_edge);
+                error.reason.with_reason(ReasonString::with(words, self.policy.packet_bytes_max(is_edge)))
             }
             _ => error.into(),
         };

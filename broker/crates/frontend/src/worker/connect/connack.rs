@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use mqtt_auth::limits::ClientLimits;
+use mqtt_auth::Policy;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::Subscription;
 use mqtt_model::protocol::{ConnAck, Explained, Packet, PropertiesBuilder, PropertyId, ReasonCode, Version};
@@ -50,7 +50,7 @@ impl Core {
                 self.close_unused(opening.params.client_id, epoch, CloseCause::Normal);
             }
             (State::Opening(opening), Outcome::Opened { epoch, session_present, subscriptions, retained_backlog }) => {
-                let connack = encode_connack(connection, &self.connections.limits, &opening, session_present);
+                let connack = encode_connack(connection, &self.policy, &opening, session_present);
                 let persistent = opening.params.session_expiry_seconds > 0 || session_present;
                 let mut session = Session::new(ConnectParams { epoch, persistent, ..opening.params });
                 if subscriptions.is_empty() {
@@ -202,7 +202,7 @@ fn count_refusal(outcome: &Outcome, counters: &mut Counters) -> Explained {
 /// Encodes the CONNACK of a new or existing session.
 pub(super) fn encode_connack(
     connection: &Connection,
-    limits: &ClientLimits,
+    policy: &Policy,
     opening: &Opening,
     session_present: bool,
 ) -> Vec<u8> {
@@ -210,8 +210,8 @@ pub(super) fn encode_connack(
     let mut properties = PropertiesBuilder::new();
     if params.version == Version::V5 {
         properties = properties
-            .int(PropertyId::ReceiveMaximum, u32::from(limits.receive_maximum))
-            .int(PropertyId::MaximumPacketSize, limits.packet_bytes_max);
+            .int(PropertyId::ReceiveMaximum, u32::from(policy.limits.receive_maximum))
+            .int(PropertyId::MaximumPacketSize, policy.packet_bytes_max(params.is_edge));
         if params.aliases_in_max > 0 {
             properties = properties.int(PropertyId::TopicAliasMaximum, u32::from(params.aliases_in_max));
         }
