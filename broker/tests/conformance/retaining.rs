@@ -56,6 +56,28 @@ fn an_empty_retained_message_removes_what_was_retained() {
     }
 }
 
+/// A device subscribes to its command, and clears it without waiting.
+#[test]
+fn a_subscribe_gets_the_retained_message_that_the_next_publish_removes() {
+    for scene in Scene::both() {
+        let (topic, mut publisher) = (scene.name("cmd/1"), scene.client("pub"));
+        for (filter, qos) in [("cmd/1", 0), ("cmd/1", 1), ("cmd/#", 0), ("+/1", 1)] {
+            let client_id = format!("{filter}{qos}");
+            for connect in [scene.clean(&client_id), scene.kept(&client_id)] {
+                publisher.publishes(RETAIN | 2, &topic, &[], "open");
+                let (mut device, _) = scene.open(&connect);
+                let subscribe = subscribe(scene.version, 1, &[], &[(&scene.name(filter), qos)]);
+                device.send(&[subscribe, publish(scene.version, 0x32 | RETAIN, &topic, 2, &[], "")].concat());
+                assert_eq!(device.suback(1), [qos]);
+                let packets = [device.next(), device.next(), device.next()];
+                let messages = packets.iter().filter(|got| got.first != PUBACK).map(|got| got.message(scene.version));
+                let messages: Vec<_> = messages.map(|message| (message.retain(), message.payload)).collect();
+                assert_eq!(messages, [(true, b"open".to_vec()), (false, Vec::new())], "{filter} at QoS {qos}");
+            }
+        }
+    }
+}
+
 /// 5.0: MQTT-3.3.1-8.
 /// 3.1.1: MQTT-3.3.1-12.
 #[test]

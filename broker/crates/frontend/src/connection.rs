@@ -216,6 +216,8 @@ pub(crate) enum Pause {
     Receipts,
     /// Too many SUBSCRIBE packets are unanswered, or a PUBLISH waits for one.
     Answers,
+    /// A PUBLISH with RETAIN waits until an earlier SUBSCRIBE has read the message that it replaces.
+    Retained,
     /// A SUBSCRIBE or UNSUBSCRIBE waits for room in the window of requests.
     Admission,
     /// A receiver of the client's messages is too slow.

@@ -290,6 +290,10 @@ pub const TRACE_IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 /// Clients and filters that are named in one event of a trace.
 pub const TRACE_NAMES_MAX: usize = 10;
 
+/// Milliseconds for which a client's PUBLISH packets with RETAIN wait for the retained messages of its earlier SUBSCRIBE.
+pub(crate) const RETAINED_BEFORE_PUBLISH_MS: u64 = 2_500;
+/// Filters that the topic of such a PUBLISH is compared with. It waits for all earlier ones, whether they match or not.
+pub(crate) const RETAINED_FILTERS_COMPARED_MAX: usize = 64;
 /// Ticks until retained messages are read again for a session whose queue was full.
 pub const RETAINED_RETRY_TICKS: u32 = 5;
 /// Bytes of refused pages that a worker retries per tick. A page goes through the log even if it is refused, so large ones wait longer.

@@ -9,11 +9,13 @@ use std::sync::Arc;
 
 use mqtt_model::identity::ConnectionId;
 use mqtt_model::message::{Message, SubscriptionOptions};
+use mqtt_model::trie::levels::matches;
 use mqtt_shard::bus::ToCluster;
 use mqtt_shard::{NewerTopics, RetainedPosition};
 
 use super::postponed::Postponed;
 use super::read_ahead::ReadAhead;
+use crate::limits::RETAINED_FILTERS_COMPARED_MAX;
 
 /// The pending reads of a session.
 #[derive(Debug, Default)]
@@ -33,6 +35,10 @@ pub(crate) struct RetainedReads {
     pub ahead: ReadAhead,
     /// Live messages that wait for the retained ones.
     pub postponed: Postponed,
+    /// The number of the read that the client's next PUBLISH waits for.
+    awaited: Option<u64>,
+    /// The tick from which no PUBLISH waits; `None` if none has waited since the last SUBSCRIBE.
+    awaited_until: Option<u32>,
 }
 
 /// The answer to a request for retained messages.
@@ -72,6 +78,7 @@ impl RetainedReads {
     pub(crate) fn push(&mut self, reading: RetainedRead) {
         self.remove(&reading.filter);
         self.last += 1;
+        self.awaited_until = None;
         self.numbers.insert(reading.filter.clone(), self.last);
         self.due.insert(self.last, reading);
     }
@@ -153,6 +160,29 @@ impl RetainedReads {
                 self.postponed.has_read(filter);
             }
         }
+    }
+
+    /// Makes a PUBLISH wait if it would replace a retained message that is still to be read, for at most so many ticks. Returns the
+    /// tick at which the wait ends.
+    pub(crate) fn hold_publish(&mut self, topic: &str, now: u32, ticks: u32) -> Option<u32> {
+        if self.awaited_until.is_some_and(|until| until <= now) {
+            return None;
+        }
+        let (_, (number, _)) = self.due.iter().rev().enumerate().find(|(compared, (_, reading))| {
+            *compared == RETAINED_FILTERS_COMPARED_MAX || matches(reading.filter.as_bytes(), topic.as_bytes())
+        })?;
+        self.awaited = Some(*number);
+        Some(*self.awaited_until.get_or_insert(now + ticks))
+    }
+
+    /// The tick until which a PUBLISH waits; `None` if none does any longer.
+    pub(crate) fn holds_publish_until(&self, now: u32) -> Option<u32> {
+        self.awaited.filter(|number| self.due.contains_key(number)).and(self.awaited_until).filter(|until| *until > now)
+    }
+
+    /// No PUBLISH waits for the reads so far.
+    pub(crate) fn release_publishes(&mut self) {
+        self.awaited_until = Some(0);
     }
 
     /// Whether there are no reads, and nothing waits for them.

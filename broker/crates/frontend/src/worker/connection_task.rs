@@ -258,6 +258,11 @@ impl Core {
                 connection.pauses.set(reason);
                 continue;
             }
+            if connection.session().is_some_and(|session| session.retained_reads.is_some())
+                && self.waits_for_retained(key, rest)
+            {
+                continue;
+            }
             // The second byte says whether the packet has more than 127 bytes.
             if rest.len() >= LARGE_PUBLISH_BYTES_MIN
                 && rest[1] >= 0x80

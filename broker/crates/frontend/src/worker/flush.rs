@@ -247,6 +247,8 @@ impl Core {
                     if reads_retained {
                         self.read_retained(id.into());
                     }
+                } else if connection.pauses.has(Pause::Retained) {
+                    self.read_retained(id.into());
                 }
             }
             State::Closing { shut } if is_sent && !*shut => {

@@ -2,6 +2,7 @@
 //! messages that follow.
 
 pub(super) mod answers;
+mod held_publish;
 mod postponed;
 pub(super) mod retained;
 

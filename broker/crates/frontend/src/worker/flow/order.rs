@@ -1,7 +1,8 @@
 //! The packets of one connection take effect in the order in which they were sent (K5, K6).
 //!
 //! A SUBSCRIBE or UNSUBSCRIBE is in force when it is answered, and most libraries do not wait for that. So a PUBLISH behind it waits,
-//! and with it the rest of the client's input. Other packets do not: a run of SUBSCRIBEs is processed together.
+//! and with it the rest of the client's input. Other packets do not: a run of SUBSCRIBEs is processed together. A PUBLISH with
+//! RETAIN may then wait for the retained messages as well: `subscribe::held_publish`.
 //!
 //! A PUBLISH also waits for an earlier one that takes a slower way to the same subscribers. QoS 2 of a persistent session reaches all of
 //! them through its shard. Persistent subscribers get QoS 1 and 2 from their shards, and QoS 0 directly; there only a message of the
@@ -53,6 +54,7 @@ pub(crate) fn has_waiting_packets(connection: &Connection) -> bool {
         pauses.lift(Pause::Receipts);
     }
     pauses.lift(Pause::Answers);
+    pauses.lift(Pause::Retained);
     pauses.lift(Pause::Admission);
     pauses.none() && connection.input.has_unprocessed()
 }

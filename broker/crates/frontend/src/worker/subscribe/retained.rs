@@ -82,7 +82,9 @@ impl Core {
             retained_reads.postponed.backlog_is_sent();
         }
         self.send_postponed(key);
+        let holds_publish = self.check_held_publish(key).is_some();
         let Some(session) = self.connections.session(key) else { return };
+        let may_read = idle || (holds_publish && !session.may_send_waiting());
         let Some(retained_reads) = &mut session.retained_reads else {
             return;
         };
@@ -90,7 +92,7 @@ impl Core {
             session.retained_reads = None;
             return;
         }
-        if idle && let Some(request) = retained_reads.next_request(connection, || self.ids.token()) {
+        if may_read && let Some(request) = retained_reads.next_request(connection, || self.ids.token()) {
             self.tell(request);
         }
     }

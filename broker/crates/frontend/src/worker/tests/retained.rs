@@ -168,6 +168,51 @@ fn a_newer_message_is_not_followed_by_the_retained_one_of_before() {
     });
 }
 
+fn publishes(node: &Node) -> usize {
+    node.cluster.borrow().told.iter().filter(|what| matches!(what, ToCluster::Publish { .. })).count()
+}
+
+#[test]
+fn k6_only_a_publish_that_replaces_an_unread_retained_message_waits_and_only_so_long() {
+    run_test(async {
+        let node = Node::start(1);
+        node.cluster.borrow_mut().holds_retained = true;
+        let mut client = node.connect(0, Version::V5, "client").await;
+        client.subscribe("cmd/#", Q0, 0).await;
+        let begun = tokio::time::Instant::now();
+        client.publish(Q0, 0, "cmd/live", "x").await;
+        publish_retained(&mut client, Q0, "state", b"x").await;
+        client.expect_nothing().await;
+        assert_eq!((publishes(&node), begun.elapsed().as_secs()), (1, 0));
+        publish_retained(&mut client, Q0, "cmd/a", b"").await;
+        publish_retained(&mut client, Q0, "cmd/b", b"").await;
+        node.until("the wait ends", |cluster| matches!(cluster.told.last(), Some(ToCluster::Publish { message, .. }) if &*message.topic == "cmd/b")).await;
+        assert_eq!(
+            (publishes(&node), begun.elapsed().as_secs()),
+            (3, crate::limits::RETAINED_BEFORE_PUBLISH_MS / 1000)
+        );
+    });
+}
+
+#[test]
+fn k6_while_a_publish_waits_retained_messages_are_read_without_acknowledgements_until_the_backlog_is_half_full() {
+    for (pages, read) in [(3, 3), (9, 6)] {
+        run_test(async {
+            let limits = ClientLimits { in_flight_max: 1, waiting_items_max: 10, ..ClientLimits::default() };
+            let node = Node::with_limits(1, limits);
+            let mut client = node.connect(0, Version::V5, "client").await;
+            let page = |number: usize| (vec![retained(&number.to_string(), Q1)], place("x").filter(|_| number < pages));
+            offer(&node, (1..=pages).map(page));
+            client.subscribe("+", Q1, 1).await;
+            let begun = tokio::time::Instant::now();
+            publish_retained(&mut client, Q0, "a", b"x").await;
+            let is_publish = |what: &ToCluster| matches!(what, ToCluster::Publish { .. });
+            node.until("the wait ends", |cluster| cluster.told.iter().any(is_publish)).await;
+            assert_eq!((questions(&node).len(), begun.elapsed().as_secs()), (read, 0));
+        });
+    }
+}
+
 /// Answers the last request for retained messages with the last page.
 fn answer_read(node: &Node, messages: Vec<Message>) {
     let (connection, token) = node.cluster.borrow().last_read.unwrap();
