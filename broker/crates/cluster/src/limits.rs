@@ -54,6 +54,8 @@ pub const FORWARD_WINDOW_BYTES: usize = 256 << 10;
 pub const FORWARD_BATCH_BYTES_MAX: usize = 64 << 10;
 /// Bytes of forwarded messages of QoS 0 that wait for a node. At the limit the oldest is dropped.
 pub const FORWARDS_QOS0_BYTES_MAX: usize = 4 << 20;
+/// That limit is higher if it would not hold so many of the largest message that waits: several workers may each bring one.
+pub(crate) const FORWARDS_QOS0_MESSAGES_MIN: usize = 3;
 /// Bytes of publishes above QoS 0 in flight to all shards and nodes. At the limit, workers get no more credit.
 pub const PUBLISHES_BYTES_MAX: usize = 32 << 20;
 

@@ -5,7 +5,9 @@ use std::collections::VecDeque;
 use mqtt_model::flow::Window;
 use mqtt_model::identity::{ClientId, Map};
 
-use crate::limits::{FORWARD_BATCH_BYTES_MAX, FORWARD_WINDOW_BYTES};
+use crate::limits::{
+    FORWARD_BATCH_BYTES_MAX, FORWARD_WINDOW_BYTES, FORWARDS_QOS0_BYTES_MAX, FORWARDS_QOS0_MESSAGES_MIN,
+};
 use crate::routing::fair_queue::{FairQueue, Waiting};
 
 /// The messages, in order. Once there are more than go into a batch, further ones may be in a [`FairQueue`] behind them.
@@ -16,6 +18,8 @@ pub(super) struct Queue {
     bytes: usize,
     /// Bytes of the messages that nobody waits for.
     keyless_bytes: usize,
+    /// Bytes of the largest of them since there was none.
+    largest_keyless_bytes: usize,
     /// How many of the first `counted` messages each publisher has. They are counted only when somebody asks.
     publishers: Map<ClientId, usize>,
     counted: usize,
@@ -39,6 +43,11 @@ impl Queue {
 
     pub(super) fn keyless_bytes(&self) -> usize {
         self.keyless_bytes
+    }
+
+    /// The limit of the messages that nobody waits for. It holds a message of any permitted size.
+    pub(super) fn keyless_bytes_max(&self) -> usize {
+        FORWARDS_QOS0_BYTES_MAX.max(FORWARDS_QOS0_MESSAGES_MIN * self.largest_keyless_bytes)
     }
 
     /// Whether it has a message of this publisher.
@@ -104,6 +113,8 @@ impl Queue {
     }
 
     fn add(&mut self, waiting: &Waiting) {
+        let earlier = if self.keyless_bytes == 0 { 0 } else { self.largest_keyless_bytes };
+        self.largest_keyless_bytes = earlier.max(keyless_bytes(waiting));
         self.bytes += waiting.bytes;
         self.keyless_bytes += keyless_bytes(waiting);
     }

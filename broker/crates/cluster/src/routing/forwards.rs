@@ -19,7 +19,7 @@ use mqtt_model::identity::{ClientId, Incarnation, NodeId, NodeIncarnation};
 use mqtt_model::message::Message;
 use mqtt_shard::bus::ToCluster;
 
-use crate::limits::{FORWARD_BATCH_BYTES_MAX, FORWARD_WINDOW_BYTES, FORWARDS_QOS0_BYTES_MAX};
+use crate::limits::{FORWARD_BATCH_BYTES_MAX, FORWARD_WINDOW_BYTES};
 use crate::links::frames::Frame;
 use crate::routing::fair_queue::Waiting;
 use crate::routing::forward_queue::Queue;
@@ -112,10 +112,11 @@ impl Forwards {
             None if outgoing.awaited.has_from(publisher) => outgoing.push_awaited(waiting, &mut self.dropped),
             None => {
                 outgoing.unawaited.push(waiting);
-                if outgoing.unawaited.bytes() > FORWARDS_QOS0_BYTES_MAX {
+                let bytes_max = outgoing.unawaited.keyless_bytes_max();
+                if outgoing.unawaited.bytes() > bytes_max {
                     outgoing.promote(&mut self.dropped);
                 }
-                while outgoing.unawaited.bytes() > FORWARDS_QOS0_BYTES_MAX && outgoing.unawaited.pop().is_some() {
+                while outgoing.unawaited.bytes() > bytes_max && outgoing.unawaited.pop().is_some() {
                     self.dropped += 1;
                 }
             }
@@ -282,7 +283,7 @@ fn find(outgoing: &mut BTreeMap<NodeId, Outgoing>, node: NodeId, number: u64) ->
 impl Outgoing {
     /// Adds a message to `awaited`. One that nobody waits for is dropped if there are too many of them.
     fn push_awaited(&mut self, waiting: Waiting, dropped: &mut u64) {
-        if waiting.key.is_none() && self.awaited.keyless_bytes() >= FORWARDS_QOS0_BYTES_MAX {
+        if waiting.key.is_none() && self.awaited.keyless_bytes() >= self.awaited.keyless_bytes_max() {
             *dropped += 1;
         } else {
             self.awaited.push_fairly(waiting);
@@ -378,6 +379,7 @@ mod tests {
     use mqtt_model::message::MessageFields;
 
     use super::*;
+    use crate::limits::{FORWARDS_QOS0_BYTES_MAX, LARGEST_PACKET_BYTES};
 
     fn origin(node: u64, incarnation: u64) -> NodeIncarnation {
         NodeIncarnation { node: NodeId(node), incarnation: Incarnation(incarnation) }
@@ -574,6 +576,28 @@ mod tests {
         assert_eq!(messages.len() as u64, 101 - dropped);
         assert_eq!(messages.last(), Some(&message("newest")));
         assert!(forwards.link_up(origin(2, 1)).is_empty(), "they are not sent twice");
+    }
+
+    #[test]
+    fn at_qos_0_a_message_of_any_permitted_size_is_sent_with_those_around_it() {
+        let largest =
+            Message::new(MessageFields { payload: vec![0; LARGEST_PACKET_BYTES].into(), ..Default::default() });
+        for first_key in [None, Some(1)] {
+            let mut forwards = Forwards::default();
+            forwards.link_up(origin(2, 1));
+            forwards.forward(NodeId(2), message("a"), first_key);
+            for message in [largest.clone(), message("b"), largest.clone(), message("c")] {
+                forwards.forward(NodeId(2), message, None);
+            }
+            let mut sent = Vec::new();
+            for number in 1..=5 {
+                sent.extend(topics(&mut forwards));
+                forwards.acknowledged(NodeId(2), number, &[]);
+            }
+            assert_eq!((sent.join(","), forwards.dropped()), ("a,,b,,c".to_owned(), 0));
+            (0..100).for_each(|_| forwards.forward(NodeId(2), large(), None));
+            assert!(forwards.dropped() > 30, "the limit is the usual one again");
+        }
     }
 
     /// More messages of QoS 0 wait for node 2 than may be on their way.
