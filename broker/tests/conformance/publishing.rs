@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::scene::{RECEIVE_MAXIMUM as BROKERS, Scene};
+use crate::scene::{RECEIVE_MAXIMUM as BROKERS, Scene, of_edge};
 use crate::wire::*;
 
 /// 5.0: MQTT-3.3.1-2, MQTT-3.3.1-4.
@@ -212,6 +212,21 @@ fn a_response_topic_has_no_wildcard() {
 #[test]
 fn a_client_may_not_publish_with_a_subscription_identifier() {
     Scene::new(V5).breaks(&publish(V5, 0x30, "a", 0, &[SUBSCRIPTION_ID, 1], "x"), 0x82);
+}
+
+/// Mosquitto 2.0.20 exceeds the Receive Maximum by a few messages, and 2.0.11 by its whole backlog.
+#[test]
+fn an_edge_may_exceed_the_receive_maximum_and_another_client_by_little() {
+    let [_, scene] = Scene::apart("limits: { receive_maximum: 64 }", None);
+    let message = |id| publish(V5, 0x34, scene.name("nobody"), id, &[], "x");
+    let [_, mut device] = [(of_edge(scene.clean("edge")), 500), (scene.clean("device"), 66)].map(|(connect, count)| {
+        let (mut client, _) = scene.open(&connect);
+        client.send(&(1..=count).flat_map(message).collect::<Vec<u8>>());
+        (1..=count).for_each(|id| assert_eq!(client.answered(PUBREC, id), 0x10));
+        client
+    });
+    device.send(&message(67));
+    device.ended(0x93);
 }
 
 /// 5.0: MQTT-3.3.4-7, MQTT-4.9.0-1, MQTT-4.9.0-2.

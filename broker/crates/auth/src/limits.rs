@@ -14,8 +14,8 @@ pub struct ClientLimits {
     /// connection (0x95).
     pub connect_bytes_max: u32,
     /// Unacknowledged QoS 1 and 2 publishes that a client may have at a time. A 5.0 client is told this as Receive Maximum and
-    /// disconnected (0x93) if it exceeds it; the broker reads no more from an older client until it has acknowledged. A QoS 2
-    /// exchange counts until its PUBCOMP.
+    /// disconnected (0x93) if it exceeds it by more than 1/32; the broker reads no more from an older client or the bridge of another
+    /// broker until it has acknowledged. A QoS 2 exchange counts until its PUBCOMP.
     pub receive_maximum: u16,
     /// Unacknowledged QoS 1 and 2 messages that the broker sends to a client at a time, unless the client's Receive Maximum is
     /// lower.

@@ -116,6 +116,8 @@ pub const UNREAD_BYTES_MAX: usize = 4 << 20;
 /// Bytes of one client's messages that wait for their acknowledgement: half of what may wait for a slow subscriber by default. At the
 /// limit, the client is not read until one is acknowledged.
 pub const RECEIPTS_BYTES_MAX: usize = 8 << 20;
+/// A 5.0 client may exceed the Receive Maximum by one part in so many: some do not count what they have sent before CONNACK.
+pub(crate) const RECEIVE_MAXIMUM_EXCESS_PARTS: usize = 32;
 /// Bytes of messages above QoS 0 that may wait in one worker beyond 16 times the limits of their clients (`limits.waiting_items_max`,
 /// `limits.waiting_bytes_max`): many publishers may send at one moment, and a member of a shared subscription leaves all its messages to the
 /// others. None while memory is scarce. At the limit, the client is disconnected: 0x97 Quota exceeded.

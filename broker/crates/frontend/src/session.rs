@@ -82,6 +82,15 @@ pub(crate) struct ConnectParams {
     pub awaits_wills: bool,
 }
 
+impl ConnectParams {
+    /// Whether the client is disconnected if it exceeds the broker's Receive Maximum; otherwise it is read more slowly. An older client
+    /// does not know the limit, and the bridge of Mosquitto 2.0.11 sends its whole backlog regardless.
+    #[inline]
+    pub(crate) fn must_obey_receive_maximum(&self) -> bool {
+        self.version == Version::V5 && !self.is_edge
+    }
+}
+
 /// The session of a connected client.
 #[derive(Debug)]
 pub(crate) struct Session {

@@ -29,7 +29,7 @@ use super::Core;
 use super::availability::Outage;
 use crate::client_log::Happened;
 use crate::connection::{ConnectionKey, Content, Piece};
-use crate::limits::{MEMORY_LARGE_BYTES, SHARED_PAYLOAD_BYTES_MIN};
+use crate::limits::{MEMORY_LARGE_BYTES, RECEIVE_MAXIMUM_EXCESS_PARTS, SHARED_PAYLOAD_BYTES_MIN};
 use crate::router::{Found, Router};
 use crate::session::{ConnectParams, Digest, ExchangeStatus, Session};
 
@@ -177,8 +177,9 @@ impl Core {
 fn check_limits(session: &Session, publish: &Publish<'_>, receive_maximum: usize) -> Result<(), Explained> {
     // [MQTT-3.3.4-7]
     if publish.qos > QoS::AtMostOnce
-        && session.params.version == Version::V5
-        && session.receipts.len() + session.extras.exchanges.counted() >= receive_maximum
+        && session.params.must_obey_receive_maximum()
+        && session.receipts.len() + session.extras.exchanges.counted()
+            >= receive_maximum + receive_maximum / RECEIVE_MAXIMUM_EXCESS_PARTS
     {
         let words = "more than {} messages above QoS 0 are unacknowledged, the Receive Maximum here";
         return Err(ReasonCode::RECEIVE_MAXIMUM_EXCEEDED.with_reason(ReasonString::with(words, receive_maximum as u64)));

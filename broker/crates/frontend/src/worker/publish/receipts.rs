@@ -168,11 +168,11 @@ fn receipt_reason(reason: ReasonCode) -> ReasonString {
     why.into()
 }
 
-/// Whether a client must be paused: an older client has too many unacknowledged publishes, or any client has too much that shards are
+/// Whether a client must be paused: an older client or an edge has too many unacknowledged publishes, or any client has too much that shards are
 /// storing, or has released more packet ids than its shard has stored.
 #[inline]
 fn is_at_bound(session: &Session, receive_maximum: usize) -> bool {
-    (session.params.version != Version::V5 && session.receipts.len() >= receive_maximum)
+    (!session.params.must_obey_receive_maximum() && session.receipts.len() >= receive_maximum)
         || session.receipts.is_storing_much()
         || session.receipts.are_large()
         || session.extras.exchanges.releasing() >= receive_maximum
