@@ -25,7 +25,8 @@ pub struct ClientLimits {
     /// pace; from 8 times the limit on, all are. Beyond 16 times the limit, the clients of a worker share a reserve of 128 MiB; when that
     /// is used up, the client is disconnected (0x97).
     pub waiting_items_max: usize,
-    /// Size of those messages together.
+    /// Size of those messages together. While memory is free and the client reads, QoS 0 may take 16 times as much, from a reserve of
+    /// 32 MiB that the clients of a worker share.
     pub waiting_bytes_max: usize,
     /// Output that a client's socket has not taken yet. At the limit, further messages wait in the queue.
     pub output_bytes_max: usize,

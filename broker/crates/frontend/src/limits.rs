@@ -122,6 +122,10 @@ pub(crate) const RECEIVE_MAXIMUM_EXCESS_PARTS: usize = 32;
 /// `limits.waiting_bytes_max`): many publishers may send at one moment, and a member of a shared subscription leaves all its messages to the
 /// others. None while memory is scarce. At the limit, the client is disconnected: 0x97 Quota exceeded.
 pub const BACKLOG_RESERVE_BYTES: usize = 128 << 20;
+/// Bytes by which messages of QoS 0 may exceed `limits.waiting_bytes_max` in one worker, up to 16 times that limit for each client: a
+/// device reads a firmware image more slowly than it is sent. None while memory is scarce, and none for a client that has taken nothing
+/// for `limits.stall_ms`. At the limit, the oldest are dropped.
+pub(crate) const QOS0_RESERVE_BYTES: usize = 32 << 20;
 /// Bytes of one publisher for a client that pauses and uses that reserve. A publisher has so many only if it does not wait for its
 /// acknowledgements but connects again and again. At the limit, the client is disconnected before it has used up the reserve.
 pub const PAUSED_SHARE_BYTES_MAX: usize = 3 * RECEIPTS_BYTES_MAX;

@@ -312,6 +312,11 @@ impl Session {
         self.backlog.get_or_insert_default().push(waiting, bounds, reserve_bytes)
     }
 
+    /// Lets more bytes of QoS 0 wait.
+    pub(crate) fn borrow_bytes(&mut self, bytes: usize) {
+        self.backlog.get_or_insert_default().borrow(bytes);
+    }
+
     /// The waiting messages.
     pub(crate) fn backlog(&self) -> &Backlog {
         self.backlog.as_deref().unwrap_or(Backlog::EMPTY)

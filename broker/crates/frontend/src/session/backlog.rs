@@ -1,6 +1,7 @@
 //! Messages that wait for the client of an ephemeral session, limited in number and bytes.
 //!
-//! At the limit, QoS 0 drops its oldest message. Messages above QoS 0 are never dropped while the client is connected:
+//! At the limit, QoS 0 drops its oldest message, unless it can borrow bytes from the worker's reserve.
+//! Messages above QoS 0 are never dropped while the client is connected:
 //! from half of the limit on, the publishers that fill the backlog wait for their acknowledgements ([`Held`]). A client that takes
 //! nothing from a full backlog for long is disconnected, so that it notices the loss. Messages leave in order (K5),
 //! except that QoS 0 passes those that wait for the Receive Maximum: a client that acknowledges slowly still gets its QoS 0 messages.
@@ -107,12 +108,20 @@ pub(crate) struct Backlog {
     /// The account of these, from the first [`Backlog::charge`] until none is left.
     pacing: Option<Box<Pacing>>,
     bytes: usize,
+    /// By so many bytes the backlog may exceed its limit before messages of QoS 0 are dropped.
+    borrowed_bytes: usize,
 }
 
 impl Backlog {
     /// A backlog without messages.
-    pub(super) const EMPTY: &Backlog =
-        &Backlog { at_most_once: VecDeque::new(), left: 0, acknowledged: VecDeque::new(), pacing: None, bytes: 0 };
+    pub(super) const EMPTY: &Backlog = &Backlog {
+        at_most_once: VecDeque::new(),
+        left: 0,
+        acknowledged: VecDeque::new(),
+        pacing: None,
+        bytes: 0,
+        borrowed_bytes: 0,
+    };
 
     /// Whether so many messages wait that the publishers who add most must wait.
     pub(crate) fn is_congested(&self, bounds: BacklogBounds) -> bool {
@@ -152,6 +161,39 @@ impl Backlog {
         self.at_most_once.is_empty() && self.acknowledged.is_empty()
     }
 
+    /// The bytes to borrow so that adding `waiting` drops no message of QoS 0 for its size, as far as the stretched `bounds` allow.
+    pub(crate) fn bytes_to_borrow(&self, waiting: &Waiting, bounds: BacklogBounds) -> usize {
+        if waiting.lease.is_some() || (waiting.qos > QoS::AtMostOnce && self.at_most_once.is_empty()) {
+            return 0;
+        }
+        let needed = (self.bytes + waiting.bytes()).min(bounds.stretched().bytes_max);
+        needed.saturating_sub(bounds.bytes_max).saturating_sub(self.borrowed_bytes)
+    }
+
+    /// Raises the limit of QoS 0.
+    pub(super) fn borrow(&mut self, bytes: usize) {
+        self.borrowed_bytes += bytes;
+    }
+
+    /// Gives back the borrowed bytes that are no longer needed, and returns the rest.
+    pub(crate) fn repay_unused(&mut self, bounds: BacklogBounds) -> usize {
+        self.borrowed_bytes = self.borrowed_bytes.min(self.bytes.saturating_sub(bounds.bytes_max));
+        self.borrowed_bytes
+    }
+
+    /// Gives back all borrowed bytes. Returns how many messages of QoS 0 were dropped for that.
+    pub(crate) fn repay_all(&mut self, bounds: BacklogBounds) -> u64 {
+        let (had_borrowed, mut dropped) = (std::mem::take(&mut self.borrowed_bytes) > 0, 0);
+        while had_borrowed
+            && self.bytes > bounds.bytes_max
+            && let Some((_, oldest)) = self.at_most_once.pop_front()
+        {
+            self.bytes -= oldest.bytes();
+            dropped += 1;
+        }
+        dropped
+    }
+
     /// Adds a message. Returns how many older messages of QoS 0 were dropped to stay within `bounds`, and the message itself if there
     /// is no room for it. Beyond the stretched bounds, a message above QoS 0 is subtracted from `reserve_bytes`.
     pub(crate) fn push(
@@ -163,11 +205,13 @@ impl Backlog {
         let bytes = waiting.bytes();
         // If there is no room for a leased message, its shard gives it to another member.
         let must_fit = waiting.qos == QoS::AtMostOnce || waiting.lease.is_some();
-        if must_fit && bytes > bounds.bytes_max {
+        let borrowed_bytes = if waiting.lease.is_some() { 0 } else { self.borrowed_bytes };
+        let room = BacklogBounds { bytes_max: bounds.bytes_max.saturating_add(borrowed_bytes), ..bounds };
+        if must_fit && bytes > room.bytes_max {
             return (0, Some(waiting));
         }
         let mut dropped = 0;
-        while !bounds.hold(self.len() + 1, self.bytes + bytes) {
+        while !room.hold(self.len() + 1, self.bytes + bytes) {
             let Some((_, oldest)) = self.at_most_once.pop_front() else {
                 let reserved = if bounds.stretched().hold(self.len() + 1, self.bytes + bytes) { 0 } else { bytes };
                 if must_fit || reserved > *reserve_bytes {

@@ -1,7 +1,7 @@
 //! Subscribers that do not keep up, and the publishers that wait for them.
 //!
-//! A QoS 0 publisher is paused for a moment; after that, the subscriber loses messages. Above QoS 0 the acknowledgement waits as
-//! long as the subscriber makes progress; one that makes none is disconnected.
+//! A QoS 0 publisher is paused for a moment; after that, the subscriber loses the messages for which its backlog can borrow no room.
+//! Above QoS 0 the acknowledgement waits as long as the subscriber makes progress; one that makes none is disconnected.
 
 use std::cell::OnceCell;
 use std::cmp::Reverse;
@@ -15,9 +15,11 @@ use mqtt_shard::Outcome;
 use mqtt_shard::bus::{AwaitsTaking, LeaseEnd, ToCluster};
 
 use crate::connection::{Congestion, Connection, ConnectionKey, Pause, State};
-use crate::limits::{BACKLOG_RESERVE_BYTES, BULK_READ_BYTES_MIN, PAUSED_SHARE_BYTES_MAX, SLOW_CLIENT_LINGER_MS};
+use crate::limits::{
+    BACKLOG_RESERVE_BYTES, BULK_READ_BYTES_MIN, PAUSED_SHARE_BYTES_MAX, QOS0_RESERVE_BYTES, SLOW_CLIENT_LINGER_MS,
+};
 use crate::router::Subscriber;
-use crate::session::{BacklogBounds, Held, TakenList, Waiting};
+use crate::session::{BacklogBounds, Held, Session, TakenList, Waiting};
 use crate::worker::publish::delivery::Outgoing;
 use crate::worker::timeouts::tick_before;
 use crate::worker::{Connections, Core, ticks};
@@ -32,12 +34,20 @@ pub(crate) struct SlowReceivers {
     taken: TakenList,
     /// The rest of [`BACKLOG_RESERVE_BYTES`]; counted anew at each tick.
     reserve_bytes: usize,
+    /// The same for [`QOS0_RESERVE_BYTES`].
+    qos0_reserve_bytes: usize,
 }
 
 impl SlowReceivers {
     pub(crate) fn new() -> SlowReceivers {
         let (congested, overflowed, taken) = Default::default();
-        SlowReceivers { congested, overflowed, taken, reserve_bytes: BACKLOG_RESERVE_BYTES }
+        SlowReceivers {
+            congested,
+            overflowed,
+            taken,
+            reserve_bytes: BACKLOG_RESERVE_BYTES,
+            qos0_reserve_bytes: QOS0_RESERVE_BYTES,
+        }
     }
 
     /// Whether all subscribers keep up.
@@ -71,7 +81,17 @@ impl Connections {
     pub(crate) fn make_wait(&mut self, slot: u32, waiting: Waiting) {
         let Some(connection) = self.slab.get_mut(slot as usize) else { return };
         let State::Open(session) = &mut connection.state else { return };
-        let (dropped, refused) = session.wait(waiting, backlog_bounds(&self.limits), &mut self.slow.reserve_bytes);
+        let bounds = backlog_bounds(&self.limits);
+        let wanted_bytes = session.backlog().bytes_to_borrow(&waiting, bounds);
+        let takes_messages =
+            |congestion: &Congestion| self.wheel.now() < congestion.progress + ticks(self.limits.stall_ms);
+        let borrows = (1..=self.slow.qos0_reserve_bytes).contains(&wanted_bytes)
+            && connection.extras.congestion.as_ref().is_none_or(takes_messages);
+        if borrows {
+            self.slow.qos0_reserve_bytes -= wanted_bytes;
+            session.borrow_bytes(wanted_bytes);
+        }
+        let (dropped, refused) = session.wait(waiting, bounds, &mut self.slow.reserve_bytes);
         self.counters.dropped_slow_client += dropped;
         match refused {
             None => {}
@@ -83,6 +103,10 @@ impl Connections {
                 self.slow.overflowed.push(ConnectionKey { slot, generation: connection.generation });
                 self.turn.ask();
             }
+        }
+        if borrows {
+            // Only the congested clients are counted at the next tick.
+            self.begin_congestion(slot);
         }
     }
 
@@ -222,6 +246,24 @@ impl Core {
             }
         }
         self.connections.slow.reserve_bytes = reserve_bytes;
+        self.count_qos0_reserve(bounds, stall_ticks);
+    }
+
+    /// Counts what the congested clients have borrowed for QoS 0. Those that have stalled give it back, and all if memory is scarce.
+    fn count_qos0_reserve(&mut self, bounds: BacklogBounds, stall_ticks: u32) {
+        let (now, is_scarce) = (self.now(), self.memory.pressure() > Pressure::None);
+        let Connections { slab, slow, counters, .. } = &mut self.connections;
+        slow.qos0_reserve_bytes = if is_scarce { 0 } else { QOS0_RESERVE_BYTES };
+        for (key, _) in &slow.congested {
+            let Some(connection) = slab.get_mut(key.slot as usize) else { continue };
+            let has_stalled =
+                connection.congestion().is_some_and(|congestion| now >= congestion.progress + stall_ticks);
+            let Some(backlog) = connection.session_mut().and_then(Session::backlog_mut) else { continue };
+            if is_scarce || has_stalled {
+                counters.dropped_slow_client += backlog.repay_all(bounds);
+            }
+            slow.qos0_reserve_bytes = slow.qos0_reserve_bytes.saturating_sub(backlog.repay_unused(bounds));
+        }
     }
 
     /// Disconnects the clients whose backlogs have overflowed in this turn.

@@ -372,6 +372,61 @@ fn a_slow_reader_is_bounded_and_holds_nobody_up_for_long() {
     });
 }
 
+/// A subscriber of its own name at QoS 0, on a line that takes little at a time.
+async fn narrow_subscriber(node: &Node, name: &str) -> Client {
+    let mut client = node.open_with_capacity(0, 16 << 10).await;
+    client.connect(Version::V3_1_1, name).await;
+    client.subscribe(name, Q0, 0).await;
+    client
+}
+
+#[test]
+fn a_steady_reader_gets_all_of_a_firmware_image_at_qos_0() {
+    for (chunks, bytes) in [(500, 4 << 10), (3, 2 << 20)] {
+        run_test(async {
+            let node = Node::with_limits(1, ClientLimits { packet_bytes_max: 4 << 20, ..ClientLimits::default() });
+            let mut device = narrow_subscriber(&node, "device").await;
+            let mut publisher = node.connect(0, Version::V3_1_1, "publisher").await;
+            let chunk = |number: usize| format!("{number:04}").repeat(bytes / 4);
+            for number in 0..chunks {
+                publisher.publish(Q0, 0, "device", &chunk(number)).await;
+            }
+            for number in 0..chunks {
+                assert!(device.expect_publish().await.1 == chunk(number), "chunk {number} is missing");
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+            assert_eq!(node.counters(0).await.dropped_slow_client, 0);
+        });
+    }
+}
+
+#[test]
+fn k9_qos_0_borrows_a_bounded_reserve_until_its_reader_stalls_or_memory_is_scarce() {
+    for is_scarce in [false, true] {
+        run_test(async {
+            let node = Node::start(1);
+            let mut publisher = node.connect(0, Version::V3_1_1, "publisher").await;
+            let (mut deaf, mut dropped, payload) = (Vec::new(), Vec::new(), "x".repeat(1_000_000));
+            for name in ["a", "b", "c"] {
+                deaf.push(narrow_subscriber(&node, name).await);
+                for _ in 0..20 {
+                    publisher.publish(Q0, 0, name, &payload).await;
+                }
+                publisher.expect_nothing().await;
+                dropped.push(node.counters(0).await.dropped_slow_client);
+            }
+            // Each has one message in its output. Two backlogs take 16 more, and the rest of the reserve lets the third take 4.
+            assert_eq!(dropped, [3, 6, 21]);
+            if is_scarce {
+                node.memory.set(800_000_000, 1_000_000_000);
+            } else {
+                tokio::time::sleep(Duration::from_millis(ClientLimits::default().stall_ms)).await;
+            }
+            assert_eq!(node.counters(0).await.dropped_slow_client, 3 * 18);
+        });
+    }
+}
+
 /// A subscriber acknowledges `number` messages, a burst at a time, while a publisher with a window of 100 sends them,
 /// on the same worker or another. Nothing is lost, and clients of other topics do not wait.
 async fn a_slow_subscriber_gets_everything(publishers_worker: u16) {
