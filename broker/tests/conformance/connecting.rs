@@ -9,6 +9,26 @@ use crate::scene::{
 };
 use crate::wire::*;
 
+#[test]
+fn flags_without_their_fields_are_ignored_in_3_1_and_refused_from_3_1_1_on() {
+    let scene = Scene::new(V3);
+    let (client_id, with_user) = (text(scene.name("c")), [text(scene.name("c")), text(USER_NAME)].concat());
+    let connect = |name: &str, level: u8, flags: u8, payload: &[u8]| {
+        let mut client = scene.dial();
+        client.send(&packet(0x10, &[&text(name)[..], &[level, flags, 0, 0], payload].concat()));
+        client
+    };
+    // Will QoS, will retain, the reserved flag, a user name, and both credentials.
+    for flags in [0x0a, 0x12, 0x22, 0x03, 0x82, 0xc2] {
+        assert!(!connect("MQIsdp", 3, flags, &client_id).accepted(), "{flags:#x}");
+        connect("MQTT", 4, flags, &client_id).end();
+    }
+    // A missing password is no way around the user's password.
+    let refusal = |flags| connect("MQIsdp", 3, flags, &with_user).next();
+    assert_eq!(refusal(0xc2), refusal(0x82));
+    assert_ne!(refusal(0xc2).body, [0, 0]);
+}
+
 /// 5.0: MQTT-3.1.0-1.
 /// 3.1.1: MQTT-3.1.0-1.
 #[test]

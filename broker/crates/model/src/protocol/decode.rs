@@ -288,10 +288,12 @@ fn connect(mut reader: Reader<'_>) -> Result<Connect<'_>> {
     };
     let flags = reader.u8()?;
     let (has_user_name, has_password, has_will) = (flags & 0x80 != 0, flags & 0x40 != 0, flags & 0x04 != 0);
-    if flags & 1 != 0 {
+    // MQTT 3.1 has no rules for unused flags.
+    let is_strict = version > Version::V3_1;
+    if is_strict && flags & 1 != 0 {
         return Err(ProtocolError::malformed("MQTT-3.1.2-3", "the reserved connect flag is set"));
     }
-    if !has_will && flags & 0x38 != 0 {
+    if is_strict && !has_will && flags & 0x38 != 0 {
         return Err(ProtocolError::malformed("MQTT-3.1.2-11", "will QoS or will retain without a will"));
     }
     if version < Version::V5 && has_password && !has_user_name {
@@ -318,8 +320,9 @@ fn connect(mut reader: Reader<'_>) -> Result<Connect<'_>> {
     } else {
         None
     };
-    let user_name = has_user_name.then(|| reader.string()).transpose()?;
-    let password = has_password.then(|| reader.binary()).transpose()?;
+    // In MQTT 3.1 the Remaining Length takes precedence over these two flags.
+    let user_name = (has_user_name && (is_strict || !reader.is_empty())).then(|| reader.string()).transpose()?;
+    let password = (has_password && (is_strict || !reader.is_empty())).then(|| reader.binary()).transpose()?;
     reader.end()?;
     Ok(Connect {
         version,
