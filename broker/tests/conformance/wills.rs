@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use mqtt_test_support::timing::bound;
 
 use crate::client::Client;
-use crate::scene::Scene;
+use crate::scene::{Scene, of_edge};
 use crate::wire::*;
 
 fn watcher(scene: &Scene, topic: &str) -> Client {
@@ -133,4 +133,28 @@ fn what_belongs_to_a_will_is_passed_on_unaltered() {
     assert_eq!(got.property(CONTENT_TYPE), Some(text("t")));
     assert_eq!(got.property(RESPONSE_TOPIC), Some(text("r")));
     assert_eq!(got.property(WILL_DELAY), None);
+}
+
+/// Mosquitto gives each of its bridges a will that reports its state.
+#[test]
+fn an_edge_that_may_not_report_its_state_is_admitted_without_its_will() {
+    let acl = "topic readwrite site/#\ntopic read $SYS/broker/connection/#\n";
+    // With this setting, a will that was stored would be published.
+    for scene in Scene::apart("allow_revoked_publishers: true", Some(acl)) {
+        let mut watcher = scene.client("watcher");
+        assert_eq!(watcher.subscribe("$SYS/broker/connection/#", 0), 0);
+        assert_eq!(watcher.subscribe("site/a", 0), 0);
+        let (mut edge, _) = scene.open(&of_edge(scene.clean("edge")));
+        edge.publishes(2, "site/a", &[], "bridged");
+        watcher.gets("bridged");
+        // A takeover is answered after the will of the old connection.
+        scene.client("edge").publishes(2, "site/a", &[], "no will");
+        watcher.gets("no will");
+        watcher.nothing();
+        for topic in ["$SYS/broker/connection/another/state", "elsewhere"] {
+            let mut client = scene.dial();
+            client.send(&scene.clean("c").will(topic, "0").bytes());
+            client.refused(0x87, 5);
+        }
+    }
 }

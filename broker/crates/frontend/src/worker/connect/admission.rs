@@ -6,6 +6,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use mqtt_auth::is_bridge_state;
 use mqtt_model::flow::Window;
 use mqtt_model::identity::ClientId;
 use mqtt_model::protocol::{Connect, Explained, ReasonCode, ReasonString};
@@ -14,10 +15,12 @@ use mqtt_shard::limits::ANSWER_WITHIN;
 use mqtt_shard::{Open, Owner};
 
 use super::connack::encode_connack;
+use crate::client_log::Happened;
 use crate::connection::{ConnectionKey, Pause, State};
 use crate::limits::{LARGE_WILL_BYTES_MIN, LARGE_WILLS_BYTES_MAX, WAITING_WILLS_BYTES_MAX};
 use crate::session::request;
 use crate::worker::access::REVOKED_CERTIFICATE;
+use crate::worker::observe::events::Who;
 use crate::worker::{Connections, Core, ticks};
 
 /// The CONNECTs with large wills.
@@ -83,12 +86,13 @@ impl Core {
             let words = "auth.client_id does not allow this client id for this user";
             return Err(ReasonCode::CLIENT_IDENTIFIER_NOT_VALID.with_reason(words));
         }
-        if connect
-            .will
-            .is_some_and(|will| !self.policy.may_publish(connection.client_with(connect.client_id), will.topic))
-        {
+        let client = connection.client_with(connect.client_id);
+        let denied_will = connect.will.filter(|will| !self.policy.may_publish(client, will.topic));
+        // Mosquitto adds that will to each of its bridges, which work without it.
+        if denied_will.is_some_and(|will| !is_bridge_state(connect.client_id, will.topic)) {
             return Err(ReasonCode::NOT_AUTHORIZED.with_reason("the client may not publish to the topic of its will"));
         }
+        let permitted = Connect { will: connect.will.filter(|_| denied_will.is_none()), ..*connect };
         let client_id = if connect.client_id.is_empty() { self.ids.client_id() } else { connect.client_id.into() };
         if let Some((user, limits)) = user.and_then(|user| Some((user, self.policy.acl.as_ref()?.limits_of(user)?))) {
             let Some(limited) = self.auth.limited_users().enter(user, ClientId::clone(&client_id), limits) else {
@@ -115,15 +119,20 @@ impl Core {
             receive_maximum: params.receive_maximum,
             owner: self.policy.client_id.is_exclusive().then(|| Owner::of(principal.user.as_ref())),
             user: if self.policy.client_id.is_exclusive() { None } else { principal.user.clone() },
-            will: request::will(connect, &params.client_id, principal).map(Box::new),
+            will: request::will(&permitted, &params.client_id, principal).map(Box::new),
         };
-        if let Some(will) = connect.will.filter(|_| self.policy.acl.is_some()) {
+        if let Some(will) = permitted.will.filter(|_| self.policy.acl.is_some()) {
             connection.extras.will_topic = Some(will.topic.into());
-        } else if let Some(will) = connect.will {
+        } else if let Some(will) = permitted.will {
             self.observers.note_will(key.slot, will.topic);
         }
         connection.state = State::Opening(Box::new(opening));
         connection.pauses.set(Pause::Opening);
+        if let Some(will) = denied_will {
+            let words = "the bridge is admitted without its will; allow it this topic to see its state";
+            let who = Who { user: "", ..connect.into() };
+            self.log(key.slot, Happened::PublishDenied, who, ReasonCode::NOT_AUTHORIZED.with_reason(words), will.topic);
+        }
         Ok(open)
     }
 
