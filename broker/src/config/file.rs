@@ -157,8 +157,8 @@ pub struct Sessions {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Listener {
-    /// `mqtt://HOST:PORT`, `mqtts://HOST:PORT`, `ws://HOST:PORT/PATH` or `wss://HOST:PORT/PATH`. The path of a WebSocket is
-    /// `/mqtt` if the URL has none.
+    /// `mqtt://HOST:PORT`, `mqtts://HOST:PORT`, `ws://HOST:PORT/PATH` or `wss://HOST:PORT/PATH`. A WebSocket listener
+    /// serves every path if the URL has none, and `/` beside the path `/mqtt`.
     /// Default: required.
     pub url: String,
     /// Accept clients without credentials.

@@ -10,8 +10,6 @@ use mqtt_runtime::rate::SendRate;
 use super::error::ConfigError;
 use super::file;
 
-/// The path of a WebSocket listener whose URL has none.
-const WEB_PATH_DEFAULT: &str = "/mqtt";
 const URL_REMEDY: &str = "write mqtt://HOST:PORT, mqtts://HOST:PORT, ws://HOST:PORT/PATH or wss://HOST:PORT/PATH";
 
 /// The listener of a `--listen` flag. `anonymous` is the flag `--allow-anonymous`; `users` tells whether there is a
@@ -64,7 +62,7 @@ fn settings(place: &str, key: &str, asked: file::Listener, users: bool) -> Resul
     };
     let (address, path) = match rest.find('/').filter(|_| is_web) {
         Some(slash) => rest.split_at(slash),
-        None => (rest, WEB_PATH_DEFAULT),
+        None => (rest, ""),
     };
     if path.contains(['?', '#']) || path.contains(char::is_whitespace) {
         return refuse("the path must not contain '?', '#' or white space");

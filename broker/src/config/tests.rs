@@ -415,7 +415,7 @@ listeners:
     assert_eq!((secure.web_path.as_deref(), secure.connections_max), (Some("/chat"), Some(10)));
     assert_eq!((tls.min_version, tls.user_from), (TlsVersion::V1_3, UserFrom::CommonName));
     assert_eq!(tls.client_certificates, ClientCertificates::Optional);
-    assert_eq!((web.web_path.as_deref(), web.anonymous), (Some("/mqtt"), true));
+    assert_eq!((web.web_path.as_deref(), web.anonymous), (Some(""), true));
 }
 
 #[test]

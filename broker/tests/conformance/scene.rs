@@ -60,7 +60,7 @@ auth: {{ password_file: FOLDER/users{acl_file} }}
 listeners:
   - {{ url: \"mqtt://{plain}\", allow_anonymous: true }}
   - {{ url: \"mqtt://{users}\", allow_anonymous: false }}
-  - {{ url: \"ws://{web}/mqtt\", allow_anonymous: true }}
+  - {{ url: \"ws://{web}\", allow_anonymous: true }}
 "
         );
         Stage { _broker: Broker::start(folder, &config), plain, users, web }

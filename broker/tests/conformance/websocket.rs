@@ -93,3 +93,16 @@ fn the_sub_protocol_is_mqtt() {
         assert!(!chosen, "{protocols:?}: {head}");
     }
 }
+
+/// MQTT.js asks for `/` by default, and Paho for `/mqtt`.
+#[test]
+fn a_listener_without_a_path_serves_every_path() {
+    let scene = Scene::new(V5);
+    for path in ["/", "/mqtt", "/ws/v1?token=x"] {
+        let (mut stream, mut status) = (TcpStream::connect(scene.stage().web).unwrap(), [0; 12]);
+        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.write_all(websocket_upgrade("mqtt", "").replace("/mqtt", path).as_bytes()).unwrap();
+        stream.read_exact(&mut status).unwrap();
+        assert_eq!(&status, b"HTTP/1.1 101", "{path}");
+    }
+}

@@ -31,7 +31,7 @@ pub struct Listen {
     pub rate: SendRate,
     /// TLS settings of `mqtts` and `wss`.
     pub tls: Option<ListenTls>,
-    /// The path of `ws` and `wss`.
+    /// The path of `ws` and `wss`; empty for every path.
     pub web_path: Option<String>,
 }
 

@@ -16,6 +16,9 @@ const KEY_SUFFIX: &[u8] = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 /// Bytes of a decoded key.
 const KEY_BYTES: usize = 16;
 
+/// The path that most clients ask for by default. The others ask for `/`.
+const USUAL_PATH: &str = "/mqtt";
+
 /// Why a request is refused: the HTTP status and an explanation.
 type Refusal = (&'static str, &'static str);
 
@@ -122,10 +125,6 @@ fn accept(head: &[u8], path: &str, origins: Option<&[String]>) -> Result<Accepte
     if request.method != Some("GET") || request.version != Some(1) {
         return Err(("405 Method Not Allowed", "a WebSocket is asked for by GET in HTTP/1.1"));
     }
-    let asked = request.path.unwrap_or_default().split('?').next().unwrap_or_default();
-    if asked != path {
-        return Err(("404 Not Found", "MQTT is not at this path"));
-    }
     let values = |name: &'static str| {
         let headers = request.headers.iter().filter(move |header| header.name.eq_ignore_ascii_case(name));
         headers.filter_map(|header| std::str::from_utf8(header.value).ok())
@@ -133,7 +132,12 @@ fn accept(head: &[u8], path: &str, origins: Option<&[String]>) -> Result<Accepte
     let listed = |name, word: &str| {
         values(name).flat_map(|value| value.split(',')).any(|listed| listed.trim().eq_ignore_ascii_case(word))
     };
-    if !listed("upgrade", "websocket") || !listed("connection", "upgrade") {
+    let is_upgrade = listed("upgrade", "websocket") && listed("connection", "upgrade");
+    let asked = request.path.unwrap_or_default().split('?').next().unwrap_or_default();
+    if !serves(path, asked, is_upgrade) {
+        return Err(("404 Not Found", "MQTT is not at this path"));
+    }
+    if !is_upgrade {
         return Err(("426 Upgrade Required", "MQTT is spoken here over WebSocket"));
     }
     if values("sec-websocket-version").next().map(str::trim) != Some("13") {
@@ -171,6 +175,16 @@ fn accept(head: &[u8], path: &str, origins: Option<&[String]>) -> Result<Accepte
     let keyed = [key.as_bytes(), KEY_SUFFIX].concat();
     let digest = aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA1_FOR_LEGACY_USE_ONLY, &keyed);
     Ok(Accepted { key: STANDARD.encode(digest), protocol })
+}
+
+/// Whether a listener with this `path` serves the one that is asked for. Only WebSocket requests get further paths: the health check of a
+/// load balancer may expect 404 there.
+fn serves(path: &str, asked: &str, is_upgrade: bool) -> bool {
+    match path {
+        "" => asked == USUAL_PATH || is_upgrade,
+        USUAL_PATH => asked == USUAL_PATH || (asked == "/" && is_upgrade),
+        _ => asked == path,
+    }
 }
 
 /// Whether `origin` has the host and port of a `Host` header. Either may leave out the default port.
@@ -264,6 +278,22 @@ mod tests {
         assert!(accept(&whole, "/elsewhere", None).unwrap_err().0.starts_with("404"));
         let posted = head(|line| Some(line.replace("GET", "POST")));
         assert!(accept(&posted, "/mqtt", None).unwrap_err().0.starts_with("405"));
+    }
+
+    #[test]
+    fn a_listener_without_a_path_serves_all_and_the_usual_path_includes_the_root() {
+        let status = |path, asked, upgrade| {
+            let head = head(|line| Some(line.replace("/mqtt", asked).replace("websocket", upgrade)));
+            accept(&head, path, None).map_or_else(|(status, _)| &status[..3], |_| "101")
+        };
+        for (path, of_websockets, of_others) in [
+            ("", ["101", "101", "101"], ["404", "426", "404"]),
+            ("/mqtt", ["101", "101", "404"], ["404", "426", "404"]),
+            ("/ws", ["404", "404", "101"], ["404", "404", "426"]),
+        ] {
+            let statuses = |upgrade| ["/", "/mqtt", "/ws?a=b"].map(|asked| status(path, asked, upgrade));
+            assert_eq!((statuses("websocket"), statuses("h2c")), (of_websockets, of_others), "{path:?}");
+        }
     }
 
     proptest! {
