@@ -109,6 +109,9 @@ pub struct Config {
     pub allow_control_characters: bool,
     /// Retained messages and wills are delivered without a new check of their publisher's rights.
     pub allow_revoked_publishers: bool,
+    /// A client gets a message once for each Subscription Identifier, instead of once with all of them.
+    #[doc(hidden)]
+    pub copy_per_subscription_identifier: bool,
     /// How often the probe goes through all shards, in seconds; `None`: never.
     pub probe_interval_seconds: Option<u64>,
     /// Where spans are sent; `None`: there are none.
@@ -282,6 +285,7 @@ impl Config {
             sys_client_events: file.sys_client_events.unwrap_or(false),
             allow_control_characters: file.allow_control_characters.unwrap_or(false),
             allow_revoked_publishers: file.allow_revoked_publishers.unwrap_or(false),
+            copy_per_subscription_identifier: file.copy_per_subscription_identifier.unwrap_or(false),
             probe_interval_seconds: interval(
                 "probe_interval_seconds",
                 file.probe_interval_seconds,

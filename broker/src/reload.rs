@@ -190,6 +190,7 @@ impl Reloader {
             client_id,
             allow_control_characters,
             allow_revoked_publishers,
+            copy_per_subscription_identifier: self.config.copy_per_subscription_identifier,
             ..Policy::default()
         };
         let before = self.policy.borrow().clone();
@@ -280,6 +281,7 @@ impl Reloader {
             sys_client_events,
             allow_control_characters,
             allow_revoked_publishers,
+            copy_per_subscription_identifier,
             telemetry,
             admin,
             cluster,
@@ -375,6 +377,10 @@ impl Reloader {
         if allow_control_characters != old.allow_control_characters {
             old.allow_control_characters = allow_control_characters;
             report.reloaded.push("allow_control_characters".to_owned());
+        }
+        if copy_per_subscription_identifier != old.copy_per_subscription_identifier {
+            old.copy_per_subscription_identifier = copy_per_subscription_identifier;
+            report.reloaded.push("copy_per_subscription_identifier".to_owned());
         }
         if client_id != old.client_id {
             old.client_id = client_id;

@@ -69,6 +69,13 @@ pub struct File {
     /// Default: `false`.
     /// Reload: yes.
     pub allow_revoked_publishers: Option<bool>,
+    /// Send a message once for each Subscription Identifier of a client's matching subscriptions, instead of once with all of them. Node-RED
+    /// needs that in MQTT 5.0 if its filters overlap. From the queue of a persistent session, the further copies have QoS 0; they precede the
+    /// acknowledged copy, and are sent again with it.
+    /// Default: `false`.
+    /// Reload: yes.
+    #[doc(hidden)]
+    pub copy_per_subscription_identifier: Option<bool>,
     /// How often this node publishes a message through every shard, and looks whether the one before is still there. It counts in
     /// `mqtt_broker_probe_seconds` and `mqtt_broker_probe_lost_total`. 0 turns the probe off.
     /// Default: `60`.

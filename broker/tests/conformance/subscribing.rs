@@ -196,3 +196,26 @@ fn unsubscribe_leaves_what_is_on_its_way() {
         }
     }
 }
+
+/// Node-RED passes a message with several identifiers to none of its nodes.
+#[test]
+fn a_setting_gives_each_subscription_identifier_a_copy() {
+    let [_, scene] = Scene::apart("copy_per_subscription_identifier: true", None);
+    let mut publisher = scene.client("pub");
+    let all_at_qos0 = [(1, 0), (2, 0), (3, 0), (4, 0)];
+    for (connect, at_qos1) in
+        [(scene.clean("c"), [(1, 1), (2, 1), (3, 0), (4, 0)]), (scene.kept("k"), [(1, 0), (2, 1), (3, 0), (4, 0)])]
+    {
+        let (mut flow, _) = scene.open(&connect);
+        for (identifier, filter, qos) in [(1, "a/b", 1), (1, "+/b", 1), (2, "a/#", 1), (3, "a/+", 0), (4, "#", 0)] {
+            assert_eq!(flow.subscribe_with(&[SUBSCRIPTION_ID, identifier], &scene.name(filter), qos), qos);
+        }
+        for (flags, expected) in [(0, all_at_qos0), (2, at_qos1)] {
+            publisher.publishes(flags, &scene.name("a/b"), &[], "x");
+            let mut copies = [(); 4].map(|()| flow.gets("x")).map(|got| (got.all(SUBSCRIPTION_ID).concat(), got.qos()));
+            copies.sort();
+            assert_eq!(copies, expected.map(|(identifier, qos)| (vec![identifier], qos)), "{}", connect.client_id);
+            flow.nothing();
+        }
+    }
+}

@@ -64,6 +64,9 @@ pub struct Policy {
     pub allow_control_characters: bool,
     /// Retained messages and wills are delivered without a new check of their publisher's rights.
     pub allow_revoked_publishers: bool,
+    /// A client gets a message once for each Subscription Identifier, instead of once with all of them.
+    #[doc(hidden)]
+    pub copy_per_subscription_identifier: bool,
 }
 
 /// Which client ids a user may have, and with them the sessions.

@@ -83,6 +83,7 @@ impl Core {
         }
         self.policy = self.auth.policy();
         self.connections.limits = self.policy.limits.clone();
+        self.connections.copy_per_identifier = self.policy.copy_per_subscription_identifier;
         let policy = self.policy.clone();
         let mut closed = Vec::new();
         for (slot, connection) in &mut self.connections.slab {

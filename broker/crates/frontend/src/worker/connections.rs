@@ -1,5 +1,6 @@
 //! The table of a worker's connections, and the buffers, timer and counters that they share.
 
+use mqtt_auth::Policy;
 use mqtt_auth::limits::ClientLimits;
 use slab::Slab;
 
@@ -21,6 +22,8 @@ pub(crate) struct Connections {
     /// Number of further connections that have not started MQTT.
     pub handshakes: usize,
     pub limits: ClientLimits,
+    /// [`Policy::copy_per_subscription_identifier`].
+    pub copy_per_identifier: bool,
     /// Decides whether output to clients may be sent.
     pub promises: Promises,
     pub counters: Counters,
@@ -44,11 +47,12 @@ pub(crate) struct Connections {
 }
 
 impl Connections {
-    pub(crate) fn new(limits: ClientLimits, promises: Promises) -> Connections {
+    pub(crate) fn new(policy: &Policy, promises: Promises) -> Connections {
         Connections {
             slab: Slab::new(),
             handshakes: 0,
-            limits,
+            limits: policy.limits.clone(),
+            copy_per_identifier: policy.copy_per_subscription_identifier,
             meter: Meter::new(promises.clock().wall_ms(), promises.clock().steady_ms()),
             promises,
             counters: Counters::default(),

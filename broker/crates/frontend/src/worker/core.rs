@@ -81,7 +81,7 @@ impl Core {
             index: config.index,
             node: config.node,
             cluster_version: ClusterVersion::default(),
-            connections: Connections::new(policy.limits.clone(), Promises::new(config.clock)),
+            connections: Connections::new(&policy, Promises::new(config.clock)),
             auth,
             policy,
             memory: config.memory,

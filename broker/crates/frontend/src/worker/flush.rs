@@ -208,9 +208,10 @@ impl Core {
         };
         let limits = &self.connections.limits;
         let page_bytes = session.extras.reader.as_ref().map_or(0, |reader| reader.bytes_in_flight());
-        let most = |message_bytes: usize| {
-            UNREAD_BYTES_MAX + limits.output_bytes_max + page_bytes + (session.in_flight() + 1) * message_bytes
-        };
+        let copies = if self.connections.copy_per_identifier { session.subscriptions.len() } else { 1 };
+        let messages = (session.in_flight() + 1) * copies.clamp(1, limits.overlapping_max.max(1));
+        let most =
+            |message_bytes: usize| UNREAD_BYTES_MAX + limits.output_bytes_max + page_bytes + messages * message_bytes;
         // Topic, properties and payload are each copied if they are small.
         output.copied_len() > most(3 * SHARED_PAYLOAD_BYTES_MIN)
             || (output.len() > most(limits.packet_bytes_max as usize)

@@ -145,20 +145,44 @@ impl Connections {
     fn deliver_merged(&mut self, source: &Outgoing<'_>, topic: &Arc<str>, subscribers: &mut [Subscriber]) -> bool {
         let (subscriber, identifiers) = merge(subscribers);
         if subscriber.is_served_by_worker(source.qos) {
+            if self.copy_per_identifier && identifiers.len() > 1 {
+                return self.deliver_per_identifier(source, topic, subscribers, subscriber.persistent);
+            }
             return self.deliver(source, topic, &subscriber, &identifiers);
         }
         // The shard sends the message but does not know the subscriptions at QoS 0: their identifiers go with a second copy
         // ([MQTT-3.3.4-3], [MQTT-3.3.4-5]).
         subscribers.sort_by_key(|subscriber| subscriber.qos);
         let at_qos0 = subscribers.iter().take_while(|subscriber| subscriber.qos == QoS::AtMostOnce).count();
-        let at_qos0 = &subscribers[..at_qos0];
+        let at_qos0 = &mut subscribers[..at_qos0];
         if at_qos0.iter().all(|subscriber| subscriber.identifier == 0) {
             return false;
         }
         let (subscriber, identifiers) = merge(at_qos0);
+        if self.copy_per_identifier && identifiers.len() > 1 {
+            return self.deliver_per_identifier(source, topic, at_qos0, false);
+        }
         // This copy does not replace the shard's while a subscription changes.
         let subscriber = Subscriber { persistent: false, ..subscriber };
         self.deliver(source, topic, &subscriber, &identifiers)
+    }
+
+    /// Delivers one copy for each Subscription Identifier among the subscriptions of a client, and one for those without.
+    #[cold]
+    fn deliver_per_identifier(
+        &mut self,
+        source: &Outgoing<'_>,
+        topic: &Arc<str>,
+        subscribers: &mut [Subscriber],
+        persistent: bool,
+    ) -> bool {
+        subscribers.sort_by_key(|subscriber| subscriber.identifier);
+        let mut reached = false;
+        for same in subscribers.chunk_by(|left, right| left.identifier == right.identifier) {
+            let subscriber = Subscriber { persistent, ..merge(same).0 };
+            reached |= self.deliver(source, topic, &subscriber, subscriber.identifiers());
+        }
+        reached
     }
 
     /// Delivers to one subscriber. `subscriber` combines its matching subscriptions, and `identifiers` are theirs. True

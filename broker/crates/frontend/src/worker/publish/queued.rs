@@ -88,6 +88,21 @@ impl Core {
                 session.give_up(packet_id);
                 continue;
             }
+            // The queue has one packet id for the message. The other copies go first, so its acknowledgement covers them too.
+            if self.policy.copy_per_subscription_identifier
+                && let [others @ .., last] = &delivery.identifiers[..]
+            {
+                for same in others.chunk_by(u32::eq).filter(|same| same[0] != *last) {
+                    let mut copy =
+                        Form { qos: QoS::AtMostOnce, packet_id: 0, dup: false, identifiers: &same[..1], ..form };
+                    name_topic(session, &content, &mut copy);
+                    layouts.begin();
+                    layouts.append(&content, &copy, output, buffer_pool);
+                    counters.messages_sent += 1;
+                    meter.sent(key.slot, traffic);
+                }
+                form.identifiers = std::slice::from_ref(last);
+            }
             name_topic(session, &content, &mut form);
             layouts.begin();
             layouts.append(&content, &form, output, buffer_pool);
