@@ -24,7 +24,7 @@ const CONNECT_MS: u128 = 2 * PATIENCE.as_millis();
 
 /// A broker and its addresses.
 pub(crate) struct Stage {
-    _broker: Broker,
+    pub broker: Broker,
     /// Accepts anonymous clients.
     pub plain: SocketAddr,
     /// Requires authentication.
@@ -63,7 +63,7 @@ listeners:
   - {{ url: \"ws://{web}\", allow_anonymous: true }}
 "
         );
-        Stage { _broker: Broker::start(folder, &config), plain, users, web }
+        Stage { broker: Broker::start(folder, &config), plain, users, web }
     }
 }
 

@@ -104,3 +104,25 @@ fn a_filter_is_not_empty() {
         scene.breaks(&unsubscribe(scene.version, 1, &[""]), 0x81);
     }
 }
+
+#[test]
+fn the_prefixes_of_emqx_are_ordinary_topics_and_findings_say_what_to_use() {
+    let [old, new] = Scene::apart("", None);
+    let advice = |client_id: String| {
+        let (_, health) = new.stage().broker.call("GET /api/v1/health", "");
+        let mut findings = health["findings"].as_array().unwrap().iter();
+        let found = findings.find(|finding| finding["kind"] == "emqx_topic" && finding["client_id"] == *client_id);
+        found.map(|finding| finding["next_step"].as_str().unwrap().to_owned())
+    };
+    let (mut worker, mut timer) = (old.client("worker"), new.client("timer"));
+    assert_eq!(worker.subscribe("$queued/jobs", 1), 1);
+    timer.publishes(2, "delayed/5/jobs", &[], "x");
+    assert_eq!((advice(old.name("worker")), advice(new.name("timer"))), (None, None));
+    assert_eq!(worker.subscribe("$queue/jobs", 1), 1);
+    for topic in ["$delayed/0/jobs", "jobs", "$queue/jobs"] {
+        timer.publishes(2, topic, &[], topic);
+    }
+    worker.gets("$queue/jobs");
+    assert!(advice(old.name("worker")).unwrap().contains("`$share/GROUP/FILTER`"));
+    assert!(advice(new.name("timer")).unwrap().contains("when the message is due"));
+}

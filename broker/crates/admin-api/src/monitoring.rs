@@ -31,6 +31,7 @@ const FINDING_KINDS: &[&str] = &[
     "client_id_fight",
     "storage_size_unknown",
     "clients_waiting",
+    "emqx_topic",
 ];
 
 operations! {

@@ -1,10 +1,11 @@
 //! What happens to clients, for people: a line in the log for each event, and the last refusals and disconnects for the admin API.
 //!
 //! Clients cause all of this, so lines and memory are limited: per client, per address and in all. The locks are taken
-//! when a client comes, goes or is refused something, and never for a message that is allowed.
+//! when a client comes, goes or is refused something, and never for a message that is allowed, unless it is for EMQX.
 
 mod attempts;
 mod disconnects;
+mod emqx_topics;
 mod refusals;
 mod trace;
 
@@ -27,6 +28,9 @@ pub(crate) use self::attempts::{Cause, LOGIN_SERVER_SILENT};
 pub(crate) use self::disconnects::Disconnect;
 use self::disconnects::Disconnects;
 pub use self::disconnects::LastDisconnect;
+#[doc(hidden)]
+pub use self::emqx_topics::EmqxPrefix;
+use self::emqx_topics::EmqxTopics;
 pub use self::refusals::Refusal;
 use self::refusals::Refusals;
 use self::trace::Traces;
@@ -196,6 +200,7 @@ pub struct ClientLog {
     presence: OnceLock<mpsc::Sender<Presence>>,
     state: Mutex<State>,
     disconnects: Mutex<Disconnects>,
+    emqx_topics: Mutex<EmqxTopics>,
     traces: Traces,
     hasher: RandomState,
 }
@@ -280,6 +285,18 @@ impl ClientLog {
     /// How the last connection of a client to this node has ended, if that is remembered.
     pub fn last_disconnect(&self, client_id: &str) -> Option<LastDisconnect> {
         lock(&self.disconnects).last(client_id)
+    }
+
+    /// Remembers that a client has used a topic prefix of EMQX.
+    #[cold]
+    pub(crate) fn note_emqx_topic(&self, prefix: EmqxPrefix, client_id: &str) {
+        lock(&self.emqx_topics).note(prefix, client_id, Instant::now());
+    }
+
+    /// The last client that has used this prefix, if that was lately.
+    #[doc(hidden)]
+    pub fn emqx_client(&self, prefix: EmqxPrefix) -> Option<String> {
+        lock(&self.emqx_topics).recent_client(prefix, Instant::now())
     }
 
     /// Logs how many lines were omitted, if there was no later line to say so. To be called from time to time.

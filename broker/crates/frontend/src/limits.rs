@@ -272,6 +272,8 @@ pub(crate) const ATTEMPTS_MAX: usize = 1_024;
 pub(crate) const ATTEMPTS_WINDOW: Duration = Duration::from_secs(60);
 /// After so many admissions in a row, the refusals before them no longer count.
 pub(crate) const ADMISSIONS_IN_A_ROW: usize = 5;
+/// For so long a client that has used a topic prefix of EMQX is a finding.
+pub(crate) const EMQX_TOPIC_SHOWN: Duration = Duration::from_secs(3600);
 /// Bytes of one generation of last disconnects. Two are kept of clients that sent DISCONNECT, and two of the others.
 pub const DISCONNECTS_BYTES_MAX: usize = 2 << 20;
 /// Milliseconds between two readings of a busy connection's counts. Its rates are of one to two such periods.

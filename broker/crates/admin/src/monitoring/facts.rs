@@ -8,6 +8,7 @@ use axum::extract::State;
 use mqtt_admin_api::monitoring;
 use mqtt_admin_api::node::{Fault, Outlook};
 use mqtt_cluster::control::status::{Stage, Status};
+use mqtt_frontend::client_log::EmqxPrefix;
 use mqtt_storage::{Fill, Health};
 use serde::{Deserialize, Serialize};
 
@@ -66,6 +67,9 @@ pub(super) struct NodeFacts {
     pub growing_queues: Vec<String>,
     /// Client ids that are taken over again and again.
     pub fights: Vec<String>,
+    /// Clients that have lately used EMQX's `$queue/` and `$delayed/`.
+    pub emqx_subscriber: Option<String>,
+    pub emqx_publisher: Option<String>,
     pub faults: Vec<Fault>,
 }
 
@@ -170,6 +174,8 @@ impl NodeFacts {
             full_queues: trends.full_queues(steady_ms),
             growing_queues: trends.growing_queues(),
             fights: trends.fights(&takeovers),
+            emqx_subscriber: node.client_log.emqx_client(EmqxPrefix::Queue),
+            emqx_publisher: node.client_log.emqx_client(EmqxPrefix::Delayed),
             faults,
         }
     }

@@ -27,7 +27,7 @@ use self::delivery::{Outgoing, topic_work};
 use self::fanout::Fanout;
 use super::Core;
 use super::availability::Outage;
-use crate::client_log::Happened;
+use crate::client_log::{EmqxPrefix, Happened};
 use crate::connection::{ConnectionKey, Content, Piece};
 use crate::limits::{MEMORY_LARGE_BYTES, RECEIVE_MAXIMUM_EXCESS_PARTS, SHARED_PAYLOAD_BYTES_MIN};
 use crate::router::{Found, Router};
@@ -80,6 +80,9 @@ impl Core {
             Publisher { key, client_id: session.params.client_id.clone(), epoch, version, persistent, token };
         self.connections.work += topic_work(publish.topic);
         let permitted = self.may_publish(key, publish.topic);
+        if publish.topic.starts_with("$delayed/") {
+            self.observers.client_log.note_emqx_topic(EmqxPrefix::Delayed, &publisher.client_id);
+        }
         if !(permitted && self.refuses_control_character(key, &publish)) {
             self.accept_publish(&publisher, &publish, whole, permitted);
         }

@@ -21,7 +21,7 @@ use mqtt_shard::limits::FILTER_BYTES_MAX;
 
 use super::Core;
 use super::availability::Outage;
-use crate::client_log::Happened;
+use crate::client_log::{EmqxPrefix, Happened};
 use crate::connection::ConnectionKey;
 use crate::limits::{CROWDED_FILTER_BYTES, FILTER_COPIES, FILTER_WORK, UNKNOWN_FILTERS_MAX};
 use crate::router::{InterestChange, Subscriber};
@@ -322,6 +322,9 @@ impl Core {
     pub(crate) fn route(&mut self, slot: u32, client_id: &str, persistent: bool, subscription: &Subscription) {
         let subscriber = Subscriber::new(slot, &subscription.options, persistent);
         let filter = &subscription.filter;
+        if filter.starts_with("$queue/") {
+            self.observers.client_log.note_emqx_topic(EmqxPrefix::Queue, client_id);
+        }
         if shared_filter(filter).is_none() {
             let InterestChange { gained, lost } = self.router.subscribe(filter, subscriber);
             // In this order, so that messages of QoS 0 have a route all the time.

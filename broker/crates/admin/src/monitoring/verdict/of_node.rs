@@ -13,7 +13,7 @@ pub(super) fn findings(name: &str, node: &NodeFacts) -> Vec<Finding> {
     let faults =
         node.faults.iter().map(|fault| Finding::new(&fault.kind, fault.severity, fault.what.clone(), &fault.next_step));
     let own = own.into_iter().flatten().chain(faults).map(|finding| finding.on(name));
-    own.chain(queues(node)).chain(fights(node)).chain(of_store::unknown_size(node)).collect()
+    own.chain(queues(node)).chain(fights(node)).chain(emqx_topics(node)).chain(of_store::unknown_size(node)).collect()
 }
 
 fn damage(name: &str, node: &NodeFacts) -> Option<Finding> {
@@ -76,5 +76,22 @@ fn fights(node: &NodeFacts) -> impl Iterator<Item = Finding> {
         let what = format!("Clients fight over the client id {client_id}: each connection throws out the one before.");
         let next_step = "`mqtt-broker ctl why CLIENT_ID` shows their addresses; give each device an id of its own.";
         Finding { client_id: Some(client_id.clone()), ..Finding::new("client_id_fight", Warning, what, next_step) }
+    })
+}
+
+fn emqx_topics(node: &NodeFacts) -> impl Iterator<Item = Finding> {
+    let queue = (
+        &node.emqx_subscriber,
+        "has subscribed to `$queue/…`, which is a shared subscription in EMQX and an ordinary topic here",
+        "Subscribe to `$share/GROUP/FILTER` instead. To keep messages while no member is connected, declare a message queue.",
+    );
+    let delayed = (
+        &node.emqx_publisher,
+        "has published to `$delayed/…`, which is a delayed message in EMQX and an ordinary topic here",
+        "Publish to the topic itself when the message is due, or run a client that subscribes to `$delayed/#` and does so.",
+    );
+    [queue, delayed].into_iter().filter_map(|(client_id, what, next_step)| {
+        let what = format!("Client {} {what}.", client_id.as_ref()?);
+        Some(Finding { client_id: client_id.clone(), ..Finding::new("emqx_topic", Warning, what, next_step) })
     })
 }
