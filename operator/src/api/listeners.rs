@@ -42,7 +42,7 @@ pub struct Listener {
     pub name: String,
 
     /// Protocol: `mqtt` over TCP, `mqtts` over TLS, `ws` over WebSocket, `wss` over WebSocket and TLS. The path of a WebSocket is
-    /// `/mqtt`.
+    /// `/mqtt` and `/`.
     #[serde(rename = "type")]
     pub type_: ListenerType,
 
