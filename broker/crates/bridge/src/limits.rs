@@ -118,7 +118,7 @@ pub(crate) const METRICS_CONNECTIONS_MAX: usize = 64;
 /// How long each of them lasts.
 pub(crate) const METRICS_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a dry run waits for a further page.
-pub(crate) const DRY_RUN_PATIENCE: Duration = Duration::from_secs(2);
+pub(crate) const DRY_RUN_TIMEOUT: Duration = Duration::from_secs(2);
 
 const _: () = {
     assert!(TRANSACTION_IDLE_TIMEOUT.as_secs() < LOCK_TIMEOUT.as_secs(), "a frozen predecessor is waited out");

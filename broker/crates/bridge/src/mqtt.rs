@@ -26,7 +26,7 @@ use crate::bridge::Bridge;
 use crate::broker::Broker;
 use crate::config::Config;
 use crate::inbound::Source;
-use crate::limits::{BROKER_TIMEOUT, DRY_RUN_PATIENCE, MQTT_BATCHES_MAX};
+use crate::limits::{BROKER_TIMEOUT, DRY_RUN_TIMEOUT, MQTT_BATCHES_MAX};
 use crate::link::{Outcome, Outgoing};
 use crate::mapping;
 use crate::position::Position;
@@ -195,7 +195,7 @@ impl Source for Mqtt {
             format!("{} -> {outcome}", message.topic)
         };
         let (mut connection, early) = self.visit().await.map_err(|error| format!("{error:#}"))?;
-        let (mut lines, deadline) = (early.iter().map(line).collect::<Vec<_>>(), Instant::now() + DRY_RUN_PATIENCE);
+        let (mut lines, deadline) = (early.iter().map(line).collect::<Vec<_>>(), Instant::now() + DRY_RUN_TIMEOUT);
         while lines.len() < limit
             && let Ok(event) = timeout_at(deadline, connection.next()).await
         {

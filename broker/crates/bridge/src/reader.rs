@@ -105,7 +105,7 @@ impl<T: Target> Reader<T> {
     ) -> Result<Position, Setback> {
         let Outbound { bridge: Bridge { config, health, .. }, target, .. } = &*self.outbound;
         let mut batch = Batch::new(self.index, position, pages, config.condition.as_ref());
-        // The write goes on if the broker fails. Otherwise a target that is slower than the broker is patient would never get anything.
+        // The write goes on if the broker fails. Otherwise a target that needs longer than the connection lasts would never get anything.
         let written = subscription.serve_during(pin!(target.write(&mut batch))).await;
         self.has_failed_to_write = matches!(written, Err(Failure::Unavailable(_)));
         written?;

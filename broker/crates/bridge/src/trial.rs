@@ -8,7 +8,7 @@ use mqtt_runtime::terminal::print;
 
 use crate::batch::map_entry;
 use crate::config::Config;
-use crate::limits::DRY_RUN_PATIENCE;
+use crate::limits::DRY_RUN_TIMEOUT;
 use crate::mapping::Message;
 use crate::position::Position;
 use crate::reader::subscription::Subscription;
@@ -65,7 +65,7 @@ async fn print_pages(
 ) -> Result<usize> {
     let (mut count, mut is_at_end) = (0, false);
     while count < limit && !is_at_end {
-        let pages = subscription.pages_within(DRY_RUN_PATIENCE).await?;
+        let pages = subscription.pages_within(DRY_RUN_TIMEOUT).await?;
         is_at_end = pages.is_empty();
         for payload in &pages {
             let page = Page::decode(payload)?;

@@ -124,7 +124,7 @@ impl Delivery<'_> {
                     continue;
                 }
                 Answer::Missing(error) => {
-                    // The request may be too much for the server's patience or for the bridge's. The first repeat keeps its key.
+                    // The request may be too large for the server's timeout or for the bridge's. The first repeat keeps its key.
                     let size = if self.progress.failures > 0 { request.len().div_ceil(2) } else { request.len() };
                     self.retry_soon(error, size, begun_at).await?;
                     continue;

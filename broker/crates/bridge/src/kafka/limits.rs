@@ -13,7 +13,7 @@ pub(super) const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(40);
 /// How long a failed transaction waits for its abort. The next producer aborts it otherwise.
 pub(super) const ABORT_TIMEOUT: Duration = Duration::from_secs(1);
 /// An open transaction in the topic of positions that lasts so long may be that of a predecessor.
-pub(super) const OPEN_TRANSACTION_PATIENCE: Duration = Duration::from_millis(300);
+pub(super) const OPEN_TRANSACTION_GRACE_PERIOD: Duration = Duration::from_millis(300);
 /// How often an inbound bridge commits its offsets. What it has published since comes again after a crash.
 pub(super) const COMMIT_INTERVAL: Duration = Duration::from_millis(500);
 /// How often it commits offsets that have not changed.

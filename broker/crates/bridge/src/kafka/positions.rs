@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::Access;
 use super::client::{Consumer, code_of};
-use super::limits::{ANSWER_TIMEOUT, OPEN_TRANSACTION_PATIENCE, POLL_INTERVAL};
+use super::limits::{ANSWER_TIMEOUT, OPEN_TRANSACTION_GRACE_PERIOD, POLL_INTERVAL};
 use super::topics::Probe;
 
 pub(super) const PARTITION: i32 = 0;
@@ -73,7 +73,7 @@ impl Positions {
             if stable >= end {
                 return Ok(());
             }
-            if !has_fenced && began.elapsed() >= OPEN_TRANSACTION_PATIENCE {
+            if !has_fenced && began.elapsed() >= OPEN_TRANSACTION_GRACE_PERIOD {
                 let (all, mut partitions) = (consumer(access, self.names, "read_uncommitted")?, BTreeSet::new());
                 read(&all, self.names, stable..end, |partition, _, _| _ = partitions.insert(partition))?;
                 fence(partitions);

@@ -12,7 +12,7 @@ use super::limits::{COMMIT_INTERVAL, POLL_INTERVAL};
 use crate::bridge::Bridge;
 use crate::health::Part;
 use crate::inbound::{Inlet, Source};
-use crate::limits::{BACKOFF, DRY_RUN_PATIENCE, IDLE_CHECK_INTERVAL};
+use crate::limits::{BACKOFF, DRY_RUN_TIMEOUT, IDLE_CHECK_INTERVAL};
 use crate::mapping::Value;
 
 /// The settings are never dropped, so that other threads can borrow them.
@@ -79,7 +79,7 @@ impl Source for FromKafka {
             let (mut consumption, mut lines) = (Consumption::open(settings, settings.skips_old)?, Vec::new());
             consumption.begin()?;
             let began = Instant::now();
-            while lines.len() < limit && began.elapsed() < DRY_RUN_PATIENCE {
+            while lines.len() < limit && began.elapsed() < DRY_RUN_TIMEOUT {
                 lines.extend(consumption.fetch()?.iter().take(limit - lines.len()).map(line));
             }
             anyhow::Ok(lines)

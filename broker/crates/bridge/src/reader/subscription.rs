@@ -83,7 +83,7 @@ impl Subscription {
     }
 
     /// The pages that are not acknowledged, with all that have arrived. Without any, it waits so long for one. It is cancel-safe.
-    pub(crate) async fn pages_within(&mut self, patience: Duration) -> Result<Vec<Bytes>> {
+    pub(crate) async fn pages_within(&mut self, wait_max: Duration) -> Result<Vec<Bytes>> {
         if let Some(failure) = self.failure.take() {
             return Err(failure.into());
         }
@@ -93,7 +93,7 @@ impl Subscription {
             }
             Ok::<(), Error>(())
         };
-        timeout(patience, first).await.unwrap_or(Ok(()))?;
+        timeout(wait_max, first).await.unwrap_or(Ok(()))?;
         while let Some(received) = self.receive().now_or_never() {
             if let Err(failure) = received {
                 self.failure = Some(failure);

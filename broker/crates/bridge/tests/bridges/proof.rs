@@ -10,7 +10,7 @@ use mqtt_client::{Connection, Credentials, Event, Message, Options, QoS};
 use mqtt_test_support::pooler::Pooler;
 use mqtt_test_support::servers::Server as _;
 
-use crate::scene::{Bridge, COLUMNS, Scene, TABLE, until};
+use crate::scene::{Bridge, COLUMNS, Scene, TABLE, until, variable};
 
 /// The numbers that a device has published. It repeats none, since the broker would store that as a new message.
 #[derive(Default)]
@@ -165,13 +165,12 @@ fn nothing_is_lost_or_written_twice_through_one_fault_of_each_kind() {
 #[test]
 #[ignore = "e2e/soak bridges"]
 fn nothing_is_lost_or_written_twice_through_random_faults_also_behind_a_pooler() {
-    let number = |name: &str, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
-    let mut random = fastrand::Rng::with_seed(number("LEDGER_SEED", 1));
+    let mut random = fastrand::Rng::with_seed(variable("LEDGER_SEED", 1));
     for is_pooled in [false, true] {
         let mut scene = Scene::new("--keep-seconds 3600");
         let pooler = is_pooled.then(|| Pooler::start(&scene.database, "transaction", 2));
         scene.url = pooler.as_ref().map_or(scene.url.clone(), Pooler::url);
-        let faults: Vec<Fault> = (0..number("LEDGER_KILLS", 50)).map(|_| random.choice(FAULTS).unwrap()).collect();
+        let faults: Vec<Fault> = (0..variable("LEDGER_KILLS", 50)).map(|_| random.choice(FAULTS).unwrap()).collect();
         run(scene, &faults, &mut random);
     }
 }

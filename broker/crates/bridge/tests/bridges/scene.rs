@@ -42,6 +42,11 @@ pub(crate) fn program() -> PathBuf {
     std::env::var_os("BRIDGE").map_or(env!("CARGO_BIN_EXE_mqtt-bridge").into(), PathBuf::from)
 }
 
+/// A number from the environment.
+pub(crate) fn variable(name: &str, default: u64) -> u64 {
+    std::env::var(name).map_or(default, |text| text.parse().unwrap())
+}
+
 #[track_caller]
 pub(crate) fn until<T: std::fmt::Debug>(mut look: impl FnMut() -> T, is_wanted: impl Fn(&T) -> bool) -> T {
     let deadline = Instant::now() + PATIENCE;

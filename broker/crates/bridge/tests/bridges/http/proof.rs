@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::server::{Server, plain};
 use super::start;
-use crate::scene::{Scene, until};
+use crate::scene::{Scene, until, variable};
 
 /// The messages before each fault.
 const ROUND: u32 = 400;
@@ -98,10 +98,10 @@ fn nothing_is_lost_through_one_fault_of_each_kind() {
 #[test]
 #[ignore = "e2e/soak bridges"]
 fn nothing_is_lost_through_random_faults_in_any_format() {
-    let number = |name: &str, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
-    let mut random = fastrand::Rng::with_seed(number("LEDGER_SEED", 1));
+    let mut random = fastrand::Rng::with_seed(variable("LEDGER_SEED", 1));
     for format in FORMATS {
-        let faults: Vec<Fault> = (0..number("LEDGER_KILLS", 50) / 3).map(|_| random.choice(FAULTS).unwrap()).collect();
+        let faults: Vec<Fault> =
+            (0..variable("LEDGER_KILLS", 50) / 3).map(|_| random.choice(FAULTS).unwrap()).collect();
         run(format, &faults, &mut random);
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::Kafka;
 use crate::proof::{Balance, FAULTS, Fault, Ledger, Switch};
-use crate::scene::{Bridge, Scene, until};
+use crate::scene::{Bridge, Scene, until, variable};
 
 /// Waits for further records of every topic.
 fn flows(kafka: &Kafka) {
@@ -57,9 +57,8 @@ fn strike<'a>(
 #[test]
 #[ignore = "e2e/soak kafka"]
 fn nothing_is_lost_or_written_twice_through_each_fault_and_random_ones() {
-    let number = |name: &str, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
-    let mut random = fastrand::Rng::with_seed(number("LEDGER_SEED", 1));
-    let further: Vec<Fault> = (0..number("LEDGER_KILLS", 24)).map(|_| random.choice(FAULTS).unwrap()).collect();
+    let mut random = fastrand::Rng::with_seed(variable("LEDGER_SEED", 1));
+    let further: Vec<Fault> = (0..variable("LEDGER_KILLS", 24)).map(|_| random.choice(FAULTS).unwrap()).collect();
     let mut scene = Scene::with(Kafka::start(), "--partitions 4 --keep-seconds 3600");
     scene.database.create("readings");
     let (ledger, is_on, address) = (Mutex::new(Ledger::default()), AtomicBool::new(true), scene.address);

@@ -7,7 +7,7 @@ use mqtt_test_support::numbered::connected;
 use mqtt_test_support::wire::{Connect, PUBACK, V5, answer};
 
 use super::{listener, outbound, running};
-use crate::scene::{Bridge, Scene, until};
+use crate::scene::{Bridge, Scene, until, variable};
 
 /// The messages of each direction before a fault. At the bridge's rate, they are still on their way when it strikes.
 const ROUND: u32 = 400;
@@ -106,7 +106,6 @@ fn nothing_is_lost_in_either_direction_through_one_fault_of_each_kind() {
 #[test]
 #[ignore = "e2e/soak bridges"]
 fn nothing_is_lost_in_either_direction_through_random_faults() {
-    let number = |name: &str, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
-    let mut random = fastrand::Rng::with_seed(number("LEDGER_SEED", 1));
-    run(&(0..number("LEDGER_KILLS", 50)).map(|_| random.choice(FAULTS).unwrap()).collect::<Vec<_>>());
+    let mut random = fastrand::Rng::with_seed(variable("LEDGER_SEED", 1));
+    run(&(0..variable("LEDGER_KILLS", 50)).map(|_| random.choice(FAULTS).unwrap()).collect::<Vec<_>>());
 }
