@@ -139,6 +139,13 @@ spec:
                         minimum: 0.0
                         nullable: true
                         type: integer
+                      format:
+                        description: The form of requests and answers.
+                        enum:
+                        - Native
+                        - Emqx
+                        nullable: true
+                        type: string
                       knownSeconds:
                         description: For how many seconds after the server has last accepted a client `AllowKnown` admits it. Defaults to 86400.
                         format: int32
@@ -560,7 +567,7 @@ spec:
                   packetBytesMax:
                     description: |-
                       Largest packet a client may send. A 5.0 client is told this as Maximum Packet Size. A larger packet ends the connection
-                      (0x95). Defaults to 1048576.
+                      (0x95). Defaults to 1048576, and to 16 MiB for the bridge of another broker.
                     format: int64
                     maximum: 16777216.0
                     minimum: 128.0
@@ -594,8 +601,8 @@ spec:
                   receiveMaximum:
                     description: |-
                       Unacknowledged QoS 1 and 2 publishes that a client may have at a time. A 5.0 client is told this as Receive Maximum and
-                      disconnected (0x93) if it exceeds it; the broker reads no more from an older client until it has acknowledged. A QoS 2
-                      exchange counts until its PUBCOMP. Defaults to 1024.
+                      disconnected (0x93) if it exceeds it by more than 1/32; the broker reads no more from an older client or the bridge of another
+                      broker until it has acknowledged. A QoS 2 exchange counts until its PUBCOMP. Defaults to 1024.
                     format: int64
                     maximum: 65535.0
                     minimum: 1.0
@@ -647,7 +654,7 @@ spec:
                     format: int64
                     type: integer
                   waitingBytesMax:
-                    description: Size of those messages together. Defaults to 1048576.
+                    description: Size of those messages together. While memory is free and the client reads, QoS 0 may take 16 times as much. Defaults to 1048576.
                     format: int64
                     maximum: 1073741824.0
                     minimum: 1024.0
@@ -1045,7 +1052,7 @@ spec:
                     type:
                       description: |-
                         Protocol: `mqtt` over TCP, `mqtts` over TLS, `ws` over WebSocket, `wss` over WebSocket and TLS. The path of a WebSocket is
-                        `/mqtt`.
+                        `/mqtt` and `/`.
                       enum:
                       - mqtt
                       - mqtts

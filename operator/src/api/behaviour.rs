@@ -30,7 +30,7 @@ macro_rules! limits {
 
 limits! {
     /// Largest packet a client may send. A 5.0 client is told this as Maximum Packet Size. A larger packet ends the connection
-    /// (0x95). Defaults to 1048576, and to 16 MiB for the bridge of another broker.
+    /// (0x95). Unless this is set, the bridge of another broker may send 16 MiB. Defaults to 1048576.
     packet_bytes_max: 128..=16_777_216;
     /// Largest CONNECT packet, with its will, properties and password; `packetBytesMax` limits it too. A larger one ends the
     /// connection (0x95). Defaults to 262144.
@@ -47,7 +47,8 @@ limits! {
     /// pace; from 8 times the limit on, all are. Beyond 16 times the limit, the clients of a worker share a reserve of 128 MiB; when that
     /// is used up, the client is disconnected (0x97). Defaults to 1000.
     waiting_items_max: 1..=10_000_000;
-    /// Size of those messages together. While memory is free and the client reads, QoS 0 may take 16 times as much. Defaults to 1048576.
+    /// Size of those messages together. While memory is free and the client reads, QoS 0 may take 16 times as much, from a reserve of
+    /// 32 MiB that the clients of a worker share. Defaults to 1048576.
     waiting_bytes_max: 1024..=1_073_741_824;
     /// Output that a client's socket has not taken yet. At the limit, further messages wait in the queue. Defaults to 131072.
     output_bytes_max: 1024..=1_073_741_824;
