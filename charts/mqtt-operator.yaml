@@ -2321,6 +2321,13 @@ spec:
                         minimum: 0.0
                         nullable: true
                         type: integer
+                      format:
+                        description: The form of requests and answers.
+                        enum:
+                        - Native
+                        - Emqx
+                        nullable: true
+                        type: string
                       knownSeconds:
                         description: For how many seconds after the server has last accepted a client `AllowKnown` admits it. Defaults to 86400.
                         format: int32
@@ -2742,7 +2749,7 @@ spec:
                   packetBytesMax:
                     description: |-
                       Largest packet a client may send. A 5.0 client is told this as Maximum Packet Size. A larger packet ends the connection
-                      (0x95). Defaults to 1048576.
+                      (0x95). Unless this is set, the bridge of another broker may send 16 MiB. Defaults to 1048576.
                     format: int64
                     maximum: 16777216.0
                     minimum: 128.0
@@ -2776,8 +2783,8 @@ spec:
                   receiveMaximum:
                     description: |-
                       Unacknowledged QoS 1 and 2 publishes that a client may have at a time. A 5.0 client is told this as Receive Maximum and
-                      disconnected (0x93) if it exceeds it; the broker reads no more from an older client until it has acknowledged. A QoS 2
-                      exchange counts until its PUBCOMP. Defaults to 1024.
+                      disconnected (0x93) if it exceeds it by more than 1/32; the broker reads no more from an older client or the bridge of another
+                      broker until it has acknowledged. A QoS 2 exchange counts until its PUBCOMP. Defaults to 1024.
                     format: int64
                     maximum: 65535.0
                     minimum: 1.0
@@ -2829,7 +2836,9 @@ spec:
                     format: int64
                     type: integer
                   waitingBytesMax:
-                    description: Size of those messages together. Defaults to 1048576.
+                    description: |-
+                      Size of those messages together. While memory is free and the client reads, QoS 0 may take 16 times as much, from a reserve of
+                      32 MiB that the clients of a worker share. Defaults to 1048576.
                     format: int64
                     maximum: 1073741824.0
                     minimum: 1024.0
@@ -3227,7 +3236,7 @@ spec:
                     type:
                       description: |-
                         Protocol: `mqtt` over TCP, `mqtts` over TLS, `ws` over WebSocket, `wss` over WebSocket and TLS. The path of a WebSocket is
-                        `/mqtt`.
+                        `/mqtt` and `/`.
                       enum:
                       - mqtt
                       - mqtts
@@ -5166,7 +5175,9 @@ spec:
                 nullable: true
                 properties:
                   hashed:
-                    description: 'The key holds the hash of the password, as a password file has it behind the user name: Mosquitto''s `$6$` or `$7$`, or argon2id.'
+                    description: |-
+                      The key holds the hash of the password, as a password file has it behind the user name: Mosquitto's `$6$` or `$7$`, or argon2id.
+                      From cluster version 5 on, it may also be bcrypt or a hash of `ctl import emqx`.
                     nullable: true
                     type: boolean
                   key:

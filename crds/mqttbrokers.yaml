@@ -567,7 +567,7 @@ spec:
                   packetBytesMax:
                     description: |-
                       Largest packet a client may send. A 5.0 client is told this as Maximum Packet Size. A larger packet ends the connection
-                      (0x95). Defaults to 1048576, and to 16 MiB for the bridge of another broker.
+                      (0x95). Unless this is set, the bridge of another broker may send 16 MiB. Defaults to 1048576.
                     format: int64
                     maximum: 16777216.0
                     minimum: 128.0
@@ -654,7 +654,9 @@ spec:
                     format: int64
                     type: integer
                   waitingBytesMax:
-                    description: Size of those messages together. While memory is free and the client reads, QoS 0 may take 16 times as much. Defaults to 1048576.
+                    description: |-
+                      Size of those messages together. While memory is free and the client reads, QoS 0 may take 16 times as much, from a reserve of
+                      32 MiB that the clients of a worker share. Defaults to 1048576.
                     format: int64
                     maximum: 1073741824.0
                     minimum: 1024.0
