@@ -65,6 +65,8 @@ fn ctl_refuses_an_answer_that_is_too_large_or_too_deep() {
         let address = listener.local_addr().unwrap();
         std::thread::spawn(move || {
             let (mut stream, _) = listener.accept().unwrap();
+            // An answer that comes before the request is an error of its own.
+            stream.read_exact(&mut [0]).unwrap();
             let _ = write!(stream, "HTTP/1.1 200 OK\r\n\r\n{body}");
             let _ = stream.shutdown(std::net::Shutdown::Write);
             let _ = stream.read_to_end(&mut Vec::new());

@@ -1,7 +1,7 @@
 //! Reports about traces of OpenTelemetry that end at the broker.
 
 use std::collections::BTreeMap;
-use std::io::Write as _;
+use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -265,6 +265,7 @@ fn a_collector_that_is_dead_silent_or_endless_delays_nobody() {
     let (silent_address, endless_address) = (silent.local_addr().unwrap(), endless.local_addr().unwrap());
     std::thread::spawn(move || {
         for mut stream in endless.incoming().flatten() {
+            let _ = stream.read_exact(&mut [0]);
             let _ = stream.write_all(b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n");
             while stream.write_all(b"10\r\n0123456789abcdef\r\n").is_ok() {}
         }
