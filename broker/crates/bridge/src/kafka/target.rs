@@ -65,9 +65,9 @@ impl<const IS_EXACT: bool> Target for Kafka<IS_EXACT> {
             (Records::default(), Vec::new(), self.cluster_id.borrow().clone());
         let mut tickets =
             batch.map(|message| records.push(&self.mapping, &cluster_id, message).map(|is| is_written.push(is)))?;
-        let (mut is_written, looping) = (is_written.into_iter(), (tickets.len() - records.len()) as u64);
+        batch.leave_out(tickets.len() - records.len());
+        let mut is_written = is_written.into_iter();
         tickets.retain(|_| is_written.next() == Some(true));
-        (batch.tally.written, batch.tally.filtered) = (batch.tally.written - looping, batch.tally.filtered + looping);
         let _turn = turn.ok().filter(|_| records.bytes() > SMALL_BATCH_BYTES_MAX);
 
         let (writers, partition, mut was_stale) = (self.writers, batch.partition, false);

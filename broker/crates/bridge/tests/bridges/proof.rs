@@ -124,10 +124,7 @@ fn flows(scene: &Scene) {
 
 fn strike<'a>(fault: Fault, scene: &mut Scene, bridge: &mut Bridge, pause_device: impl Fn() -> MutexGuard<'a, Ledger>) {
     match fault {
-        Fault::KillBridge => {
-            bridge.process.kill().unwrap();
-            bridge.process.start().unwrap();
-        }
+        Fault::KillBridge => bridge.kill_and_start(),
         Fault::FreezeBridge => {
             bridge.process.signal(libc::SIGSTOP).unwrap();
             let frozen = std::mem::replace(bridge, scene.bridge(COLUMNS));

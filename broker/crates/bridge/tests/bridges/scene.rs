@@ -243,6 +243,11 @@ impl Bridge {
         until(|| self.log(), |log| log.contains(words));
     }
 
+    pub(crate) fn kill_and_start(&mut self) {
+        self.process.kill().unwrap();
+        self.process.start().unwrap();
+    }
+
     /// SIGTERM, after which it must end with success.
     pub(crate) fn stop(mut self) {
         self.process.signal(libc::SIGTERM).unwrap();

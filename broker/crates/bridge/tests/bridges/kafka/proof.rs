@@ -24,10 +24,7 @@ fn strike<'a>(
     pause_device: impl Fn() -> MutexGuard<'a, Ledger>,
 ) {
     match fault {
-        Fault::KillBridge => {
-            bridge.process.kill().unwrap();
-            bridge.process.start().unwrap();
-        }
+        Fault::KillBridge => bridge.kill_and_start(),
         Fault::FreezeBridge => {
             bridge.process.signal(libc::SIGSTOP).unwrap();
             let frozen = std::mem::replace(bridge, scene.outbound(""));

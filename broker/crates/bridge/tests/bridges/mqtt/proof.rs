@@ -66,10 +66,7 @@ fn run(faults: &[Fault]) {
             hub.publish(numbers("site/in"));
         }
         match fault {
-            Fault::KillBridge => {
-                bridge.process.kill().unwrap();
-                bridge.process.start().unwrap();
-            }
+            Fault::KillBridge => bridge.kill_and_start(),
             Fault::FreezeBridge => {
                 bridge.process.signal(libc::SIGSTOP).unwrap();
                 let frozen = std::mem::replace(&mut bridge, running(&config));
