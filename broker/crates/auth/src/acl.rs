@@ -13,8 +13,10 @@
 //! ```
 //!
 //! The rules of a client are those of its user, those of its client id, those of its login, and all patterns. Topics without a
-//! rule are denied, and a `deny` rule takes precedence over all others, with the one exception that [`AclMode`] describes.
+//! rule are denied, and a `deny` rule takes precedence over all others, with the one exception that [`AclMode`] describes. No rule
+//! reaches beyond the [`Confinement`] of a user.
 
+mod confinement;
 mod file;
 mod ordered;
 mod rule;
@@ -25,6 +27,8 @@ use mqtt_model::protocol::parse_filter;
 use mqtt_runtime::rate::UserLimits;
 use serde::Deserialize;
 
+pub use self::confinement::Confinement;
+use self::confinement::Confinements;
 pub(crate) use self::ordered::{Effect, OrderedRules};
 pub(crate) use self::rule::Access;
 use self::rule::Rule;
@@ -103,6 +107,7 @@ pub struct Acl {
     users: BTreeMap<Box<str>, Vec<Rule>>,
     clients: BTreeMap<Box<str>, Vec<Rule>>,
     limits: BTreeMap<Box<str>, UserLimits>,
+    confinements: Confinements,
     warnings: Vec<Warning>,
 }
 
@@ -134,6 +139,9 @@ impl Acl {
 
     /// The grant for a subscription, which may be a shared one.
     pub fn grant(&self, client: Client<'_>, subscription: &str) -> Grant {
+        if self.confinement_of(client.user).is_some_and(|confinement| !confinement.has_subscription(subscription)) {
+            return Grant::Nothing;
+        }
         let parsed = parse_filter(subscription);
         let filter = parsed.map_or(subscription, |parsed| parsed.filter);
         if client.granted.is_some_and(|granted| granted.ordered.refusing(client, filter).is_some()) {
@@ -160,6 +168,9 @@ impl Acl {
 
     /// Whether one rule allows all of `asked`, and no `deny` rule that takes precedence `applies`.
     fn allows(&self, client: Client<'_>, wanted: Access, asked: &str, applies: impl Fn(&Rule) -> bool) -> bool {
+        if self.is_outside(client, asked) {
+            return false;
+        }
         let allows = |rule: &Rule| rule.access.allows(wanted) && rule.covers(client, asked);
         let denies = |rule: &Rule| rule.access == Access::Deny && applies(rule);
         let of_user = self.rules_of_user(client);
@@ -195,14 +206,25 @@ impl Acl {
         self.limits.get(user).copied()
     }
 
+    /// The confinement of a user, if it has one.
+    #[doc(hidden)]
+    pub fn confinement_of(&self, user: Option<&str>) -> Option<&Confinement> {
+        self.confinements.of(user?)
+    }
+
     /// Whether there is a heading for this user.
     pub fn knows(&self, user: &str) -> bool {
         self.users.contains_key(user)
     }
 
-    /// Whether a `deny` rule covers a topic for this client.
+    /// Whether a `deny` rule covers a topic for this client, or its confinement excludes it.
     pub fn denies(&self, client: Client<'_>, topic: &str) -> bool {
-        self.rules_of(client).any(|rule| rule.access == Access::Deny && rule.covers(client, topic))
+        self.is_outside(client, topic)
+            || self.rules_of(client).any(|rule| rule.access == Access::Deny && rule.covers(client, topic))
+    }
+
+    fn is_outside(&self, client: Client<'_>, asked: &str) -> bool {
+        self.confinement_of(client.user).is_some_and(|confinement| !confinement.has_topics(asked))
     }
 
     fn rules_of<'a>(&'a self, client: Client<'a>) -> impl Iterator<Item = &'a Rule> {

@@ -20,6 +20,8 @@ pub mod verified;
 use std::fmt;
 use std::sync::Arc;
 
+#[doc(hidden)]
+pub use acl::Confinement;
 pub use acl::{Acl, AclError, AclMode, Client, Grant, Granted};
 pub use authenticate::{AuthResult, Claim, exchange};
 pub use checking::{Checked, PasswordChecker, Verdict};
@@ -117,8 +119,18 @@ impl Policy {
         self.acl.as_ref().is_none_or(|acl| acl.may_subscribe(client, filter))
     }
 
+    /// The confinement of a user, if it has one.
+    #[doc(hidden)]
+    pub fn confinement_of(&self, user: Option<&str>) -> Option<&Confinement> {
+        self.acl.as_ref()?.confinement_of(user)
+    }
+
     /// Why a client may not publish to a topic or subscribe to a filter, for administrators.
     pub fn why_denied(&self, client: Client<'_>, asked: &str, subscribes: bool) -> String {
+        let is_inside = if subscribes { Confinement::has_subscription } else { Confinement::has_topics };
+        if let Some(confinement) = self.confinement_of(client.user).filter(|one| !is_inside(one, asked)) {
+            return format!("denied: outside of the confinement {}", confinement.name());
+        }
         let rule = self.acl.as_ref().and_then(|acl| acl.denied_by(client, asked, subscribes));
         match rule {
             Some(filter) => format!("denied by the rule `deny {filter}`"),

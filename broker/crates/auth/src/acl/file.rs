@@ -13,6 +13,7 @@ enum Heading<'t> {
     Anonymous,
     User(&'t str),
     Client(&'t str),
+    Confinement,
 }
 
 impl Acl {
@@ -29,7 +30,7 @@ impl Acl {
             let (word, rest) = entry.split_once(char::is_whitespace).unwrap_or((entry, ""));
             let rest = rest.trim();
             match (word, &heading) {
-                ("user" | "client", _) if rest.is_empty() => {
+                ("user" | "client" | "confinement", _) if rest.is_empty() => {
                     return Err(refuse(&format!("{word}: write a name after it")));
                 }
                 ("user", _) => {
@@ -42,6 +43,15 @@ impl Acl {
                     acl.warnings.extend(warning_of_name(line, rest));
                     heading = Heading::Client(rest);
                 }
+                ("confinement", _) => {
+                    acl.confinements.begin(rest);
+                    heading = Heading::Confinement;
+                }
+                ("prefix", Heading::Confinement) => {
+                    acl.warnings.extend(Warning::of_invisible(line, "prefix", rest));
+                    acl.confinements.add(rest).map_err(refuse)?;
+                }
+                ("prefix", _) => return Err(refuse("a prefix stands below a heading `confinement NAME`")),
                 ("topic" | "pattern", _) => match Rule::parse(rest, word == "pattern") {
                     Ok(rule) => {
                         acl.warnings.extend(Warning::of_invisible(line, "topic filter", &rule.filter));
@@ -53,6 +63,9 @@ impl Acl {
                             Heading::Anonymous => acl.anonymous.push(rule),
                             Heading::User(user) => acl.users.entry(user.into()).or_default().push(rule),
                             Heading::Client(client) => acl.clients.entry(client.into()).or_default().push(rule),
+                            Heading::Confinement => {
+                                return Err(refuse("a confinement grants nothing: put the rule below `user NAME`"));
+                            }
                         }
                     }
                     // Mosquitto accepts such a rule, and it has no effect there either.
@@ -65,7 +78,9 @@ impl Acl {
                     })?;
                 }
                 ("limit", _) => return Err(refuse("a limit stands below a heading `user NAME`")),
-                _ => return Err(refuse("begin a line with user, client, topic, pattern or limit")),
+                _ => {
+                    return Err(refuse("begin a line with user, client, topic, pattern, limit, confinement or prefix"));
+                }
             }
         }
         if let Some((line, _)) =

@@ -79,6 +79,7 @@ impl<'t> Rules<'t> {
                     heading = Heading::LeftOut("is left out with its user");
                 }
                 ("client", _) => heading = Heading::LeftOut("is left out: an MqttUser has no rules for client ids"),
+                ("confinement" | "prefix", _) => note("is left out: use `auth.confinedNamespaces` of the MqttBroker"),
                 ("limit", _) => note("is left out: write it into `limits` of the MqttUser"),
                 _ if rule.filter.split('/').next() == Some("$share") => {
                     note(

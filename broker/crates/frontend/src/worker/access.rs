@@ -4,6 +4,7 @@ use mqtt_auth::{Grant, PARTLY_READABLE, Policy, is_reserved};
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::Subscription;
 use mqtt_model::protocol::{ReasonCode, parse_filter};
+use mqtt_pages::Partition;
 use mqtt_shard::bus::ToCluster;
 
 use super::observe::events::Who;
@@ -57,7 +58,11 @@ impl Core {
         let client = self.connections.get(key).and_then(|connection| connection.client());
         let is_partly_readable =
             self.policy.acl.as_ref().zip(client).is_some_and(|(acl, client)| acl.may_receive_part(client, filter));
-        let words = if is_partly_readable { PARTLY_READABLE } else { "" };
+        let words = match client.and_then(|client| self.policy.confinement_of(client.user)) {
+            Some(confinement) if !confinement.has_subscription(subscription) => OUTSIDE_SUBSCRIPTION,
+            _ if is_partly_readable => PARTLY_READABLE,
+            _ => "",
+        };
         self.log_denied(key, Happened::SubscribeDenied, ReasonCode::NOT_AUTHORIZED.with_reason(words), subscription);
     }
 
@@ -97,7 +102,7 @@ impl Core {
             }
             let denied = !keeps_subscriptions(&policy, connection);
             let Some(client) = connection.client() else { continue };
-            let lost = lost_access(&policy, connection);
+            let lost = lost_access(&policy, connection, client.client_id);
             // The node that publishes the will may not have loaded the new rules yet.
             let may_publish_will = will_topic.is_none_or(|topic| policy.may_publish(client, &topic));
             let (words, ending) = match (lost, denied) {
@@ -123,13 +128,22 @@ pub(crate) struct LostAccess {
     words_without_will: &'static str,
 }
 
-/// Whether the user of a client has been removed, or its certificate revoked, since it was authenticated.
-pub(crate) fn lost_access(policy: &Policy, connection: &Connection) -> Option<LostAccess> {
+/// Whether the user of a client has been removed, or confined to other client ids, or its certificate revoked, since it was authenticated.
+pub(crate) fn lost_access(policy: &Policy, connection: &Connection, client_id: &str) -> Option<LostAccess> {
     let token = connection.extras.token.as_ref();
     if !policy.knows(&connection.principal()) || token.is_some_and(|token| !policy.accepts(&token.login)) {
         return Some(LOST_USER);
     }
+    if policy.confinement_of(connection.user.as_deref()).is_some_and(|one| !one.has_client_id(client_id)) {
+        return Some(OUTSIDE_CLIENT_ID);
+    }
     connection.listener_state.has_revoked(&connection.stream).then_some(REVOKED_CERTIFICATE)
+}
+
+/// Whether the confinement of a user, if it has one, includes the queue in the filter of a reader of pages.
+pub(crate) fn may_read_pages(policy: &Policy, user: Option<&str>, filter: &str) -> bool {
+    let confinement = policy.confinement_of(user);
+    confinement.is_none_or(|one| Partition::parse(filter).is_some_and(|partition| one.has_queue(partition.queue)))
 }
 
 /// Applies changed rules to the subscriptions of a client. False if they no longer allow one of them, or a message that waits; then the
@@ -144,6 +158,9 @@ pub(crate) fn keeps_subscriptions(policy: &Policy, connection: &mut Connection) 
                 Grant::Part => read_rules = Some(acl),
                 Grant::All => {}
             }
+        }
+        if session.extras.reader.as_ref().is_some_and(|reader| !may_read_pages(policy, client.user, &reader.topic)) {
+            return false;
         }
         let source = session.extras.reader.as_ref().and_then(|reader| reader.source.as_ref());
         if source.is_some_and(|source| source.filters.iter().any(|filter| !acl.may_receive(client, filter))) {
@@ -167,5 +184,10 @@ pub(crate) const REVOKED_CERTIFICATE: LostAccess = LostAccess {
     words: "the client's certificate is revoked",
     words_without_will: "the client's certificate is revoked; a will is withheld unless allow_revoked_publishers is set",
 };
+pub(crate) const OUTSIDE_CLIENT_ID: LostAccess = LostAccess {
+    words: "the client id begins with no prefix of the user's confinement",
+    words_without_will: "the client id begins with no prefix of the user's confinement; a will is withheld unless allow_revoked_publishers is set",
+};
+const OUTSIDE_SUBSCRIPTION: &str = "the filter or its group begins with no prefix of the user's confinement";
 pub(crate) const LOST_SUBSCRIPTION: &str = "the client may not have one of its subscriptions any more";
 const LOST_SUBSCRIPTION_AND_WILL: &str = "the client may not have one of its subscriptions any more; its will is withheld unless allow_revoked_publishers is set";

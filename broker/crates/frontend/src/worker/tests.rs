@@ -3,6 +3,7 @@
 mod admission;
 mod aliases;
 mod bans;
+mod confinement;
 mod delivery;
 mod ending;
 mod exactly_once;

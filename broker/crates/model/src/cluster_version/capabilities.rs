@@ -41,6 +41,8 @@ capabilities! {
 
     /// All shards of a store share its space by the rule of `docs/internals/space.md`, and segments are compacted.
     has_space_rule: V5..;
+    /// Shards count what belongs to each of the `quotas`, and obey limits and orders for it.
+    has_quotas: V5..;
     /// Expired and finished messages leave a backlog wherever they lie, not only at its front.
     has_backlog_gaps: V5..;
     /// The receivers of a broadcast or of a retained message share one copy: in memory, in segments and in the log.
@@ -67,6 +69,8 @@ capabilities! {
     has_pages: V5..;
     /// Every member reads bcrypt and the password hashes of EMQX. An older one refuses a whole file with such a hash.
     has_imported_hashes: V5..;
+    /// Every member obeys the confinements of an access control list. An older one refuses a whole file with one.
+    has_confinements: V5..;
 }
 
 impl ClusterVersion {

@@ -19,7 +19,7 @@ use crate::client_log::Happened;
 use crate::connection::{ConnectionKey, Pause, State};
 use crate::limits::{LARGE_WILL_BYTES_MIN, LARGE_WILLS_BYTES_MAX, WAITING_WILLS_BYTES_MAX};
 use crate::session::request;
-use crate::worker::access::REVOKED_CERTIFICATE;
+use crate::worker::access::{OUTSIDE_CLIENT_ID, REVOKED_CERTIFICATE};
 use crate::worker::observe::events::Who;
 use crate::worker::{Connections, Core, ticks};
 
@@ -86,6 +86,17 @@ impl Core {
             let words = "auth.client_id does not allow this client id for this user";
             return Err(ReasonCode::CLIENT_IDENTIFIER_NOT_VALID.with_reason(words));
         }
+        let confinement = self.policy.confinement_of(user);
+        let client_id: ClientId = match (connect.client_id, confinement) {
+            ("", None) => self.ids.client_id(),
+            // A quota finds the session by the prefix of its id.
+            ("", Some(confinement)) => format!("{}{}", confinement.assigned_prefix(), self.ids.client_id()).into(),
+            (chosen, _) => chosen.into(),
+        };
+        if confinement.is_some_and(|confinement| !confinement.has_client_id(&client_id)) {
+            counters.refused_client_id += 1;
+            return Err(ReasonCode::CLIENT_IDENTIFIER_NOT_VALID.with_reason(OUTSIDE_CLIENT_ID.words));
+        }
         let client = connection.client_with(connect.client_id);
         let denied_will = connect.will.filter(|will| !self.policy.may_publish(client, will.topic));
         // Mosquitto adds that will to each of its bridges, which work without it.
@@ -93,7 +104,6 @@ impl Core {
             return Err(ReasonCode::NOT_AUTHORIZED.with_reason("the client may not publish to the topic of its will"));
         }
         let permitted = Connect { will: connect.will.filter(|_| denied_will.is_none()), ..*connect };
-        let client_id = if connect.client_id.is_empty() { self.ids.client_id() } else { connect.client_id.into() };
         if let Some((user, limits)) = user.and_then(|user| Some((user, self.policy.acl.as_ref()?.limits_of(user)?))) {
             let Some(limited) = self.auth.limited_users().enter(user, ClientId::clone(&client_id), limits) else {
                 counters.refused_user_connections += 1;

@@ -20,6 +20,7 @@ use crate::connection::ConnectionKey;
 use crate::limits::READERS_MAX;
 use crate::session::{Pages, Reader, ReaderSource, Session};
 use crate::worker::Core;
+use crate::worker::access::may_read_pages;
 use crate::worker::availability::Outage;
 
 /// A final refusal: the reason code and the Reason String of SUBACK.
@@ -81,6 +82,12 @@ impl Core {
         if topic.len() > FILTER_BYTES_MAX || Partition::parse(topic).is_none() {
             let words = "the filter names no partition; use $pages/QUEUE/GROUP/INDEX";
             return Err((ReasonCode::TOPIC_FILTER_INVALID, words.to_owned()));
+        }
+        let user = self.connections.get(key).and_then(|connection| connection.user.as_deref());
+        if !may_read_pages(&self.policy, user, topic) {
+            self.connections.counters.subscriptions_denied += 1;
+            let words = "the name of the queue begins with no prefix of the user's confinement";
+            return Err((ReasonCode::NOT_AUTHORIZED, words.to_owned()));
         }
         let wrong_resume = || {
             let form = format!("SOUGHT_AT_MS and up to {HISTORIES_MAX} of HISTORY-NEXT, separated by spaces");
