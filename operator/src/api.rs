@@ -9,6 +9,7 @@ mod backup;
 mod backup_job;
 mod behaviour;
 mod bridge;
+mod confinement;
 mod definitions;
 pub(crate) mod deprecated;
 mod issuer;
@@ -49,6 +50,8 @@ pub use bridge::{
     BridgeColumns, BridgeConnection, BridgeSource, BridgeTarget, MqttBridge, MqttBridgeSpec, MqttBridgeStatus,
 };
 pub(crate) use bridge::{CertificateSecret, KafkaSource, Side, Subscription};
+#[doc(hidden)]
+pub use confinement::ConfinedNamespace;
 pub use definitions::{crds, listener_policy};
 pub use issuer::IssuerRef;
 pub use listeners::{

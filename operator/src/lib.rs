@@ -1,7 +1,7 @@
 //! The operator: creates MQTT brokers from `MqttBroker` resources and keeps them in the described state.
 //!
 //! `api` defines the resources, and `controller` watches them. `broker`, `users`, `queues`, `bridges` and `backups` each look after
-//! one kind of resource, and `kubernetes` has what they share.
+//! one kind of resource, and `confinement` and `kubernetes` have what they share.
 //!
 //! Deliberately absent: the broker crate. The operator uses only the brokers' admin API (`mqtt_admin_api`), so that both can be upgraded
 //! independently.
@@ -13,6 +13,8 @@ pub mod settings;
 pub mod telemetry;
 
 mod broker;
+
+mod confinement;
 
 mod users;
 

@@ -5,6 +5,7 @@
 //! absent: deleting a queue only because it has no resource. It may be retained, or wait for a restore.
 
 mod changes;
+mod confined;
 mod deletions;
 mod finalizer;
 mod judge;

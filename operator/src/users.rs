@@ -5,6 +5,7 @@
 
 mod certificates;
 mod children;
+mod confined;
 mod connections;
 mod generated;
 mod hash_queue;
@@ -22,6 +23,7 @@ use std::sync::{
 };
 
 use futures_util::{StreamExt, TryStreamExt, stream};
+use mqtt_model::cluster_version::ClusterVersion;
 use tokio::task::AbortHandle;
 
 use self::hashes::Login;
@@ -35,6 +37,7 @@ pub(crate) use self::{
 use crate::{
     api::MqttUser,
     broker::{observe::Observed, reconcile::Error, validate::ValidBroker},
+    confinement,
     controller::Context,
     users::password_hash::SaltKey,
 };
@@ -83,8 +86,11 @@ pub(crate) async fn look_after(
 ) -> Result<Verdicts, Error> {
     let judged = judge::judge(broker, &context.caches.mqtt_users.of_broker(&broker.names));
     let budget = &WriteBudget::default();
+    let can_confine = confinement::brokers_have(ClusterVersion::has_confinements, observed);
     let logins = stream::iter(judged).map(|(user, verdict)| async move {
+        let namespace = user.metadata.namespace.as_deref().unwrap_or_default();
         let login = match verdict {
+            Ok(_) if !can_confine && broker.spec.auth.confines(namespace) => Err(confinement::too_old(namespace)),
             Ok(account) => {
                 login(&user, &account, broker, observed, budget, context).await?.map(|login| (account, login))
             }

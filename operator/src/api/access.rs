@@ -5,7 +5,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Jwt, LoginServer};
+use super::{ConfinedNamespace, Jwt, LoginServer};
 
 /// Authentication and authorization of clients.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
@@ -37,6 +37,14 @@ pub struct Auth {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 1000))]
     pub allowed_namespaces: Vec<String>,
+
+    /// Namespaces whose users, queues and bridges this broker takes only within prefixes, whether or not `allowedNamespaces` lists them.
+    /// Needs cluster version 5.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 100))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]
+    #[doc(hidden)]
+    pub confined_namespaces: Vec<ConfinedNamespace>,
 
     /// Accept tokens of ServiceAccounts as passwords. Each account needs an `MqttUser` with `serviceAccountRef`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -115,6 +123,11 @@ impl Auth {
     /// Whether somebody may log in without a password of the broker.
     pub fn has_other_logins(&self) -> bool {
         !self.jwt.is_empty() || self.http.is_some()
+    }
+
+    /// Whether `confinedNamespaces` has this one.
+    pub(crate) fn confines(&self, namespace: &str) -> bool {
+        self.confined_namespaces.iter().any(|confined| confined.name == namespace)
     }
 
     /// Whether the operator makes the users.

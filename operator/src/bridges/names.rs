@@ -9,6 +9,7 @@ use serde_json::json;
 use crate::{
     api::{MqttBridge, Side},
     broker::names::Names,
+    confinement::BRIDGE_PREFIX,
     kubernetes::content_hash,
 };
 
@@ -68,7 +69,7 @@ impl BridgeNames {
 
     /// The user name of its `MqttUser`.
     pub(super) fn user(&self) -> String {
-        format!("bridge-{}", self.qualified)
+        format!("{BRIDGE_PREFIX}{}", self.qualified)
     }
 
     pub(super) fn status_topic(&self) -> String {
@@ -97,7 +98,7 @@ fn suffix(bridge: &MqttBridge, cluster_id: Option<&str>) -> Option<String> {
 
 /// A member gets the messages of every queue with its group's name, so the group has one that no worker would choose.
 fn own_group(bridge: &str) -> String {
-    let whole = format!("bridge-{bridge}");
+    let whole = format!("{BRIDGE_PREFIX}{bridge}");
     if whole.len() <= GROUP_BYTES_MAX {
         return whole;
     }

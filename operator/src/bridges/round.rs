@@ -75,7 +75,8 @@ impl Round<'_> {
 
         match state::of_program(&deployment, report, side.is_inbound()) {
             Some(running @ Verdict { ready: Some(true), .. }) => {
-                queue.as_ref().map_or(Ok(()), state::of_queue).map(|()| running)
+                queue.as_ref().map_or(Ok(()), state::of_queue)?;
+                Ok(queue.as_ref().and_then(state::of_narrowed).unwrap_or(running))
             }
             Some(verdict) => Ok(verdict),
             None => {

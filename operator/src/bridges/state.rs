@@ -12,6 +12,7 @@ use super::{build::CONTAINER, connection::Connection};
 use crate::{
     api::{MqttQueue, MqttUser},
     broker::status::one_line,
+    confinement::NARROWED,
     kubernetes::readiness::{self, Verdict},
 };
 
@@ -23,6 +24,12 @@ const PASSING: [&str; 4] = ["Pending", "PartitionsNotReady", "Spreading", "Hashi
 /// An error unless the queue stores every matching message.
 pub(super) fn of_queue(queue: &MqttQueue) -> Result<(), Verdict> {
     of_child(queue, queue.status.as_ref().map(|status| &status.conditions), "QueueNotReady")
+}
+
+/// What to say of a running bridge whose queue stores less than its filters match.
+pub(super) fn of_narrowed(queue: &MqttQueue) -> Option<Verdict> {
+    let ready = readiness::ready(&queue.status.as_ref()?.conditions).filter(|ready| ready.reason == NARROWED)?;
+    Some(Verdict::yes(NARROWED, format!("MqttQueue {}: {}", queue.name_any(), ready.message)))
 }
 
 /// An error unless the brokers know the user as it is.

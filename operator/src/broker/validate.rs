@@ -4,6 +4,7 @@
 //! cannot express. Deliberately absent: rules about changes, since only the API server sees both versions.
 
 mod bounds;
+mod confinement;
 mod listeners;
 mod login;
 mod network;
@@ -132,6 +133,7 @@ pub fn validate(broker: &Arc<MqttBroker>) -> Result<ValidBroker, Invalid> {
     storage::check(spec, &mut report);
     queues::check(&spec.queues, &mut report);
     login::check(&spec.auth, &mut report);
+    confinement::check(&Names::of(&**broker), &spec.auth, &mut report);
     let auth = &spec.auth;
     if auth.service_accounts.is_some() && (auth.anonymous() || auth.passwords.is_some() || auth.acls.is_some()) {
         let message = "needs MqttUsers: remove auth.passwords, auth.acls and auth.allowAnonymous";

@@ -8,7 +8,7 @@ use mqtt_admin_api::message_queues::{Declaration, MessageQueue};
 use tokio::time::Instant;
 
 use super::{
-    Held,
+    Held, confined,
     deletions::{self, Deletion},
     finalizer, is_deleted,
     judge::{Host, groups, stores, suspension},
@@ -56,8 +56,8 @@ impl<'a> Round<'a> {
         Self { host, address, token, held, frozen, namespaces, began: Instant::now(), context }
     }
 
-    /// Stops the queues whose authors may not read any more, or are being deleted. Kubernetes deletes the resources of a namespace only
-    /// after its pods, which can take any time.
+    /// Stops the queues whose authors may not read any more, or are being deleted, and narrows those of confined authors, with or
+    /// without a valid resource. Kubernetes deletes the resources of a namespace only after its pods, which can take any time.
     pub(super) async fn suspend_those_without_right(&mut self) {
         let storing = self.held.values().filter(|held| stores(held));
         let storing: Vec<_> = storing.map(|held| (held.name.clone(), self.host.author(held).to_owned())).collect();
@@ -66,6 +66,8 @@ impl<'a> Round<'a> {
                 self.suspend(&name, "its namespace is not allowed").await;
             } else if self.namespaces.phase(&author).await == Phase::Terminating {
                 self.suspend(&name, "its namespace is being deleted").await;
+            } else {
+                self.narrow(&name).await;
             }
         }
     }
@@ -141,6 +143,17 @@ impl<'a> Round<'a> {
         }
     }
 
+    /// Stops a queue from storing what is outside of its confinement. The next round repeats what fails.
+    async fn narrow(&mut self, name: &str) {
+        let correction = |held| confined::correction(&self.host.confinement_of(held)?, held);
+        let Some(declaration) = self.held.get(name).and_then(correction) else { return };
+        let broker = &self.host.names.broker;
+        match self.declare(name, &declaration, false).await {
+            Ok(_) => tracing::info!(broker, queue = name, "a queue is narrowed to its confinement"),
+            Err(why) => tracing::warn!(broker, queue = name, why = why.message, "a queue can't be narrowed yet"),
+        }
+    }
+
     /// Does what a resource asks for. Returns what to say of it, unless it is gone.
     pub(super) async fn look_after(&mut self, queue: &Arc<MqttQueue>) -> Option<QueueState> {
         let verdict = match is_deleted(queue) {
@@ -172,9 +185,12 @@ impl<'a> Round<'a> {
             // The queue works without the annotation, and the next round tries again.
             let _ = finalizer::add(queue, self.context).await;
         }
-        match self.host.own(queue, &self.held) {
-            Some(held) if is_declared => Ok(Verdict::of(held)),
-            _ => self.declare(&self.host.name_of(queue), &wanted, discards(queue)).await.map(Verdict::of),
+        let host = self.host;
+        match host.own(queue, &self.held) {
+            Some(held) if is_declared => Ok(host.verdict(queue, held)),
+            _ => {
+                self.declare(&host.name_of(queue), &wanted, discards(queue)).await.map(|held| host.verdict(queue, held))
+            }
         }
     }
 

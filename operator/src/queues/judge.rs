@@ -8,10 +8,11 @@ use mqtt_admin_api::{
 use mqtt_model::cluster_version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 
-use super::Held;
+use super::{Held, confined};
 use crate::{
     api::{Auth, Group, Keep, MqttQueue, MqttQueueSpec, OWNER_ANNOTATION, Order, Overflow},
     broker::names::Names,
+    confinement::{self, Confinement},
     kubernetes::readiness::Verdict,
     users::{self, Refusal},
 };
@@ -22,6 +23,8 @@ const SUSPENDED_FILTER: &str = "$suspended";
 /// The number that the brokers show for a prefetch that is left out.
 const UNSET_PREFETCH: i32 = 32;
 
+/// The reason of a queue that stores every matching message.
+const STORING: &str = "Storing";
 /// The reason of a queue that has no room.
 pub(super) const FULL: &str = "Full";
 
@@ -53,10 +56,10 @@ impl Identity {
 
 impl Verdict {
     /// That of a queue which is declared as its resource says.
-    pub(super) fn of(held: &MessageQueue) -> Self {
+    fn of(held: &MessageQueue) -> Self {
         match held.ready {
             true if held.full == Some(true) => Self::full(&held.declaration),
-            true => Self::yes("Storing", "the queue stores every matching message"),
+            true => Self::yes(STORING, "the queue stores every matching message"),
             false => Self::not_yet("PartitionsNotReady", held.reason.as_deref().unwrap_or("a partition is not ready")),
         }
     }
@@ -120,7 +123,26 @@ impl Host<'_> {
 
     /// Another namespace may read by a queue exactly when it may by a user. The broker's own also has its files of users.
     pub(super) fn admit(&self, namespace: &str) -> Result<(), Refusal> {
-        if namespace == self.names.namespace { Ok(()) } else { users::admit(&self.names, self.auth, namespace) }
+        if namespace == self.names.namespace {
+            return Ok(());
+        }
+        users::admit(&self.names, self.auth, namespace)?;
+        match self.auth.confines(namespace) && !self.version.is_some_and(ClusterVersion::has_confinements) {
+            true => Err(confinement::too_old(namespace)),
+            false => Ok(()),
+        }
+    }
+
+    /// The confinement of a queue's author, which holds also while a resource beside the broker manages the queue.
+    pub(super) fn confinement_of(&self, held: &MessageQueue) -> Option<Confinement<'_>> {
+        Confinement::of(self.auth, self.author(held))
+    }
+
+    /// What to say of a resource whose queue is declared as [`Self::judge`] wants it.
+    pub(super) fn verdict(&self, queue: &MqttQueue, held: &MessageQueue) -> Verdict {
+        let verdict = Verdict::of(held);
+        let confinement = self.confinement_of(held).filter(|_| verdict.reason == STORING);
+        confinement.and_then(|confinement| confined::narrowing(&confinement, &queue.spec)).unwrap_or(verdict)
     }
 
     /// What the brokers are to have for a resource.
@@ -143,10 +165,14 @@ impl Host<'_> {
                 format!("filters[{index}]: {filter:?} is no topic filter that a user could be allowed: correct it");
             return Err(Verdict::no("Invalid", message));
         }
+        let mut declaration = self.declaration(queue, &namespace, held);
+        if let Some(confinement) = Confinement::of(self.auth, own.map_or(&namespace, |own| self.author(own))) {
+            declaration = confined::confine(&confinement, declaration, own)?;
+        }
         for (index, group) in queue.spec.groups.iter().enumerate() {
             self.check_group(index, group, &namespace, own, held)?;
         }
-        Ok(self.declaration(queue, &namespace, held))
+        Ok(declaration)
     }
 
     fn name_taken(&self, namespace: &str, other: &MessageQueue) -> Verdict {

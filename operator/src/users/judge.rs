@@ -8,7 +8,8 @@ use mqtt_model::cluster_version::ClusterVersion;
 use crate::{
     api::{Access, Auth, MqttUser, MqttUserSpec, PasswordSecret, UserFrom},
     broker::{apply::ApplyError, build::USERS_BYTES_MAX, names::Names, validate::ValidBroker},
-    users::password_hash::GIVEN_HASH_BYTES_MAX,
+    confinement::Confinement,
+    users::{confined::confine, password_hash::GIVEN_HASH_BYTES_MAX},
 };
 
 /// The most users of one broker.
@@ -35,6 +36,8 @@ pub(crate) struct Account {
     pub is_provisional: bool,
     /// The lines of the access control list below the name.
     pub rules: String,
+    /// Says why they allow less than the resource does.
+    pub narrowing: Option<String>,
 }
 
 impl Account {
@@ -125,8 +128,9 @@ pub(super) fn judge(broker: &ValidBroker, users: &[Arc<MqttUser>]) -> Vec<(Arc<M
     users.sort_by_cached_key(|user| (user.creation_timestamp().map(|time| time.0), user.uid()));
     let mut names = BTreeSet::from([broker.names.broker.clone()]);
     let mut bytes = 0;
+    let confinements = Confinement::all(&broker.spec.auth);
     let verdict = |user: &MqttUser| -> Result<Account, Refusal> {
-        let account = account(broker, user)?;
+        let account = confine(&confinements, user, account(broker, user)?)?;
         let has_hash = user.spec.password.as_ref().is_some_and(PasswordSecret::is_hashed);
         let needed = account.bytes() + if has_hash { GIVEN_HASH_BYTES_MAX - HASH_BYTES_MAX } else { 0 };
         if names.len() > USERS_MAX || bytes + needed > USERS_BYTES_MAX {
@@ -145,10 +149,11 @@ pub(super) fn judge(broker: &ValidBroker, users: &[Arc<MqttUser>]) -> Vec<(Arc<M
     users.into_iter().zip(verdicts).collect()
 }
 
-/// Whether a broker takes users of a namespace, who may then be given any topic.
+/// Whether a broker takes users of a namespace, who may then be given any topic unless it is confined.
 pub(crate) fn admit(broker: &Names, auth: &Auth, namespace: &str) -> Result<(), Refusal> {
     let name = &broker.broker;
-    if namespace != broker.namespace && !auth.allowed_namespaces.iter().any(|allowed| allowed == namespace) {
+    let is_allowed = auth.allowed_namespaces.iter().any(|allowed| allowed == namespace) || auth.confines(namespace);
+    if namespace != broker.namespace && !is_allowed {
         let message = format!("{name} takes no users of namespace {namespace}: add it to its auth.allowedNamespaces");
         return Err(Refusal::new("NamespaceNotAllowed", message));
     }
@@ -222,7 +227,7 @@ fn service_account(broker: &ValidBroker, user: &MqttUser, namespace: &str, accou
 }
 
 /// The lines of an access control list.
-fn rules(spec: &MqttUserSpec) -> Result<String, Refusal> {
+pub(super) fn rules(spec: &MqttUserSpec) -> Result<String, Refusal> {
     let allowed = spec.allow.iter().map(|one| {
         let access = match one.access {
             Access::All => "readwrite",

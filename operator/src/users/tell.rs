@@ -20,6 +20,7 @@ use crate::{
         status::whole_seconds,
     },
     broker_client::Reload,
+    confinement::NARROWED,
     controller::Context,
     kubernetes::api_error,
 };
@@ -37,7 +38,7 @@ pub(crate) async fn tell(verdicts: &Verdicts, observed: &Observed, users_sha256:
             (Ok(account), _) if account.is_provisional => Err(Refusal::hashing()),
             // The brokers know this one, and wait for another.
             (Ok(_), Some(waits)) if !is_known(user) => Err(waits.clone()),
-            (Ok(_), _) => certificates::lack(user, context).map_or(Ok(()), Err),
+            (Ok(account), _) => certificates::lack(user, context).map_or(Ok(account.narrowing.clone()), Err),
         };
         let binding = verdict.as_ref().is_ok_and(|account| account.is_made).then(|| user.name_any());
         (user.clone(), state, binding)
@@ -106,9 +107,10 @@ fn waiting(observed: &Observed, users_sha256: &str) -> Option<Refusal> {
     })
 }
 
-fn status(user: &MqttUser, state: Result<(), Refusal>, binding: Option<String>, now: Timestamp) -> MqttUserStatus {
+fn status(user: &MqttUser, state: Readiness, binding: Option<String>, now: Timestamp) -> MqttUserStatus {
     let (status, reason, message) = match state {
-        Ok(()) => ("True", "Known", "all brokers know the user".to_owned()),
+        Ok(None) => ("True", "Known", "all brokers know the user".to_owned()),
+        Ok(Some(narrowing)) => ("True", NARROWED, narrowing),
         Err(refusal) => ("False", refusal.reason, refusal.message),
     };
     let before = user.status.iter().flat_map(|status| &status.conditions).find(|one| one.type_ == condition::READY);
@@ -128,8 +130,11 @@ fn status(user: &MqttUser, state: Result<(), Refusal>, binding: Option<String>, 
     }
 }
 
+/// Why a user is not ready, or else why its rules allow less than they say.
+type Readiness = Result<Option<String>, Refusal>;
+
 /// What the status of a user is made from: the user, why it is not ready, and its Secret.
-type UserState = (Arc<MqttUser>, Result<(), Refusal>, Option<String>);
+type UserState = (Arc<MqttUser>, Readiness, Option<String>);
 
 /// The users whose status says something else, each with its new one.
 fn changes(states: impl Iterator<Item = UserState>, context: &Context) -> Vec<(Arc<MqttUser>, MqttUserStatus)> {

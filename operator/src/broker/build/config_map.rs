@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::ConfigMap;
+use mqtt_model::cluster_version::ClusterVersion;
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -22,6 +23,7 @@ use crate::broker::cluster_record::ClusterRecord;
 use crate::broker::names::{ADMIN_PORT, Names, PEER_PORT, PROBE_PORT, READ_TOKEN_KEY};
 use crate::broker::peer_pki::CERTIFICATE_SUFFIX;
 use crate::broker_client::QueueLimits;
+use crate::confinement::{self, Confinement};
 use crate::kubernetes::quantity;
 use crate::settings::ListenOn;
 
@@ -136,6 +138,10 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
     if let Some(auth) = auth_section::build(input) {
         content.insert("auth".to_owned(), auth);
     }
+    let quotas = quotas(input);
+    if !quotas.is_empty() {
+        content.insert("quotas".to_owned(), Value::Array(quotas));
+    }
     let mut admin = json!({
         "listen": listen_on.at(ADMIN_PORT),
         "probe_listen": listen_on.at(PROBE_PORT),
@@ -158,6 +164,16 @@ fn content(input: &BuildInput<'_>) -> BTreeMap<String, Value> {
         }
     }
     content
+}
+
+/// The quotas in `spec.config`, and those of the confined namespaces.
+fn quotas(input: &BuildInput<'_>) -> Vec<Value> {
+    let spec = &input.broker.spec;
+    let mut quotas = spec.config.get("quotas").and_then(Value::as_array).cloned().unwrap_or_default();
+    if spec.auth.makes_users() && confinement::brokers_have(ClusterVersion::has_quotas, input.observed) {
+        quotas.extend(Confinement::all(&spec.auth).iter().filter_map(Confinement::quota));
+    }
+    quotas
 }
 
 /// The URL is in an environment variable, which has precedence.

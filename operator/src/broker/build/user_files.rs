@@ -11,10 +11,12 @@ use std::{
 
 use aws_lc_rs::digest::{SHA256, digest};
 use k8s_openapi::{ByteString, api::core::v1::Secret};
+use mqtt_model::cluster_version::ClusterVersion;
 
 use super::{BuildInput, secrets::with_the_volumes};
 use crate::{
     broker::names::USER_FILES_MAX,
+    confinement::{self, Confinement},
     users::{
         Account, ISSUER_KEY, KEYS_KEY, TokenIssuer,
         password_hash::{Password, Salt},
@@ -55,6 +57,9 @@ pub(super) fn build(input: &BuildInput<'_>) -> Vec<Secret> {
 
 fn part(input: &BuildInput<'_>, index: usize, accounts: &[&Account]) -> Secret {
     let (mut acls, mut lines) = if index == 0 { first_user(input) } else { Default::default() };
+    if index == 0 && confinement::brokers_have(ClusterVersion::has_confinements, input.observed) {
+        acls.extend(Confinement::all(&input.broker.spec.auth).iter().map(Confinement::lines));
+    }
     for account in accounts {
         acls.push_str(&format!("user {}\n{}", account.name, account.rules));
         if !account.hash.is_empty() {
@@ -119,6 +124,13 @@ pub(crate) fn stored_users(secrets: &[Option<Arc<Secret>>]) -> BTreeMap<&str, St
     users
 }
 
+/// Whether the access control list in these Secrets has a confinement.
+pub(crate) fn stores_confinements(secrets: &[Option<Arc<Secret>>]) -> bool {
+    file(secrets.first().and_then(Option::as_deref), ACLS_KEY)
+        .lines()
+        .any(|line| line.starts_with(confinement::HEADING))
+}
+
 fn file<'a>(secret: Option<&'a Secret>, key: &str) -> &'a str {
     let file = secret.and_then(|secret| secret.data.as_ref()?.get(key));
     file.and_then(|file| std::str::from_utf8(&file.0).ok()).unwrap_or_default()
@@ -177,7 +189,7 @@ mod tests {
 
     fn account(name: &str, rules: &str) -> Account {
         let (name, hash, rules) = (name.to_owned(), "x".repeat(128), rules.to_owned());
-        Account { name, hash, rules, is_made: true, is_provisional: false }
+        Account { name, hash, rules, is_made: true, ..Account::default() }
     }
 
     /// Builds the Secrets, and has them stored.

@@ -2,6 +2,7 @@
 
 mod backups;
 mod bridges;
+mod confinement;
 mod database;
 mod maintenance;
 mod many_users;

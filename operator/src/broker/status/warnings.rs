@@ -40,6 +40,13 @@ pub(crate) fn warnings(broker: &MqttBroker, observed: &Observed, plan: &Plan, se
              metricsFrom (--metrics-from)",
         );
     }
+    if !spec.auth.confined_namespaces.is_empty() && spec.listeners.iter().any(|listener| spec.is_anonymous(listener)) {
+        warn(
+            "ConfinementOpen",
+            "a listener admits anonymous clients, whom nothing confines: remove its allowAnonymous, or keep the pods of confined \
+             namespaces away with its `from`",
+        );
+    }
     if plan.record.stays_open {
         warn(
             "StaysOpen",

@@ -51,7 +51,7 @@ fn path(object: &str) -> String {
 
 impl Stage {
     /// Brokers that have bridges, and a Secret `db` in both of their namespaces.
-    async fn for_bridges() -> Self {
+    pub(super) async fn for_bridges() -> Self {
         let stage = Self::with_catalog().await;
         stage.cluster.lock().unwrap()["cluster_version"] = json!(5);
         // They don't say which users they have read, so they know all.
@@ -71,7 +71,7 @@ impl Stage {
         stage
     }
 
-    fn make(&self, object: &str, kind: &str, mut content: Value) {
+    pub(super) fn make(&self, object: &str, kind: &str, mut content: Value) {
         let parts: Vec<&str> = object.split('/').collect();
         let version = path(object).split("/namespaces/").next().unwrap().splitn(3, '/').nth(2).unwrap().to_owned();
         (content["apiVersion"], content["kind"]) = (json!(version), json!(kind));
@@ -79,12 +79,12 @@ impl Stage {
         self.server.insert(&path(object), content);
     }
 
-    fn object(&self, object: &str) -> Value {
+    pub(super) fn object(&self, object: &str) -> Value {
         self.server.get(&path(object)).unwrap_or_default()
     }
 
     /// Creates `NAMESPACE/NAME` or changes its spec, and lets the operator finish.
-    async fn bridge(&mut self, bridge: &str, spec: &str) {
+    pub(super) async fn bridge(&mut self, bridge: &str, spec: &str) {
         let object = bridge.replace('/', "/mqttbridges/");
         let mut resource = self.object(&object);
         resource["metadata"]["generation"] = json!(resource["metadata"]["generation"].as_i64().unwrap_or(0) + 1);
@@ -100,14 +100,14 @@ impl Stage {
         }
     }
 
-    fn start_bridge(&self, bridge: &str) {
+    pub(super) fn start_bridge(&self, bridge: &str) {
         let deployment = path(&format!("{}-bridge", bridge.replace('/', "/deployments/")));
         self.server.change(&deployment, |one| {
             one["status"] = json!({"replicas": 1, "updatedReplicas": 1, "readyReplicas": 1})
         });
     }
 
-    async fn hear(&mut self, report: &str) {
+    pub(super) async fn hear(&mut self, report: &str) {
         self.retained.lock().unwrap().reports = vec![serde_yaml::from_str(report).unwrap()];
         self.round().await;
     }
