@@ -31,6 +31,7 @@ mod scope;
 mod side;
 mod stop;
 mod story;
+mod teams;
 mod upgrade;
 mod users;
 mod volume;
@@ -54,6 +55,7 @@ const TRAFFIC_DEADLINE: Duration = Duration::from_secs(60);
 
 const WALK: &str = "e2e/test kubernetes";
 const CLUSTER: &str = "e2e/soak cluster";
+const USERS: &str = "e2e/soak users";
 const OPERATIONS: &str = "e2e/soak operations";
 const PLATFORMS: &str = "e2e/soak platforms";
 const KEDA: &str = "e2e/soak keda";
@@ -129,6 +131,9 @@ static TESTS: &[Test] = &[
     }),
     Test("one_more_of_many_users_can_connect_soon", CLUSTER, 3600, Local, |on| {
         Box::pin(users::one_more_of_many_users_can_connect_soon(&on.cluster))
+    }),
+    Test("a_team_neither_takes_the_jobs_of_another_nor_makes_its_publishes_fail", USERS, 480, Any, |on| {
+        Box::pin(teams::a_team_neither_takes_jobs_nor_makes_publishes_fail(&on.cluster))
     }),
     Test("jobs_wait_for_workers_that_follow_the_backlog", CLUSTER, 600, Local, |on| {
         Box::pin(queues::jobs_wait_for_workers_that_follow_the_backlog(&on.cluster))
