@@ -149,6 +149,9 @@ fn listeners_limits_files_and_bridges_come_along() {
     let rights = ["sensors/1", "state/1", "$bridges/the-cloud", "home/door"]
         .map(|topic| (acl.may_receive(client(user), topic), acl.may_publish(client(user), topic)));
     assert_eq!(rights, [(true, false), (true, true), (false, true), (false, false)]);
+    let may_reject = |user, bridge: &str| acl.may_publish(client(user), &format!("$bridges/{bridge}/rejected"));
+    assert!(may_reject(user, "the-cloud") && may_reject("weather-bridge", "weather"), "both have an inbound direction");
+    assert!(!may_reject("weather-2-bridge", "weather-2") && !may_reject(user, "weather"));
 
     let (_, saved, saved_notes) =
         import(folder.path(), &format!("\u{feff}{}", CONF.replace(' ', "\t").replace('\n', " \r\n  ")));

@@ -70,6 +70,10 @@ impl Access {
         self.passwords.get_or_insert_default().push_str(&line);
         if let Some(acl) = &mut self.acl {
             acl.push_str(&format!("\nuser {user}\ntopic write $bridges/{bridge}\n"));
+            if !written.is_empty() {
+                // Where the bridge publishes the inbound messages that the broker refuses.
+                acl.push_str(&format!("topic write $bridges/{bridge}/rejected\n"));
+            }
             acl.extend(read.iter().map(|filter| format!("topic read {filter}\n")));
             acl.extend(written.iter().map(|filter| format!("topic write {filter}\n")));
         }
