@@ -27,6 +27,17 @@ def packet(kind, body, flags=0):
     return bytes([*header, length]) + body
 
 
+async def read(reader):
+    """The first byte and the body of the next packet."""
+    first, length = (await reader.readexactly(1))[0], 0
+    for shift in itertools.count(0, 7):
+        byte = (await reader.readexactly(1))[0]
+        length |= (byte & 127) << shift
+        if byte < 128:
+            break
+    return first, await reader.readexactly(length)
+
+
 class Client:
     def __init__(self, name, version, *, expiry=0, will=None, on_message=None):
         """`version` is 4 or 5. With an `expiry` in seconds the session is persistent; in 3.1.1 it then never expires."""
@@ -45,7 +56,7 @@ class Client:
         if self.will:
             body += self.properties(WILL_DELAY, 2) + text(self.will) + text("gone")
         self.writer.write(packet(CONNECT, body))
-        _, (present, code, *_) = await asyncio.wait_for(self.read(), 30)
+        _, (present, code, *_) = await asyncio.wait_for(read(self.reader), 30)
         if code in UNAVAILABLE:
             raise ConnectionRefusedError
         self.check("CONNECT", code != 0, code)
@@ -81,7 +92,7 @@ class Client:
     async def serve(self):
         """Answers the broker until the connection ends, which raises OSError or EOFError."""
         while True:
-            first, body = await self.read()
+            first, body = await read(self.reader)
             kind, packet_id = first >> 4, int.from_bytes(body[:2], "big")
             if kind == PUBLISH:
                 self.receive(first >> 1 & 3, body)
@@ -113,15 +124,6 @@ class Client:
             self.awaiting_release.add(int.from_bytes(packet_id, "big"))
         if qos:
             self.writer.write(packet(PUBACK if qos == 1 else PUBREC, packet_id))
-
-    async def read(self):
-        first, length = (await self.reader.readexactly(1))[0], 0
-        for shift in itertools.count(0, 7):
-            byte = (await self.reader.readexactly(1))[0]
-            length |= (byte & 127) << shift
-            if byte < 128:
-                break
-        return first, await self.reader.readexactly(length)
 
     def properties(self, identifier=0, seconds=0):
         if self.version < 5:

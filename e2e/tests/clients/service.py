@@ -4,6 +4,8 @@ import asyncio
 import collections
 import contextlib
 
+from client import CONNECT, packet, read, text
+
 # The readiness probe that the operator gives to its pods.
 PROBE_SECONDS = 2
 PROBE_FAILURES = 2
@@ -20,6 +22,11 @@ class Service:
         self.follows_probes = True
         # The node whose bytes do not reach its clients.
         self.silenced = None
+        # The client ids that do not get through, and the CONNECT of each open connection.
+        self.unreachable = set()
+        self.greetings = {}
+        # By client id: what is called with the first byte and the body of each packet that the client sends after CONNECT.
+        self.taps = {}
         self.port = None
 
     async def start(self, tasks):
@@ -39,14 +46,41 @@ class Service:
     def is_ready(self, node):
         return node is not None and self.failures[node] < PROBE_FAILURES
 
+    def cut_off(self, client_ids):
+        """Ends the connections of these clients, and admits only the others from now on."""
+        self.unreachable = client_ids
+        for to_client, greeting in self.greetings.items():
+            if self.is_cut_off(greeting):
+                to_client.transport.abort()
+
+    def is_cut_off(self, greeting):
+        return any(text(client_id) in greeting for client_id in self.unreachable)
+
     async def forward(self, from_client, to_client):
-        node = self.node
-        with contextlib.closing(to_client), contextlib.suppress(OSError):
+        with contextlib.closing(to_client), contextlib.suppress(OSError, EOFError):
+            _, greeting = await read(from_client)
+            node = self.node
             if node and node.is_running():
                 from_node, to_node = await asyncio.open_connection("127.0.0.1", node.port)
+                if self.is_cut_off(greeting):
+                    to_node.close()
+                    return
+                to_node.write(packet(CONNECT, greeting))
+                tap = next((tap for client_id, tap in self.taps.items() if text(client_id) in greeting), None)
+                self.greetings[to_client] = greeting
                 self.connections[node] += 1
-                await asyncio.gather(copy(from_client, to_node, lambda: False), copy(from_node, to_client, lambda: node is self.silenced))
+                await asyncio.gather(copy_packets(from_client, to_node, tap), copy(from_node, to_client, lambda: node is self.silenced))
                 self.connections[node] -= 1
+                del self.greetings[to_client]
+
+
+async def copy_packets(reader, writer, tap):
+    with contextlib.closing(writer), contextlib.suppress(OSError, EOFError):
+        while not writer.is_closing():
+            first, body = await read(reader)
+            if tap:
+                tap(first, body)
+            writer.write(packet(first >> 4, body, first & 15))
 
 
 async def copy(reader, writer, is_dropped):
