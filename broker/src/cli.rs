@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use mqtt_ctl::{LocalBroker, host_and_port};
-pub use passwd::{generate_passwords, passwd};
+pub use passwd::{passwd, passwd_with};
 
 use crate::config::Config;
 pub use crate::config::flags::*;

@@ -5,6 +5,7 @@
 //! value and the remedy. Deliberately absent: whether a named host, certificate or directory exists; that shows when it
 //! is used.
 
+mod devices;
 mod error;
 pub mod file;
 pub(crate) mod flags;
@@ -18,6 +19,8 @@ mod warnings;
 
 use std::path::{Path, PathBuf};
 
+#[doc(hidden)]
+pub use devices::Devices;
 pub use error::ConfigError;
 use mqtt_auth::{AclMode, ClientIdRule, IssuerSettings, LoginServerSettings};
 pub use mqtt_frontend::listener::settings::{
@@ -91,6 +94,9 @@ pub struct Config {
     pub acl_file: Option<PathBuf>,
     /// How access rules are interpreted.
     pub acl_mode: AclMode,
+    /// The rules and passwords of devices.
+    #[doc(hidden)]
+    pub devices: Option<Devices>,
     /// Which client ids a user may have.
     pub client_id: ClientIdRule,
     /// Whose signed tokens are accepted as passwords.
@@ -269,6 +275,7 @@ impl Config {
             awaits_restore: file.awaits_restore.unwrap_or(false),
             node_name,
             listeners,
+            devices: auth.devices.map(|typed| Devices::new(typed, password_file.is_some())).transpose()?,
             password_file,
             client_id: client_id_rule(auth.client_id, authenticates)?,
             jwt,

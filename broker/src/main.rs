@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
 use clap::{CommandFactory as _, FromArgMatches as _};
-use mqtt_broker::cli::{self, Cli, Command, GenerateFor, LocalArguments, Question, Run};
+use mqtt_broker::cli::{self, Cli, Command, LocalArguments, PasswdOptions, Question, Run};
 use mqtt_broker::config::Config;
 use mqtt_broker::local::{Access, Local};
 use mqtt_broker::log_format::Lines;
@@ -31,14 +31,14 @@ fn main() -> ExitCode {
     let stop = listen_to_signals();
     forget_empty_variables();
     let compression = forget_span_compression();
-    let (cli, generate) = parse_arguments();
+    let (cli, passwd) = parse_arguments();
     let (set_log_filter, from_environment) = start_log();
     if let (Some(variable), None) = (compression, &cli.command) {
         tracing::warn!("{variable} is ignored: spans are sent without compression");
     }
     // A person runs these commands, so their errors go to the terminal instead of the log.
     let answers_a_person = cli.command.is_some() || cli.run.check_config;
-    match stop.and_then(|(runtime, stop)| run(&runtime, stop, cli, generate, set_log_filter, from_environment)) {
+    match stop.and_then(|(runtime, stop)| run(&runtime, stop, cli, passwd, set_log_filter, from_environment)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) if answers_a_person => {
             terminal::note(format_args!("error: {error:#}"));
@@ -51,11 +51,11 @@ fn main() -> ExitCode {
     }
 }
 
-fn parse_arguments() -> (Cli, Option<GenerateFor>) {
+fn parse_arguments() -> (Cli, PasswdOptions) {
     let mut command = Cli::command().version(version());
     let matches = command.get_matches_mut();
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit());
-    (cli, GenerateFor::asked_by(&matches))
+    (cli, PasswdOptions::asked_by(&matches))
 }
 
 /// The release and its commit. They are looked up here, so that a new commit compiles no library again.
@@ -119,7 +119,7 @@ fn run(
     runtime: &Runtime,
     stop: StopSignals,
     cli: Cli,
-    generate: Option<GenerateFor>,
+    passwd: PasswdOptions,
     set_log_filter: SetLogFilter,
     from_environment: bool,
 ) -> Result<()> {
@@ -135,10 +135,7 @@ fn run(
         Some(Command::Passwd(asked)) => {
             // `passwd` waits for input, so Ctrl-C must end it at once.
             stop.give_back();
-            match generate {
-                Some(users) => cli::generate_passwords(&asked, &users),
-                None => cli::passwd(&asked),
-            }
+            cli::passwd_with(&asked, &passwd)
         }
         Some(Command::Ctl(asked)) => {
             // A drill in a pod of its own ends by itself, and the drain of its node is to wait for the result.

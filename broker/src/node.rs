@@ -383,10 +383,9 @@ pub fn check_files(config: &Config) -> Result<()> {
 }
 
 fn policy(config: &Config) -> Result<Policy> {
-    let (passwords, acl) = (config.password_file.as_deref(), config.acl_file.as_deref());
-    let acl = acl.map(crate::reload::read_acl).transpose().context("auth.acl_file")?;
+    let acl = config.acl_file.as_deref().map(crate::reload::read_acl).transpose().context("auth.acl_file")?;
     Ok(Policy {
-        passwords: passwords.map(crate::reload::read_passwords).transpose().context("auth.password_file")?,
+        passwords: crate::reload::passwords_at_start(config)?,
         issuers: crate::reload::issuers(&config.jwt).context("auth.jwt")?,
         server: config.login_server.clone().map(login_server::connect).transpose().context("auth.http")?,
         acl: crate::reload::acl_in_force(config, acl),

@@ -6,6 +6,7 @@
 //! links, which notifications do not report reliably.
 
 mod issuer_keys;
+mod passwords;
 mod text;
 
 use std::collections::BTreeSet;
@@ -23,11 +24,14 @@ pub use mqtt_admin_api::settings::Report;
 use mqtt_auth::{Acl, Issuer, IssuerSettings, KeySet, KeySource, Passwords, Policy, Warning, login_server};
 use mqtt_frontend::listener::ListenerState;
 use mqtt_runtime::bounded_file;
+use mqtt_runtime::limits::REVOCATION_FILES_MAX;
 use mqtt_storage::Place;
 use tokio::sync::{mpsc, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{MissedTickBehavior, interval};
 
+pub(crate) use self::passwords::at_start as passwords_at_start;
+use self::text::Text;
 use crate::config::flags::Run;
 use crate::config::{Admin, Config, Listen, ListenTls};
 use crate::limits::{ClientLimits, TOKEN_KEYS_BYTES_MAX, VALUE_FILE_BYTES_MAX};
@@ -194,20 +198,7 @@ impl Reloader {
             ..Policy::default()
         };
         let before = self.policy.borrow().clone();
-        if let Some(path) = &self.config.password_file {
-            let read = read_passwords(path).and_then(|new| match &before.passwords {
-                Some(old) if !old.is_empty() && new.is_empty() => {
-                    anyhow::bail!(
-                        "{}: has no users any more; to refuse all clients, remove the listeners",
-                        path.display()
-                    )
-                }
-                Some(old) => new.check_complete(old).map(|()| new).with_context(|| path.display().to_string()),
-                None => Ok(new),
-            });
-            policy.passwords = read.as_ref().ok().cloned().or(before.passwords.clone());
-            note(&mut report, "auth.password_file".to_owned(), read);
-        }
+        policy.passwords = passwords::reload(&self.config, before.passwords.as_ref(), &mut report);
         if let Some(path) = &self.config.acl_file {
             let read = read_acl(path);
             policy.acl = read.as_ref().ok().cloned().or(before.acl.clone());
@@ -271,6 +262,7 @@ impl Reloader {
             password_file,
             acl_file,
             acl_mode,
+            devices,
             client_id,
             jwt,
             login_server,
@@ -361,6 +353,10 @@ impl Reloader {
             old.acl_mode = acl_mode;
             report.reloaded.push("auth.acl_mode".to_owned());
         }
+        if devices != old.devices {
+            old.devices = devices;
+            report.reloaded.push("auth.devices".to_owned());
+        }
         if same_admin {
             old.admin = admin;
         }
@@ -424,9 +420,11 @@ impl Reloader {
     /// The current state of every file that was read.
     fn stamps(&self) -> Vec<Option<(u64, u64, i64, i64)>> {
         let config = &self.config;
-        let texts = config.password_file.iter().chain(&config.acl_file);
-        let texts: Vec<PathBuf> = texts.flat_map(|path| text::files(path).unwrap_or_default()).collect();
-        let mut files: BTreeSet<&PathBuf> = texts.iter().collect();
+        let texts = config.password_file.iter().chain(&config.acl_file).chain(config.device_password_file());
+        let mut parts: Vec<PathBuf> = texts.flat_map(|path| text::files(path).unwrap_or_default()).collect();
+        let lists = config.listeners.iter().filter_map(|listen| listen.tls.as_ref()?.crl_file.as_ref());
+        parts.extend(lists.flat_map(|path| bounded_file::parts(path, REVOCATION_FILES_MAX).unwrap_or_default()));
+        let mut files: BTreeSet<&PathBuf> = parts.iter().collect();
         files.extend(&self.run.config);
         files.extend(config.login_server.iter().flat_map(|server| &server.ca_file));
         files.extend(config.jwt.iter().filter_map(|settings| match &settings.keys {
@@ -478,10 +476,7 @@ fn without_files(listen: &Listen) -> Listen {
 /// # Errors
 /// If the file cannot be read or is invalid; the error names it.
 pub fn read_passwords(path: &Path) -> Result<Arc<Passwords>> {
-    let text = text::read(path)?;
-    let passwords = Passwords::parse(&text).with_context(|| path.display().to_string())?;
-    log_warnings(path, passwords.warnings());
-    Ok(Arc::new(passwords))
+    passwords::read(path, None)
 }
 
 /// Reads an access control list, or a folder with its parts.
@@ -489,15 +484,15 @@ pub fn read_passwords(path: &Path) -> Result<Arc<Passwords>> {
 /// # Errors
 /// If the file cannot be read or is invalid; the error names it.
 pub fn read_acl(path: &Path) -> Result<Arc<Acl>> {
-    let text = text::read(path)?;
-    let acl = Acl::parse(&text).with_context(|| path.display().to_string())?;
-    log_warnings(path, acl.warnings());
+    let text = text::read_parts(path)?;
+    let acl = Acl::parse(&text.whole).map_err(|error| anyhow::anyhow!("{}: {}", text.place(error.line), error.what))?;
+    log_warnings(path, &text, acl.warnings());
     Ok(Arc::new(acl))
 }
 
-fn log_warnings(path: &Path, warnings: &[Warning]) {
+fn log_warnings(path: &Path, text: &Text, warnings: &[Warning]) {
     for warning in warnings.iter().take(WARNINGS_MAX) {
-        tracing::warn!("{}: {warning}", path.display());
+        tracing::warn!("{}: {}", text.place(warning.line), warning.what);
     }
     if warnings.len() > WARNINGS_MAX {
         tracing::warn!("{}: {} more lines have warnings", path.display(), warnings.len() - WARNINGS_MAX);
@@ -519,12 +514,14 @@ pub(crate) fn issuers(all: &[IssuerSettings]) -> Result<Arc<[Arc<Issuer>]>> {
     all.iter().map(issuer).collect()
 }
 
-/// The list that was read, in the configured mode. If tokens or the login server have rules, then what no rule allows is denied, also
-/// without a file.
+/// The list that was read, in the configured mode. If tokens, the login server or devices have rules, then what no rule allows is
+/// denied, also without a file.
 pub(crate) fn acl_in_force(config: &Config, read: Option<Arc<Acl>>) -> Option<Arc<Acl>> {
     let tokens_have_rules = config.jwt.iter().any(|settings| settings.rules_claim.is_some());
-    let acl = read.or_else(|| (tokens_have_rules || config.login_server.is_some()).then(Arc::default))?;
-    Some(Arc::new(Arc::unwrap_or_clone(acl).with_mode(config.acl_mode)))
+    let has_rules = tokens_have_rules || config.login_server.is_some() || config.devices.is_some();
+    let acl = read.or_else(|| has_rules.then(Arc::default))?;
+    let devices = config.devices.as_ref().map(|devices| devices.rules.clone()).unwrap_or_default();
+    Some(Arc::new(Arc::unwrap_or_clone(acl).with_mode(config.acl_mode).with_devices(devices)))
 }
 
 /// Reads the public keys of an issuer.

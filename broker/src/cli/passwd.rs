@@ -1,20 +1,22 @@
 //! `mqtt-broker passwd`: writes the entries of some users in a password file, and leaves the others unchanged.
 
+mod parts;
 mod user_list;
 
+use std::collections::BTreeSet;
 use std::fs::{self, OpenOptions};
 use std::io::{self, BufRead as _, IsTerminal as _, Read as _, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
-use anyhow::{Context as _, Result, ensure};
-use mqtt_auth::{generate_password, hash_password, without_user, without_users};
+use anyhow::{Context as _, Result, bail, ensure};
+use mqtt_auth::{WrittenPassword, generate_password, hash_password, without_previous, without_users};
 use mqtt_runtime::bounded_file;
 use mqtt_runtime::note;
 use mqtt_runtime::terminal;
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
-use crate::cli::{GenerateFor, PasswdArguments};
+use crate::cli::{PasswdArguments, PasswdOptions};
 use crate::limits::{USERS_BYTES_MAX, VALUE_FILE_BYTES_MAX};
 
 /// Adds, changes or removes the user. The password comes from standard input; a terminal does not show it.
@@ -22,57 +24,87 @@ use crate::limits::{USERS_BYTES_MAX, VALUE_FILE_BYTES_MAX};
 /// # Errors
 /// If the file cannot be read or written, or the user to remove does not exist.
 pub fn passwd(asked: &PasswdArguments) -> Result<()> {
-    let name = asked.file.display();
-    let (mut text, had_user) = without_user(&read_file(asked)?, &asked.user);
-    if asked.delete {
-        ensure!(had_user, "{name} has no user {:?}: check the name", asked.user);
-    } else {
-        text.push_str(&hash_password(&asked.user, read_password()?.as_bytes(), asked.scram)?);
-    }
-    replace_file(&asked.file, &text, || Ok(()))
+    passwd_with(asked, &PasswdOptions::default())
 }
 
-/// Gives users random passwords, and prints them.
+/// The same with further options.
 ///
 /// # Errors
-/// If a file cannot be read or written, a name is invalid, or the passwords cannot be printed. The password file is then unchanged.
+/// Also if a name is invalid, or generated passwords cannot be printed. The password file is then unchanged.
 #[doc(hidden)]
-pub fn generate_passwords(asked: &PasswdArguments, whom: &GenerateFor) -> Result<()> {
+pub fn passwd_with(asked: &PasswdArguments, options: &PasswdOptions) -> Result<()> {
     let name = asked.file.display();
-    let users = match whom {
-        GenerateFor::User => vec![asked.user.clone()],
-        GenerateFor::List(list) => user_list::read(list)?,
+    let sets_passwords = !(asked.delete || options.end_previous || options.split.is_some());
+    let before = match bounded_file::read_to_string(&asked.file, USERS_BYTES_MAX) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound && sets_passwords => String::new(),
+        read => read.with_context(|| name.to_string())?,
     };
-    let (mut text, replaced) = without_users(&read_file(asked)?, &users.iter().map(String::as_str).collect());
+    if let Some(count) = options.split {
+        return parts::write(&asked.file, &before, count.into());
+    }
+    let users = options.users_from.as_deref().map_or_else(|| Ok(vec![asked.user.clone()]), user_list::read)?;
+    if sets_passwords {
+        return set_passwords(asked, options, &before, &users);
+    }
+    let is_for_all = options.end_previous && options.users_from.is_none() && asked.user.is_empty();
+    let users: BTreeSet<&str> = users.iter().map(String::as_str).collect();
+    let (without, found) = without_users(&before, &users);
+    if found < users.len() && !is_for_all {
+        let known = WrittenPassword::all_in(&before);
+        let unknown = users.iter().find(|user| !known.contains_key(*user)).copied().unwrap_or_default();
+        bail!("{name} has no user {unknown:?}: check the name");
+    }
+    if asked.delete {
+        return replace_file(&asked.file, &without, || Ok(()));
+    }
+    let (text, ended) = without_previous(&before, |user| is_for_all || users.contains(user));
+    replace_file(&asked.file, &text, || Ok(()))?;
+    note!("removed {ended} of the previous passwords in {name}");
+    Ok(())
+}
+
+fn set_passwords(asked: &PasswdArguments, options: &PasswdOptions, before: &str, users: &[String]) -> Result<()> {
+    let name = asked.file.display();
+    let (mut text, replaced) = without_users(before, &users.iter().map(String::as_str).collect());
+    let kept = options.keep_previous_seconds.map(|seconds| (WrittenPassword::all_in(before), seconds));
     let mut printed = String::new();
-    for user in &users {
-        let (password, lines) = generate_password(user, asked.scram)?;
-        text.push_str(&lines);
+    for user in users {
+        let kept = kept.as_ref().and_then(|(written, seconds)| Some((written.get(user.as_str())?, *seconds)));
+        // A command that is repeated by mistake would lock out the devices that the first one has spared.
+        ensure!(
+            !kept.is_some_and(|(written, _)| written.has_previous()),
+            "user {user:?} still has a previous password, which this would end: end it first with --end-previous"
+        );
+        let (password, lines) = if options.generate {
+            generate_password(user, asked.scram)?
+        } else {
+            let password = read_password()?;
+            let lines = hash_password(user, password.as_bytes(), asked.scram)?;
+            (password, lines)
+        };
+        text.push_str(&match kept {
+            Some((written, seconds)) => written.keep_in(&lines, user, password.as_bytes(), seconds),
+            None => lines,
+        });
         ensure!(
             text.len() as u64 <= USERS_BYTES_MAX,
             "{name} would grow beyond the limit of {USERS_BYTES_MAX} bytes; give fewer users"
         );
-        printed.push_str(&match whom {
-            GenerateFor::User => format!("{password}\n"),
-            GenerateFor::List(_) => format!("{user}:{password}\n"),
-        });
+        match options.users_from {
+            _ if !options.generate => {}
+            Some(_) => printed.extend([user, ":", &password, "\n"]),
+            None => printed.extend([&password, "\n"]),
+        }
     }
     // A password that nobody has seen would lock its user out, so even a closed pipe is an error.
     replace_file(&asked.file, &text, || {
         let written = io::stdout().write_all(printed.as_bytes()).and_then(|()| io::stdout().flush());
         written.with_context(|| format!("cannot print the passwords, so {name} is unchanged"))
     })?;
-    if replaced > 0 {
+    if options.generate && replaced > 0 {
         note!("replaced {replaced} of the passwords in {name}");
     }
     Ok(())
-}
-
-fn read_file(asked: &PasswdArguments) -> Result<String> {
-    match bounded_file::read_to_string(&asked.file, USERS_BYTES_MAX) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound && !asked.delete => Ok(String::new()),
-        read => read.with_context(|| asked.file.display().to_string()),
-    }
 }
 
 /// Replaces the file in one step, since a broker may read it at any moment; but not if `before_rename` fails.

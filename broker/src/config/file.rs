@@ -215,7 +215,7 @@ pub struct ListenerTls {
     /// Default: none; clients are not asked for certificates.
     /// Reload: yes.
     pub client_ca_file: Option<PathBuf>,
-    /// Further revocation lists of those authorities (PEM or DER, at most 16 MiB).
+    /// Further revocation lists of those authorities (PEM or DER, at most 16 MiB), or a folder with up to 64 such files.
     /// Default: none.
     /// Reload: yes.
     pub crl_file: Option<PathBuf>,
@@ -247,6 +247,10 @@ pub struct Auth {
     /// Default: `mosquitto`.
     /// Reload: yes.
     pub acl_mode: Option<AclMode>,
+    /// Rules and passwords of a fleet, beside the users of `acl_file` and `password_file`. With this section, whatever no rule allows is
+    /// denied.
+    #[doc(hidden)]
+    pub devices: Option<Devices>,
     /// Issuers of signed tokens (JSON Web Tokens, OpenID Connect) that clients may send as their password.
     pub jwt: Option<Vec<Jwt>>,
     /// HTTP server that decides about logins that neither the password file nor a token decides.
@@ -257,6 +261,27 @@ pub struct Auth {
     /// Default: `user` where clients authenticate, otherwise `any`.
     /// Reload: yes.
     pub client_id: Option<String>,
+}
+
+/// The section `auth.devices`.
+#[doc(hidden)]
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Devices {
+    /// Rules for each user who has no heading in `acl_file`, however it has logged in: a list such as
+    /// `["readwrite devices/%u/#", "deny devices/%u/key"]`, in which `%u` and `%c` stand for user and client id.
+    /// Default: none.
+    /// Reload: yes.
+    pub rules: Option<Vec<String>>,
+    /// The rules apply only to users whose names begin with one of these texts.
+    /// Default: none; they apply to all names.
+    /// Reload: yes.
+    pub user_prefixes: Option<Vec<String>>,
+    /// A second password file or folder, for the names that `auth.password_file` lacks. It needs that setting. A fault in one of the two
+    /// does not hold up a reload of the other.
+    /// Default: none.
+    /// Reload: yes.
+    pub password_file: Option<PathBuf>,
 }
 
 /// An element of `auth.jwt`.

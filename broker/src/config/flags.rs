@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use clap::{Args, FromArgMatches as _, Parser, Subcommand};
 pub use mqtt_ctl::flags::*;
 
-pub use self::passwd::GenerateFor;
+pub use self::passwd::PasswdOptions;
 
 /// A replicated MQTT 3.1.1 and 5.0 broker.
 ///
@@ -33,7 +33,7 @@ pub enum Command {
     /// Make the certificates by which the nodes of a cluster recognize each other, and their authority; existing files are kept
     Certificates(CertificatesArguments),
     /// Add, change or remove a user in a password file
-    #[command(args = passwd::flags(), mut_arg("user", passwd::optional_with_list))]
+    #[command(args = passwd::flags(), mut_arg("user", passwd::adapt), mut_arg("delete", passwd::adapt))]
     Passwd(PasswdArguments),
     /// Ask running brokers who is connected, what waits, and why a client was refused
     Ctl(CtlArguments),

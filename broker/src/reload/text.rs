@@ -1,33 +1,17 @@
 //! The texts that people write: password files and access control lists. A large one may be divided into several files, because a Secret
 //! of Kubernetes holds no more than 1 MiB.
 
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use anyhow::{Context as _, Result, ensure};
 use mqtt_runtime::bounded_file;
 
 use crate::limits::{USERS_BYTES_MAX, USERS_FILES_MAX, USERS_LINES_MAX};
 
-/// The files that make up the text at `path`: that one, or those in the folder of this name, in the order of their names. Hidden files
-/// are not counted; Kubernetes has its own there.
+/// The files that make up the text at `path`.
 pub(super) fn files(path: &Path) -> io::Result<Vec<PathBuf>> {
-    if !path.is_dir() {
-        return Ok(vec![path.to_owned()]);
-    }
-    let mut files = Vec::new();
-    for entry in fs::read_dir(path)? {
-        let entry = entry?;
-        if !entry.file_name().as_encoded_bytes().starts_with(b".") {
-            files.push(entry.path());
-        }
-        if files.len() > USERS_FILES_MAX {
-            let what = format!("has more files than the limit of {USERS_FILES_MAX}; check that it is the right folder");
-            return Err(io::Error::other(what));
-        }
-    }
-    files.sort();
-    Ok(files)
+    bounded_file::parts(path, USERS_FILES_MAX)
 }
 
 /// Reads a text, without the byte order marks that some editors add.
@@ -35,8 +19,28 @@ pub(super) fn files(path: &Path) -> io::Result<Vec<PathBuf>> {
 /// # Errors
 /// The first file that cannot be read, or if the text is too long.
 pub(super) fn read(path: &Path) -> Result<String> {
+    read_parts(path).map(|text| text.whole)
+}
+
+/// A text that knows the file of each line.
+pub(super) struct Text {
+    pub(super) whole: String,
+    /// Each file, with the number of lines before it.
+    parts: Vec<(usize, PathBuf)>,
+}
+
+impl Text {
+    /// A line of the whole text, as its file and its number there.
+    pub(super) fn place(&self, line: usize) -> String {
+        let part = self.parts.iter().rfind(|(before, _)| *before < line);
+        part.map(|(before, file)| format!("{}: line {}", file.display(), line - before)).unwrap_or_default()
+    }
+}
+
+/// Like [`read`].
+pub(super) fn read_parts(path: &Path) -> Result<Text> {
     let name = path.display();
-    let mut whole = String::new();
+    let (mut whole, mut parts, mut before) = (String::new(), Vec::new(), 0);
     for file in files(path).with_context(|| name.to_string())? {
         let text = bounded_file::read_to_string(&file, USERS_BYTES_MAX).with_context(|| file.display().to_string())?;
         let bytes = (whole.len() + text.len()) as u64;
@@ -44,6 +48,8 @@ pub(super) fn read(path: &Path) -> Result<String> {
             bytes <= USERS_BYTES_MAX,
             "{name}: has {bytes} bytes or more in all, beyond the limit of {USERS_BYTES_MAX} bytes; remove some"
         );
+        parts.push((before, file));
+        before += mqtt_auth::line_count(&text);
         if whole.is_empty() {
             whole = text;
             continue;
@@ -58,11 +64,13 @@ pub(super) fn read(path: &Path) -> Result<String> {
         lines <= USERS_LINES_MAX,
         "{name}: has {lines} lines, more than the limit of {USERS_LINES_MAX}; remove some"
     );
-    Ok(whole)
+    Ok(Text { whole, parts })
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]
@@ -73,6 +81,7 @@ mod tests {
         }
         assert_eq!(read(folder.path()).unwrap(), "first\nsecond\n");
         assert_eq!(read(&folder.path().join("0")).unwrap(), "first");
+        assert!(read_parts(folder.path()).unwrap().place(2).ends_with("/1: line 1"));
         let error = read(&folder.path().join("2")).unwrap_err();
         assert!(format!("{error:#}").contains("/2: No such file"), "{error:#}");
     }

@@ -4,6 +4,7 @@
 mod administrators;
 mod certificate_files;
 mod control_characters;
+mod devices;
 mod floods;
 mod handshakes;
 mod hostile;

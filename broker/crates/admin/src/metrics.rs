@@ -62,6 +62,7 @@ struct Snapshot {
     latencies: [(&'static str, &'static str, Latencies); 4],
     probe: Findings,
     password_hashes: u64,
+    previous_password_logins: u64,
     spans_sent: u64,
     /// Dropped spans, by reason.
     spans_dropped: [(&'static str, u64); 2],
@@ -230,6 +231,7 @@ impl Snapshot {
             latencies,
             probe,
             password_hashes: node.auth.checker().slow_hashes(),
+            previous_password_logins: node.auth.checker().previous_logins(),
             spans_sent,
             spans_dropped,
             lags,
@@ -300,6 +302,11 @@ impl Collector for Snapshot {
                 self.probe.unanswered,
             ),
             ("password_hashes", "Passwords that this node has checked with a slow hash", self.password_hashes),
+            (
+                "previous_password_logins",
+                "Logins with the password that a user had before a rotation",
+                self.previous_password_logins,
+            ),
             ("spans_sent", "Spans that the collector of telemetry.otlp_endpoint has accepted", self.spans_sent),
         ] {
             let counter = ConstCounter::new(value);

@@ -17,6 +17,7 @@
 //! reaches beyond the [`Confinement`] of a user.
 
 mod confinement;
+mod devices;
 mod file;
 mod ordered;
 mod rule;
@@ -29,6 +30,7 @@ use serde::Deserialize;
 
 pub use self::confinement::Confinement;
 use self::confinement::Confinements;
+pub use self::devices::DeviceRules;
 pub(crate) use self::ordered::{Effect, OrderedRules};
 pub(crate) use self::rule::Access;
 use self::rule::Rule;
@@ -104,6 +106,7 @@ pub struct Acl {
     mode: AclMode,
     patterns: Vec<Rule>,
     anonymous: Vec<Rule>,
+    devices: DeviceRules,
     users: BTreeMap<Box<str>, Vec<Rule>>,
     clients: BTreeMap<Box<str>, Vec<Rule>>,
     limits: BTreeMap<Box<str>, UserLimits>,
@@ -115,6 +118,12 @@ impl Acl {
     /// The same rules in another mode.
     pub fn with_mode(self, mode: AclMode) -> Acl {
         Acl { mode, ..self }
+    }
+
+    /// The same list with these rules for the users that it does not name.
+    #[doc(hidden)]
+    pub fn with_devices(self, devices: DeviceRules) -> Acl {
+        Acl { devices, ..self }
     }
 
     /// Lines of the file that probably do not do what their author expects.
@@ -234,7 +243,7 @@ impl Acl {
     fn rules_of_user(&self, client: Client<'_>) -> &[Rule] {
         match client.user {
             None => &self.anonymous,
-            Some(user) => self.users.get(user).map(Vec::as_slice).unwrap_or_default(),
+            Some(user) => self.users.get(user).map_or_else(|| self.devices.of(user), Vec::as_slice),
         }
     }
 

@@ -130,6 +130,19 @@ impl AuthHandle {
         }
     }
 
+    /// Like [`Exchange::finish`], and counts a login with the previous password.
+    ///
+    /// # Errors
+    /// If the message is invalid or the proof is wrong.
+    #[doc(hidden)]
+    pub fn finish(&self, exchange: &Exchange, last: &[u8]) -> Result<String, ScramError> {
+        let (last, previous) = exchange.judge(last)?;
+        if let Some(previous) = previous {
+            self.checker.note_previous(&exchange.user, previous);
+        }
+        Ok(last)
+    }
+
     /// Asks when the proof of an exchange may be judged, which is later after wrong ones. `None` means now. `bytes` is the memory that
     /// the client uses while it waits.
     ///
@@ -158,7 +171,9 @@ pub fn exchange(policy: &Policy, first: &[u8]) -> Result<Exchange, ScramError> {
     let passwords = policy.passwords.as_ref();
     let find = |user: &str| passwords.and_then(|users| users.scram_of(user)).map(|found| ScramVerifier::clone(found));
     let decoy = |user: &str| passwords.map(|users| users.scram_decoy(user)).unwrap_or_default();
-    Exchange::begin(first, find, decoy)
+    let mut exchange = Exchange::begin(first, find, decoy)?;
+    exchange.previous = passwords.and_then(|users| users.previous_of(&exchange.user)).cloned();
+    Ok(exchange)
 }
 
 impl ScramError {

@@ -19,7 +19,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use self::memory::{Memory, Outcome};
-use super::passwords::{Passwords, Proofs};
+use super::passwords::{Passwords, Previous, Proofs};
 use super::scram::array;
 use super::server::{Answer, Question};
 use super::tokens::{self, Login, MissingKey, Refusal};
@@ -150,6 +150,7 @@ impl PasswordChecker {
         let tag = self.shared.memory.tag(user, &proofs, password);
         let check = Check { user: user.into(), proofs, password: password.to_vec(), tag };
         if self.shared.memory.recognizes(client_key(peer, user), &check, now) {
+            self.shared.memory.note_login(&check);
             return Checked::Right;
         }
         // Both are in the CONNECT, which waits, and in the check.
@@ -188,6 +189,17 @@ impl PasswordChecker {
         self.shared.memory.slow_hashes()
     }
 
+    /// How many logins had a user's previous password.
+    #[doc(hidden)]
+    pub fn previous_logins(&self) -> u64 {
+        self.shared.memory.previous_logins()
+    }
+
+    /// Records such a login without a check here.
+    pub(super) fn note_previous(&self, user: &str, previous: &Previous) {
+        self.shared.memory.note_previous(user, previous);
+    }
+
     /// How many clients wait for a check. Those that are delayed for wrong passwords do not count.
     #[doc(hidden)]
     pub fn waiting(&self) -> u64 {
@@ -221,6 +233,7 @@ impl Shared {
         let proven = queue.extract(|job| job.check.as_ref().is_some_and(is_proven));
         drop(queue);
         for job in proven {
+            job.check.iter().for_each(|check| self.memory.note_login(check));
             let _ = job.answer.send(Verdict::Right);
         }
     }
@@ -274,6 +287,7 @@ fn judge(shared: &Shared, check: &Check) -> (Verdict, Option<MissingKey>) {
         Outcome::NewProof => shared.accept_proven(std::slice::from_ref(&check.user)),
         Outcome::Right => {}
     }
+    shared.memory.note_login(check);
     (Verdict::Right, None)
 }
 

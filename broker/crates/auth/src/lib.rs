@@ -20,18 +20,20 @@ pub mod verified;
 use std::fmt;
 use std::sync::Arc;
 
-#[doc(hidden)]
-pub use acl::Confinement;
 pub use acl::{Acl, AclError, AclMode, Client, Grant, Granted};
+#[doc(hidden)]
+pub use acl::{Confinement, DeviceRules};
 pub use authenticate::{AuthResult, Claim, exchange};
 pub use checking::{Checked, PasswordChecker, Verdict};
+#[doc(hidden)]
+pub use lines::line_count;
 pub use lines::{Warning, entries};
 use mqtt_model::identity::Principal;
 use mqtt_model::shared_subscription::Strategy;
 use mqtt_runtime::rate::LimitedUsers;
 pub use passwords::{PasswordError, Passwords, Proofs, Verifier, hash_password, without_user};
 #[doc(hidden)]
-pub use passwords::{check_user_name, generate_password, without_users};
+pub use passwords::{WrittenPassword, check_user_name, generate_password, without_previous, without_users};
 pub use scram::{Exchange, METHOD as SCRAM_METHOD, ScramError, ScramVerifier};
 pub use server::{Answer, AskLogin, LoginServer, LoginServerSettings, Question};
 pub use tokens::{Algorithm, Issuer, IssuerSettings, KeySet, KeySource, Login, METHOD as TOKEN_METHOD};

@@ -40,6 +40,12 @@ pub(super) fn lines(text: &str) -> impl Iterator<Item = &str> {
     lines.map(|line| line.trim_start_matches('\u{feff}'))
 }
 
+/// The number of lines, as errors and warnings count them.
+#[doc(hidden)]
+pub fn line_count(text: &str) -> usize {
+    lines(text).count()
+}
+
 /// The trimmed lines that are neither empty nor comments, with their numbers.
 pub fn entries(text: &str) -> impl Iterator<Item = (usize, &str)> {
     (1..).zip(lines(text).map(str::trim)).filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))

@@ -1,7 +1,9 @@
 //! The password file, with one `USER:HASH` per line. The hash is an argon2id PHC string, one of Mosquitto's formats
 //! (`$6$`, `$7$`), one of `imported`, or a SCRAM-SHA-256 verifier; a user may have one password hash and one SCRAM verifier.
+//! `previous` has the password before a rotation.
 
 mod imported;
+mod previous;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
@@ -14,6 +16,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 
 use self::imported::{ImportedHash, Scheme};
+pub(crate) use self::previous::Previous;
+pub use self::previous::{WrittenPassword, without_previous};
 use super::lines::{Warning, entries, lines};
 use super::scram::{ScramDecoys, ScramVerifier};
 use super::server::{LoginServer, Question};
@@ -48,10 +52,12 @@ pub struct PasswordError {
 }
 
 /// The users of a file.
-#[derive(Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Passwords {
     users: BTreeMap<Box<str>, User>,
-    /// One hash for each cost, which belongs to no known password.
+    /// The file of `auth.devices`, for the names that `users` lacks.
+    devices: Option<Arc<Passwords>>,
+    /// For each cost, as many hashes as any user has of it. They belong to no known password.
     decoys: Vec<(Cost, Arc<Verifier>)>,
     /// Imitates the SCRAM exchanges of unknown users.
     scram_decoys: ScramDecoys,
@@ -60,10 +66,11 @@ pub struct Passwords {
     doubtful_end: Option<(usize, Box<str>)>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct User {
     password: Option<Arc<Verifier>>,
     scram: Option<Arc<ScramVerifier>>,
+    previous: Option<Arc<Previous>>,
 }
 
 /// The hashes and issuers that a password is checked against. A refusal takes equally long for all user names, whether or not
@@ -76,6 +83,8 @@ pub struct Proofs {
     pub server: Option<(Arc<LoginServer>, Question)>,
     /// The user's hash; `None` if there is no such user.
     pub own: Option<Arc<Verifier>>,
+    /// The user's previous password, while it is valid.
+    pub(super) previous: Option<Arc<Previous>>,
     /// A hash for each other cost in the file.
     pub(super) others: Vec<Arc<Verifier>>,
 }
@@ -83,27 +92,31 @@ pub struct Proofs {
 impl Proofs {
     /// Whether the password is correct. Takes milliseconds.
     pub fn verify(&self, password: &[u8]) -> bool {
-        self.verify_with(password, |_| true)
+        self.find(password, |_| true).is_some()
     }
 
     /// Whether the password is correct and its hash is fast.
     pub(super) fn verify_fast(&self, password: &[u8]) -> bool {
-        self.verify_with(password, Verifier::is_fast)
+        self.find(password, Verifier::is_fast).is_some()
+    }
+
+    /// The hashes of the user's valid passwords.
+    pub(super) fn accepted(&self) -> impl Iterator<Item = &Arc<Verifier>> {
+        self.own.iter().chain(self.previous.as_ref().map(|previous| &previous.hash))
     }
 
     /// The hashes that a refusal computes.
     pub(super) fn hashes(&self) -> impl Iterator<Item = &Arc<Verifier>> {
-        self.own.iter().chain(&self.others)
+        self.accepted().chain(&self.others)
     }
 
-    fn verify_with(&self, password: &[u8], is_used: fn(&Verifier) -> bool) -> bool {
-        if self.own.as_ref().is_some_and(|own| is_used(own) && own.verify(password)) {
-            return true;
-        }
-        for other in self.others.iter().filter(|other| is_used(other)) {
+    /// The user's hash that the password matches.
+    pub(super) fn find(&self, password: &[u8], is_used: fn(&Verifier) -> bool) -> Option<&Arc<Verifier>> {
+        let found = self.accepted().find(|hash| is_used(hash) && hash.verify(password));
+        for other in self.others.iter().filter(|other| found.is_none() && is_used(other)) {
             std::hint::black_box(other.verify(password));
         }
-        false
+        found
     }
 }
 
@@ -157,13 +170,7 @@ impl Passwords {
     /// # Errors
     /// The first invalid line.
     pub fn parse(text: &str) -> Result<Passwords, PasswordError> {
-        let mut passwords = Passwords {
-            users: BTreeMap::new(),
-            decoys: Vec::new(),
-            scram_decoys: ScramDecoys::default(),
-            warnings: Vec::new(),
-            doubtful_end: None,
-        };
+        let mut passwords = Passwords::default();
         for (line, entry) in entries(text) {
             let refuse = |what| PasswordError { line, what };
             let (user, proof) = split_entry(entry).ok_or_else(|| refuse("there is no colon after the user"))?;
@@ -183,6 +190,12 @@ impl Passwords {
                 // Mosquitto ignores further fields.
                 let hash = proof.split_once(':').map_or(proof, |(hash, _)| hash.trim_end());
                 proofs.password = Some(Arc::new(Verifier::parse(hash).ok_or_else(|| refuse(why_unreadable(hash)))?));
+                let previous = Previous::parse(proof);
+                if matches!(previous, Some(None)) {
+                    let what = "the previous password is damaged, so it is ignored; remove it with `mqtt-broker passwd --end-previous`";
+                    passwords.warnings.push(Warning { line, what: what.to_owned() });
+                }
+                proofs.previous = previous.flatten().filter(Previous::is_valid).map(Arc::new);
             }
         }
         // A truncated hash may look like a valid shorter one.
@@ -200,16 +213,42 @@ impl Passwords {
                 proofs.password = Some(Arc::new(Verifier::Scram(ScramVerifier::clone(scram))));
             }
         }
-        let costs = passwords.users.values().filter_map(|user| user.password.as_ref()).map(|verifier| verifier.cost());
-        let costs: BTreeSet<Cost> = costs.take(USERS_SAMPLED).collect();
-        passwords.decoys = costs.into_iter().take(COSTS_MAX).map(|cost| (cost.clone(), cost.decoy())).collect();
-        if passwords.decoys.is_empty() {
-            passwords.decoys.push((Cost::Argon2("".into()), Arc::new(Verifier::Argon2(DECOY.into()))));
-        }
-        if let Some(first) = passwords.users.values().find_map(|user| user.scram.as_ref()) {
-            passwords.scram_decoys = ScramDecoys::like(first);
-        }
+        passwords.make_decoys();
         Ok(passwords)
+    }
+
+    /// This file's users, and for all other names those of `devices`.
+    #[doc(hidden)]
+    pub fn with_devices(&self, devices: Option<Arc<Passwords>>) -> Passwords {
+        let mut passwords = Passwords { devices, ..self.clone() };
+        passwords.make_decoys();
+        passwords
+    }
+
+    /// The file that [`Passwords::with_devices`] has added.
+    #[doc(hidden)]
+    pub fn devices(&self) -> Option<&Arc<Passwords>> {
+        self.devices.as_ref()
+    }
+
+    fn make_decoys(&mut self) {
+        let files = || [Some(&*self), self.devices.as_deref()].into_iter().flatten();
+        let mut costs: BTreeMap<Cost, usize> = BTreeMap::new();
+        for user in files().flat_map(|file| file.users.values().take(USERS_SAMPLED)) {
+            let own = user.password.as_ref().map(|own| own.cost());
+            let previous = user.previous.as_ref().map(|previous| previous.hash.cost());
+            let copies = if own == previous { 2 } else { 1 };
+            for cost in own.into_iter().chain(previous) {
+                costs.entry(cost).and_modify(|most| *most = copies.max(*most)).or_insert(copies);
+            }
+        }
+        let first_scram = files().flat_map(|file| file.users.values()).find_map(|user| user.scram.as_deref());
+        self.scram_decoys = first_scram.map(ScramDecoys::like).unwrap_or_default();
+        let decoys = |(cost, copies): (Cost, usize)| vec![(cost.clone(), cost.decoy()); copies];
+        self.decoys = costs.into_iter().take(COSTS_MAX).flat_map(decoys).collect();
+        if self.decoys.is_empty() {
+            self.decoys.push((Cost::Argon2("".into()), Arc::new(Verifier::Argon2(DECOY.into()))));
+        }
     }
 
     /// Checks that this file, which is to replace `previous`, was not read while it was being written.
@@ -238,15 +277,28 @@ impl Passwords {
 
     /// The user's password hash.
     pub fn password_of(&self, user: &str) -> Option<&Arc<Verifier>> {
-        self.users.get(user)?.password.as_ref()
+        self.user(user)?.password.as_ref()
+    }
+
+    /// The user's previous password, while it is valid.
+    pub(super) fn previous_of(&self, user: &str) -> Option<&Arc<Previous>> {
+        self.user(user)?.previous.as_ref().filter(|previous| previous.is_valid())
     }
 
     /// The hashes for a check of this user name.
     pub fn proofs_of(&self, user: &str) -> Proofs {
-        let own = self.password_of(user).cloned();
-        let cost = own.as_ref().map(|own| own.cost());
-        let others = self.decoys.iter().filter(|(other, _)| Some(other) != cost.as_ref());
-        Proofs { others: others.map(|(_, decoy)| decoy.clone()).collect(), own, ..Proofs::default() }
+        let (own, previous) = (self.password_of(user).cloned(), self.previous_of(user).cloned());
+        let proofs = Proofs { own, previous, ..Proofs::default() };
+        let mut costs: Vec<Cost> = proofs.accepted().map(|hash| hash.cost()).collect();
+        // Each hash of the user takes the place of one decoy.
+        let mut is_replaced =
+            |cost: &Cost| costs.iter().position(|own| own == cost).map(|at| costs.remove(at)).is_some();
+        let others = self.decoys.iter().filter(|(cost, _)| !is_replaced(cost));
+        Proofs { others: others.map(|(_, decoy)| decoy.clone()).collect(), ..proofs }
+    }
+
+    fn user(&self, name: &str) -> Option<&User> {
+        self.users.get(name).or_else(|| self.devices.as_ref()?.users.get(name))
     }
 
     /// The SCRAM verifier for an unknown user: always the same on every node with this file.
@@ -256,7 +308,7 @@ impl Passwords {
 
     /// The user's SCRAM verifier.
     pub fn scram_of(&self, user: &str) -> Option<&Arc<ScramVerifier>> {
-        self.users.get(user)?.scram.as_ref()
+        self.user(user)?.scram.as_ref()
     }
 
     /// Whether the file has no users.
@@ -266,7 +318,7 @@ impl Passwords {
 
     /// Whether the user exists.
     pub fn contains(&self, user: &str) -> bool {
-        self.users.contains_key(user)
+        self.user(user).is_some()
     }
 }
 

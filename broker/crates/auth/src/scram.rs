@@ -6,10 +6,13 @@
 
 use std::fmt;
 use std::num::NonZeroU32;
+use std::sync::Arc;
 
 use aws_lc_rs::{constant_time, digest, hmac, pbkdf2, rand};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+
+use crate::passwords::Previous;
 
 /// The Authentication Method in CONNECT and AUTH.
 pub const METHOD: &str = "SCRAM-SHA-256";
@@ -47,6 +50,8 @@ pub struct Exchange {
     /// The claimed user name.
     pub user: Box<str>,
     verifier: ScramVerifier,
+    /// The user's previous password, which is accepted too if its verifier has the same salt.
+    pub(super) previous: Option<Arc<Previous>>,
     /// The user exists.
     known: bool,
     nonce: String,
@@ -61,6 +66,11 @@ impl ScramVerifier {
     /// The verifier of a password.
     pub fn of(password: &[u8], salt: &[u8]) -> ScramVerifier {
         ScramVerifier::with(password, salt, ITERATIONS)
+    }
+
+    /// The verifier of another password, with the same salt and iterations.
+    pub(super) fn for_password(&self, password: &[u8]) -> ScramVerifier {
+        ScramVerifier::with(password, &self.salt, self.iterations)
     }
 
     fn with(password: &[u8], salt: &[u8], iterations: NonZeroU32) -> ScramVerifier {
@@ -100,8 +110,16 @@ impl ScramVerifier {
 
     /// Whether it is the verifier of this password. Takes milliseconds.
     pub fn is_of(&self, password: &[u8]) -> bool {
-        let other = ScramVerifier::with(password, &self.salt, self.iterations);
-        constant_time::verify_slices_are_equal(&other.stored_key, &self.stored_key).is_ok()
+        constant_time::verify_slices_are_equal(&self.for_password(password).stored_key, &self.stored_key).is_ok()
+    }
+
+    /// Whether a client's proof of the messages that were `said` is made with this password.
+    fn accepts(&self, proof: [u8; KEY_BYTES], said: &str) -> bool {
+        let mut client_key = proof;
+        for (byte, signed) in client_key.iter_mut().zip(sign(&self.stored_key, said.as_bytes())) {
+            *byte ^= signed;
+        }
+        constant_time::verify_slices_are_equal(&sha256(&client_key), &self.stored_key).is_ok()
     }
 }
 
@@ -158,7 +176,7 @@ impl Exchange {
         let challenge = format!("r={nonce},s={},i={}", STANDARD.encode(&verifier.salt), verifier.iterations);
         let said = format!("{bare},{challenge}");
         let client_header = text[..3].into();
-        Ok(Exchange { user: user.into(), verifier, known, nonce, client_header, challenge, said })
+        Ok(Exchange { user: user.into(), verifier, previous: None, known, nonce, client_header, challenge, said })
     }
 
     /// The server's first message.
@@ -171,6 +189,11 @@ impl Exchange {
     /// # Errors
     /// If the message is invalid or the proof is wrong.
     pub fn finish(&self, last: &[u8]) -> Result<String, ScramError> {
+        self.judge(last).map(|(last, _)| last)
+    }
+
+    /// Like [`Exchange::finish`]; also returns the previous password if the client has proven that one.
+    pub(super) fn judge(&self, last: &[u8]) -> Result<(String, Option<&Previous>), ScramError> {
         let text = std::str::from_utf8(last).ok().filter(|text| text.len() <= MESSAGE_BYTES_MAX);
         let (unproven, proof) = text.and_then(|text| text.rsplit_once(",p=")).ok_or(ScramError::Malformed)?;
         let proof: [u8; KEY_BYTES] =
@@ -182,22 +205,21 @@ impl Exchange {
             return Err(ScramError::Malformed);
         }
         let said = format!("{},{unproven}", self.said);
-        let signature = sign(&self.verifier.stored_key, said.as_bytes());
-        let mut client_key = proof;
-        for (byte, signed) in client_key.iter_mut().zip(signature) {
-            *byte ^= signed;
-        }
-        let right = constant_time::verify_slices_are_equal(&sha256(&client_key), &self.verifier.stored_key).is_ok();
-        if !right || !self.known {
-            return Err(ScramError::Refused);
-        }
-        Ok(format!("v={}", STANDARD.encode(sign(&self.verifier.server_key, said.as_bytes()))))
+        let previous = self.previous.as_deref();
+        // Every user costs two checks, so that a refusal does not tell who has a previous password.
+        let second = previous.and_then(|previous| previous.scram.as_ref()).unwrap_or(&self.verifier);
+        let (verifier, previous) = match [&self.verifier, second].map(|verifier| verifier.accepts(proof, &said)) {
+            [true, _] if self.known => (&self.verifier, None),
+            [_, true] if self.known => (second, previous),
+            _ => return Err(ScramError::Refused),
+        };
+        Ok((format!("v={}", STANDARD.encode(sign(&verifier.server_key, said.as_bytes()))), previous))
     }
 }
 
 /// Imitates the exchanges of users who do not exist. Each gets a salt that is always the same on every node, like a
 /// real user's, and that nobody can compute without the password file.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct ScramDecoys {
     secret: hmac::Key,
     iterations: NonZeroU32,

@@ -1,8 +1,8 @@
 //! Proofs that a password has matched a slow hash, by which any node recognizes it for the cost of one HMAC.
 //!
 //! A proof is an HMAC of the user name, the hash in the password file and the password. It is worthless once that hash changes, so it
-//! needs no expiry. Each proof has a random key of its own, so nodes need not agree on one. A user has at most one proof, so the password
-//! file bounds their number.
+//! needs no expiry. Each proof has a random key of its own, so nodes need not agree on one. A user has at most two proofs, for its
+//! password and the previous one, so the password file bounds their number.
 //!
 //! Deliberately absent: storage, and `Debug`. With a proof and the file, a password can be guessed at the speed of an HMAC.
 
@@ -20,6 +20,8 @@ use crate::passwords::{Passwords, Verifier, random};
 
 /// Two nodes compare their proofs in so many buckets, and send only those that differ.
 const BUCKETS: usize = 256;
+/// A further proof of a user replaces its oldest.
+const PROOFS_PER_USER_MAX: usize = 2;
 
 /// The proofs that this node has made or learnt.
 pub struct VerifiedPasswords {
@@ -60,7 +62,8 @@ struct Proof {
 struct Table {
     /// Numbered in the order of their arrival.
     proofs: BTreeMap<u64, Proof>,
-    numbers: BTreeMap<Arc<str>, u64>,
+    /// Those of each user, the oldest first.
+    numbers: BTreeMap<Arc<str>, Vec<u64>>,
     /// The XOR of the hash ids in each bucket.
     checksums: [u64; BUCKETS],
 }
@@ -120,8 +123,8 @@ impl VerifiedPasswords {
         let page = self.page(after, &[]);
         for outdated in page.proofs.iter().filter(|proof| !proof.is_for(passwords)) {
             let mut table = lock(&self.table);
-            if table.has(outdated) {
-                table.remove(&outdated.user);
+            if let Some(number) = table.number_of(outdated) {
+                table.remove(number);
             }
         }
         page.has_more.then_some(page.next)
@@ -142,19 +145,24 @@ impl VerifiedPasswords {
 
     /// Whether there is a proof that `password` matches `hash`.
     pub(crate) fn proves(&self, user: &str, hash: &Verifier, password: &[u8]) -> bool {
-        let Some(proof) = lock(&self.table).of(user).cloned() else { return false };
-        constant_time::verify_slices_are_equal(&tag(&proof.key, user, hash, password), &proof.tag).is_ok()
+        let proofs: Vec<_> = lock(&self.table).of(user).map(|(_, proof)| (proof.key, proof.tag)).collect();
+        proofs
+            .iter()
+            .any(|(key, known)| constant_time::verify_slices_are_equal(&tag(key, user, hash, password), known).is_ok())
     }
 
     fn insert(&self, proof: &Proof) -> bool {
         let mut table = lock(&self.table);
-        if table.has(proof) {
+        if table.number_of(proof).is_some() {
             return false;
         }
-        table.remove(&proof.user);
+        if let Some(numbers) = table.numbers.get(&proof.user).filter(|numbers| numbers.len() >= PROOFS_PER_USER_MAX) {
+            let oldest = numbers[0];
+            table.remove(oldest);
+        }
         let number = *self.newest.borrow() + 1;
         table.checksums[proof.bucket()] ^= proof.hash_id;
-        table.numbers.insert(proof.user.clone(), number);
+        table.numbers.entry(proof.user.clone()).or_default().push(number);
         table.proofs.insert(number, proof.clone());
         self.newest.send_replace(number);
         true
@@ -166,25 +174,34 @@ impl VerifiedPasswords {
 }
 
 impl Table {
-    fn of(&self, user: &str) -> Option<&Proof> {
-        self.proofs.get(self.numbers.get(user)?)
+    fn of(&self, user: &str) -> impl Iterator<Item = (&u64, &Proof)> {
+        self.numbers.get(user).into_iter().flatten().filter_map(|number| self.proofs.get_key_value(number))
     }
 
-    /// Whether there is a proof of the same, with whichever key.
-    fn has(&self, proof: &Proof) -> bool {
-        self.of(&proof.user).is_some_and(|known| known.hash_id == proof.hash_id)
+    /// The number of a proof of the same, with whichever key.
+    fn number_of(&self, proof: &Proof) -> Option<u64> {
+        self.of(&proof.user).find(|(_, known)| known.hash_id == proof.hash_id).map(|(number, _)| *number)
     }
 
-    fn remove(&mut self, user: &str) {
-        if let Some(proof) = self.numbers.remove(user).and_then(|number| self.proofs.remove(&number)) {
-            self.checksums[proof.bucket()] ^= proof.hash_id;
+    fn remove(&mut self, number: u64) {
+        let Some(proof) = self.proofs.remove(&number) else { return };
+        self.checksums[proof.bucket()] ^= proof.hash_id;
+        let mut numbers = self.numbers.remove(&proof.user).unwrap_or_default();
+        numbers.retain(|other| *other != number);
+        if !numbers.is_empty() {
+            self.numbers.insert(proof.user, numbers);
         }
     }
 }
 
 impl Proof {
     fn is_for(&self, passwords: &Passwords) -> bool {
-        passwords.password_of(&self.user).is_some_and(|hash| hash_id(&self.user, hash) == self.hash_id)
+        let previous = passwords.previous_of(&self.user).map(|previous| &previous.hash);
+        passwords
+            .password_of(&self.user)
+            .into_iter()
+            .chain(previous)
+            .any(|hash| hash_id(&self.user, hash) == self.hash_id)
     }
 
     fn bucket(&self) -> usize {

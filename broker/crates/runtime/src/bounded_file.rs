@@ -5,7 +5,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, ErrorKind, Read as _};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// How long a pipe or a device may take to reach its end.
@@ -30,6 +30,31 @@ pub fn read_to_string(path: &Path, bytes_max: u64) -> io::Result<String> {
         text.remove(0);
     }
     Ok(text)
+}
+
+/// The file at `path`, or those in the folder of this name, in the order of their names. Hidden files are not counted; Kubernetes has its
+/// own there.
+///
+/// # Errors
+/// If the folder cannot be read, or has more than `files_max` files.
+#[doc(hidden)]
+pub fn parts(path: &Path, files_max: usize) -> io::Result<Vec<PathBuf>> {
+    if !path.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let mut files = Vec::new();
+    for entry in std::fs::read_dir(path)? {
+        let entry = entry?;
+        if !entry.file_name().as_encoded_bytes().starts_with(b".") {
+            files.push(entry.path());
+        }
+        if files.len() > files_max {
+            let what = format!("has more files than the limit of {files_max}; check that it is the right folder");
+            return Err(io::Error::other(what));
+        }
+    }
+    files.sort();
+    Ok(files)
 }
 
 fn decode(bytes: Vec<u8>) -> Result<String, String> {

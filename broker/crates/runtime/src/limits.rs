@@ -8,6 +8,8 @@ pub const RESERVED_DESCRIPTORS_MAX: u64 = 1024;
 pub const RESERVED_DESCRIPTORS_MIN: u64 = 256;
 /// Bytes of a file with certificates, a private key or revocation lists.
 pub const CERTIFICATE_FILE_BYTES_MAX: u64 = 16 << 20;
+/// Files in a folder with revocation lists.
+pub const REVOCATION_FILES_MAX: usize = 64;
 /// Bytes of a file with the password of a private key.
 pub const KEY_PASSWORD_FILE_BYTES_MAX: u64 = 4 << 10;
 /// Iterations of PBKDF2 for the password of a private key, which every reload repeats.

@@ -1,4 +1,4 @@
-//! The flags of `passwd --generate`. Programs may name all fields of `PasswdArguments`, so that cannot get another.
+//! Further flags of `passwd`. Programs may name all fields of `PasswdArguments`, so that cannot get another.
 
 use std::path::PathBuf;
 
@@ -7,42 +7,96 @@ use clap::{Arg, ArgAction, ArgMatches};
 
 const GENERATE: &str = "generate";
 const USERS_FROM: &str = "users-from";
+const KEEP_PREVIOUS: &str = "keep-previous";
+const END_PREVIOUS: &str = "end-previous";
+const SPLIT: &str = "split";
+/// The flags that can be applied to a list of users.
+const FOR_LISTS: &str = "for-lists";
 
-/// Who gets a random password.
+/// What `passwd` is asked for beside its `PasswdArguments`.
 #[doc(hidden)]
-#[derive(Clone, Debug)]
-pub enum GenerateFor {
-    /// The user on the command line.
-    User,
-    /// The users in this file.
-    List(PathBuf),
+#[derive(Clone, Debug, Default)]
+pub struct PasswdOptions {
+    /// The passwords are random.
+    pub generate: bool,
+    /// The file with the names of the users.
+    pub users_from: Option<PathBuf>,
+    /// For how many seconds replaced passwords stay valid.
+    pub keep_previous_seconds: Option<u64>,
+    /// Previous passwords are removed.
+    pub end_previous: bool,
+    /// The file is copied to so many parts.
+    pub split: Option<u16>,
 }
 
-impl GenerateFor {
-    /// What the arguments of the program ask for, if they are those of `passwd --generate`.
-    pub fn asked_by(program: &ArgMatches) -> Option<GenerateFor> {
-        let passwd = program.subcommand_matches("passwd").filter(|passwd| passwd.get_flag(GENERATE))?;
-        Some(passwd.get_one(USERS_FROM).cloned().map_or(GenerateFor::User, GenerateFor::List))
+impl PasswdOptions {
+    /// The options among the arguments of the program.
+    pub fn asked_by(program: &ArgMatches) -> PasswdOptions {
+        let Some(passwd) = program.subcommand_matches("passwd") else { return PasswdOptions::default() };
+        PasswdOptions {
+            generate: passwd.get_flag(GENERATE),
+            users_from: passwd.get_one(USERS_FROM).cloned(),
+            keep_previous_seconds: passwd.get_one(KEEP_PREVIOUS).copied(),
+            end_previous: passwd.get_flag(END_PREVIOUS),
+            split: passwd.get_one(SPLIT).copied(),
+        }
     }
 }
 
-pub(super) fn flags() -> [Arg; 2] {
+pub(super) fn flags() -> [Arg; 5] {
     [
         Arg::new(GENERATE)
             .long(GENERATE)
             .action(ArgAction::SetTrue)
-            .conflicts_with("delete")
+            .group(FOR_LISTS)
             .help("Make a random password and print it. It needs no slow hash, so logins are fast"),
         Arg::new(USERS_FROM)
             .long(USERS_FROM)
             .value_name("LIST")
             .value_parser(clap::value_parser!(PathBuf))
-            .requires(GENERATE)
-            .conflicts_with_all(["user", "delete"])
-            .help("With --generate: a file with one user name per line, or - for standard input. Prints USER:PASSWORD"),
+            .requires(FOR_LISTS)
+            .conflicts_with("user")
+            .help(
+                "With --generate, --delete or --end-previous: a file with one user name per line, or - for standard input. \
+                 --generate prints USER:PASSWORD",
+            ),
+        Arg::new(KEEP_PREVIOUS)
+            .long(KEEP_PREVIOUS)
+            .value_name("TIME")
+            .value_parser(seconds)
+            .conflicts_with_all(["delete", END_PREVIOUS])
+            .help("Keep the replaced password valid for this long, such as 90s, 15m, 12h or 30d"),
+        Arg::new(END_PREVIOUS)
+            .long(END_PREVIOUS)
+            .action(ArgAction::SetTrue)
+            .group(FOR_LISTS)
+            .conflicts_with("scram")
+            .help("End the previous password now; without a user, those of all users"),
+        Arg::new(SPLIT)
+            .long(SPLIT)
+            .value_name("PARTS")
+            .value_parser(clap::value_parser!(u16).range(1..=1024))
+            .conflicts_with_all(["user", "scram", FOR_LISTS, USERS_FROM, KEEP_PREVIOUS])
+            .help("Copy the users to the files FILE.parts/0 to PARTS - 1, for Secrets. A name always gets the same part"),
     ]
 }
 
-pub(super) fn optional_with_list(user: Arg) -> Arg {
-    user.required(false).required_unless_present(USERS_FROM).default_value_if(USERS_FROM, ArgPredicate::IsPresent, "")
+/// Fits `user` and `--delete` to those flags.
+pub(super) fn adapt(argument: Arg) -> Arg {
+    match argument.get_id().as_str() {
+        "user" => argument
+            .required(false)
+            .required_unless_present_any([USERS_FROM, END_PREVIOUS, SPLIT])
+            .default_value_if(USERS_FROM, ArgPredicate::IsPresent, "")
+            .default_value_if(SPLIT, ArgPredicate::IsPresent, "")
+            .default_value_if(END_PREVIOUS, "true", ""),
+        _ => argument.group(FOR_LISTS),
+    }
+}
+
+fn seconds(text: &str) -> Result<u64, &'static str> {
+    let in_unit =
+        |(unit, seconds): (char, u64)| Some(u64::from(text.strip_suffix(unit)?.parse::<u32>().ok()?) * seconds);
+    let seconds = [('s', 1), ('m', 60), ('h', 3600), ('d', 86_400)].into_iter().find_map(in_unit);
+    seconds.filter(|seconds| *seconds > 0).ok_or("write a number from 1 on with the unit s, m, h or d, such as 30d")
 }

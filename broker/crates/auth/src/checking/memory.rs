@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use super::{Check, ClientKey, Failures, Tag, keyed_tag, random_key};
 use crate::limits::{CHECK_FAILURES_FREE, CHECKED_REMEMBERED, CHECKED_REMEMBERED_MAX};
-use crate::passwords::Proofs;
+use crate::passwords::{Previous, Proofs, Verifier};
 use crate::verified::VerifiedPasswords;
 
 pub(super) struct Memory {
@@ -25,6 +25,7 @@ pub(super) struct Memory {
     hashing: Mutex<Hashing>,
     hashed: Condvar,
     slow_hashes: AtomicU64,
+    previous_logins: AtomicU64,
 }
 
 #[derive(Default)]
@@ -67,6 +68,7 @@ impl Memory {
             hashing: Mutex::default(),
             hashed: Condvar::new(),
             slow_hashes: AtomicU64::new(0),
+            previous_logins: AtomicU64::new(0),
         }
     }
 
@@ -74,11 +76,34 @@ impl Memory {
         self.slow_hashes.load(Ordering::Relaxed)
     }
 
-    /// Identifies user, password and hash, so that a changed password file is noticed.
+    pub(super) fn previous_logins(&self) -> u64 {
+        self.previous_logins.load(Ordering::Relaxed)
+    }
+
+    /// Notes a password that was accepted, if it is the user's previous one. A slow hash has a proof by then.
+    pub(super) fn note_login(&self, Check { user, proofs, password, .. }: &Check) {
+        let is_of = |hash: &Verifier| {
+            if hash.is_fast() { hash.verify(password) } else { self.verified.proves(user, hash, password) }
+        };
+        if let Some(previous) = &proofs.previous
+            && is_of(&previous.hash)
+            && !proofs.own.as_deref().is_some_and(is_of)
+        {
+            self.note_previous(user, previous);
+        }
+    }
+
+    pub(super) fn note_previous(&self, user: &str, previous: &Previous) {
+        self.previous_logins.fetch_add(1, Ordering::Relaxed);
+        previous.log_use(user);
+    }
+
+    /// Identifies user, password and hashes, so that a changed password file and the end of a previous password are noticed.
     pub(super) fn tag(&self, user: &str, proofs: &Proofs, password: &[u8]) -> Tag {
         let Some(key) = &self.key else { return Tag::default() };
-        let hash = proofs.own.as_ref().map(|own| own.fingerprint()).unwrap_or_default();
-        keyed_tag(key, &[user.as_bytes(), &hash, password])
+        let mut hashes = proofs.accepted().map(|hash| hash.fingerprint());
+        let (own, previous) = (hashes.next().unwrap_or_default(), hashes.next().unwrap_or_default());
+        keyed_tag(key, &[user.as_bytes(), &own, &previous, password])
     }
 
     /// Whether a password is accepted without waiting. Fast enough for a worker.
@@ -111,7 +136,7 @@ impl Memory {
     }
 
     pub(super) fn proves(&self, check: &Check) -> bool {
-        check.proofs.own.as_ref().is_some_and(|own| self.verified.proves(&check.user, own, &check.password))
+        check.proofs.accepted().any(|hash| self.verified.proves(&check.user, hash, &check.password))
     }
 
     /// Hashes a password, unless the result is known or another thread is about to know it.
@@ -130,11 +155,11 @@ impl Memory {
         hashing.running.insert(*tag);
         drop(hashing);
 
-        let (outcome, was_slow) = match (proofs.verify(password), &proofs.own) {
-            (true, Some(own)) if own.is_fast() => (Outcome::Right, false),
-            (true, Some(own)) if self.verified.add(user, own, password) => (Outcome::NewProof, true),
-            (true, _) => (Outcome::Right, true),
-            (false, _) => (Outcome::Wrong, proofs.hashes().any(|hash| !hash.is_fast())),
+        let (outcome, was_slow) = match proofs.find(password, |_| true) {
+            Some(hash) if hash.is_fast() => (Outcome::Right, false),
+            Some(hash) if self.verified.add(user, hash, password) => (Outcome::NewProof, true),
+            Some(_) => (Outcome::Right, true),
+            None => (Outcome::Wrong, proofs.hashes().any(|hash| !hash.is_fast())),
         };
         self.slow_hashes.fetch_add(u64::from(was_slow), Ordering::Relaxed);
 

@@ -47,6 +47,14 @@ fn proofs_of_changed_and_removed_passwords_end_and_are_not_learnt_again() {
 }
 
 #[test]
+fn a_third_proof_of_a_user_replaces_its_oldest() {
+    let node = VerifiedPasswords::new();
+    let hashes = [1, 2, 3].map(|rounds| file(&[("ann", rounds)]).password_of("ann").unwrap().clone());
+    assert!(hashes.iter().all(|hash| node.add("ann", hash, b"secret")));
+    assert_eq!(hashes.map(|hash| node.proves("ann", &hash, b"secret")), [false, true, true]);
+}
+
+#[test]
 fn pages_are_bounded_and_leave_out_what_the_other_node_has() {
     let users: Vec<_> = (0..=PROOFS_PAGE_MAX).map(|number| (number.to_string(), 1)).collect();
     let (node, other) = (having_verified(&users), VerifiedPasswords::new());

@@ -6,6 +6,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
+use mqtt_runtime::bounded_file;
+use mqtt_runtime::limits::REVOCATION_FILES_MAX;
 use mqtt_runtime::pem::{self, Purpose};
 use mqtt_runtime::x509::revocation::RevocationList;
 use mqtt_runtime::x509::validity::Validity;
@@ -55,11 +57,16 @@ impl Authorities {
         })
     }
 
-    /// Reads a file with revocation lists, at least one: an emptied file must not admit the revoked clients.
+    /// Reads a file with revocation lists, or a folder of such files. Each needs a list: an emptied one must not admit the revoked clients.
     pub(super) fn read_lists(&self, path: &Path) -> Result<Arc<[RevocationList]>> {
-        let file = pem::File::read(path)?;
-        let lists = lists_in(&file, path, &self.certificates)?;
-        ensure!(!lists.is_empty(), file.lacks("revocation list"));
+        let mut lists = Vec::new();
+        for part in bounded_file::parts(path, REVOCATION_FILES_MAX).with_context(|| path.display().to_string())? {
+            let file = pem::File::read(&part)?;
+            let found = lists_in(&file, &part, &self.certificates)?;
+            ensure!(!found.is_empty(), file.lacks("revocation list"));
+            lists.extend(found);
+        }
+        ensure!(!lists.is_empty(), "{}: the folder has no revocation list; add one", path.display());
         Ok(lists.into())
     }
 }

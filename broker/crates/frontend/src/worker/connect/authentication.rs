@@ -285,7 +285,7 @@ impl Core {
 
     /// Ends the exchange that CONNECT has started, with the client's last message.
     fn judge(&mut self, key: ConnectionKey, exchange: Exchange, data: &[u8]) {
-        let last = match exchange.finish(data) {
+        let last = match self.auth.finish(&exchange, data) {
             Ok(last) => last,
             Err(error) => {
                 self.note_failure(key, &exchange.user);
@@ -325,7 +325,7 @@ impl Core {
                     self.send_auth(key.slot, SCRAM_METHOD, ReasonCode::CONTINUE_AUTHENTICATION, Some(&challenge));
                 }
             },
-            (ReasonCode::CONTINUE_AUTHENTICATION, Some(exchange)) => match exchange.finish(data) {
+            (ReasonCode::CONTINUE_AUTHENTICATION, Some(exchange)) => match self.auth.finish(&exchange, data) {
                 Ok(last) => self.send_auth(key.slot, SCRAM_METHOD, ReasonCode::SUCCESS, Some(&last)),
                 Err(error) => {
                     self.note_failure(key, &exchange.user);
