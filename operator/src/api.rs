@@ -12,6 +12,7 @@ mod bridge;
 mod confinement;
 mod definitions;
 pub(crate) mod deprecated;
+mod devices;
 mod issuer;
 mod listeners;
 mod load_balancers;
@@ -53,6 +54,9 @@ pub(crate) use bridge::{CertificateSecret, KafkaSource, Side, Subscription};
 #[doc(hidden)]
 pub use confinement::ConfinedNamespace;
 pub use definitions::{crds, listener_policy};
+#[doc(hidden)]
+pub use devices::{Devices, SecretParts};
+pub(crate) use devices::{SECRET_PARTS_MAX, SecretFolder};
 pub use issuer::IssuerRef;
 pub use listeners::{
     ClientCa, ClientCertificates, ClientService, ExternalTrafficPolicy, IpFamily, IpFamilyPolicy, LISTENER_NAME_MAX,

@@ -13,6 +13,7 @@ mod hashes;
 mod judge;
 pub(crate) mod password_hash;
 mod password_secrets;
+mod rotation;
 mod service_accounts;
 mod tell;
 mod wakeups;
@@ -31,6 +32,7 @@ pub(crate) use self::{
     connections::{Connections, count, write as write_connections},
     hashes::Hashes,
     judge::{Account, Refusal, admit, is_filter},
+    password_secrets::is_name as is_secret_name,
     service_accounts::{ISSUER_KEY, KEYS_KEY, TokenIssuer, look_for_issuer},
     tell::{tell, tell_orphans},
 };
@@ -99,7 +101,7 @@ pub(crate) async fn look_after(
         Ok::<_, Error>((user, login))
     });
     let logins = logins.buffered(CONCURRENCY).try_collect().await?;
-    Ok(context.hashes.complete(logins, &broker.names, observed, &SaltKey::new(salt_key), &context.client))
+    Ok(context.hashes.complete(logins, &broker.names, observed, &SaltKey::new(salt_key), context))
 }
 
 async fn login(

@@ -12,6 +12,7 @@ mod bridges;
 mod bulk;
 mod changes;
 mod database;
+mod devices;
 mod fixture;
 mod foundation;
 mod install;
@@ -128,6 +129,9 @@ static TESTS: &[Test] = &[
     }),
     Test("a_service_account_logs_in_with_its_token", CLUSTER, 180, Any, |on| {
         Box::pin(users::a_service_account_logs_in_with_its_token(&on.cluster))
+    }),
+    Test("devices_work_beside_a_user_whose_password_is_rotated", CLUSTER, 600, Any, |on| {
+        Box::pin(devices::devices_work_beside_a_user_whose_password_is_rotated(&on.cluster))
     }),
     Test("one_more_of_many_users_can_connect_soon", CLUSTER, 3600, Local, |on| {
         Box::pin(users::one_more_of_many_users_can_connect_soon(&on.cluster))

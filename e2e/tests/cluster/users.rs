@@ -169,12 +169,12 @@ pub(crate) async fn one_more_of_many_users_can_connect_soon(cluster: &Cluster) -
     cluster.kubectl(delete).deadline(patience + side::GONE_DEADLINE).output().await.map(drop)
 }
 
-async fn connect(endpoint: &Endpoint, client_id: &str) -> Result<Connection> {
+pub(crate) async fn connect(endpoint: &Endpoint, client_id: &str) -> Result<Connection> {
     let opening = mqtt::open(endpoint.user(), endpoint.connect().await?, client_id);
     tokio::time::timeout(TRAFFIC_DEADLINE, opening).await?
 }
 
-async fn apply(cluster: &Cluster, name: &str, broker: &str, spec: Value) -> Result<()> {
+pub(crate) async fn apply(cluster: &Cluster, name: &str, broker: &str, spec: Value) -> Result<()> {
     cluster.kubectl(["apply", "-f", "-"]).input(user(name, broker, spec).to_string()).output().await.map(drop)
 }
 

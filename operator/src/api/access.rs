@@ -5,14 +5,16 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{ConfinedNamespace, Jwt, LoginServer};
+use super::{ConfinedNamespace, Devices, Jwt, LoginServer};
 
 /// Authentication and authorization of clients.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(
     validation = Rule::new("!has(self.serviceAccounts) || !(has(self.passwords) || has(self.acls) || (has(self.allowAnonymous) && self.allowAnonymous))")
-        .message("auth.serviceAccounts needs MqttUsers: remove auth.passwords, auth.acls and auth.allowAnonymous")
+        .message("auth.serviceAccounts needs MqttUsers: remove auth.passwords, auth.acls and auth.allowAnonymous"),
+    validation = Rule::new("!has(self.devices) || !(has(self.allowAnonymous) && self.allowAnonymous)")
+        .message("auth.devices is for clients that log in: set allowAnonymous at a listener, not in auth")
 )]
 pub struct Auth {
     /// Accept clients without credentials. Without `passwords`, everybody who reaches the Service may then use every topic that
@@ -28,6 +30,12 @@ pub struct Auth {
     /// Secret with the access control list, in the format of Mosquitto. Without it, users of `passwords` may use every topic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acls: Option<AclsSecret>,
+
+    /// Rules and passwords of a fleet, beside `MqttUser`s. A device is each user that neither an `MqttUser` nor `acls` names, however it has
+    /// logged in. With this field, whatever no rule allows is denied.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub devices: Option<Devices>,
 
     /// How access rules apply.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -7,7 +7,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{IssuerRef, MqttBrokerSpec};
+use super::{IssuerRef, MqttBrokerSpec, SecretParts};
 
 /// The most listeners of a resource.
 pub const LISTENERS_MAX: usize = 16;
@@ -162,6 +162,8 @@ impl ListenerType {
 #[x_kube(
     validation = Rule::new("has(self.clientCA) || !(has(self.clientCertificates) || has(self.userFrom))")
         .message("listeners: tls.clientCertificates and tls.userFrom need tls.clientCA, the authority of the clients' certificates"),
+    validation = Rule::new("has(self.clientCA) || !has(self.revocationLists)")
+        .message("listeners: tls.revocationLists need tls.clientCA, the authority that has signed them"),
     validation = Rule::new("has(self.issuerRef) || !has(self.dnsNames)")
         .message("listeners: tls.dnsNames are for the certificate that tls.issuerRef makes: set issuerRef, or remove them")
 )]
@@ -190,6 +192,11 @@ pub struct ListenerTls {
     /// Certificate authority of the clients. Unset: clients are not asked for certificates.
     #[serde(default, rename = "clientCA", skip_serializing_if = "Option::is_none")]
     pub client_ca: Option<ClientCa>,
+
+    /// Secrets with revocation lists of `clientCA` (PEM or DER), all of which are obeyed. `key` defaults to `ca.crl`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub revocation_lists: Option<SecretParts>,
 
     /// Whether a client must present a certificate. Defaults to `Required`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

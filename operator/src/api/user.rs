@@ -60,6 +60,12 @@ pub struct MqttUserSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password: Option<PasswordSecret>,
 
+    /// For how many seconds the previous password stays valid after a change. Lower or remove it to end that early. Defaults to 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 31_536_000))]
+    #[doc(hidden)]
+    pub previous_password_seconds: Option<i64>,
+
     /// ServiceAccount whose tokens are the password; the broker needs `auth.serviceAccounts`. The user name is
     /// `system:serviceaccount:NAMESPACE:NAME` then, whatever a client sends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -186,6 +192,17 @@ pub enum Access {
     Publish,
     /// Subscribe only.
     Subscribe,
+}
+
+impl Access {
+    /// The word for it in the rules of brokers.
+    pub(crate) fn of_broker(self) -> &'static str {
+        match self {
+            Self::All => "readwrite",
+            Self::Publish => "write",
+            Self::Subscribe => "read",
+        }
+    }
 }
 
 /// Observed state of a user.

@@ -7,6 +7,7 @@
 mod auth_section;
 mod certificates;
 mod config_map;
+mod devices;
 mod disruption_budget;
 mod network_policy;
 mod pod_monitor;
@@ -38,7 +39,9 @@ use kube::Resource;
 pub(crate) use self::{
     config_map::{CONFIG_DIR, CONFIG_FILE, names_in_database},
     pod_patch::drop_deletions,
-    user_files::{BYTES_MAX as USERS_BYTES_MAX, StoredUser, stored_users, stores_confinements, users_sha256},
+    user_files::{
+        BYTES_MAX as USERS_BYTES_MAX, PREVIOUS_SEPARATOR, StoredUser, stored_users, stores_confinements, users_sha256,
+    },
     users::{BINDING_TYPE, binding_data},
 };
 use crate::{

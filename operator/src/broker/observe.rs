@@ -4,6 +4,7 @@
 //! The caches only contain objects with the operator's label. Reading them needs no request, so a resource at rest
 //! causes no load. Deliberately absent: any interpretation.
 
+mod secret_folders;
 mod since;
 mod warnings;
 
@@ -439,7 +440,7 @@ pub(crate) async fn look_for_named_secrets(
         };
         let data = found.data.unwrap_or_default();
         for key in keys.iter().filter(|key| !data.contains_key(*key)) {
-            observed.missing_secrets.push(format!("Secret {name} has no key {key}: add it, brokers need it"));
+            observed.missing_secrets.push(lacks_key(&name, key));
         }
         // Clients that get their user from the operator get the authority beside it.
         if told.is_some_and(|tls| tls.secret_name == name) {
@@ -454,7 +455,11 @@ pub(crate) async fn look_for_named_secrets(
         let certificate = certificate.and_then(|pem| std::str::from_utf8(&pem.0).ok());
         observed.certificates.extend(certificate.and_then(not_after).map(|end| (name, end)));
     }
-    Ok(())
+    secret_folders::look_for(observed, broker, &api).await
+}
+
+fn lacks_key(secret: &str, key: &str) -> String {
+    format!("Secret {secret} has no key {key}: add it, brokers need it")
 }
 
 /// Says of a Secret that it is missing, and who has to make it.

@@ -5,6 +5,7 @@
 
 mod bounds;
 mod confinement;
+mod devices;
 mod listeners;
 mod login;
 mod network;
@@ -129,6 +130,7 @@ pub fn validate(broker: &Arc<MqttBroker>) -> Result<ValidBroker, Invalid> {
     }
     check_image(spec, &mut report);
     listeners::check(&name, spec, &mut report);
+    devices::check(spec, &mut report);
     network::check(spec, &mut report);
     storage::check(spec, &mut report);
     queues::check(&spec.queues, &mut report);

@@ -9,7 +9,7 @@ use std::{
 };
 
 use futures_util::Stream;
-use kube::{Client, runtime::reflector::ObjectRef};
+use kube::runtime::reflector::ObjectRef;
 use mqtt_model::cluster_version::ClusterVersion;
 
 use super::{
@@ -17,6 +17,7 @@ use super::{
     hash_queue::{HashQueue, Job},
     judge::USERS_MAX,
     password_secrets::{PasswordSecrets, Reading},
+    rotation,
     tell::was_ready,
     wakeups::{Wakeup, Wakeups},
 };
@@ -29,6 +30,7 @@ use crate::{
         stored::Stored,
     },
     broker_client::cluster_version,
+    controller::Context,
     mutex::lock,
     users::password_hash::{Password, Salt, SaltKey, is_imported},
 };
@@ -80,7 +82,7 @@ impl Hashes {
         broker: &Names,
         observed: &Observed,
         key: &SaltKey,
-        client: &Client,
+        context: &Context,
     ) -> Verdicts {
         let wakeup = Wakeup { all: self.wakeups.clone(), broker: broker.clone() };
         let mut brokers = lock(&self.brokers);
@@ -93,9 +95,15 @@ impl Hashes {
             Ok((_, Login::Chosen(secret))) => Some((namespace(user), secret)),
             _ => None,
         });
-        hashes.secrets.follow(chosen, client, &wakeup);
+        hashes.secrets.follow(chosen, &context.client, &wakeup);
         let version = observed.known_cluster().ok().map(|cluster| cluster_version(cluster.cluster_version));
-        hashes.complete(logins, &stored_users(&observed.users), key, version)
+        let stored = stored_users(&observed.users);
+        let mut verdicts = hashes.complete(logins, &stored, key, version);
+        // A rotation while no broker answers must not lose the previous password.
+        if version.is_none_or(ClusterVersion::has_password_fields) {
+            rotation::keep_previous(&mut verdicts, &stored, (context.now)());
+        }
+        verdicts
     }
 }
 

@@ -6,7 +6,7 @@ use kube::ResourceExt;
 use mqtt_model::cluster_version::ClusterVersion;
 
 use crate::{
-    api::{Access, Auth, MqttUser, MqttUserSpec, PasswordSecret, UserFrom},
+    api::{Auth, MqttUser, MqttUserSpec, PasswordSecret, UserFrom},
     broker::{apply::ApplyError, build::USERS_BYTES_MAX, names::Names, validate::ValidBroker},
     confinement::Confinement,
     users::{confined::confine, password_hash::GIVEN_HASH_BYTES_MAX},
@@ -133,6 +133,7 @@ pub(super) fn judge(broker: &ValidBroker, users: &[Arc<MqttUser>]) -> Vec<(Arc<M
         let account = confine(&confinements, user, account(broker, user)?)?;
         let has_hash = user.spec.password.as_ref().is_some_and(PasswordSecret::is_hashed);
         let needed = account.bytes() + if has_hash { GIVEN_HASH_BYTES_MAX - HASH_BYTES_MAX } else { 0 };
+        let needed = needed + user.spec.previous_password_seconds.map_or(0, |_| super::rotation::PREVIOUS_BYTES_MAX);
         if names.len() > USERS_MAX || bytes + needed > USERS_BYTES_MAX {
             let message =
                 format!("{} has no room for more users: give some of them to another broker", broker.names.broker);
@@ -190,6 +191,14 @@ fn account(broker: &ValidBroker, user: &MqttUser) -> Result<Account, Refusal> {
         );
         return Err(Refusal::new("Invalid", message));
     }
+    // With the name, it would lock the device out and take over its session.
+    if namespace != broker.names.namespace
+        && broker.spec.auth.devices.as_ref().is_some_and(|devices| devices.reserves(&username))
+    {
+        let message =
+            format!("{name} keeps the name {username} for a device (auth.devices.userPrefixes): set another username");
+        return Err(Refusal::new("UsernameTaken", message));
+    }
     Ok(Account { name: username, rules: rules(&user.spec)?, ..Account::default() })
 }
 
@@ -228,14 +237,7 @@ fn service_account(broker: &ValidBroker, user: &MqttUser, namespace: &str, accou
 
 /// The lines of an access control list.
 pub(super) fn rules(spec: &MqttUserSpec) -> Result<String, Refusal> {
-    let allowed = spec.allow.iter().map(|one| {
-        let access = match one.access {
-            Access::All => "readwrite",
-            Access::Publish => "write",
-            Access::Subscribe => "read",
-        };
-        (access, &one.topic)
-    });
+    let allowed = spec.allow.iter().map(|one| (one.access.of_broker(), &one.topic));
     let denied = spec.deny.iter().map(|filter| ("deny", filter));
     let mut lines = String::new();
     for (access, filter) in allowed.chain(denied) {
@@ -334,6 +336,21 @@ mod tests {
         for auth in ["{allowAnonymous: true}", "{passwords: {secretName: a}}", "{acls: {secretName: a}}"] {
             assert_eq!(verdicts(&format!("{{auth: {auth}}}"), &[user("ann", "{}")]), ["UsersElsewhere"], "{auth}");
         }
+    }
+
+    #[test]
+    fn only_the_namespace_of_the_broker_can_name_a_device() {
+        let of_team = |name: &str| {
+            let mut user = (*user(name, "{}")).clone();
+            user.metadata.namespace = Some("team".to_owned());
+            Arc::new(user)
+        };
+        let broker =
+            "{auth: {allowedNamespaces: [team], devices: {userPrefixes: [pump-], passwords: {secretNames: [a]}}}}";
+        assert_eq!(
+            verdicts(broker, &[of_team("app"), of_team("pump-1"), user("pump-2", "{}")]),
+            ["", "UsernameTaken", ""]
+        );
     }
 
     #[test]

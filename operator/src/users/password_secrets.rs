@@ -241,7 +241,7 @@ fn key(secret: &PasswordSecret) -> Key {
 }
 
 /// Whether a Secret can have this name. Any other text would change the path of the request.
-fn is_name(name: &str) -> bool {
+pub(crate) fn is_name(name: &str) -> bool {
     let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
     name.starts_with(is_plain) && name.chars().all(|letter| is_plain(letter) || ".-".contains(letter))
 }

@@ -65,6 +65,13 @@ pub(super) fn was_ready(user: &MqttUser) -> bool {
     user.status.as_ref().is_some_and(is_ready)
 }
 
+/// Whether the status says that the hash under the user's name is its own: it was ready, or only waits for brokers to read a change.
+pub(super) fn has_stored_hash(user: &MqttUser) -> bool {
+    let mut conditions = user.status.iter().flat_map(|status| &status.conditions);
+    let waits = conditions.any(|one| ["NoBrokerReady", "ReloadFailed", "Spreading"].contains(&one.reason.as_str()));
+    was_ready(user) || waits && user.metadata.generation > Some(1)
+}
+
 fn is_ready(status: &MqttUserStatus) -> bool {
     status.conditions.iter().any(|one| one.type_ == condition::READY && one.status == "True")
 }

@@ -89,6 +89,13 @@
       listeners: [{ name: a, type: mqtts, tls: { secretName: a, clientCA: { secretName: b }, userFrom: CommonName } }]
   rejects: { spec: { replicas: 3, listeners: [{ name: a, type: mqtts, tls: { secretName: a, userFrom: CommonName } }] } }
   says: "listeners: tls.clientCertificates and tls.userFrom need tls.clientCA"
+- rule: revocation lists need their authority
+  accepts:
+    spec:
+      replicas: 3
+      listeners: [{ name: a, type: mqtts, tls: { secretName: a, clientCA: { secretName: b }, revocationLists: { secretNames: [c] } } }]
+  rejects: { spec: { replicas: 3, listeners: [{ name: a, type: mqtts, tls: { secretName: a, revocationLists: { secretNames: [c] } } }] } }
+  says: "listeners: tls.revocationLists need tls.clientCA"
 - rule: only browsers have origins
   accepts: { spec: { replicas: 3, listeners: [{ name: a, type: ws, origins: ["https://example.com"] }] } }
   rejects: { spec: { replicas: 3, listeners: [{ name: a, type: mqtt, origins: ["https://example.com"] }] } }
@@ -141,6 +148,10 @@
   accepts: { spec: { image: i, replicas: 3, auth: { serviceAccounts: {}, allowAnonymous: false } } }
   rejects: { spec: { image: i, replicas: 3, auth: { serviceAccounts: {}, passwords: { secretName: a } } } }
   says: auth.serviceAccounts needs MqttUsers
+- rule: devices log in
+  accepts: { spec: { replicas: 3, auth: { devices: { allow: [{ topic: of/%u }] }, allowAnonymous: false } } }
+  rejects: { spec: { replicas: 3, auth: { devices: {}, allowAnonymous: true } } }
+  says: auth.devices is for clients that log in
 - rule: the state is in one database
   accepts: { spec: { replicas: 3, storage: { redis: { urlSecret: { name: a } } } } }
   rejects: { spec: { replicas: 3, storage: { redis: { urlSecret: { name: a } }, postgres: { urlSecret: { name: a } } } } }

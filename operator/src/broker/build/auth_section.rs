@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 use super::{
     BuildInput,
     config_map::{ACLS_DIR, PASSWORDS_DIR, SECRETS_DIR, USERS_DIR},
+    devices,
     user_files::{ACLS_KEY, PASSWORDS_KEY},
 };
 use crate::{
@@ -27,6 +28,7 @@ pub(super) fn build(input: &BuildInput<'_>) -> Option<Value> {
         ("password_file", passwords.or_else(|| made(PASSWORDS_KEY)).map(Value::from)),
         ("acl_file", acls.or_else(|| made(ACLS_KEY)).map(Value::from)),
         ("acl_mode", acl_mode),
+        ("devices", given.devices.as_ref().map(devices::section)),
         ("jwt", (!issuers.is_empty()).then_some(issuers).map(Value::from)),
         ("http", given.http.as_ref().map(server)),
     ]);

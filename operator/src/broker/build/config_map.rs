@@ -13,7 +13,7 @@ use serde_json::{Map, Value, json};
 use super::{
     BuildInput, auth_section,
     auth_section::{path, set},
-    metadata,
+    devices, metadata,
 };
 use crate::api::{
     CA_KEY, ClientCertificates, Database, ListenerTls, LogFormat, MqttBrokerSpec, Served, TlsVersion, UserFrom,
@@ -241,6 +241,9 @@ fn listeners(spec: &MqttBrokerSpec, listen_on: ListenOn) -> Value {
             if let Some(value) = value {
                 written[key] = value;
             }
+        }
+        if let Some(folder) = listener.revocation_folder() {
+            written["tls"]["crl_file"] = json!(devices::path(&folder));
         }
         written
     };

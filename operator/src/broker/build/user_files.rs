@@ -28,6 +28,9 @@ pub(super) const PASSWORDS_KEY: &str = "passwords";
 /// Key of the access control list.
 pub(super) const ACLS_KEY: &str = "acls";
 
+/// Stands between a hash and `UNTIL:HASH` of the previous password.
+pub(crate) const PREVIOUS_SEPARATOR: &str = ":previous:";
+
 /// Up to this size a Secret takes new users.
 const FILL_BYTES: usize = 800_000;
 /// Up to this size it keeps those that it has, whose rules may grow. Kubernetes takes 1 MiB, and there are the keys of tokens, too.
@@ -40,6 +43,8 @@ pub(crate) const BYTES_MAX: usize = 660_000 * USER_FILES_MAX;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StoredUser<'a> {
     pub hash: &'a str,
+    /// When the previous password ends, in seconds since 1970, and its hash.
+    pub previous: Option<(i64, &'a str)>,
     /// The lines of the access control list below the name.
     pub rules: &'a str,
 }
@@ -109,7 +114,11 @@ pub(crate) fn stored_users(secrets: &[Option<Arc<Secret>>]) -> BTreeMap<&str, St
     let mut users = BTreeMap::new();
     for secret in secrets.iter().map(Option::as_deref) {
         let hashes = file(secret, PASSWORDS_KEY).lines().filter_map(|line| line.split_once(':'));
-        users.extend(hashes.map(|(name, hash)| (name, StoredUser { hash, rules: "" })));
+        users.extend(hashes.map(|(name, fields)| {
+            let (hash, previous) = fields.split_once(PREVIOUS_SEPARATOR).unwrap_or((fields, ""));
+            let previous = previous.split_once(':').and_then(|(until, hash)| Some((until.parse().ok()?, hash)));
+            (name, StoredUser { hash, previous, rules: "" })
+        }));
         let acls = file(secret, ACLS_KEY);
         // From the end, since the rules of a user reach to the beginning of the next one.
         let mut end = acls.len();
@@ -234,7 +243,7 @@ mod tests {
         let users = stored_users(&draft.observed.users);
         assert_eq!(Vec::from_iter(users.keys().copied()), ["ann", "bob", "eve", "mqtt"]);
         for Account { name, hash, rules, .. } in draft.accounts.iter().filter(|account| !account.hash.is_empty()) {
-            assert_eq!(users[name.as_str()], StoredUser { hash, rules });
+            assert_eq!(users[name.as_str()], StoredUser { hash, previous: None, rules });
         }
     }
 

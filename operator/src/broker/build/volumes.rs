@@ -20,6 +20,7 @@ use super::{
         ACLS_DIR, ADMIN_DIR, CONFIG_DIR, DATA_DIR, PASSWORDS_DIR, PEER_KEY_FILE, PEER_TLS_DIR, SECRETS_DIR, TLS_DIR,
         USERS_DIR,
     },
+    devices,
     user_files::{ACLS_KEY, PASSWORDS_KEY},
 };
 use crate::{
@@ -33,7 +34,7 @@ use crate::{
 };
 
 /// Mode of files from Secrets: only the broker's group can read them.
-const SECRET_MODE: i32 = 0o440;
+pub(super) const SECRET_MODE: i32 = 0o440;
 
 /// Name of the volume with the files of the users that the operator makes.
 const USERS_VOLUME: &str = "users";
@@ -58,7 +59,8 @@ pub(super) fn build(input: &BuildInput<'_>) -> Vec<Volume> {
     let users = input.broker.spec.auth.makes_users().then(|| users(input));
     let secrets = secrets(input).into_iter().map(|(name, secret, _)| secret_volume(&name, secret));
     let keys = secret_volume(PEER_KEYS_VOLUME, input.broker.names.peer_keys_secret());
-    [config, keys].into_iter().chain(users).chain(secrets).chain([zone()]).collect()
+    let folders = input.broker.spec.secret_folders().map(devices::volume);
+    [config, keys].into_iter().chain(users).chain(secrets).chain(folders).chain([zone()]).collect()
 }
 
 /// Where the broker finds them.
@@ -72,7 +74,8 @@ pub(super) fn mounts(input: &BuildInput<'_>) -> Vec<VolumeMount> {
         ..mount(PEER_KEYS_VOLUME, PEER_KEY_FILE, true)
     };
     let (config, zone) = (mount("config", CONFIG_DIR, true), mount(ZONE_VOLUME, ZONE_DIR, true));
-    data.into_iter().chain([config, own_key]).chain(users).chain(secrets).chain([zone]).collect()
+    let folders = spec.secret_folders().map(|folder| mount(&folder.name, &devices::path(&folder), true));
+    data.into_iter().chain([config, own_key]).chain(users).chain(secrets).chain(folders).chain([zone]).collect()
 }
 
 /// The annotation with the zone as a file. Unlike a variable, it also gets a value that is set after the container has started.

@@ -41,6 +41,7 @@ pub(crate) fn hash(
     // Brokers read the settings of these again, but pods can't mount another Secret, and a broker without a password file asks at its
     // start only whether there are users.
     let mounted: BTreeSet<&str> = spec.mounted_secrets().map(|(name, _)| name).collect();
+    let folders: Vec<_> = spec.secret_folders().collect();
     let only_login = spec.auth.has_other_logins() && !spec.auth.makes_users() && spec.auth.passwords.is_none();
     // Brokers follow the size while they run.
     let storage = spec.storage.clone().map(|storage| Storage { size: None, ..storage });
@@ -59,6 +60,7 @@ pub(crate) fn hash(
         ("config", json!(spec.config), spec.config.is_empty()),
         ("storage", json!([storage, database]), spec.storage.is_none()),
         ("secrets", json!(mounted), mounted.is_empty()),
+        ("secretFolders", json!(folders), folders.is_empty()),
         ("onlyLogin", json!(only_login), !only_login),
         ("readToken", json!(true), !spec.monitoring.has_api_readers()),
     ];
@@ -73,8 +75,13 @@ pub(crate) fn hash(
 /// A listener without what concerns only its Service or the NetworkPolicy, and without what `auth` says already.
 fn seen_by_broker(spec: &MqttBrokerSpec, listener: &Listener) -> Listener {
     let allow_anonymous = listener.allow_anonymous.filter(|allowed| *allowed != spec.auth.anonymous());
-    // Nor who makes its certificate.
-    let tls = listener.tls.clone().map(|tls| ListenerTls { issuer_ref: None, dns_names: Vec::new(), ..tls });
+    // Nor who makes its certificate, nor the order of its revocation lists.
+    let tls = listener.tls.clone().map(|tls| ListenerTls {
+        issuer_ref: None,
+        dns_names: Vec::new(),
+        revocation_lists: None,
+        ..tls
+    });
     Listener { port: None, node_port: None, from: None, service: None, allow_anonymous, tls, ..listener.clone() }
 }
 

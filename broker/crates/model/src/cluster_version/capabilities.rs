@@ -23,6 +23,8 @@ capabilities! {
     has_exchange_digests: V3..;
     /// A refused CONNECT learns who owns the session, so that the session of a removed user gives way to another user.
     has_owner_changes: V3..;
+    /// Every member reads a password file with further fields behind a hash, such as a previous password.
+    has_password_fields: V3..;
 
     /// The queue of a session continues in a backlog of sealed segments, and may be as large as the disk.
     has_long_queues: V4..;

@@ -367,3 +367,120 @@ async fn a_user_is_ready_only_while_its_certificate_is_issued_and_valid() {
         assert_eq!(stage.reason("ann"), reason);
     }
 }
+
+impl Stage {
+    /// Brokers that know a user as soon as it is written.
+    async fn for_rotations() -> Self {
+        let stage = Stage::settled().await;
+        *stage.reload.lock().unwrap() = json!({"failed": []});
+        stage.cluster.lock().unwrap()["cluster_version"] = json!(5);
+        stage
+    }
+
+    /// The hash of a user, and the seconds that are left of its previous password with the hash of that.
+    fn hashes(&self, user: &str) -> (String, Option<(i64, String)>) {
+        let line = self.hash(user).unwrap();
+        match line.split(':').collect::<Vec<_>>()[..] {
+            [hash, "previous", until, old] => {
+                (hash.to_owned(), Some((until.parse::<i64>().unwrap() - now().as_second(), old.to_owned())))
+            }
+            _ => (line, None),
+        }
+    }
+
+    async fn replace_generated(&mut self, user: &str) {
+        self.server.remove(&format!("{SECRETS}/{user}"));
+        self.writers.sync(&self.server);
+        self.reconcile().await.unwrap();
+    }
+
+    async fn set_overlap(&mut self, user: &str, seconds: Value) {
+        self.server
+            .change(&format!("{USERS}/{user}"), |user| user["spec"]["previousPasswordSeconds"] = seconds.clone());
+        self.writers.sync(&self.server);
+        self.reconcile().await.unwrap();
+    }
+
+    /// Makes the previous password end in so many seconds instead of in `from`, as the passing of time does.
+    async fn move_end(&mut self, from: i64, to: i64) {
+        let [from, to] = [from, to].map(|seconds| format!(":{}:", now().as_second() + seconds));
+        let file = STANDARD.encode(self.text("mqtt-users", "passwords").replace(&from, &to));
+        self.server.change(&format!("{SECRETS}/mqtt-users"), |secret| secret["data"]["passwords"] = json!(file));
+        self.writers.sync(&self.server);
+        self.reconcile().await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_generated_password_stays_valid_after_its_secret_only_as_long_as_the_user_asks() {
+    let mut stage = Stage::for_rotations().await;
+    stage.add_user("ann", "{}");
+    stage.reconcile().await.unwrap();
+    stage.replace_generated("ann").await;
+    let (first, previous) = stage.hashes("ann");
+    assert_eq!(previous, None);
+
+    stage.set_overlap("ann", json!(600)).await;
+    stage.replace_generated("ann").await;
+    let (second, previous) = stage.hashes("ann");
+    assert!(verifies(&second, &stage.text("ann", "password")));
+    assert_eq!(previous, Some((600, first.clone())));
+    stage.forget_hashes();
+    stage.move_end(600, 500).await;
+    assert_eq!(stage.hashes("ann"), (second.clone(), Some((500, first.clone()))), "a restart changes nothing");
+    stage.set_overlap("ann", json!(60)).await;
+    assert_eq!(stage.hashes("ann").1, Some((60, first)));
+    stage.move_end(60, 0).await;
+    assert_eq!(stage.hashes("ann"), (second.clone(), None));
+
+    stage.replace_generated("ann").await;
+    assert_eq!(stage.hashes("ann").1, Some((60, second)));
+    stage.set_overlap("ann", Value::Null).await;
+    assert_eq!(stage.hashes("ann").1, None);
+}
+
+#[tokio::test]
+async fn a_chosen_password_stays_valid_through_a_restart_of_the_operator() {
+    let mut stage = Stage::for_rotations().await;
+    stage.choose(&[("password", "one")]);
+    stage.add_user("ann", "{password: {secretName: chosen}, previousPasswordSeconds: 600}");
+    stage.follow(|stage| stage.reason("ann") == "Known").await;
+    let (first, _) = stage.hashes("ann");
+    stage.choose(&[("password", "two")]);
+    stage.follow(|stage| stage.hashes("ann").0 != first).await;
+    let rotated = stage.hashes("ann");
+    assert!(verifies(&rotated.0, "two") && rotated.1 == Some((600, first)), "{rotated:?}");
+    stage.forget_hashes();
+    stage.reconcile().await.unwrap();
+    assert_eq!(stage.hashes("ann"), rotated);
+}
+
+#[tokio::test]
+async fn no_previous_password_is_kept_for_a_new_user_or_for_brokers_that_would_refuse_it() {
+    let mut stage = Stage::for_rotations().await;
+    stage.add_user("ann", "{previousPasswordSeconds: 600}");
+    stage.reconcile().await.unwrap();
+    let deleted = stage.hash("ann");
+    stage.server.remove(&format!("{USERS}/ann"));
+    stage.add_user("other", "{username: ann, previousPasswordSeconds: 600}");
+    stage.reconcile().await.unwrap();
+    assert!(stage.hash("ann") != deleted && stage.hashes("ann").1.is_none());
+
+    for (version, is_kept) in [(2, false), (4, true)] {
+        stage.cluster.lock().unwrap()["cluster_version"] = json!(version);
+        stage.replace_generated("other").await;
+        assert_eq!(stage.hashes("ann").1.is_some(), is_kept, "{version}");
+    }
+}
+
+#[tokio::test]
+async fn a_part_of_a_list_that_is_missing_or_lacks_its_key_is_named() {
+    let mut stage = Stage::new("{image: i, auth: {devices: {passwords: {secretNames: [chosen, gone]}}}}").await;
+    for (key, is_lacking) in [("other", true), ("passwords", false)] {
+        stage.choose(&[(key, "x")]);
+        stage.reconcile().await.unwrap();
+        let status = stage.server.get(RESOURCE).unwrap()["status"].to_string();
+        assert!(status.contains("Secret gone is missing"), "{status}");
+        assert_eq!(status.contains("Secret chosen has no key passwords"), is_lacking, "{status}");
+    }
+}
