@@ -147,6 +147,28 @@ fn subscribing_again_sends_retained_messages_again_before_5() {
     }
 }
 
+/// A subscription falls to QoS 0 before its retained messages were read. That must neither keep retained messages from later
+/// subscriptions, nor repeat its own when the session is resumed.
+#[test]
+fn a_subscription_that_falls_to_qos_0_at_once_leaves_no_retained_messages_owed() {
+    for scene in Scene::both() {
+        let (falling, other) = (scene.name("falling"), scene.name("other"));
+        let mut publisher = scene.client("pub");
+        let (mut client, _) = scene.open(&scene.kept("k"));
+        client.subscribe(&other, 1);
+        client.send(&subscribe(scene.version, 9, &[], &[(&falling, 1), (&falling, 0)]));
+        assert_eq!(client.suback(9), [1, 0]);
+        for topic in [&falling, &other] {
+            publisher.publishes(RETAIN | 2, topic, &[], "kept");
+            client.gets("kept");
+        }
+        client.subscribe(&other, 1);
+        assert!(client.gets("kept").retain());
+        client.disconnect();
+        scene.open(&scene.kept("k")).0.nothing();
+    }
+}
+
 /// 5.0: MQTT-3.3.1-12, MQTT-3.3.1-13.
 /// 3.1.1: MQTT-3.3.1-9.
 #[test]

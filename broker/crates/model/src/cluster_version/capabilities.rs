@@ -59,6 +59,8 @@ capabilities! {
     has_adaptive_prefetch: V5..;
     /// A member gets the shared messages that its session has queued before those of a message queue.
     has_session_queue_first: V5..;
+    /// A subscription that is replaced by one at QoS 0 no longer waits for retained messages in its session's queue.
+    has_retained_backlog_end: V5..;
     /// Shards know since when the client of each session is away.
     has_absences: V5..;
     /// Leaders answer surveys of their retained messages.

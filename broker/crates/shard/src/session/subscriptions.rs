@@ -95,6 +95,12 @@ impl Shard {
             let queued = subscription.options.qos > QoS::AtMostOnce;
             if queued && !shared && subscription.options.wants_retained(known) {
                 session.durable.retained_backlog.begin(subscription.filter.clone());
+            } else if !queued
+                && self.version.has_retained_backlog_end()
+                && let Some(retained_backlog) = session.retained_backlog_if_any()
+            {
+                // A worker does not report the end of a read at QoS 0.
+                retained_backlog.end(&subscription.filter);
             }
             session.durable.subscriptions.insert(subscription.filter.clone(), subscription.options);
             if shared {

@@ -1,5 +1,6 @@
 //! Retained messages: which ones are stored, and which ones a persistent session still has to receive.
 
+use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::message::MessageFields;
 
 use super::*;
@@ -167,6 +168,22 @@ fn a_newer_message_is_not_followed_by_the_one_of_before() {
     given.subscribe("c", epoch, "#", QoS::AtLeastOnce);
     given.enqueue(epoch, vec![retained("a", "newer")], None);
     assert_eq!(given.queue("c").len(), 4);
+}
+
+#[test]
+fn from_version_5_a_subscription_that_falls_to_qos_0_is_no_longer_owed_retained_messages() {
+    for (version, owed) in [(ClusterVersion::V4, 1), (ClusterVersion::V5, 0)] {
+        let mut given = Given::default();
+        given.say(NODE_A, Command::SetVersion(version));
+        let (epoch, _) = given.open(NODE_A, durable("c", 1));
+        given.subscribe("c", epoch, "#", QoS::AtLeastOnce);
+        given.subscribe("c", epoch, "#", QoS::AtMostOnce);
+        given.say(NODE_A, close("c", epoch, CloseCause::Normal));
+        let Outcome::Opened { retained_backlog, .. } = given.say(NODE_B, Command::Open(durable("c", 2))) else {
+            panic!("the session is not resumed")
+        };
+        assert_eq!(retained_backlog.len(), owed, "{version}");
+    }
 }
 
 #[test]
