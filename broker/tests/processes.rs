@@ -12,6 +12,7 @@ mod clients;
 mod compatibility;
 mod console;
 mod deployment;
+mod differential;
 mod faults;
 mod hostile;
 mod ledger;

@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 use std::io::{ErrorKind, Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
+use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 use crate::broker::PATIENCE;
@@ -73,6 +73,12 @@ impl Client {
     /// Returns false if the connection has ended.
     pub fn try_send(&mut self, bytes: &[u8]) -> bool {
         self.stream.write_all(bytes).is_ok()
+    }
+
+    /// Ends the stream without DISCONNECT. What the broker still sends can be read.
+    pub fn hang_up(&mut self) {
+        // The broker may have reset the connection already.
+        let _ = self.stream.shutdown(Shutdown::Write);
     }
 
     /// The next packet; `None` if the connection has ended.
