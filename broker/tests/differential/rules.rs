@@ -12,12 +12,12 @@ mod pipelining;
 mod subscriptions;
 mod wills;
 
-use super::conversation::{Connect, Packet, Step};
+use super::conversation::{Answers, Connect, Packet, Step};
 use super::seen::{Delivery, Seen};
 use super::sessions::{Session, Sessions};
 
 /// In the order in which they are applied.
-pub(super) const RULES: [&Rule; 23] = [
+pub(super) const RULES: [&Rule; 24] = [
     &answers::REASON_STRINGS,
     &answers::REASON_CODES,
     &answers::NO_SUBSCRIBERS,
@@ -31,6 +31,7 @@ pub(super) const RULES: [&Rule; 23] = [
     &subscriptions::NO_LOCAL_RETAINED,
     &subscriptions::SHARED_RETAINED,
     &subscriptions::SHARED_DOLLAR,
+    &subscriptions::SHARED_UNANSWERED,
     &wills::TAKEOVER,
     &wills::TAKEOVER_WILL,
     &wills::DELAYED_WILL,
@@ -102,4 +103,19 @@ fn avoid_filters(sessions: &Sessions, step: &mut Step, mut is_avoided: impl FnMu
         }
     }
     step.packets.retain(|packet| !matches!(packet, Packet::Subscribe(filters, _) if filters.is_empty()));
+}
+
+/// Keeps a session that `is_concerned` from leaving messages unanswered.
+fn avoid_unanswered(sessions: &Sessions, step: &mut Step, is_concerned: fn(&Session) -> bool) {
+    let (client, after) = (step.client, sessions.after(step));
+    let leaves_early = step.is_hasty() && after.of[client].is_kept;
+    let is_concerned = |place| is_concerned(&sessions.at(step, place).of[client]);
+    if !(leaves_early || after.answers[client] != Answers::All) || !(0..=step.packets.len()).any(is_concerned) {
+        return;
+    }
+    match step.packets.iter().rposition(|packet| matches!(packet, Packet::Subscribe(..))) {
+        Some(place) => drop(step.packets.remove(place)),
+        None if leaves_early => drop(step.packets.pop()),
+        None => step.answers = Some(Answers::All),
+    }
 }

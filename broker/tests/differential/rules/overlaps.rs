@@ -2,7 +2,7 @@
 
 use super::Effect::{Avoids, Explains};
 use super::example::*;
-use super::{Rule, View};
+use super::{Rule, View, avoid_unanswered};
 use crate::differential::conversation::*;
 use crate::differential::seen::{Delivery, Seen};
 use crate::differential::sessions::{Overlap, Sessions, Subscription};
@@ -63,18 +63,5 @@ fn copy(delivery: &Delivery, message: &Message, subscriptions: &[Subscription]) 
 
 /// Different copies that stay unanswered would be sent again, and fill a Receive Maximum, in different ways.
 fn unanswered_copies(sessions: &Sessions, step: &mut Step) {
-    let (client, after) = (step.client, sessions.after(step));
-    let leaves_early = step.is_hasty() && after.of[client].is_kept;
-    let overlaps = |place| {
-        let session = &sessions.at(step, place).of[client];
-        session.has_overlapping_filters() || !session.overlaps.is_empty()
-    };
-    if !(leaves_early || after.answers[client] != Answers::All) || !(0..=step.packets.len()).any(overlaps) {
-        return;
-    }
-    match step.packets.iter().rposition(|packet| matches!(packet, Packet::Subscribe(..))) {
-        Some(place) => drop(step.packets.remove(place)),
-        None if leaves_early => drop(step.packets.pop()),
-        None => step.answers = Some(Answers::All),
-    }
+    avoid_unanswered(sessions, step, |session| session.has_overlapping_filters() || !session.overlaps.is_empty());
 }

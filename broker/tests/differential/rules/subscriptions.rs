@@ -2,7 +2,7 @@
 
 use super::Effect::Avoids;
 use super::example::*;
-use super::{Rule, avoid_filters, connect_of};
+use super::{Rule, avoid_filters, avoid_unanswered, connect_of};
 use crate::differential::conversation::*;
 use crate::differential::sessions::Sessions;
 
@@ -48,6 +48,20 @@ pub(super) const SHARED_DOLLAR: Rule = Rule {
     name: "shared-dollar",
     example: || vec![connects(0, clean(), &[subscribe("$share/group/$app/a", 0), publish("$app/a", 0)])],
     effects: &[Avoids(|sessions, step| avoid_filters(sessions, step, |_, filter, _| filter.contains("/$")))],
+};
+
+pub(super) const SHARED_UNANSWERED: Rule = Rule {
+    name: "shared-unanswered",
+    example: || {
+        let member = connects(0, kept(), &[subscribe("$share/group/a", 1), publish("a", 1)]);
+        let withholds = Step { answers: Some(Answers::Nothing), ..member };
+        vec![withholds, says(0, &[Packet::Disconnect(0, None)]), connects(0, kept(), &[])]
+    },
+    effects: &[Avoids(|sessions, step| {
+        avoid_unanswered(sessions, step, |session| {
+            session.is_kept && session.subscriptions.values().any(|one| one.is_shared && one.qos() > 0)
+        });
+    })],
 };
 
 /// A filter that the session has keeps its No Local and Retain As Published.
