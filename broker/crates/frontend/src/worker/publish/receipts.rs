@@ -12,7 +12,7 @@ use crate::connection::{ConnectionKey, Pause, State};
 use crate::session::{Digest, Session, Settled, Storing};
 use crate::worker::availability::Outage;
 use crate::worker::control_characters::{IN_PROPERTY, IN_TOPIC};
-use crate::worker::{Connections, Core, Ending};
+use crate::worker::{Connections, Core};
 
 impl Core {
     /// Acknowledges a PUBLISH above QoS 0 with `reason`, at once unless receivers or earlier receipts are outstanding.
@@ -86,7 +86,9 @@ impl Core {
             Outcome::Done => {}
             Outcome::Stored(matches) => session.receipts.stored(token, *matches),
             // Before 5.0, no acknowledgement can report an error. What the client publishes now would overtake this message (K5).
-            _ if session.params.version != Version::V5 => return self.close(key.slot, None, Ending::WithWill),
+            _ if session.params.version != Version::V5 => {
+                return self.disconnect(key.slot, reason.with_reason(receipt_reason(reason)));
+            }
             _ => session.receipts.stored(token, 0),
         }
         if session.receipts.complete(token, reason.0) {

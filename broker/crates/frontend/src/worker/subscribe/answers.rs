@@ -211,7 +211,12 @@ impl Core {
                 }
             }
             // Before 5.0, UNSUBACK cannot report an error.
-            AwaitedKind::Unsuback if version != Version::V5 && failed => self.close(key.slot, None, Ending::WithWill),
+            AwaitedKind::Unsuback if version != Version::V5 && failed => {
+                self.disconnect(
+                    key.slot,
+                    ReasonCode::UNSPECIFIED_ERROR.with_reason("an UNSUBSCRIBE could not be stored"),
+                );
+            }
             AwaitedKind::Unsuback => answer(self, PacketType::UnsubAck),
         }
         self.finish_request((key, Some(token)));
