@@ -13,6 +13,7 @@ mod listen;
 mod login;
 mod otel_variables;
 mod place;
+mod presence;
 mod storage;
 mod telemetry;
 mod warnings;
@@ -152,6 +153,9 @@ pub struct Config {
     /// Seconds after which the session of an absent client ends; 0: only its own expiry counts.
     #[doc(hidden)]
     pub absence_seconds_max: u32,
+    /// Which clients have presence; `None`: none.
+    #[doc(hidden)]
+    pub presence: Option<mqtt_model::presence::Settings>,
 }
 
 /// The admin HTTP server.
@@ -333,6 +337,7 @@ impl Config {
             edge_packet_bytes_max: limits.edge_packet_bytes_max(),
             limits: limits.resolve()?,
             absence_seconds_max: absence_seconds_max(file.sessions.unwrap_or_default())?,
+            presence: presence::settings(file.presence.unwrap_or_default())?,
             shared_subscriptions: strategy(file.shared_subscriptions.and_then(|shared| shared.strategy))?,
         };
         config.check_restore()?;

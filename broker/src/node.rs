@@ -396,6 +396,7 @@ fn policy(config: &Config) -> Result<Policy> {
         allow_control_characters: config.allow_control_characters,
         allow_revoked_publishers: config.allow_revoked_publishers,
         copy_per_subscription_identifier: config.copy_per_subscription_identifier,
+        presence: config.presence.clone(),
     })
 }
 

@@ -195,6 +195,7 @@ impl Reloader {
             allow_control_characters,
             allow_revoked_publishers,
             copy_per_subscription_identifier: self.config.copy_per_subscription_identifier,
+            presence: self.config.presence.clone(),
             ..Policy::default()
         };
         let before = self.policy.borrow().clone();
@@ -292,6 +293,7 @@ impl Reloader {
             edge_packet_bytes_max,
             shared_subscriptions,
             absence_seconds_max,
+            presence,
         } = new;
         let mut changed = |key: &str, is_same: bool| {
             if !is_same {
@@ -389,6 +391,10 @@ impl Reloader {
         if absence_seconds_max != old.absence_seconds_max {
             old.absence_seconds_max = absence_seconds_max;
             report.reloaded.push("sessions.absence_seconds_max".to_owned());
+        }
+        if presence != old.presence {
+            old.presence = presence;
+            report.reloaded.push("presence".to_owned());
         }
         if log_format != old.log_format {
             old.log_format = log_format;

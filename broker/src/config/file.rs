@@ -92,6 +92,9 @@ pub struct File {
     /// Persistent sessions.
     #[doc(hidden)]
     pub sessions: Option<Sessions>,
+    /// The retained state of each client on `$SYS/presence/CLIENT_ID`. It needs cluster version 5, and the same settings on every node.
+    #[doc(hidden)]
+    pub presence: Option<Presence>,
     /// Queues of persistent sessions, of the cluster that this node bootstraps. `PUT /api/v1/queues` of the admin API changes them
     /// later.
     pub queues: Option<Queues>,
@@ -158,6 +161,35 @@ pub struct Sessions {
     /// Range: 0 to 4294967295.
     /// Reload: yes.
     pub absence_seconds_max: Option<u64>,
+}
+
+/// The section `presence`.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Presence {
+    /// Publish and retain whether each client is online. A client whose id the broker has assigned has no presence.
+    /// Default: `true` if `users` or `client_ids` is set, otherwise `false`.
+    /// Reload: yes.
+    pub enabled: Option<bool>,
+    /// Only the clients of these users have presence. In each of at most 256 patterns, `*` stands for any text.
+    /// Default: all clients, also anonymous ones.
+    /// Reload: yes.
+    pub users: Option<Vec<String>>,
+    /// Only clients with these ids have presence. The patterns are like those of `users`.
+    /// Default: all client ids.
+    /// Reload: yes.
+    pub client_ids: Option<Vec<String>>,
+    /// A client that reconnects within this time stays online, so `offline` is published only after it.
+    /// Default: `0`.
+    /// Range: 0 to 86400.
+    /// Reload: yes.
+    pub offline_delay_seconds: Option<u64>,
+    /// For how long the state of an offline client is retained. With 0, it stays until the client returns or the state is deleted.
+    /// Default: `2592000`.
+    /// Range: 0 to 4294967295.
+    /// Reload: yes.
+    pub offline_expiry_seconds: Option<u64>,
 }
 
 /// An element of `listeners`.

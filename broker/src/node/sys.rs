@@ -9,7 +9,7 @@ use bytes::Bytes;
 use mqtt_frontend::client_log::Presence;
 use mqtt_frontend::worker::{AdminRequest, Counters, WorkerHandle};
 use mqtt_model::message::{Message, MessageFields};
-use mqtt_model::protocol::is_control_character;
+use mqtt_model::presence::topic_level;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
@@ -50,19 +50,6 @@ fn presence(event: &Presence) -> Message {
     })
 }
 
-/// Percent-encodes what would not stay within one level of a topic that every subscriber accepts.
-fn topic_level(client_id: &str) -> String {
-    let mut level = String::new();
-    for letter in client_id.chars() {
-        if matches!(letter, '%' | '/' | '+' | '#') || is_control_character(letter) {
-            level.extend(letter.encode_utf8(&mut [0; 4]).bytes().map(|byte| format!("%{byte:02X}")));
-        } else {
-            level.push(letter);
-        }
-    }
-    level
-}
-
 fn messages(uptime: Duration, counters: &[Counters]) -> Vec<Message> {
     let sum = |which: fn(&Counters) -> u64| counters.iter().map(which).sum::<u64>();
     let dropped = counters.iter().flat_map(Counters::named).filter(|(name, _, _)| name.starts_with("dropped_"));
@@ -93,11 +80,6 @@ fn messages(uptime: Duration, counters: &[Counters]) -> Vec<Message> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_client_id_becomes_one_level_without_control_characters() {
-        assert_eq!(topic_level("é/+#%\n\u{85}\u{ffff}"), "é%2F%2B%23%25%0A%C2%85%EF%BF%BF");
-    }
 
     #[test]
     fn the_workers_are_added_up() {

@@ -4,23 +4,23 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::io;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
-use mqtt_broker::auth::AuthHandle;
+use mqtt_broker::auth::{AuthHandle, PasswordChecker, Policy};
 use mqtt_broker::cluster::control::state::RUN_BITS;
 use mqtt_broker::cluster::control::status::Status;
 use mqtt_broker::cluster::node::api::{
     self, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Founding, QueueRequest,
 };
 use mqtt_broker::identity::{Incarnation, NodeId, NodeIncarnation};
-use mqtt_broker::limits::ClientLimits;
 use mqtt_broker::listener::Accepted;
 use mqtt_broker::replication::Settings;
 use mqtt_broker::shard::QueuePolicy;
 use mqtt_broker::storage::{Crash, Disk, Log, Options, SizeLimit};
 use mqtt_broker::worker::{self, WorkerConfig};
 use mqtt_shard::message_queue::{Declaration, Query, QueryAnswer};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep};
 
@@ -56,6 +56,7 @@ pub(crate) struct Brokers {
     /// The size of each disk. Without one, the logs have no budget.
     pub store_bytes: Cell<Option<u64>>,
     pub queues: RefCell<QueuePolicy>,
+    pub presence: RefCell<Option<mqtt_model::presence::Settings>>,
     spoil: Spoil,
     /// How often a broker found that its disk had lost something.
     pub damaged: Cell<u32>,
@@ -87,6 +88,7 @@ impl Brokers {
             snapshot_entries: Cell::new(world.draw(50..500)),
             store_bytes: Cell::new(None),
             queues: RefCell::new(QueuePolicy::unlimited()),
+            presence: RefCell::default(),
             spoil,
             damaged: Cell::new(0),
         })
@@ -283,12 +285,16 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         brokers.damaged.set(brokers.damaged.get() + 1);
     }
 
-    let limits = ClientLimits::default();
+    let policy = Arc::new(Policy { presence: brokers.presence.borrow().clone(), ..Policy::default() });
     let (to_cluster, from_workers) = mpsc::unbounded_channel();
     let (mut accepted, mut to_workers) = (Vec::new(), Vec::new());
     for (index, (channels, handle)) in worker::channels(WORKERS, &to_cluster).into_iter().enumerate() {
         let seed = place.seed.wrapping_add(index as u64 + 1);
-        let (index, node, auth) = (index as u16, origin.node, AuthHandle::open(limits.clone()));
+        let (index, node, auth) = (
+            index as u16,
+            origin.node,
+            AuthHandle::new(watch::channel(policy.clone()).1, Arc::new(PasswordChecker::idle())),
+        );
         let mut id_seed = [0; 32];
         id_seed[..8].copy_from_slice(&seed.to_be_bytes());
         let (clock, memory, client_log) = (clock.clone(), Default::default(), Default::default());

@@ -9,13 +9,13 @@ use std::sync::Mutex;
 
 use mqtt_broker::faults::{self, Bug};
 
-use crate::{chaos, clocks, groups, k1, k3, k6, k10, k14, k16, pauses, space};
+use crate::{chaos, clocks, groups, k1, k3, k6, k10, k14, k16, k19, pauses, space};
 
 /// Each bug is found within so many seeds.
 const SEEDS: u64 = 200;
 
 /// Histories that are made for one bug: chaos seldom gets there. Each panics if something is wrong.
-const STAGED: [(Bug, fn(u64)); 17] = [
+const STAGED: [(Bug, fn(u64)); 18] = [
     (Bug::ForgetVote, groups::votes_of_a_node_that_dies),
     (Bug::VoteFromEmptyReplica, groups::vote_of_a_node_without_its_disk),
     (Bug::ForgetLeases, k1::deaths_of_borrowers),
@@ -30,6 +30,7 @@ const STAGED: [(Bug, fn(u64)); 17] = [
     (Bug::SkipSegmentSync, k14::blackout_with_a_backlog),
     (Bug::ForgetGroupLeases, k14::blackout_with_a_backlog),
     (Bug::CutAnywhere, k16::cuts_between_busy_shards),
+    (Bug::LosePresence, k19::devices_under_faults),
     (Bug::DropForForeignFiles, space::everything_in_one_store),
     (Bug::CountEveryCopy, space::everything_in_one_store),
     (Bug::KeepHistory, space::everything_in_one_store),

@@ -71,6 +71,9 @@ pub struct Policy {
     /// A client gets a message once for each Subscription Identifier, instead of once with all of them.
     #[doc(hidden)]
     pub copy_per_subscription_identifier: bool,
+    /// Which clients have presence; `None`: none.
+    #[doc(hidden)]
+    pub presence: Option<mqtt_model::presence::Settings>,
 }
 
 /// Which client ids a user may have, and with them the sessions.

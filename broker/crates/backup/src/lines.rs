@@ -20,8 +20,10 @@ use mqtt_shard::Owner;
 use mqtt_shard::backup::{
     BroadcastRecord, PartitionRecord, ProgressRecord, QueuedRecord, Receiver, Record, SessionRecord, StoredRecord,
 };
+use mqtt_shard::limits::CLIENT_ID_BYTES_MAX;
 use mqtt_shard::message_queue::pages::{Progress, Surplus};
 use mqtt_shard::message_queue::{MessageId, Origin};
+use mqtt_shard::presence::Event;
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -131,6 +133,7 @@ pub(crate) enum Line {
         #[serde(default, skip_serializing_if = "is_default")]
         surplus: Option<(String, u64, u64)>,
     },
+    Presence(Event),
     End {
         records: u64,
         #[serde(default)]
@@ -248,6 +251,7 @@ impl Line {
                     surplus.map(|Surplus { history, next, before }| (format!("{history:016x}"), next, before));
                 Line::Progress { group, paged, began, committed, kept_from, sought_at_ms, surplus }
             }
+            Record::Presence(event) => Line::Presence(event),
             Record::Complete => return None,
         })
     }
@@ -332,6 +336,11 @@ impl Context {
             (Line::Retained { message }, _) => {
                 ensure!(!message.payload.0.is_empty(), "a retained message has no payload");
                 Record::Retained(Content { retain: true, ..message }.checked()?)
+            }
+            (Line::Presence(event), _) => {
+                let fits = (1..=CLIENT_ID_BYTES_MAX).contains(&event.client_id.len());
+                ensure!(fits, "{:?} is no client id", event.client_id);
+                Record::Presence(event)
             }
             (Line::Unassigned { shared, message }, _) => {
                 Record::Unassigned { shared: checked_shared(shared)?, message: message.checked()? }

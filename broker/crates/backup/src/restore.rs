@@ -122,7 +122,7 @@ impl<R: Read> Batches<R> {
             match self.next_record()? {
                 Some(Record::Broadcast(broadcast)) => self.divided = self.divide(broadcast),
                 // The cluster may have version 4, whose nodes need not know the record.
-                Some(Record::Progress(_)) if !self.is_grouped => {}
+                Some(Record::Progress(_) | Record::Presence(_)) if !self.is_grouped => {}
                 other => return Ok(other),
             }
         }
@@ -170,6 +170,7 @@ impl<R: Read> Batches<R> {
             Record::Partition(partition) => of_partition(&partition.queue, partition.index),
             Record::Stored(stored) => of_partition(&stored.queue, stored.index),
             Record::Progress(record) => of_partition(&record.queue, record.index),
+            Record::Presence(event) => Some(ShardId::of_client(&event.client_id, shards)),
             Record::Complete => None,
         }
     }

@@ -39,6 +39,7 @@ use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, RestoreBatch, R
 use mqtt_shard::bus::{ToCluster, ToWorker};
 use mqtt_shard::message_queue::pages::ReaderAnswer;
 use mqtt_shard::message_queue::{Change, PartitionId, PartitionStatus, Query, QueryAnswer, QueueCommand};
+use mqtt_shard::presence::PresenceCommand;
 use mqtt_shard::space::Outlook;
 use mqtt_shard::{
     Command, Destination, Fanout, Outcome, Page, PublishOnce, SessionList, SharedGroups, StoredSession, Subscribed,
@@ -280,7 +281,22 @@ impl Shards for ShardHost {
                 let reply_to = ReplyTo::Open(open.connection);
                 request(shard_of(&open.client_id), Command::Open(open), reply_to);
             }
-            ToCluster::Close(close) => self.origin().close(close),
+            ToCluster::Close(close) => self.origin().close(Command::Close(close)),
+            ToCluster::Presence(command) => match &*command {
+                PresenceCommand::Open(open, _) => {
+                    let (shard, reply_to) = (shard_of(&open.client_id), ReplyTo::Open(open.connection));
+                    request(shard, Command::Presence(command), reply_to);
+                }
+                PresenceCommand::Adopt(client_id, ..) => {
+                    request(shard_of(client_id), Command::Presence(command), ReplyTo::Nobody);
+                }
+                _ => self.origin().close(Command::Presence(command)),
+            },
+            ToCluster::FoundReceivers { token, receivers } => {
+                if let Some(leader) = self.leaders.awaiting(token) {
+                    leader.borrow_mut().presence_routed(receivers);
+                }
+            }
             ToCluster::Subscribe { connection, token, client_id, epoch, subscriptions } => {
                 let reply_to = ReplyTo::Subscribe { connection, token };
                 request(shard_of(&client_id), Command::Subscribe { client_id, epoch, subscriptions }, reply_to);

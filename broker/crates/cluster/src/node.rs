@@ -258,12 +258,14 @@ impl ClusterNode {
                 self.workers.borrow_mut().set_connections(worker, connections);
             }
             // The worker does not know yet that this node has stopped serving.
-            ToCluster::Open(Open { connection, .. }) if !self.membership.borrow().serves() => {
+            _ if let Some(&Open { connection, .. }) = message.as_open()
+                && !self.membership.borrow().serves() =>
+            {
                 let outcome = Outcome::Refused(Refusal::Unavailable);
                 self.to_worker(connection.worker, ToWorker::Opened { connection, outcome });
             }
-            ToCluster::Close(close) if close.cause == CloseCause::WithWill => {
-                let close = self.forwards.borrow_mut().close(close.client_id.clone(), ToCluster::Close(close));
+            _ if let Some(close) = message.as_close().filter(|close| close.cause == CloseCause::WithWill) => {
+                let close = self.forwards.borrow_mut().close(close.client_id.clone(), message);
                 if let Some(close) = close {
                     self.host().worker(close);
                 }

@@ -54,6 +54,8 @@ const ALIAS_BYTES_MAX: usize = 5;
 pub(crate) struct ConnectParams {
     /// The client id.
     pub client_id: ClientId,
+    /// The broker has assigned it.
+    pub is_assigned: bool,
     /// Marks everything that this connection sends to the shard.
     pub epoch: u64,
     /// Protocol version.

@@ -26,6 +26,7 @@ mod members;
 mod observe;
 mod packets;
 mod peers;
+mod presence;
 mod publish;
 mod readers;
 mod rebalance;

@@ -98,6 +98,8 @@ bugs! {
     KeepHistory = "keep-history",
     /// A node that stood still goes on serving connections that have lost their client ids meanwhile (K4).
     ServeRevoked = "serve-revoked",
+    /// The clients of a dead node stay online (K19).
+    LosePresence = "lose-presence",
 }
 
 thread_local! {

@@ -57,9 +57,9 @@ impl ShardId {
         ShardId((stable_hash(client_id.as_bytes()) % u64::from(shards.max(1))) as u16)
     }
 
-    /// The shard that has the retained message of `topic`.
+    /// The shard that has the retained message of `topic`. The presence of a client is retained beside its session.
     pub fn of_topic(topic: &str, shards: u16) -> ShardId {
-        ShardId::of_client(topic, shards)
+        ShardId::of_client(crate::presence::client_id(topic).as_deref().unwrap_or(topic), shards)
     }
 }
 

@@ -11,6 +11,8 @@ pub mod flow;
 pub mod identity;
 pub mod limits;
 pub mod message;
+pub mod pattern;
+pub mod presence;
 pub mod protocol;
 pub mod queue_segment;
 pub mod shared_subscription;

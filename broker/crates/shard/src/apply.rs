@@ -12,6 +12,7 @@ use mqtt_model::state_machine::{Image, StateMachine};
 use crate::command::*;
 use crate::limits;
 use crate::message_queue::QueueCommand;
+use crate::presence::Reason;
 use crate::publish::Publisher;
 use crate::session::connections::{held, opened};
 use crate::session::subscriptions::{QUOTA_EXCEEDED, Request, SESSION_WORK, SUCCESS, filter_work};
@@ -201,8 +202,9 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         Some(match command {
-            Command::Open(open) => return self.open(origin, seq, open, effects),
-            Command::Close(close) => self.close(close, effects),
+            Command::Open(open) => return self.open(origin, seq, open, None, effects),
+            Command::Close(close) => self.close(close, Reason::ConnectionLost, effects),
+            Command::Presence(command) => return self.presence_command((origin, seq), *command, effects),
             Command::Subscribe { client_id, epoch, subscriptions } => {
                 let request = Request { origin, seq, client_id, epoch, codes: Vec::with_capacity(subscriptions.len()) };
                 return self.subscribe(request, subscriptions.into_iter(), effects);
@@ -296,10 +298,7 @@ impl Shard {
                 Outcome::Done
             }
             Command::SetVersion(version) => {
-                if version.has_absences() && !self.version.has_absences() {
-                    self.absences_from_ms = self.now_ms;
-                }
-                self.version = self.version.max(version);
+                self.set_version(version);
                 Outcome::Done
             }
             Command::EndLoans { done, returned } => {
@@ -345,7 +344,7 @@ impl Shard {
     ) -> Option<Outcome> {
         let in_epoch = |client_id: &ClientId, epoch: &u64| self.sessions.get(client_id).filter(|s| s.epoch == *epoch);
         Some(match command {
-            Command::Open(open) => match self.sessions.get(&open.client_id) {
+            command if let Some(open) = command.as_open() => match self.sessions.get(&open.client_id) {
                 Some(session) if session.holder == Some(Holder { origin, connection: open.connection }) => {
                     if self.evictions.is_waiting(&open.client_id) {
                         return None;
@@ -419,7 +418,7 @@ impl Shard {
             self.delete(&client_id, effects);
             return Some(1 + has / SESSION_WORK);
         }
-        self.retained.remove_expired(self.now_ms).then_some(1)
+        (self.presence.end_delay(self.now_ms) || self.retained.remove_expired(self.now_ms)).then_some(1)
     }
 }
 

@@ -14,6 +14,7 @@ use smallvec::SmallVec;
 use crate::ban::Bans;
 use crate::message_queue::pages::{ReaderAnswer, ReaderRequest};
 use crate::message_queue::{MemberCommand, Membership};
+use crate::presence::PresenceCommand;
 use crate::{Ack, Close, Delivery, Evicted, Open, Outcome, RetainedPosition};
 
 /// The receivers of a message besides the publisher's own worker.
@@ -333,6 +334,34 @@ pub enum ToCluster {
     /// A request of the reader of pages with this number. Answered by [`ToWorker::Reader`].
     #[doc(hidden)]
     Reader { connection: ConnectionId, number: u64, request: Box<ReaderRequest> },
+    /// A command about a connection with presence. A CONNECT is answered by [`ToWorker::Opened`].
+    #[doc(hidden)]
+    Presence(Box<PresenceCommand>),
+    /// The answer to [`ToWorker::FindReceivers`], in its order and as in [`ToCluster::Originated`]. Empty while this node does not serve.
+    #[doc(hidden)]
+    FoundReceivers { token: u64, receivers: Vec<(Targets, Recipients)> },
+}
+
+impl ToCluster {
+    /// The CONNECT of a message, with or without presence.
+    #[doc(hidden)]
+    pub fn as_open(&self) -> Option<&Open> {
+        match self {
+            ToCluster::Open(open) => Some(open),
+            ToCluster::Presence(command) => command.as_open(),
+            _ => None,
+        }
+    }
+
+    /// The end of a connection that a message reports, with or without presence.
+    #[doc(hidden)]
+    pub fn as_close(&self) -> Option<&Close> {
+        match self {
+            ToCluster::Close(close) => Some(close),
+            ToCluster::Presence(command) => command.as_close(),
+            _ => None,
+        }
+    }
 }
 
 /// A message to a worker, from the cluster thread or, for [`ToWorker::FromPeer`] and [`ToWorker::PeerTook`], from
@@ -496,4 +525,7 @@ pub enum ToWorker {
     /// The cluster version: before the node serves, and after each change.
     #[doc(hidden)]
     ClusterVersion(ClusterVersion),
+    /// Asks for the receivers of the broker's own messages. Answered by [`ToCluster::FoundReceivers`].
+    #[doc(hidden)]
+    FindReceivers { token: u64, messages: Vec<Message> },
 }

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::backup::{RestoreBatch, Restored};
 use crate::message_queue::QueueCommand;
 use crate::policy_record;
+use crate::presence::PresenceCommand;
 use crate::queue::removal::Removal;
 use crate::queue_policy::QueuePolicy;
 use crate::space::SpaceCommand;
@@ -239,6 +240,31 @@ pub enum Command {
         page: (NodeIncarnation, u64),
         next: Option<RetainedPosition>,
     },
+    /// A command for the presence of clients. From version 5 on.
+    #[doc(hidden)]
+    Presence(Box<PresenceCommand>),
+}
+
+impl Command {
+    /// The CONNECT of a command, with or without presence.
+    #[doc(hidden)]
+    pub fn as_open(&self) -> Option<&Open> {
+        match self {
+            Command::Open(open) => Some(open),
+            Command::Presence(command) => command.as_open(),
+            _ => None,
+        }
+    }
+
+    /// The end of a connection that a command reports, with or without presence.
+    #[doc(hidden)]
+    pub fn as_close(&self) -> Option<&Close> {
+        match self {
+            Command::Close(close) => Some(close),
+            Command::Presence(command) => command.as_close(),
+            _ => None,
+        }
+    }
 }
 
 /// The connection that published a message from an outbox.

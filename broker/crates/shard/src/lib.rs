@@ -1,5 +1,5 @@
 //! The replicated state machine of one shard: persistent sessions with their queues and QoS 2 exchanges, retained
-//! messages, the holders of client ids, and wills.
+//! messages, the holders of client ids, wills and presence.
 //!
 //! Commands in, effects out. Deliberately absent: sockets, files, clocks, randomness, async. Each entry carries the
 //! time, set by the shard's leader.
@@ -16,6 +16,8 @@ pub mod limits;
 pub mod message_queue;
 mod outbox;
 pub mod policy_record;
+#[doc(hidden)]
+pub mod presence;
 mod publish;
 mod queue;
 mod queue_policy;

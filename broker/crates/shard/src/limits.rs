@@ -253,6 +253,19 @@ pub(crate) const PAGE_ENTRIES_MAX: usize = 2_000;
 /// Histories of a partition that a backup names although they have no message left: as many as a reader's target remembers.
 pub(crate) const PAST_HISTORIES_MAX: usize = mqtt_pages::HISTORIES_MAX;
 
+/// The bytes that a due event of presence counts for beside its client id and user name.
+pub(crate) const PRESENCE_EVENT_BYTES: usize = 256;
+/// Bytes of the due events of one shard. At the limit, a CONNECT with presence is refused: 0x88 Server unavailable.
+pub(crate) const SHARD_PRESENCE_BYTES_MAX: usize = 64 << 20;
+/// Bytes of retained states that a shard may have, however short memory or disk are.
+pub(crate) const PRESENCE_STATES_BYTES_MIN: usize = 4 << 20;
+/// Bytes of the events that a shard publishes at a time, not counting the last one.
+pub(crate) const PRESENCE_BATCH_BYTES_MAX: usize = 64 << 10;
+/// Bytes in the outboxes beyond which the copies of an event are dropped and counted. The rest of the outboxes stays for publishers.
+pub(crate) const PRESENCE_OUTBOX_BYTES_MAX: usize = SHARD_OUTBOX_BYTES_MAX / 2;
+/// Milliseconds for which an event waits while the outboxes have more than a quarter of that.
+pub(crate) const PRESENCE_WAIT_MS: u64 = 5_000;
+
 // Limits that depend on each other.
 const _: () = {
     assert!((WILL_WAIT_MS as u128) < ANSWER_WITHIN.as_millis(), "a CONNECT must not time out behind a will");

@@ -7,6 +7,7 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use mqtt_model::pattern::pattern_matches;
 use serde::{Deserialize, Serialize};
 
 use mqtt_model::flow::Amount;
@@ -275,15 +276,6 @@ impl ShardLimits {
         ];
         ranges.into_iter().try_for_each(|(key, value, range)| within("queues.per_shard", key, Some(value), range))
     }
-}
-
-/// Whether a whole text matches a pattern in which `*` stands for any text. The first occurrence of each part is as good as any later
-/// one, so the time is linear.
-pub(crate) fn pattern_matches(pattern: &str, text: &str) -> bool {
-    let Some((prefix, rest)) = pattern.split_once('*') else { return pattern == text };
-    let (middle, suffix) = rest.rsplit_once('*').unwrap_or(("", rest));
-    let Some(text) = text.strip_prefix(prefix).and_then(|text| text.strip_suffix(suffix)) else { return false };
-    middle.split('*').try_fold(text, |text, part| text.split_once(part).map(|(_, after)| after)).is_some()
 }
 
 fn check_queue(path: &str, messages_max: Option<u64>, bytes_max: Option<u64>) -> Result<(), PolicyError> {

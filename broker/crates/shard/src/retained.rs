@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use mqtt_model::flow::Amount;
 use mqtt_model::message::Message;
+use mqtt_model::presence;
 use mqtt_model::trie::LevelMap;
 
 use crate::command::{Outcome, Refusal, Sender};
@@ -25,8 +26,8 @@ pub(crate) struct Retained {
     messages: LevelMap<RetainedEntry>,
     /// The usage of each publisher's user.
     shares: Shares,
-    /// The messages that expire, by time.
-    expiries: BTreeSet<(u64, Arc<str>)>,
+    /// The messages that expire, by time: first those of publishers, and then the states of presence.
+    expiries: [BTreeSet<(u64, Arc<str>)>; 2],
 }
 
 #[derive(Clone, Debug)]
@@ -38,7 +39,7 @@ struct RetainedEntry {
     stored_ms: u64,
 }
 
-fn amount(message: &Message) -> Amount {
+pub(crate) fn amount(message: &Message) -> Amount {
     Amount::item(message.size())
 }
 
@@ -76,7 +77,24 @@ impl Retained {
             self.subtract(&replaced.message);
         }
         self.shares.add(message.author.as_ref(), amount(&message));
-        self.expiries.extend(message.expires_at_ms.map(|at_ms| (at_ms, message.topic.clone())));
+        if let Some(at_ms) = message.expires_at_ms {
+            self.expiries_of(&message).insert((at_ms, message.topic.clone()));
+        }
+    }
+
+    pub(crate) fn contains(&self, topic: &str) -> bool {
+        self.messages.get(topic).is_some()
+    }
+
+    /// Visits the messages after a topic that match `filter`, for so many steps. Returns the topic after which to continue.
+    pub(crate) fn search(
+        &self,
+        filter: &str,
+        after: Option<&str>,
+        steps_max: usize,
+        mut visit: impl FnMut(&Message) -> ControlFlow<()>,
+    ) -> Option<Arc<str>> {
+        self.messages.search(filter, after, steps_max, |entry| visit(&entry.message))
     }
 
     pub(crate) fn remove(&mut self, topic: &str) {
@@ -88,13 +106,32 @@ impl Retained {
     fn subtract(&mut self, message: &Message) {
         self.shares.subtract(message.author.as_ref(), amount(message));
         if let Some(at_ms) = message.expires_at_ms {
-            self.expiries.remove(&(at_ms, message.topic.clone()));
+            self.expiries_of(message).remove(&(at_ms, message.topic.clone()));
         }
+    }
+
+    fn expiries_of(&mut self, message: &Message) -> &mut BTreeSet<(u64, Arc<str>)> {
+        &mut self.expiries[usize::from(message.topic.starts_with(presence::TOPIC_PREFIX))]
+    }
+
+    fn first_expiry(&self) -> Option<&(u64, Arc<str>)> {
+        self.expiries.iter().filter_map(BTreeSet::first).min()
+    }
+
+    /// Removes the state of presence that would expire first. False if none expires.
+    pub(crate) fn remove_oldest_state(&mut self) -> bool {
+        let [_, states] = &self.expiries;
+        states.first().cloned().map(|(_, topic)| self.remove(&topic)).is_some()
+    }
+
+    /// The usage of the messages of all users.
+    pub(crate) fn shares(&self) -> &Shares {
+        &self.shares
     }
 
     /// Removes a message that has expired. False if there is none.
     pub(crate) fn remove_expired(&mut self, now_ms: u64) -> bool {
-        let Some((_, topic)) = self.expiries.first().filter(|(at_ms, _)| *at_ms <= now_ms).cloned() else {
+        let Some((_, topic)) = self.first_expiry().filter(|(at_ms, _)| *at_ms <= now_ms).cloned() else {
             return false;
         };
         self.remove(&topic);
@@ -103,24 +140,19 @@ impl Retained {
 
     /// When the next message expires.
     pub(crate) fn next_due_ms(&self) -> Option<u64> {
-        self.expiries.first().map(|(at_ms, _)| *at_ms)
+        self.first_expiry().map(|(at_ms, _)| *at_ms)
     }
 
     pub(crate) fn page(&self, filter: &str, after: Option<&str>) -> Page {
         let mut page = Page::default();
         let mut bytes = 0;
-        page.next = self.messages.search(
-            filter,
-            after,
-            limits::RETAINED_PAGE_STEPS_MAX,
-            |RetainedEntry { message, .. }| {
-                bytes += message.size();
-                page.messages.push(message.clone());
-                let full =
-                    page.messages.len() >= limits::RETAINED_PAGE_ITEMS_MAX || bytes >= limits::RETAINED_PAGE_BYTES_MAX;
-                if full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-            },
-        );
+        page.next = self.search(filter, after, limits::RETAINED_PAGE_STEPS_MAX, |message| {
+            bytes += message.size();
+            page.messages.push(message.clone());
+            let full =
+                page.messages.len() >= limits::RETAINED_PAGE_ITEMS_MAX || bytes >= limits::RETAINED_PAGE_BYTES_MAX;
+            if full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        });
         page
     }
 

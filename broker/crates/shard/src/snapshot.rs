@@ -25,6 +25,7 @@ use crate::limits;
 use crate::outbox::leases::{LeaseRecord, MessageLeases};
 use crate::outbox::{Digest, Exchange, OnBehalfOf, Outbox, OutboxEntry, Outboxes, Source};
 use crate::policy_record::{self, PolicyRecord};
+use crate::presence::{Presence, PresenceDraft};
 use crate::queue::stored::{Stored, StoredRecord};
 use crate::queue::{Queue, Queued, QueuedRecord};
 use crate::queue_policy::{ClassNumber, QueuePolicy};
@@ -182,6 +183,9 @@ impl Shard {
         if let Some(space) = space {
             head.push(&space);
         }
+        if self.version.has_presence() {
+            self.presence.finish(draft.presence, &mut head);
+        }
         Image { head: head.finish(), kept: messages.places.all }
     }
 
@@ -245,6 +249,8 @@ impl Shard {
                 work += self.write_session(client_id, draft);
             } else if let Some(bytes) = self.wills.write_next(&mut draft.wills) {
                 work += 1 + bytes / WORK_BYTES;
+            } else if let Some(bytes) = self.presence.write_next(&mut draft.presence) {
+                work += 1 + bytes / WORK_BYTES;
             } else if let Some(bytes) = self.unassigned.write_next(&mut draft.unassigned) {
                 work += 1 + bytes / WORK_BYTES;
             } else if let Some(bytes) = self.write_partition(&mut draft.backlogs, &mut draft.messages) {
@@ -272,6 +278,7 @@ impl Shard {
         let (digests, rest) = take_if::<Digests>(version.has_exchange_digests(), rest).map_err(unreadable)?;
         let (backlogs, rest) = take_if::<Backlogs>(version.has_long_queues(), rest).map_err(unreadable)?;
         let (space, rest) = take_if::<SpaceRecord>(version.has_space_rule(), rest).map_err(unreadable)?;
+        let (presence, rest) = take_if::<Presence>(version.has_presence(), rest).map_err(unreadable)?;
         let messages = stored(&self.spill_buffer, &state.messages, bytes.slice_ref(rest))
             .ok_or_else(|| invalid("it is longer or shorter than it says".into()))?;
         let mut shard = Shard::on(self.spill_buffer.clone());
@@ -288,6 +295,7 @@ impl Shard {
         shard.dropped_queue_full = state.dropped_queue_full;
         shard.wills = state.wills;
         shard.evictions = state.evictions;
+        shard.presence = presence.unwrap_or_default();
         shard.retained =
             Retained::restored(state.retained, space.as_ref().map_or(&[][..], |space| &space.retained_ms[..]));
         shard.unassigned = state.unassigned;
@@ -349,6 +357,7 @@ pub struct Draft {
     backlogs: BacklogsDraft,
     messages: Messages,
     wills: WillsDraft,
+    presence: PresenceDraft,
     unassigned: MapChunks<u64>,
     retained_messages: Chunks,
     retained_ms: Vec<u64>,

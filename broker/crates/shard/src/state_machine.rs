@@ -18,6 +18,7 @@ use crate::limits;
 use crate::message_queue::MessageQueues;
 use crate::outbox::Outboxes;
 use crate::outbox::leases::MessageLeases;
+use crate::presence::Presence;
 use crate::queue::refill::SessionBacklogs;
 use crate::queue::{Account, QueueTotals};
 use crate::queue_policy::QueuePolicy;
@@ -47,6 +48,7 @@ pub struct Shard {
     pub(crate) sessions: Sessions,
     pub(crate) wills: Wills,
     pub(crate) evictions: Evictions,
+    pub(crate) presence: Presence,
     pub(crate) queue_policy: QueuePolicy,
     /// Before this time, the shard does not try again to make room for messages.
     pub(crate) next_relief_ms: u64,
@@ -184,6 +186,15 @@ impl Shard {
         self.wanted.extend(self.message_queues.routes());
         self.wills.count_again(self.sessions.values().filter_map(|session| session.durable.will.as_deref()));
         self.index_wills();
+        self.presence.rebuild();
+    }
+
+    /// Applies later commands by the rules of this version, unless the shard has a newer one.
+    pub(crate) fn set_version(&mut self, version: ClusterVersion) {
+        if version.has_absences() && !self.version.has_absences() {
+            self.absences_from_ms = self.now_ms;
+        }
+        self.version = self.version.max(version);
     }
 }
 
@@ -281,6 +292,7 @@ impl Shard {
         let of_parts = [
             self.wills.next_due_ms(),
             self.evictions.next_due_ms(),
+            self.presence.next_due_ms(),
             self.retained.next_due_ms(),
             self.recent_pages.next_due_ms(),
         ];

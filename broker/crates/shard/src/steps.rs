@@ -17,6 +17,7 @@ use crate::limits;
 use crate::message_queue::pages::Committing;
 use crate::message_queue::{Change, PartitionId};
 use crate::outbox::Requester;
+use crate::presence::Routed;
 use crate::publish::{Broadcast, Publisher};
 use crate::queue::relief::{Relief, Shrink, Survey};
 use crate::queue::removal::Removing;
@@ -52,6 +53,8 @@ pub(crate) enum Rest {
     Change(Requester, PartitionId, Change),
     /// A commit of pages that waits for a run.
     Commit(Requester, Committing),
+    /// Due events of presence, with their receivers.
+    PublishPresence(Requester, vec::IntoIter<Routed>),
     /// The restored sessions from this place on begin to expire.
     BeginExpiry(SessionPlace),
 }
@@ -80,6 +83,9 @@ impl Shard {
                 (origin, seq, self.change_partition((origin, seq), partition, change, effects))
             }
             Rest::Commit((origin, seq), commit) => (origin, seq, self.commit((origin, seq), commit, effects)),
+            Rest::PublishPresence((origin, seq), events) => {
+                (origin, seq, self.publish_presence((origin, seq), events, effects))
+            }
             Rest::Publish(message, publisher) if self.needs_relief(message.bytes().len()) => {
                 return self.begin_relief(Some(Rest::Publish(message, publisher)));
             }

@@ -10,6 +10,7 @@ mod leases;
 mod message_queues;
 mod model;
 mod overflow;
+mod presence;
 mod queue_policy;
 mod removal;
 mod replicas;

@@ -71,6 +71,7 @@ impl Backup {
                 | Record::Subscription { .. }
                 | Record::Partition(_)
                 | Record::Progress(_)
+                | Record::Presence(_)
                 | Record::Complete => {}
             }
         }

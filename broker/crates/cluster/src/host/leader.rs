@@ -11,6 +11,7 @@ mod outboxes;
 mod pacing;
 mod pages;
 mod partitions;
+mod presence;
 pub(super) mod proposals;
 mod queries;
 mod redistribution;
@@ -74,6 +75,7 @@ pub(super) struct Leader {
     overflows: OverflowLog,
     relays: Relays,
     wills: Wills,
+    presence: presence::Batch,
     redistribution: Redistribution,
     queries: Queries,
     partitions: Partitions,
@@ -146,6 +148,7 @@ impl Leader {
                 overflows: OverflowLog::after(totals.dropped_queue_full),
                 relays: Relays::default(),
                 wills: Wills::default(),
+                presence: presence::Batch::default(),
                 redistribution: Redistribution::default(),
                 queries: Queries::default(),
                 partitions: Partitions::default(),
@@ -320,6 +323,7 @@ impl Leader {
         if has_unassigned {
             self.redistribute();
         }
+        self.publish_presence();
         self.answer_barriers();
         self.answer_page_queries();
         self.report_if_changed();
@@ -371,13 +375,14 @@ impl Leader {
             LeaderRequest::Will(will) => self.will_fired(&will),
             LeaderRequest::Redistribution { term } if term == self.term => self.redistributed(outcome),
             LeaderRequest::Space { is_order } => self.space_command_answered(is_order),
-            LeaderRequest::Redistribution { .. } | LeaderRequest::Expiry => {}
+            LeaderRequest::Presence { term } if term == self.term => self.presence_answered(outcome),
+            LeaderRequest::Redistribution { .. } | LeaderRequest::Presence { .. } | LeaderRequest::Expiry => {}
         }
     }
 
     /// Whether this leader waits for a worker's answer with this token.
     pub(super) fn awaits(&self, token: u64) -> bool {
-        self.wills.awaits(token) || self.redistribution.awaits(token)
+        self.wills.awaits(token) || self.presence.awaits(token) || self.redistribution.awaits(token)
     }
 
     pub(super) fn tick(&mut self) {
@@ -388,6 +393,7 @@ impl Leader {
         self.redistribute();
         self.deliveries.ask_again().into_iter().for_each(|ask| self.act(ask));
         self.retry_wills();
+        self.retry_presence();
         self.group.with(|state| self.relays.tick(state)).into_iter().for_each(|to| self.relay(to));
     }
 

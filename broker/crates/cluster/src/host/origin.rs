@@ -210,25 +210,24 @@ impl Origin {
         if let ReplyTo::Publish(key) = reply_to {
             self.end_span(key, What::Store { shard, stored: matches!(outcome, Outcome::Stored(_)) });
         }
-        match (reply_to, command, outcome) {
-            (
-                ReplyTo::Open(connection),
-                Command::Open(open),
-                outcome @ Outcome::Opened { epoch, session_present, .. },
-            ) => {
-                self.will_barrier.add(shard, &open, epoch, session_present);
+        match (reply_to, &command, outcome) {
+            (ReplyTo::Open(connection), _, outcome @ Outcome::Opened { epoch, session_present, .. }) => {
+                if let Some(open) = command.as_open() {
+                    self.will_barrier.add(shard, open, epoch, session_present);
+                }
                 self.submit_close(shard);
                 self.reply(ReplyTo::Open(connection), outcome);
             }
             (ReplyTo::Close, ..) => self.close_stored(shard),
-            (ReplyTo::Open(_), Command::Open(open), Outcome::OwnedBy(owner)) => self.open_owned(shard, open, owner),
+            (ReplyTo::Open(_), _, Outcome::OwnedBy(owner)) => self.open_owned(shard, command, owner),
             // The client was already refused, so the session that it opened is closed again.
-            (ReplyTo::Withdrawn, Command::Open(Open { client_id, .. }), Outcome::Opened { epoch, .. }) => {
-                let close =
-                    Close { client_id, epoch, cause: CloseCause::Normal, session_expiry_seconds: None, sent_to: 0 };
+            (ReplyTo::Withdrawn, _, Outcome::Opened { epoch, .. }) => {
+                let Some(Open { client_id, .. }) = command.as_open() else { return };
+                let (client_id, cause) = (client_id.clone(), CloseCause::Normal);
+                let close = Close { client_id, epoch, cause, session_expiry_seconds: None, sent_to: 0 };
                 self.push(shard, Command::Close(close), ReplyTo::Nobody);
             }
-            (ReplyTo::Acknowledge(connection), Command::Acknowledge { epoch, acks, .. }, Outcome::Done) => {
+            (ReplyTo::Acknowledge(connection), &Command::Acknowledge { epoch, ref acks, .. }, Outcome::Done) => {
                 let received = acks.iter().filter_map(Ack::received).collect();
                 self.io.to_worker(connection, ToWorker::Acknowledged { connection, epoch, received });
             }
@@ -237,7 +236,8 @@ impl Origin {
     }
 
     /// The session of another user holds the client id of a CONNECT. If that user was removed, deletes it and asks again.
-    fn open_owned(&mut self, shard: ShardId, open: Open, owner: Owner) {
+    fn open_owned(&mut self, shard: ShardId, command: Command, owner: Owner) {
+        let Some(open) = command.as_open() else { return };
         let (reply_to, user) = (ReplyTo::Open(open.connection), owner.user().map(|user| &**user));
         if !self.io.deps.directory.is_removed_user(user) {
             return self.refuse(reply_to, Refusal::NotOwner);
@@ -245,7 +245,7 @@ impl Origin {
         let client_id = open.client_id.clone();
         tracing::info!(?client_id, ?user, "deleting the session of a removed user: another user has its client id");
         self.push(shard, Command::DeleteSessionOf { client_id, owner }, ReplyTo::Nobody);
-        self.push(shard, Command::Open(open), reply_to);
+        self.push(shard, command, reply_to);
     }
 
     /// Passes the outcome of a command to its waiter.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use mqtt_model::identity::ShardId;
 use mqtt_model::trie::LevelPage;
-use mqtt_shard::{RetainedLevel, RetainedPosition, Shard};
+use mqtt_shard::{RetainedLevel, RetainedPosition, Shard, presence};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
@@ -32,6 +32,9 @@ pub enum RetainedRequest {
     },
     /// Goes on with a search. Receives an entry for each shard in which it has advanced.
     Search(RetainedSearch, oneshot::Sender<Vec<Searched>>),
+    /// Lists or counts the states of clients.
+    #[doc(hidden)]
+    Presence { wanted: presence::Wanted, shards: u16, answer: oneshot::Sender<Vec<(ShardId, presence::Listing)>> },
 }
 
 /// A search by filter that has not ended.
@@ -98,6 +101,9 @@ impl ClusterNode {
                 }
                 send(answer, (page, read));
             }
+            RetainedRequest::Presence { wanted, shards, answer } => {
+                send(answer, self.list_presence(&wanted, shards).await)
+            }
             RetainedRequest::Search(search, answer) => send(answer, self.search_retained(&search).await),
         }
     }
@@ -117,6 +123,22 @@ impl ClusterNode {
             all.extend(has_advanced.then_some(searched));
             if is_enough {
                 break;
+            }
+        }
+        all
+    }
+
+    /// Searches the shards that this node leads from the beginning of their search to its end.
+    async fn list_presence(&self, wanted: &presence::Wanted, shards: u16) -> Vec<(ShardId, presence::Listing)> {
+        let mut all = Vec::new();
+        for shard in (0..shards).map(ShardId) {
+            let (mut after, mut found) = (wanted.after.clone(), presence::Listing::default());
+            while self.read_led(shard, |state| after = state.list_presence(wanted, after.as_deref(), &mut found)) {
+                yield_now().await;
+                if after.is_none() {
+                    all.push((shard, found));
+                    break;
+                }
             }
         }
         all

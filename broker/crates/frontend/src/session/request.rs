@@ -16,8 +16,6 @@ use super::ConnectParams;
 pub(crate) struct Opening {
     /// The parameters of the session, except for the epoch and `persistent`, which depend on the shard's answer.
     pub params: ConnectParams,
-    /// The server has assigned the client id and must return it ([MQTT-3.1.3-7]).
-    pub assigned: bool,
     /// Keep Alive in seconds; 0 for none.
     pub keep_alive_seconds: u16,
     /// The broker has lowered the Keep Alive and must tell the client ([MQTT-3.1.2-21]).
@@ -60,6 +58,7 @@ pub(crate) fn opening(connect: &Connect<'_>, client_id: ClientId, limits: &Clien
     let may_repeat = session_expiry_seconds > 0 || !connect.clean_start;
     let params = ConnectParams {
         client_id,
+        is_assigned: connect.client_id.is_empty(),
         epoch: 0,
         persistent: false,
         has_will_delay: connect.will.is_some_and(|will| will.properties.int(PropertyId::WillDelayInterval) > Some(0)),
@@ -77,7 +76,7 @@ pub(crate) fn opening(connect: &Connect<'_>, client_id: ClientId, limits: &Clien
             .map_or(0, |maximum| limits.topic_aliases_max.min(maximum as u16)),
     };
     let keep_alive_seconds = if keep_alive_lowered { bound } else { asked };
-    Opening { params, assigned: connect.client_id.is_empty(), keep_alive_seconds, keep_alive_lowered }
+    Opening { params, keep_alive_seconds, keep_alive_lowered }
 }
 
 /// The will, for the shard to store.

@@ -86,7 +86,10 @@ impl Core {
         if !self.auth.has_changed() {
             return;
         }
-        self.policy = self.auth.policy();
+        let before = std::mem::replace(&mut self.policy, self.auth.policy());
+        if before.presence != self.policy.presence {
+            self.begin_adoption();
+        }
         self.connections.limits = self.policy.limits.clone();
         self.connections.copy_per_identifier = self.policy.copy_per_subscription_identifier;
         let policy = self.policy.clone();

@@ -79,6 +79,7 @@ impl Core {
             ToWorker::Routes { number, changes } => self.apply_routes(number, &changes),
             ToWorker::Evict { connection, client_id, epoch, why } => self.evict(connection, client_id, epoch, why),
             ToWorker::Originate { token, message, author } => self.originate(token, message, &author),
+            ToWorker::FindReceivers { token, messages } => self.find_all_receivers(token, &messages),
             ToWorker::Choose { token, wanted } => self.choose(token, &wanted),
             ToWorker::Bans { number, bans } => self.follow_bans(number, bans),
             ToWorker::Serving(serving) => self.availability.set_serving(serving, self.now()),
@@ -95,7 +96,10 @@ impl Core {
             }
             ToWorker::CutOffAfter { ms } => self.availability.set_cut_off_ms(ms),
             ToWorker::Reader { connection, number, answer } => self.reader_answered(connection.into(), number, *answer),
-            ToWorker::ClusterVersion(version) => self.cluster_version = version,
+            ToWorker::ClusterVersion(version) => {
+                self.cluster_version = version;
+                self.begin_adoption();
+            }
             ToWorker::Drain { rate } => self.availability.begin_drain(rate),
         }
         None

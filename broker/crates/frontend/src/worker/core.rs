@@ -65,6 +65,8 @@ pub(crate) struct Core {
     /// The connections that read pages, and those that did until the last tick.
     pub readers: BTreeSet<ConnectionKey>,
     pub shedding: Shedding,
+    /// The next slot whose client may have got presence while it was connected.
+    pub next_adopted: Option<u32>,
     pub observers: Observers,
 }
 
@@ -101,6 +103,7 @@ impl Core {
             retained_retries: BTreeMap::new(),
             readers: BTreeSet::new(),
             shedding: Shedding::default(),
+            next_adopted: None,
             observers: Observers::new(config.client_log, config.spans, published),
         }
     }
@@ -144,6 +147,7 @@ impl Core {
         }
         self.check_promises();
         self.follow_policy();
+        self.adopt_some();
         self.observers.end_traces();
         self.observers.topics.tick(self.memory.pressure());
         self.check_spans();

@@ -6,7 +6,7 @@ use mqtt_model::identity::ClientId;
 use mqtt_model::message::Subscription;
 use mqtt_model::protocol::{ConnAck, Disconnect, Explained, Packet, ReasonCode, Version, encode_explained};
 use mqtt_model::shared_subscription::shared_filter;
-use mqtt_shard::bus::{LeaseEnd, ToCluster};
+use mqtt_shard::bus::LeaseEnd;
 use mqtt_shard::{Close, CloseCause};
 
 use super::availability::Outage;
@@ -105,7 +105,7 @@ impl Core {
                 if !session.is_held() {
                     self.log_end(slot, &session, why, ending);
                 }
-                self.end_session(key, *session, ending);
+                self.end_session(key, *session, why, ending);
             }
             State::Opening(_) if self.admission.has_connect(key) => {}
             State::Opening(opening) => {
@@ -235,7 +235,7 @@ impl Core {
         }
     }
 
-    fn end_session(&mut self, key: ConnectionKey, mut session: Session, ending: Ending) {
+    fn end_session(&mut self, key: ConnectionKey, mut session: Session, why: Option<Explained>, ending: Ending) {
         self.connections.counters.sessions -= 1;
         if let Some(user) = self.connections.at(key.slot).and_then(|connection| connection.user.as_ref()) {
             self.observers.user_left(user);
@@ -274,13 +274,14 @@ impl Core {
         for change in take_deferred(connection, &mut session, usize::MAX) {
             self.tell(change);
         }
-        self.tell(ToCluster::Close(Close {
+        let close = Close {
             client_id: session.params.client_id.clone(),
             epoch: session.params.epoch,
             cause,
             session_expiry_seconds,
             sent_to: session.sent_to(),
-        }));
+        };
+        self.tell_close(close, why, ending);
         if is_urgent {
             self.cluster.send(&mut self.connections.turn);
         }

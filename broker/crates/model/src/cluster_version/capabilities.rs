@@ -71,6 +71,8 @@ capabilities! {
     has_suspensions: V5..;
     /// A group can be read in pages, and partitions store the user name of a publisher: `docs/internals/pages.md`.
     has_pages: V5..;
+    /// Shards know which clients are online, and publish each change: `docs/internals/presence.md`.
+    has_presence: V5..;
     /// Every member reads bcrypt and the password hashes of EMQX. An older one refuses a whole file with such a hash.
     has_imported_hashes: V5..;
     /// Every member obeys the confinements of an access control list. An older one refuses a whole file with one.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use mqtt_model::identity::{ClientId, Incarnation, NodeId, NodeIncarnation};
 use mqtt_model::message::{Message, Subscription};
+use mqtt_model::presence;
 use mqtt_model::queue_segment::SegmentRead;
 use mqtt_model::shared_subscription::Member;
 
@@ -16,13 +17,14 @@ use crate::backlog::segments::SegmentTable;
 use crate::backlog::{Backlog, Part};
 use crate::command::{Command, Entry, Numbered};
 use crate::message_queue::Catalog;
+use crate::presence::PresenceCommand;
 use crate::session::Session;
 use crate::state_machine::Shard;
 
 /// The origin of the commands of [`Shard::closing_entry`]. No node has this id.
 const EXPORTER: NodeIncarnation = NodeIncarnation { node: NodeId(0), incarnation: Incarnation(0) };
 
-/// Topics of the broker's own retained messages, which are about one cluster.
+/// Topics of the broker's own retained messages, which are about one cluster. Presence is about its clients.
 const OWN_TOPICS: &str = "$SYS/";
 
 type Finish<'s> = Box<dyn FnOnce(&[Bytes]) -> Option<Vec<Record>> + 's>;
@@ -88,7 +90,8 @@ impl Shard {
         let destinations = self.traffic.outboxes.keys().filter_map(|to| Some(to.run()?.node));
         let nodes: BTreeSet<NodeId> = self.streams.nodes().chain(destinations).collect();
         let end = |node| Command::NodeGone(NodeIncarnation { node, incarnation: Incarnation(u64::MAX) });
-        let numbered = (1..).zip(commands.into_iter().chain(nodes.into_iter().map(end)));
+        let offline = (!self.presence.is_empty()).then(|| PresenceCommand::Export.into());
+        let numbered = (1..).zip(commands.into_iter().chain(offline).chain(nodes.into_iter().map(end)));
         Entry { now_ms, commands: numbered.map(|(seq, command)| Numbered { origin: EXPORTER, seq, command }).collect() }
     }
 
@@ -107,8 +110,15 @@ impl Shard {
             .collect();
         sessions.sort_unstable_by_key(|session| &session.client_id);
         let retained = self.retained.after(None).map(|(message, _)| message);
-        let retained = retained.filter(|message| !message.topic.starts_with(OWN_TOPICS) && !self.has_expired(message));
+        // The state of a client with a due event is out of date.
+        let changed: BTreeSet<&str> = self.presence.due().map(|event| &*event.client_id).collect();
+        let is_wanted = move |message: &&Message| match presence::client_id(&message.topic) {
+            Some(client_id) => !changed.contains(&*client_id),
+            None => !message.topic.starts_with(OWN_TOPICS),
+        };
+        let retained = retained.filter(is_wanted).filter(|message| !self.has_expired(message));
         let retained = retained.map(|message| Record::Retained(message.clone()));
+        let events = self.presence.due().cloned().map(Record::Presence);
         let unassigned = self.unassigned.messages().filter_map(|message| Record::unassigned(message.clone()));
         let orphans = self.backlogs.orphans.iter().flat_map(|backlog| {
             Piece::of_backlog(backlog, self.queued.segments(), |item| Record::unassigned(item.message.decode()))
@@ -122,7 +132,7 @@ impl Shard {
                 let queue = (!is_apart).then(|| self.export_queue(session)).into_iter().flatten();
                 std::iter::once(Shard::export_session(session)).chain(queue.map(|(_, piece)| -> Piece<'s> { piece }))
             })
-            .chain(retained.chain(unassigned).map(|record| Piece::of(vec![record])))
+            .chain(retained.chain(events).chain(unassigned).map(|record| Piece::of(vec![record])))
             .chain(orphans)
             .chain(self.message_queues.export(catalog, self.version));
         Export { pieces: Box::new(pieces), shared: Box::new(shared) }

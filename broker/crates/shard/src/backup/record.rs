@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::command::Owner;
 use crate::message_queue::pages::Progress;
+use crate::presence::Event;
 
 /// One item of a backup. A session comes before its subscriptions and messages, and a partition before its messages. Logs hold these
 /// types, so they never change.
@@ -47,6 +48,9 @@ pub enum Record {
     /// What a group knows of its readers and seeks. It follows its partition. From cluster version 5 on.
     #[doc(hidden)]
     Progress(ProgressRecord),
+    /// An event of presence that the restored cluster publishes. From cluster version 5 on.
+    #[doc(hidden)]
+    Presence(Event),
 }
 
 /// A persistent session without its subscriptions and messages.
@@ -165,6 +169,7 @@ impl Record {
             Record::Session(session) => session.client_id.len(),
             Record::Subscription { client_id, subscription, .. } => client_id.len() + subscription.filter.len(),
             Record::Partition(partition) => partition.filters.iter().map(|filter| filter.len()).sum(),
+            Record::Presence(event) => event.size(),
             Record::Complete | Record::Progress(_) => 0,
         }
     }

@@ -114,6 +114,7 @@ impl Shard {
                     self.retained.items() >= retained.items || self.retained.bytes() + message.size() > retained.bytes;
                 is_full.then_some(Obstacle::Retained)
             }
+            Record::Presence(_) => None,
             _ => (!self.has_room_for(record.size())).then_some(Obstacle::Queues),
         }
     }
@@ -139,7 +140,8 @@ impl Shard {
             Record::Progress(record) if self.version.has_pages() => {
                 self.message_queues.restore_progress(record, effects);
             }
-            Record::Progress(_) => {}
+            Record::Presence(event) if self.version.has_presence() => self.presence.add(event, self.now_ms),
+            Record::Progress(_) | Record::Presence(_) => {}
             Record::Complete => {
                 self.message_queues.wake_all();
                 self.absences_from_ms = self.now_ms;

@@ -20,7 +20,7 @@ const COPIED_BYTES_PER_WORK: usize = 1024;
 
 /// The result of sending a message to its receivers.
 #[derive(Default)]
-struct RelayResult {
+pub(crate) struct RelayResult {
     outstanding: u32,
     stored: u32,
 }
@@ -89,7 +89,7 @@ impl Shard {
     }
 
     /// Puts a message into the outboxes for all its receivers.
-    fn fanout(
+    pub(crate) fn fanout(
         &mut self,
         message: Message,
         fanout: Fanout,

@@ -4,11 +4,11 @@
 //! client has returned meanwhile stays.
 
 use mqtt_model::identity::ClientId;
+use mqtt_model::pattern::pattern_matches;
 use serde::{Deserialize, Serialize};
 
 use crate::command::{ClientEpoch, Effect, Outcome};
 use crate::limits;
-use crate::queue_policy::pattern_matches;
 use crate::session::connections::NEVER;
 use crate::session::{Session, SessionPlace};
 use crate::state_machine::Shard;

@@ -6,6 +6,7 @@ use mqtt_model::message::Subscription;
 
 use crate::command::{Close, CloseCause, Effect, Evicted, Holder, Open, Outcome, Refusal};
 use crate::outbox::relay::abandon;
+use crate::presence::{Peer, Reason};
 use crate::session::subscriptions::{LeftBehind, SESSION_WORK};
 use crate::session::{Session, Sessions, session_amount};
 use crate::state_machine::Shard;
@@ -20,6 +21,7 @@ impl Shard {
         origin: NodeIncarnation,
         seq: u64,
         open: Open,
+        peer: Option<Peer>,
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         let client_id = open.client_id.clone();
@@ -81,6 +83,9 @@ impl Shard {
         self.backlogs.check(session);
         session.tell_members(true, effects);
         self.work += session.memberships_work();
+        if let Some(peer) = peer {
+            self.presence.expect(&client_id, peer);
+        }
         let has_will_in_flight = self.wills.is_in_flight(&client_id);
         if self.evictions.wait(&client_id, (origin, seq), has_will_in_flight, self.now_ms) {
             return None;
@@ -97,8 +102,9 @@ impl Shard {
     }
 
     /// Reports that a connection now holds a client id, and lets the queued messages be sent.
-    fn begun(&self, client_id: &ClientId, effects: &mut Vec<Effect>) -> Outcome {
+    fn begun(&mut self, client_id: &ClientId, effects: &mut Vec<Effect>) -> Outcome {
         let Some(session) = self.sessions.get(client_id) else { return Outcome::Stale };
+        self.presence.connect(client_id, self.now_ms);
         if session.has_queue() {
             effects.push(Effect::Opened(client_id.clone()));
         }
@@ -122,7 +128,11 @@ impl Shard {
             Some((origin, seq)) => effects.push(Effect::Reply { origin, seq, outcome: Outcome::Stale }),
             None => effects.push(self.evictions.put(client_id.clone(), holder, epoch, why)),
         }
-        self.detach(client_id, cause, sent_to, effects);
+        let reason = match why {
+            Evicted::TakenOver => Reason::TakenOver,
+            Evicted::Administrative => Reason::SessionDeleted,
+        };
+        self.detach(client_id, cause, reason, sent_to, effects);
     }
 
     /// The connection of this epoch has closed: a newer one that waited now holds the client id alone (K4).
@@ -143,7 +153,7 @@ impl Shard {
         }
     }
 
-    pub(crate) fn close(&mut self, close: Close, effects: &mut Vec<Effect>) -> Outcome {
+    pub(crate) fn close(&mut self, close: Close, reason: Reason, effects: &mut Vec<Effect>) -> Outcome {
         self.released(&close.client_id, close.epoch, effects);
         let Some(session) = held(&mut self.sessions, &close.client_id, close.epoch) else { return Outcome::Stale };
         if let Some(expiry) = close.session_expiry_seconds {
@@ -151,20 +161,35 @@ impl Shard {
             session.expiry_seconds = expiry;
             self.session_shares.add(session);
         }
-        self.detach(&close.client_id, close.cause, close.sent_to, effects);
+        self.detach(&close.client_id, close.cause, reason, close.sent_to, effects);
         Outcome::Done
     }
 
     /// A connection has ended, for any reason. The session waits for its expiry, the will for its delay.
-    fn detach(&mut self, client_id: &ClientId, cause: CloseCause, sent_to: u64, effects: &mut Vec<Effect>) {
-        self.let_go(client_id, cause, sent_to, effects);
+    fn detach(
+        &mut self,
+        client_id: &ClientId,
+        cause: CloseCause,
+        reason: Reason,
+        sent_to: u64,
+        effects: &mut Vec<Effect>,
+    ) {
+        self.let_go(client_id, cause, reason, sent_to, effects);
         self.wills.fall_due(client_id, self.now_ms, effects);
     }
 
     /// Does the same, but a will without a delay waits for the next time that [`Shard::pass_time`] publishes some.
-    pub(crate) fn let_go(&mut self, client_id: &ClientId, cause: CloseCause, sent_to: u64, effects: &mut Vec<Effect>) {
+    pub(crate) fn let_go(
+        &mut self,
+        client_id: &ClientId,
+        cause: CloseCause,
+        reason: Reason,
+        sent_to: u64,
+        effects: &mut Vec<Effect>,
+    ) {
         let Some(session) = self.sessions.get_mut(client_id) else { return };
         let holder = session.holder.take();
+        self.presence.disconnect(client_id, reason, self.now_ms);
         self.evictions.stop_waiting(client_id);
         if sent_to > session.durable.sent_to {
             session.durable.sent_to = sent_to;

@@ -9,6 +9,7 @@ use mqtt_model::identity::{ClientId, NodeIncarnation};
 
 use crate::command::{CloseCause, Effect};
 use crate::limits;
+use crate::presence::Reason;
 use crate::session::connections::presumed_sent;
 use crate::session::{Session, SessionPlace};
 use crate::state_machine::Shard;
@@ -51,7 +52,7 @@ impl Shard {
             self.defer(Rest::EndIncarnation(ended));
         } else if let Some((client_id, sent_to)) = ended.lost.pop_first() {
             self.defer(Rest::EndIncarnation(ended));
-            self.let_go(&client_id, cause, sent_to, effects);
+            self.let_go(&client_id, cause, Reason::NodeLost, sent_to, effects);
         } else if let Some(client_id) = ended.waiting.next() {
             self.defer(Rest::EndIncarnation(ended));
             self.admit_waiting(&client_id, effects);

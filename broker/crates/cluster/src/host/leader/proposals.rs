@@ -68,7 +68,7 @@ impl Proposals {
                 self.accepted.insert(origin, seq);
                 match &command {
                     Command::Acknowledge { client_id, epoch, acks } => deliveries.acknowledge(client_id, *epoch, acks),
-                    Command::Close(close) => deliveries.ended(&close.client_id, close.epoch),
+                    _ if let Some(close) = command.as_close() => deliveries.ended(&close.client_id, close.epoch),
                     _ => {}
                 }
             } else if seq >= applied_next {

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use mqtt_model::identity::{NodeId, NodeIncarnation, ShardId};
-use mqtt_shard::{Close, CloseCause, Command};
+use mqtt_shard::{CloseCause, Command};
 
 use super::{Origin, ReplyTo};
 use crate::host::frames::ShardFrame;
@@ -15,7 +15,7 @@ use crate::host::frames::ShardFrame;
 #[derive(Default)]
 pub(super) struct Closes {
     /// Every new connection takes one along, so there are no more than the node has had connections at a time.
-    waiting: VecDeque<Close>,
+    waiting: VecDeque<Command>,
     in_flight: usize,
     stored: usize,
     /// The oldest unanswered [`ShardFrame::AskCloses`] of each node.
@@ -31,12 +31,13 @@ struct Question {
 
 impl Origin {
     /// Reports the end of a connection to the shard of its session.
-    pub(crate) fn close(&mut self, close: Close) {
+    pub(crate) fn close(&mut self, command: Command) {
+        let Some(close) = command.as_close() else { return };
         let Some(shard) = self.io.shard_of_client(&close.client_id) else { return };
         if close.cause != CloseCause::WithWill || close.session_expiry_seconds.is_some() {
-            return self.push(shard, Command::Close(close), ReplyTo::Nobody);
+            return self.push(shard, command, ReplyTo::Nobody);
         }
-        self.closes.entry(shard).or_default().waiting.push_back(close);
+        self.closes.entry(shard).or_default().waiting.push_back(command);
         self.advance_closes(shard);
     }
 
@@ -59,7 +60,7 @@ impl Origin {
         let Some(closes) = self.closes.get_mut(&shard) else { return };
         let Some(close) = closes.waiting.pop_front() else { return closes.waiting.shrink_to_fit() };
         closes.in_flight += 1;
-        self.push(shard, Command::Close(close), ReplyTo::Close);
+        self.push(shard, close, ReplyTo::Close);
     }
 
     /// Answers the questions that are due, and submits a report if there is room.

@@ -9,6 +9,7 @@ use mqtt_model::flow::Window;
 use mqtt_model::identity::{ClientId, ConnectionId, NodeId, ShardId};
 use mqtt_model::message::Message;
 use mqtt_shard::limits::ANSWER_WITHIN;
+use mqtt_shard::presence::PresenceCommand;
 use mqtt_shard::{ClientEpoch, Command, Destination, Outcome, Refusal};
 
 use super::publishes::Receipt;
@@ -60,6 +61,8 @@ pub(crate) enum LeaderRequest {
     Relay { to: Destination, number: u64 },
     /// This will is published.
     Will(ClientEpoch),
+    /// Events of presence are published.
+    Presence { term: u64 },
     /// Messages of shared subscriptions go to other members.
     Redistribution { term: u64 },
     /// The shard takes space back, or else gets new limits.
@@ -367,7 +370,7 @@ impl CommandStream {
             if !may_be_stored {
                 waiting.empty(&mut self.bytes, &mut self.message_bytes);
                 self.retaining.remove(&seq);
-            } else if let Command::Open(_) = waiting.command {
+            } else if waiting.command.as_open().is_some() {
                 left = ReplyTo::Withdrawn;
             }
             overdue.push(std::mem::replace(&mut waiting.reply_to, left));
@@ -476,6 +479,7 @@ impl CommandStream {
 fn retained_shard(shard: ShardId, command: &Command) -> Option<ShardId> {
     let fanout = match command {
         Command::Retain { .. } => return Some(shard),
+        Command::Presence(command) if matches!(**command, PresenceCommand::Publish(_)) => return Some(shard),
         Command::PublishOnce(publish) => &publish.fanout,
         Command::FireWill { fanout, .. } => fanout,
         _ => return None,

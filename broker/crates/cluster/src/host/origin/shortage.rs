@@ -12,8 +12,8 @@ impl Origin {
     pub(super) fn refusal_of(&self, shard: ShardId, command: &Command) -> Option<Refusal> {
         let of_stream = || self.streams.get(&shard)?.refusal();
         match command {
-            Command::Open(_) if self.cannot_write(shard) => Some(Refusal::Shortage),
-            Command::Open(_) => of_stream().and(Some(Refusal::Unavailable)),
+            _ if command.as_open().is_some() && self.cannot_write(shard) => Some(Refusal::Shortage),
+            _ if command.as_open().is_some() => of_stream().and(Some(Refusal::Unavailable)),
             // Only new filters add to a full store. Clients repeat their subscriptions whenever they connect, and must be able
             // to take their queues.
             Command::Subscribe { client_id, subscriptions, .. } => of_stream().or_else(|| {

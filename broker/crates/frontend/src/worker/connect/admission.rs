@@ -10,7 +10,6 @@ use mqtt_auth::is_bridge_state;
 use mqtt_model::flow::Window;
 use mqtt_model::identity::ClientId;
 use mqtt_model::protocol::{Connect, Explained, ReasonCode, ReasonString};
-use mqtt_shard::bus::ToCluster;
 use mqtt_shard::limits::ANSWER_WITHIN;
 use mqtt_shard::{Open, Owner};
 
@@ -158,7 +157,7 @@ impl Core {
                     let bytes = will_bytes(&open);
                     self.openings.window.acquire(bytes);
                     self.openings.in_flight.insert(key, (bytes, self.now()));
-                    self.tell(ToCluster::Open(*open));
+                    self.tell_open(key, *open);
                 }
                 // No answer will come that removes it.
                 Some(State::Orphan(_)) => self.remove(key.slot),

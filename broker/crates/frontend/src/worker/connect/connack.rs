@@ -227,7 +227,7 @@ pub(super) fn encode_connack(
         if let Some(user) = connection.user.as_ref().filter(|_| connection.listener_state.is_of_requests()) {
             properties = properties.user(USER_PROPERTY, user);
         }
-        if opening.assigned {
+        if params.is_assigned {
             properties = properties.text(PropertyId::AssignedClientIdentifier, &params.client_id);
         }
     }

@@ -7,7 +7,6 @@ use std::net::IpAddr;
 use mqtt_model::flow::{Queue as _, RoundRobin};
 use mqtt_model::protocol::{Explained, ReasonCode};
 use mqtt_shard::Open;
-use mqtt_shard::bus::ToCluster;
 use tokio::sync::oneshot;
 
 use super::request_window::{RequestId, RequestWindow};
@@ -191,7 +190,7 @@ impl Core {
 
     fn send_open(&mut self, key: ConnectionKey, open: Open, now_ms: u64) {
         self.admission.window.begin((key, None), 0, now_ms);
-        self.tell(ToCluster::Open(open));
+        self.tell_open(key, open);
     }
 
     /// Refuses a CONNECT that its shard was not told of.

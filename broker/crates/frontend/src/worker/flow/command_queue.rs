@@ -95,6 +95,7 @@ impl CommandQueue {
                 | ToWorker::Enqueued { connection, .. } => passed.push(ConnectionKey::from(*connection)),
                 ToWorker::Routes { .. }
                 | ToWorker::Originate { .. }
+                | ToWorker::FindReceivers { .. }
                 | ToWorker::AwaitWills { .. }
                 | ToWorker::WillsArrived { .. } => {}
                 _ => break,

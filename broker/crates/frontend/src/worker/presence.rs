@@ -1,0 +1,97 @@
+//! The worker's part in presence: it decides which clients have it, tells their shards who they are and why they leave, and finds the
+//! receivers of events.
+
+use mqtt_model::message::Message;
+use mqtt_model::presence::Settings;
+use mqtt_model::protocol::{Explained, ReasonCode};
+use mqtt_shard::bus::ToCluster;
+use mqtt_shard::presence::{Peer, PresenceCommand, Reason};
+use mqtt_shard::{Close, Open};
+
+use super::publish::delivery::Outgoing;
+use super::{Core, Ending};
+use crate::connection::{ConnectionKey, State};
+use crate::limits::PRESENCE_ADOPTIONS_PER_TICK;
+use crate::session::ConnectParams;
+
+impl Core {
+    /// Sends a CONNECT to its shard.
+    pub(crate) fn tell_open(&mut self, key: ConnectionKey, open: Open) {
+        let peer = self.connections.at(key.slot).and_then(|connection| match &connection.state {
+            State::Opening(opening) => self.peer(key.slot, &opening.params),
+            _ => None,
+        });
+        self.tell(match peer {
+            Some(peer) => ToCluster::Presence(Box::new(PresenceCommand::Open(open, peer))),
+            None => ToCluster::Open(open),
+        });
+    }
+
+    /// Reports the end of a session's connection to its shard.
+    pub(crate) fn tell_close(&mut self, close: Close, why: Option<Explained>, ending: Ending) {
+        let reason = self.presence_settings().and_then(|_| reason(why, ending));
+        self.tell(match reason {
+            Some(reason) => ToCluster::Presence(Box::new(PresenceCommand::Close(close, reason))),
+            None => ToCluster::Close(close),
+        });
+    }
+
+    /// The settings or the cluster version have changed, so connected clients may have presence now.
+    pub(crate) fn begin_adoption(&mut self) {
+        self.next_adopted = self.presence_settings().map(|_| 0);
+    }
+
+    /// Called each tick: tells the shards of some more of those clients.
+    pub(crate) fn adopt_some(&mut self) {
+        let Some(first) = self.next_adopted.filter(|_| self.availability.is_serving()) else { return };
+        let end = first + PRESENCE_ADOPTIONS_PER_TICK;
+        self.next_adopted = ((end as usize) < self.connections.slab.capacity()).then_some(end);
+        for slot in first..end {
+            let Some(connection) = self.connections.at(slot) else { continue };
+            let params = match &connection.state {
+                State::Opening(opening) => &opening.params,
+                State::Open(session) => &session.params,
+                _ => continue,
+            };
+            let Some(peer) = self.peer(slot, params) else { continue };
+            let id = self.id_of(ConnectionKey { slot, generation: connection.generation });
+            self.tell(ToCluster::Presence(Box::new(PresenceCommand::Adopt(params.client_id.clone(), id, peer))));
+        }
+    }
+
+    /// Finds the receivers of messages that a shard publishes.
+    pub(crate) fn find_all_receivers(&mut self, token: u64, messages: &[Message]) {
+        let now_ms = self.now_ms();
+        let may_route = self.availability.is_serving() && self.connections.promises.may_leave();
+        let sources = messages.iter().filter(|_| may_route).map_while(|message| Outgoing::of(message, now_ms));
+        let routed = sources.map(|source| self.find_receivers(&source));
+        let receivers = routed.map(|routed| (routed.targets, routed.recipients)).collect();
+        self.connections.work += messages.len() as u64;
+        self.tell(ToCluster::FoundReceivers { token, receivers });
+    }
+
+    fn presence_settings(&self) -> Option<&Settings> {
+        self.policy.presence.as_ref().filter(|_| self.cluster_version.has_presence())
+    }
+
+    /// `None` for a client without presence. An assigned client id is used once, as by a request of the admin API.
+    fn peer(&self, slot: u32, params: &ConnectParams) -> Option<Peer> {
+        let (settings, connection) = (self.presence_settings()?, self.connections.at(slot)?);
+        (!params.is_assigned && settings.covers(connection.user.as_deref(), &params.client_id)).then(|| Peer {
+            user: connection.user.clone(),
+            address: connection.peer.map(|address| address.to_string().into()),
+            offline_delay_seconds: settings.offline_delay_seconds,
+            offline_expiry_seconds: settings.offline_expiry_seconds,
+        })
+    }
+}
+
+/// `None` for a lost connection, which a shard assumes.
+fn reason(why: Option<Explained>, ending: Ending) -> Option<Reason> {
+    match (why, ending) {
+        (Some(why), _) if why.reason == ReasonCode::KEEP_ALIVE_TIMEOUT => Some(Reason::KeepAliveTimeout),
+        (Some(why), _) => Some(Reason::ServerDisconnect(why.to_string().into())),
+        (None, Ending::Normal(_) | Ending::DisconnectWithWill(_)) => Some(Reason::ClientDisconnect),
+        (None, _) => None,
+    }
+}

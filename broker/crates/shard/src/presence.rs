@@ -1,0 +1,309 @@
+//! Presence: which clients are online, and the events that tell of each change (K19).
+//!
+//! The shard of a client id makes its events, in the order of its log, and retains the latest. An event is *due* until the leader has
+//! found its receivers; then it leaves through the outboxes. Deliberately absent: which clients have presence. Their nodes decide that.
+
+mod listing;
+mod payload;
+mod publishing;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::encoding::{Chunks, MapChunks};
+use mqtt_model::identity::{ClientId, ConnectionId, NodeIncarnation};
+use serde::{Deserialize, Serialize};
+
+pub use self::listing::{Listing, Wanted};
+pub use self::payload::{Payload, State};
+pub use self::publishing::Routed;
+use crate::command::{Close, Command, Effect, Holder, Open, Outcome, Refusal};
+use crate::limits;
+use crate::outbox::Requester;
+use crate::state_machine::Shard;
+
+/// The commands of presence. From cluster version 5 on.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum PresenceCommand {
+    /// [`Command::Open`] for a client with presence.
+    Open(Open, Peer),
+    /// [`Command::Close`] with its reason. Without one, the connection counts as lost.
+    Close(Close, Reason),
+    /// A connection of the sender has presence from now on.
+    Adopt(ClientId, ConnectionId, Peer),
+    /// Publishes the first due events. One that is no longer the first was published by an earlier leader, and is skipped.
+    Publish(Vec<Routed>),
+    /// Every client goes offline, in a copy of the shard that becomes a backup.
+    Export,
+}
+
+/// Who has connected, and the settings of its node.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Peer {
+    /// The user name; `None` for an anonymous client.
+    pub user: Option<Arc<str>>,
+    /// The IP address and the port.
+    pub address: Option<Arc<str>>,
+    /// A client that reconnects within this time stays online.
+    pub offline_delay_seconds: u32,
+    /// For how long an offline state is retained; 0: until the client returns.
+    pub offline_expiry_seconds: u32,
+}
+
+/// Why the state of a client has changed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Reason {
+    /// Its CONNECT was accepted. All other reasons are those of going offline.
+    Connected,
+    /// It has sent DISCONNECT.
+    ClientDisconnect,
+    /// Its connection has ended without a DISCONNECT.
+    ConnectionLost,
+    /// It was silent for one and a half times its Keep Alive.
+    KeepAliveTimeout,
+    /// Another connection has its client id.
+    TakenOver,
+    /// Its node has ended the connection, for the reason in this text.
+    ServerDisconnect(Arc<str>),
+    /// An administrator has deleted its session.
+    SessionDeleted,
+    /// Its node has failed or restarted.
+    NodeLost,
+    /// It was online when the backup was taken that this cluster is restored from.
+    Restored,
+}
+
+/// A change of a client's state.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Event {
+    /// The client.
+    pub client_id: ClientId,
+    /// When it has happened, by the shard's clock.
+    pub at_ms: u64,
+    /// Since when the client is or was online.
+    pub connected_at_ms: u64,
+    /// The last connection of the client.
+    pub peer: Peer,
+    /// What has happened.
+    pub reason: Reason,
+}
+
+/// The presence of a shard's clients. Encoded by [`Presence::write_next`] and [`Presence::finish`].
+#[derive(Debug, Default, Deserialize)]
+pub(crate) struct Presence {
+    online: BTreeMap<ClientId, Online>,
+    /// Clients whose CONNECT is not answered yet.
+    connecting: BTreeMap<ClientId, Peer>,
+    /// The events that are not published yet, by sequence number.
+    due: BTreeMap<u64, Event>,
+    /// The last sequence number.
+    sequence: u64,
+    #[serde(skip)]
+    due_bytes: usize,
+    /// The clients that have left and still count as online, by the end of their delay.
+    #[serde(skip)]
+    delays: BTreeSet<(u64, ClientId)>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Online {
+    peer: Peer,
+    since_ms: u64,
+    /// When and why the client has left, during its delay.
+    left: Option<Box<(u64, Reason)>>,
+}
+
+/// The part of [`Presence`] that is written to a snapshot so far.
+#[derive(Default)]
+pub(crate) struct PresenceDraft {
+    online: MapChunks<ClientId>,
+    connecting: MapChunks<ClientId>,
+    due: MapChunks<u64>,
+}
+
+impl From<PresenceCommand> for Command {
+    fn from(command: PresenceCommand) -> Command {
+        Command::Presence(Box::new(command))
+    }
+}
+
+impl PresenceCommand {
+    pub(crate) fn as_open(&self) -> Option<&Open> {
+        if let PresenceCommand::Open(open, _) = self { Some(open) } else { None }
+    }
+
+    pub(crate) fn as_close(&self) -> Option<&Close> {
+        if let PresenceCommand::Close(close, _) = self { Some(close) } else { None }
+    }
+}
+
+impl Peer {
+    /// Whether both have the same user and IP address. The port is new with every connection.
+    fn is_like(&self, other: &Peer) -> bool {
+        fn ip(peer: &Peer) -> Option<&str> {
+            Some(peer.address.as_ref()?.rsplit_once(':')?.0)
+        }
+        self.user == other.user && ip(self) == ip(other)
+    }
+}
+
+impl Event {
+    /// About its size in memory.
+    pub(crate) fn size(&self) -> usize {
+        limits::PRESENCE_EVENT_BYTES + self.client_id.len() + self.peer.user.as_deref().map_or(0, str::len)
+    }
+}
+
+impl Online {
+    fn delay_ends_ms(&self) -> Option<u64> {
+        self.left.as_ref().map(|left| left.0.saturating_add(u64::from(self.peer.offline_delay_seconds) * 1000))
+    }
+}
+
+impl Presence {
+    /// The shard has accepted a CONNECT, which may have to wait.
+    pub(crate) fn expect(&mut self, client_id: &ClientId, peer: Peer) {
+        self.connecting.insert(client_id.clone(), peer);
+    }
+
+    /// A CONNECT is answered. Within the delay, only another user or IP address makes an event.
+    pub(crate) fn connect(&mut self, client_id: &str, now_ms: u64) {
+        let Some((client_id, peer)) = self.connecting.remove_entry(client_id) else { return };
+        let before = self.online.remove(&client_id);
+        if let Some(at_ms) = before.as_ref().and_then(Online::delay_ends_ms) {
+            self.delays.remove(&(at_ms, client_id.clone()));
+        }
+        let since_ms = before.as_ref().map_or(now_ms, |before| before.since_ms);
+        if before.is_none_or(|before| !before.peer.is_like(&peer)) {
+            let (client_id, peer, reason) = (client_id.clone(), peer.clone(), Reason::Connected);
+            self.add(Event { client_id, at_ms: now_ms, connected_at_ms: since_ms, peer, reason }, now_ms);
+        }
+        self.online.insert(client_id, Online { peer, since_ms, left: None });
+    }
+
+    /// A connection has ended. One whose CONNECT was not answered was never online.
+    pub(crate) fn disconnect(&mut self, client_id: &ClientId, reason: Reason, now_ms: u64) {
+        self.connecting.remove(client_id);
+        let Some(online) = self.online.get_mut(client_id).filter(|online| online.left.is_none()) else { return };
+        online.left = Some(Box::new((now_ms, reason)));
+        match online.delay_ends_ms().filter(|at_ms| *at_ms > now_ms) {
+            Some(at_ms) => _ = self.delays.insert((at_ms, client_id.clone())),
+            None => self.go_offline(client_id, now_ms),
+        }
+    }
+
+    /// Ends one delay that is over. False if there is none.
+    pub(crate) fn end_delay(&mut self, now_ms: u64) -> bool {
+        let is_over = self.next_due_ms().is_some_and(|at_ms| at_ms <= now_ms);
+        if is_over && let Some((_, client_id)) = self.delays.pop_first() {
+            self.go_offline(&client_id, now_ms);
+        }
+        is_over
+    }
+
+    /// When the next delay ends.
+    pub(crate) fn next_due_ms(&self) -> Option<u64> {
+        self.delays.first().map(|(at_ms, _)| *at_ms)
+    }
+
+    fn go_offline(&mut self, client_id: &str, now_ms: u64) {
+        let Some((client_id, Online { peer, since_ms, left })) = self.online.remove_entry(client_id) else { return };
+        let (at_ms, reason) = left.map_or((now_ms, Reason::Restored), |left| *left);
+        self.add(Event { client_id, at_ms, connected_at_ms: since_ms, peer, reason }, now_ms);
+    }
+
+    /// Makes an event due. Sequence numbers follow the clock, so that they go on growing after a restore or a recovery.
+    pub(crate) fn add(&mut self, event: Event, now_ms: u64) {
+        self.sequence = self.sequence.saturating_add(1).max(now_ms.saturating_mul(SEQUENCES_PER_MS));
+        self.due_bytes += event.size();
+        self.due.insert(self.sequence, event);
+    }
+
+    /// The due events, in order.
+    pub(crate) fn due(&self) -> impl Iterator<Item = &Event> {
+        self.due.values()
+    }
+
+    /// Whether further clients have to wait until events are published.
+    pub(crate) fn is_full(&self) -> bool {
+        self.due_bytes >= limits::SHARD_PRESENCE_BYTES_MAX
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.online.is_empty()
+    }
+
+    /// Writes one more entry to a snapshot, and returns its size in bytes; `None` after the last.
+    pub(crate) fn write_next(&self, draft: &mut PresenceDraft) -> Option<usize> {
+        (draft.online.push_next(&self.online))
+            .or_else(|| draft.connecting.push_next(&self.connecting))
+            .or_else(|| draft.due.push_next(&self.due))
+    }
+
+    /// Appends the presence to a snapshot, once all entries are written.
+    pub(crate) fn finish(&self, draft: PresenceDraft, snapshot: &mut Chunks) {
+        draft.online.finish(snapshot);
+        draft.connecting.finish(snapshot);
+        draft.due.finish(snapshot);
+        snapshot.push(&self.sequence);
+    }
+
+    /// Computes what a snapshot does not have.
+    pub(crate) fn rebuild(&mut self) {
+        self.due_bytes = self.due().map(Event::size).sum();
+        let delay = |(client_id, online): (&ClientId, &Online)| Some((online.delay_ends_ms()?, client_id.clone()));
+        self.delays = self.online.iter().filter_map(delay).collect();
+    }
+}
+
+/// With this many, a sequence number stays below 2^53, and so exact in every reader of JSON.
+const SEQUENCES_PER_MS: u64 = 1000;
+
+impl Shard {
+    /// Applies a command. `None`: it is answered later.
+    pub(crate) fn presence_command(
+        &mut self,
+        (origin, seq): Requester,
+        command: PresenceCommand,
+        effects: &mut Vec<Effect>,
+    ) -> Option<Outcome> {
+        // The sender may have learnt of the cluster's version before the leader, and an older snapshot would lose the states.
+        self.set_version(ClusterVersion::first_with(ClusterVersion::has_presence));
+        match command {
+            PresenceCommand::Open(..) if self.presence.is_full() => Some(Outcome::Refused(Refusal::Unavailable)),
+            PresenceCommand::Open(open, peer) => self.open(origin, seq, open, Some(peer), effects),
+            PresenceCommand::Close(close, reason) => Some(self.close(close, reason, effects)),
+            PresenceCommand::Adopt(client_id, connection, peer) => {
+                Some(self.adopt(origin, &client_id, connection, peer))
+            }
+            PresenceCommand::Publish(events) => self.publish_presence((origin, seq), events.into_iter(), effects),
+            PresenceCommand::Export => {
+                self.presence.delays.clear();
+                while let Some(client_id) = self.presence.online.keys().next().cloned() {
+                    self.presence.go_offline(&client_id, self.now_ms);
+                }
+                Some(Outcome::Done)
+            }
+        }
+    }
+
+    fn adopt(
+        &mut self,
+        origin: NodeIncarnation,
+        client_id: &ClientId,
+        connection: ConnectionId,
+        peer: Peer,
+    ) -> Outcome {
+        if self.sessions.get(client_id).is_none_or(|session| session.holder != Some(Holder { origin, connection })) {
+            return Outcome::Stale;
+        }
+        self.presence.expect(client_id, peer);
+        if !self.evictions.is_waiting(client_id) {
+            self.presence.connect(client_id, self.now_ms);
+        }
+        Outcome::Done
+    }
+}

@@ -1,0 +1,69 @@
+//! The administrators' view of the retained states.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use mqtt_model::presence::{TOPIC_PREFIX, client_id};
+use serde::{Deserialize, Serialize};
+
+use super::{Payload, State};
+use crate::limits::RETAINED_PAGE_STEPS_MAX;
+use crate::state_machine::Shard;
+
+/// The states that an administrator asks for.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Wanted {
+    /// Only clients in this state.
+    pub state: Option<State>,
+    /// Only those whose client id contains this text.
+    pub search: String,
+    /// Only topics after this one.
+    pub after: Option<Arc<str>>,
+    /// The number of states to list. With 0, all are counted instead.
+    pub limit: usize,
+}
+
+/// What a search has found in some shards.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Listing {
+    /// The first states, by topic.
+    pub states: BTreeMap<Arc<str>, Payload>,
+    /// The number of online clients that were met.
+    pub online: u64,
+    /// The number of offline clients that were met.
+    pub offline: u64,
+}
+
+impl Listing {
+    /// Adds what was found in other shards, and keeps the first `limit` states.
+    pub fn merge(&mut self, mut other: Listing, limit: usize) {
+        (self.online, self.offline) = (self.online + other.online, self.offline + other.offline);
+        self.states.append(&mut other.states);
+        while self.states.len() > limit {
+            self.states.pop_last();
+        }
+    }
+}
+
+impl Shard {
+    /// Searches some states after a topic. Returns the topic after which to continue; `None` at the end, or once `found` is full.
+    #[doc(hidden)]
+    pub fn list_presence(&self, wanted: &Wanted, after: Option<&str>, found: &mut Listing) -> Option<Arc<str>> {
+        let is_full = |found: &Listing| wanted.limit > 0 && found.states.len() >= wanted.limit;
+        let next = self.retained.search(&format!("{TOPIC_PREFIX}+"), after, RETAINED_PAGE_STEPS_MAX, |message| {
+            let state = State::of(&message.payload);
+            let has_text = || client_id(&message.topic).is_some_and(|id| id.contains(&wanted.search));
+            if wanted.state.is_none_or(|wanted| wanted == state) && has_text() {
+                *(if state == State::Online { &mut found.online } else { &mut found.offline }) += 1;
+                if wanted.limit > 0
+                    && let Ok(payload) = serde_json::from_slice(&message.payload)
+                {
+                    found.states.insert(message.topic.clone(), payload);
+                }
+            }
+            if is_full(found) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        });
+        next.filter(|_| !is_full(found))
+    }
+}

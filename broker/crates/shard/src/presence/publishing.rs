@@ -1,0 +1,98 @@
+//! The publication of due events: each becomes the retained state of its client, and enters the outboxes, in one command.
+
+use std::vec;
+
+use mqtt_model::faults::{self, Bug};
+use mqtt_model::message::Message;
+use serde::{Deserialize, Serialize};
+
+use super::{Event, Reason, SEQUENCES_PER_MS};
+use crate::command::{Effect, Fanout, Outcome};
+use crate::limits;
+use crate::outbox::{OnBehalfOf, Requester};
+use crate::retained::amount;
+use crate::state_machine::Shard;
+use crate::steps::Rest;
+
+/// The user whose share of the retained messages the states take.
+const AUTHOR: &str = "$SYS";
+
+/// A due event with its message and its receivers.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Routed {
+    /// The sequence number of the event.
+    pub sequence: u64,
+    /// Its message.
+    pub message: Message,
+    /// Its receivers, without the shard that retains it.
+    pub fanout: Fanout,
+}
+
+impl Shard {
+    /// The next batch of due events, as sequence numbers and messages. While the outboxes are crowded, events wait for a while.
+    #[doc(hidden)]
+    pub fn due_presence(&self, now_ms: impl Fn() -> u64) -> Vec<(u64, Message)> {
+        let is_crowded = self.traffic.bytes() > limits::PRESENCE_OUTBOX_BYTES_MAX / 4;
+        let is_ready =
+            |sequence: u64| !is_crowded || sequence / SEQUENCES_PER_MS + limits::PRESENCE_WAIT_MS <= now_ms();
+        let mut bytes = 0;
+        let batch = self.presence.due.iter().take_while(|(sequence, event)| {
+            let is_within = bytes < limits::PRESENCE_BATCH_BYTES_MAX;
+            bytes += event.size();
+            is_within && is_ready(**sequence)
+        });
+        batch.map(|(sequence, event)| (*sequence, event.message(*sequence))).collect()
+    }
+
+    /// Publishes the next of these events. The answer follows the last, because a new subscriber waits for it (K8).
+    pub(crate) fn publish_presence(
+        &mut self,
+        requester: Requester,
+        mut events: vec::IntoIter<Routed>,
+        effects: &mut Vec<Effect>,
+    ) -> Option<Outcome> {
+        let Some(Routed { sequence, message, fanout }) = events.next() else { return Some(Outcome::Done) };
+        self.defer(Rest::PublishPresence(requester, events));
+        let first = self.presence.due.first_entry().filter(|first| *first.key() == sequence);
+        let event = first?.remove();
+        self.presence.due_bytes -= event.size();
+        if faults::has(Bug::LosePresence) && event.reason == Reason::NodeLost {
+            return None;
+        }
+        self.retain_state(&event, message.clone());
+        let copies = fanout.destinations.len() + fanout.recipients.len();
+        if copies > 0 && self.traffic.bytes() + copies * message.size() > limits::PRESENCE_OUTBOX_BYTES_MAX {
+            self.dropped_queue_full += copies as u64;
+            self.fanout(message, Fanout { here: fanout.here, ..Fanout::default() }, &OnBehalfOf::Nobody, effects);
+        } else {
+            self.fanout(message, fanout, &OnBehalfOf::Nobody, effects);
+        }
+        None
+    }
+
+    /// An old state never stays. Without room, the state of a new client displaces the one that would expire first.
+    fn retain_state(&mut self, event: &Event, mut state: Message) {
+        let expiry_ms = u64::from(event.peer.offline_expiry_seconds) * 1000;
+        let expires = event.reason != Reason::Connected && expiry_ms > 0;
+        let fields = state.fields_mut();
+        fields.author = Some(AUTHOR.into());
+        fields.expires_at_ms = expires.then(|| self.now_ms.saturating_add(expiry_ms));
+        let is_new = !self.retained.contains(&state.topic);
+        let displaces = is_new && self.lacks_room_for(&state) && self.retained.remove_oldest_state();
+        self.refused_retained_share += u64::from(displaces);
+        if is_new && !displaces {
+            self.retain(state, 0);
+        } else {
+            self.retained.replace(state, 0);
+        }
+    }
+
+    /// Whether states must not grow. Clients with ever new ids would otherwise take the memory and the disk from messages.
+    fn lacks_room_for(&self, state: &Message) -> bool {
+        let (shares, author) = (self.retained.shares(), state.author.as_ref());
+        let is_store_short = self.space.limits().is_some_and(|of_store| of_store.share_bytes.is_some());
+        let is_short = self.is_memory_scarce() || is_store_short;
+        (is_short && shares.of(author).bytes >= limits::PRESENCE_STATES_BYTES_MIN)
+            || shares.admit(author, amount(state), None, self.queue_policy.per_shard.retained()).is_err()
+    }
+}

@@ -1,0 +1,63 @@
+//! Validates the section `presence`.
+
+use mqtt_model::presence::Settings;
+
+use super::{ConfigError, file};
+
+/// Thirty days.
+const OFFLINE_EXPIRY_SECONDS_DEFAULT: u64 = 30 * 86_400;
+const OFFLINE_DELAY_SECONDS_MAX: u64 = 86_400;
+/// Every CONNECT is compared with all patterns.
+const PATTERNS_MAX: usize = 256;
+
+/// `None` if presence is off.
+pub(super) fn settings(file: file::Presence) -> Result<Option<Settings>, ConfigError> {
+    let is_enabled = file.enabled.unwrap_or(file.users.is_some() || file.client_ids.is_some());
+    let expiry = file.offline_expiry_seconds.unwrap_or(OFFLINE_EXPIRY_SECONDS_DEFAULT);
+    let delay = file.offline_delay_seconds.unwrap_or(0);
+    let settings = Settings {
+        users: patterns("presence.users", file.users)?,
+        client_ids: patterns("presence.client_ids", file.client_ids)?,
+        offline_delay_seconds: seconds("presence.offline_delay_seconds", delay, OFFLINE_DELAY_SECONDS_MAX)?,
+        offline_expiry_seconds: seconds("presence.offline_expiry_seconds", expiry, u32::MAX.into())?,
+    };
+    Ok(is_enabled.then_some(settings))
+}
+
+fn patterns(key: &str, patterns: Option<Vec<String>>) -> Result<Vec<String>, ConfigError> {
+    match patterns {
+        Some(patterns) if !(1..=PATTERNS_MAX).contains(&patterns.len()) => {
+            let remedy = format!("list 1 to {PATTERNS_MAX} patterns, such as \"pump-*\", or leave the key out for all");
+            Err(ConfigError::value(key, format!("{} patterns", patterns.len()), &remedy))
+        }
+        patterns => Ok(patterns.unwrap_or_default()),
+    }
+}
+
+fn seconds(key: &str, value: u64, max: u64) -> Result<u32, ConfigError> {
+    let seconds = u32::try_from(value).ok().filter(|_| value <= max);
+    seconds.ok_or_else(|| ConfigError::value(key, value, &format!("choose from 0 to {max}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(section: &str) -> Result<Option<Settings>, String> {
+        settings(serde_yaml::from_str(section).unwrap()).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn choosing_clients_turns_presence_on_unless_it_is_disabled() {
+        let sections = ["{}", "enabled: true", "users: [a]", "client_ids: [a]", "{ enabled: false, users: [a] }"];
+        assert_eq!(sections.map(|section| read(section).unwrap().is_some()), [false, true, true, true, false]);
+        let defaults = read("enabled: true").unwrap().unwrap();
+        assert_eq!((defaults.offline_delay_seconds, defaults.offline_expiry_seconds), (0, 2_592_000));
+    }
+
+    #[test]
+    fn an_empty_list_and_a_delay_beyond_a_day_are_refused() {
+        assert!(read("users: []").unwrap_err().contains("presence.users"));
+        assert!(read("offline_delay_seconds: 86401").unwrap_err().contains("from 0 to 86400"));
+    }
+}
