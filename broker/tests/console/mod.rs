@@ -41,7 +41,9 @@ fn the_console_shows_in_a_browser_who_is_there_and_who_was_refused() {
     let address = free_address();
     let folder = tempfile::tempdir().unwrap();
     passwd(&folder.path().join("users"), "ann", "right", &["--scram"]);
-    let config = format!("listeners: [{{ url: \"mqtt://{address}\" }}]\nauth: {{ password_file: FOLDER/users }}");
+    let config = format!(
+        "listeners: [{{ url: \"mqtt://{address}\" }}]\nauth: {{ password_file: FOLDER/users }}\npresence: {{ enabled: true }}"
+    );
     let broker = Broker::start(folder, &config);
     // Text from a client is never markup.
     let connect = Connect::kept(V5, "<b>bold</b>");
@@ -57,6 +59,7 @@ fn the_console_shows_in_a_browser_who_is_there_and_who_was_refused() {
         ("overview", &["Busiest clients", "stranger"][..]),
         ("nodes", &["Single node: no failover", "Where the copies are"]),
         ("clients", &["&lt;b&gt;bold&lt;/b&gt;", "stranger"]),
+        ("presence?state=online", &["&lt;b&gt;bold&lt;/b&gt;", "1 online, 0 offline"]),
         ("retained", &["kitchen/lamp"]),
         ("queues", &["&lt;b&gt;bold&lt;/b&gt;"]),
         ("try", &["No broker has a ws or wss listener"]),

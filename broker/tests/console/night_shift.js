@@ -190,7 +190,7 @@ async function loseTheMajority({ operator, plant }) {
   await operator.looks("two-down-overview");
   for (const [page, card, query] of [
     ["nodes", "Where the copies are"], ["queues", "Persistent sessions"], ["queue", "Queue", { id: "warehouse" }], ["retained", "Matching messages"],
-    ["topics", "Topic tree"], ["client", "Session", { id: "warehouse" }], ["refusals", "Recent refusals"],
+    ["topics", "Topic tree"], ["client", "Session", { id: "warehouse" }], ["refusals", "Recent refusals"], ["presence", "Clients"],
   ]) {
     await operator.visit(page, query);
     await operator.sees(card, /Unknown|Incomplete/);

@@ -27,6 +27,7 @@ pub mod message;
 pub mod message_queues;
 pub mod monitoring;
 pub mod node;
+pub mod presence;
 pub mod publish;
 pub mod rebalance;
 pub mod recovery;

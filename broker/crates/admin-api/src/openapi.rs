@@ -24,6 +24,7 @@ const MODULES: &[fn(&mut Document)] = &[
     crate::publish::describe,
     crate::rebalance::describe,
     crate::recovery::describe,
+    crate::presence::describe,
     crate::retained::describe,
     crate::sessions::describe,
     crate::settings::describe,

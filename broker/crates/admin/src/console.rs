@@ -40,6 +40,7 @@ const SCRIPTS: &[(&str, &str)] = files![
     "pages/message_queues.js",
     "pages/nodes.js",
     "pages/overview.js",
+    "pages/presence.js",
     "pages/publish.js",
     "pages/queue.js",
     "pages/queues.js",

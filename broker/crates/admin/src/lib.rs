@@ -20,6 +20,7 @@ mod metrics;
 mod monitoring;
 mod node;
 mod pages;
+mod presence;
 mod probe;
 mod proofs;
 mod publish;

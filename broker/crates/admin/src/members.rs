@@ -26,8 +26,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
 use super::{
-    Shared, ask, bans, clients, ending, monitoring, no_answer, node, proofs, rebalance, refusals, refuse, sessions,
-    topics,
+    Shared, ask, bans, clients, ending, monitoring, no_answer, node, presence, proofs, rebalance, refusals, refuse,
+    sessions, topics,
 };
 use crate::limits::{ADMIN_REQUEST_WAIT, MEMBER_ANSWER_BYTES_MAX, MEMBER_QUESTIONS_MAX, TRACE_EVENTS_MAX, TRACES_MAX};
 
@@ -67,6 +67,8 @@ pub(super) enum Question {
     Proofs(proofs::MemberQuestion),
     /// How many of its clients this ban would disconnect.
     BanCount(Banned),
+    /// The states of clients in the shards that it leads.
+    Presence(mqtt_shard::presence::Wanted),
 }
 
 /// The answer of one node. Its items are JSON until whoever has asked reads them.
@@ -273,6 +275,7 @@ async fn answer(shared: &Arc<Shared>, question: Question) -> Result<Part, Respon
         Question::Proofs(question) => Ok(proofs::answer(shared, question).await),
         Question::Rebalance(question) => rebalance::answer(shared, question).await,
         Question::BanCount(ban) => bans::count::of_node(shared, ban).await,
+        Question::Presence(wanted) => presence::answer(shared, wanted).await,
         Question::Node => Ok(Part::of(vec![node::figures(shared)], 1)),
         Question::Clients(wanted) => clients::own_by_id(shared, wanted).await,
         Question::Users { after, limit } => {

@@ -15,8 +15,8 @@ use super::audit::audit;
 use super::authorization::{authorize, authorize_console, authorize_metrics};
 use super::{
     Shared, backup, bans, clients, cluster, console, health, large_bodies, limits, message_queues, metrics, monitoring,
-    node, publish, queue_limits, rebalance, recovery, refuse, restore, retained, sessions, settings, subscriptions,
-    topics, traces, users,
+    node, presence, publish, queue_limits, rebalance, recovery, refuse, restore, retained, sessions, settings,
+    subscriptions, topics, traces, users,
 };
 
 pub(super) fn for_probes(shared: Arc<Shared>) -> Router {
@@ -68,6 +68,7 @@ pub(super) fn for_all(shared: Arc<Shared>) -> Router {
         .merge(bans::routes())
         .merge(clients::routes())
         .merge(monitoring::routes())
+        .merge(presence::routes())
         .merge(publish::routes())
         .merge(rebalance::routes())
         .merge(retained::routes())

@@ -7,6 +7,7 @@ mod confirmation;
 mod emqx;
 mod import;
 mod monitoring;
+mod presence;
 mod publish;
 mod queue;
 mod rebalance;
@@ -27,6 +28,8 @@ pub use self::import::{ImportArguments, ImportFiles, ImportSource, MosquittoFile
 #[doc(hidden)]
 pub use self::import::{ImportTarget, MosquittoConf};
 pub use self::monitoring::*;
+#[doc(hidden)]
+pub use self::presence::PresenceArguments;
 pub use self::publish::*;
 pub use self::queue::{DeclarationFlags, DeclareArguments, QueueQuestion, Replay};
 
@@ -256,6 +259,9 @@ pub enum Question {
     /// until the load balancer has spread them
     #[doc(hidden)]
     Rebalance(RebalanceArguments),
+    /// Which clients are online, and since when and why the others are offline. It needs the setting `presence`
+    #[doc(hidden)]
+    Presence(PresenceArguments),
 }
 
 /// How to connect as an MQTT client.

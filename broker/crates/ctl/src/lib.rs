@@ -31,6 +31,7 @@ mod clients;
 mod drill;
 mod import;
 mod monitoring;
+mod presence;
 mod pub_sub;
 mod publish;
 mod queue;
@@ -109,6 +110,7 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         Question::AboutPublish(question) => publish::ask(asked, broker, question)?,
         Question::AboutSessions(question) => sessions::ask(asked, broker, question)?,
         Question::AboutTopics(question) => topics::ask(asked, broker, question)?,
+        Question::Presence(wanted) => presence::ask(asked, broker, wanted)?,
         Question::Queue(question) => queue::ask(asked, broker, question)?,
         Question::Clients { search, limit } => clients::list(asked, broker, search.as_deref(), *limit)?,
         Question::Disconnect { client_id } => clients::disconnect(broker, client_id)?,

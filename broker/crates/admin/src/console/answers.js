@@ -38,6 +38,8 @@
  * @typedef {{ at_ms: number, node: string, why: string, reason_code: Figure, address: string | null }} Disconnect
  * @typedef {{ client: Client | null, session: Session | null, refusals: Refusal[], last_disconnect: Disconnect | null,
  *   missing: string[] }} Known
+ * @typedef {{ client_id: string, state: string, since_ms: number, reason: string, detail: string | null, user: string | null,
+ *   address: string | null }} Presence
  * @typedef {{ client_id: string, filter: string | null, qos: number, connected: boolean }} Subscription
  * @typedef {{ group: string, connected: number, away: number, queued_messages: number, members: string[] }} SharedGroup
  * @typedef {{ node: string, number: number, at_ms: number, client_id: string, way: string, packet: string, topic: string,

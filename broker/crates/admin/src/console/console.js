@@ -15,6 +15,7 @@ import { groupsPage } from "./pages/groups.js";
 import { messageQueuePage, messageQueuesPage } from "./pages/message_queues.js";
 import { nodesPage } from "./pages/nodes.js";
 import { overviewPage } from "./pages/overview.js";
+import { presencePage } from "./pages/presence.js";
 import { publishPage } from "./pages/publish.js";
 import { queuePage } from "./pages/queue.js";
 import { queuesPage } from "./pages/queues.js";
@@ -31,6 +32,7 @@ const PAGES = {
   nodes: nodesPage,
   clients: clientsPage,
   client: clientPage,
+  presence: presencePage,
   refusals: refusalsPage,
   bans: bansPage,
   topics: topicsPage,
