@@ -41,11 +41,11 @@ pub use backup::{Encryption, KeptBackup};
 pub(crate) use backup::{IDENTITY_KEY, PRUNE_ANNOTATION};
 #[doc(hidden)]
 pub use backup_job::{JobSettings, KeyRef, NameRef, ValueSource, Variable, VariablesSource};
-#[doc(hidden)]
-pub use behaviour::Sessions;
 pub use behaviour::{
     Limits, Log, LogFormat, Overflow, QueueClass, Queues, ShardLimits, SharedSubscriptions, Strategy, UNLIMITED,
 };
+#[doc(hidden)]
+pub use behaviour::{Presence, Sessions};
 #[doc(hidden)]
 pub use bridge::{
     BridgeColumns, BridgeConnection, BridgeSource, BridgeTarget, MqttBridge, MqttBridgeSpec, MqttBridgeStatus,
@@ -296,6 +296,11 @@ pub struct MqttBrokerSpec {
     #[doc(hidden)]
     pub sessions: Sessions,
 
+    /// Whether each client is online, on `$SYS/presence/CLIENT_ID`. Off by default.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[doc(hidden)]
+    pub presence: Presence,
+
     /// Evens out the connections of the brokers, as after scaling out or a roll. Off by default. A change restarts no pod.
     #[serde(default, skip_serializing_if = "is_default")]
     #[doc(hidden)]
@@ -310,7 +315,7 @@ pub struct MqttBrokerSpec {
     pub log: Log,
 
     /// Settings of the broker's configuration file that have no field here, with the names that they have there, such as
-    /// `sys_interval_seconds`. Its sections with fields here are refused, except `log`, `sessions` and `shared_subscriptions`, where the
+    /// `sys_interval_seconds`. Its sections with fields here are refused, except `log`, `presence`, `sessions` and `shared_subscriptions`, where the
     /// fields take precedence. At most 32 KiB as JSON, 16 levels, and 1,000 elements in a list.
     #[serde(default, skip_serializing_if = "serde_json::Map::is_empty")]
     #[schemars(schema_with = "further_config")]

@@ -274,6 +274,35 @@ pub struct Sessions {
     pub absence_seconds_max: Option<i64>,
 }
 
+/// The retained state of each client on `$SYS/presence/CLIENT_ID`. It needs cluster version 5. A change reaches the brokers while they run.
+#[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct Presence {
+    /// Publish and retain whether each client is online. Defaults to `true` if `users` or `clientIds` is set, and otherwise to `false`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub enabled: Option<bool>,
+
+    /// Only the clients of these users have presence. In each pattern, `*` stands for any text. Unset: all clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 256))]
+    pub users: Option<Vec<String>>,
+
+    /// Only clients with these ids have presence. The patterns are like those of `users`. Unset: all client ids.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 256))]
+    pub client_ids: Option<Vec<String>>,
+
+    /// A client that reconnects within this time stays online, so `offline` is published only after it. Defaults to 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 86_400))]
+    pub offline_delay_seconds: Option<i64>,
+
+    /// For how long the state of an offline client is retained; 0 is for ever. Defaults to 2592000, which is 30 days.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 4_294_967_295_i64))]
+    pub offline_expiry_seconds: Option<i64>,
+}
+
 /// Shared subscriptions (`$share/NAME/FILTER`). A change reaches the brokers while they run.
 #[derive(Serialize, Deserialize, KubeSchema, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]

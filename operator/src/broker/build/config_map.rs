@@ -16,7 +16,8 @@ use super::{
     devices, metadata,
 };
 use crate::api::{
-    CA_KEY, ClientCertificates, Database, ListenerTls, LogFormat, MqttBrokerSpec, Served, TlsVersion, UserFrom,
+    CA_KEY, ClientCertificates, Database, ListenerTls, LogFormat, MqttBrokerSpec, Presence, Served, TlsVersion,
+    UserFrom,
 };
 use crate::backups::restore::Stage;
 use crate::broker::cluster_record::ClusterRecord;
@@ -186,7 +187,7 @@ fn storage(database: &Database, schema: &str) -> Value {
 }
 
 /// The sections that say how brokers treat clients, without what nobody has set.
-fn behaviour(spec: &MqttBrokerSpec, record: &ClusterRecord) -> [(&'static str, Map<String, Value>); 6] {
+fn behaviour(spec: &MqttBrokerSpec, record: &ClusterRecord) -> [(&'static str, Map<String, Value>); 7] {
     let format = spec.log.format.map(|format| match format {
         LogFormat::Text => json!("text"),
         LogFormat::Json => json!("json"),
@@ -206,9 +207,20 @@ fn behaviour(spec: &MqttBrokerSpec, record: &ClusterRecord) -> [(&'static str, M
         ("limits", spec.limits.set().map(|(name, value)| (name.to_owned(), json!(value))).collect()),
         ("queues", set(queues)),
         ("sessions", set([("absence_seconds_max", spec.sessions.absence_seconds_max.map(|max| json!(max)))])),
+        ("presence", presence(&spec.presence)),
         ("log", set([("format", format), ("filter", spec.log.filter.as_ref().map(|filter| json!(filter)))])),
         ("shared_subscriptions", set([("strategy", strategy)])),
     ]
+}
+
+fn presence(presence: &Presence) -> Map<String, Value> {
+    set([
+        ("enabled", presence.enabled.map(Value::from)),
+        ("users", presence.users.clone().map(Value::from)),
+        ("client_ids", presence.client_ids.clone().map(Value::from)),
+        ("offline_delay_seconds", presence.offline_delay_seconds.map(Value::from)),
+        ("offline_expiry_seconds", presence.offline_expiry_seconds.map(Value::from)),
+    ])
 }
 
 /// Memory for queued messages: a share of what the pod may use, unless the resource says how much.

@@ -128,6 +128,7 @@ mod tests {
             "{image: i, auth: {jwt: [{issuer: a, audience: [b], jwksUrl: c}], http: {url: d}}}",
             "{image: i, queues: {classes: [{name: a, user: u}], perShard: {sessionsMax: 100}}}",
             "{image: i, limits: {connectionsMax: 1}, log: {filter: debug}, queues: {messagesMax: 1}, sharedSubscriptions: {strategy: Random}}",
+            "{image: i, presence: {enabled: true}}",
             "{image: i, podDisruptionBudget: {enabled: false}, monitoring: {enabled: false}}",
         ] {
             assert_eq!(of(same), base, "{same}");

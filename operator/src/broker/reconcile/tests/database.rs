@@ -122,6 +122,17 @@ fn a_size_must_leave_each_broker_a_store_and_restarts_none() {
 }
 
 #[tokio::test]
+async fn brokers_are_told_who_has_presence() {
+    let presence = "presence: {clientIds: [a*], offlineDelaySeconds: 5}, storage: {";
+    let mut stage = Stage::new(&SPEC.replace("storage: {", presence)).await;
+    stage.server.insert(SECRET, url("postgres://mqtt:secret@db/mqtt"));
+    stage.reconcile().await.unwrap();
+    let files = stage.server.get("/api/v1/namespaces/ns/configmaps/mqtt-config").unwrap()["data"].take();
+    let config = files["config.yaml"].as_str().unwrap();
+    assert!(config.contains("presence:\n  client_ids:\n  - a*\n  offline_delay_seconds: 5\n"), "{config}");
+}
+
+#[tokio::test]
 async fn brokers_are_told_their_part_of_the_size_and_the_longest_absence() {
     let mut stage =
         Stage::new(&SPEC.replace("storage: {", "sessions: {absenceSecondsMax: 60}, storage: {size: 3Gi, ")).await;
