@@ -9,6 +9,7 @@ mod crowd;
 mod nodes;
 mod options;
 mod outcome;
+mod presence;
 mod process;
 mod quota;
 mod round;

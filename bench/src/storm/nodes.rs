@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 
-use super::client;
 use super::options::{Options, Share};
 use super::quota::{CGROUPS, Quota};
+use super::{client, presence};
 use crate::running::Running;
 use crate::side_by_side::BROKER_CORE;
 use crate::{broker, cluster, tls};
@@ -53,6 +53,9 @@ impl Nodes {
             for command in &mut commands {
                 command.arg("--password-file").arg(&file);
             }
+        }
+        if options.presence {
+            cluster::configure(folder.path(), options.nodes, presence::SETTING)?;
         }
         let running = Running::spawn("mqtt-broker", commands, nodes.clone(), folder)?;
         let logs =

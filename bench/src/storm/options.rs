@@ -29,6 +29,9 @@ pub struct Options {
     /// Give each device a user, whose password is hashed by `mqtt-broker passwd`
     #[arg(long)]
     pub(super) passwords: bool,
+    /// Turn on presence. A phase then also waits until the admin API counts every client as online
+    #[arg(long)]
+    pub(super) presence: bool,
     /// Limit each node to so many percent of a core, with a cgroup; needs root
     #[arg(long, value_parser = value_parser!(u8).range(1..=100))]
     pub(super) cpu_percent: Option<u8>,
@@ -99,12 +102,13 @@ impl Options {
 
     pub(super) fn title(&self) -> String {
         format!(
-            "{} devices on {} nodes{}{}{}. Medians, with the range if the measurements differ.",
+            "{} devices on {} nodes{}{}{}{}. Medians, with the range if the measurements differ.",
             self.devices,
             self.nodes,
             self.cpu_percent.map(|percent| format!(" with {percent} % of a core each")).unwrap_or_default(),
             if self.tls { ", with TLS" } else { "" },
             if self.passwords { ", with passwords" } else { "" },
+            if self.presence { ", with presence" } else { "" },
         )
     }
 }

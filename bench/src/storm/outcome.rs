@@ -14,6 +14,8 @@ pub(super) struct Outcome {
     pub(super) begun_us: u64,
     /// All clients are in, and the devices of a killed node have had a PUBACK.
     pub(super) is_complete: bool,
+    /// With presence, since when the admin API has counted every client as online.
+    pub(super) all_online_us: Option<u64>,
     pub(super) counts_wills: bool,
     pub(super) devices: Tally,
     pub(super) bystanders: Tally,
@@ -84,6 +86,10 @@ impl Outcome {
         let mebibytes = |bytes: u64| Some((bytes >> 20) as f64);
         let times = [
             ("ms until all have SUBACK", Some(until_ms(Last::Suback))),
+            (
+                "ms until all are shown online",
+                self.all_online_us.map(|at_us| at_us.saturating_sub(self.begun_us) as f64 / 1e3),
+            ),
             ("µs for each device", matches!(self.fault, None | Some(Fault::Cut)).then_some(each_us)),
             ("devices of the killed node", after_kill(self.devices[Count::Displaced] as f64)),
             ("ms until those are back", after_kill(until_ms(Last::Return))),

@@ -9,12 +9,12 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::client::Role;
 use super::crowd::Crowd;
-use super::ensure_not_interrupted;
 use super::nodes::Nodes;
 use super::options::{Fault, Options, Share};
 use super::outcome::{Outcome, Usage};
 use super::process::Devices;
 use super::tally::{Count, Last, Tally, now_us};
+use super::{ensure_not_interrupted, presence};
 use crate::backlog::usage::Memory;
 use crate::running;
 
@@ -130,6 +130,9 @@ impl Round<'_> {
             }
             (outcome.devices, outcome.bystanders) = (read[0].since(self.before[0]), read[1].since(self.before[1]));
             outcome.is_complete = read[0][Count::In] + read[1][Count::In] == clients && read[0][Count::Stranded] == 0;
+            if self.options.presence {
+                self.check_presence(outcome, clients);
+            }
             outcome.evictions += self.nodes.new_evictions();
             self.read_usage(outcome)?;
             let is_late = begun.elapsed() >= Duration::from_secs(self.options.timeout.into());
@@ -148,6 +151,13 @@ impl Round<'_> {
                 );
             }
         }
+    }
+
+    /// A phase is complete only once the states are true. Counting takes the nodes' time, so it begins when all clients are in.
+    fn check_presence(&self, outcome: &mut Outcome, clients: u64) {
+        let mut counts = self.nodes.running.nodes.iter().filter_map(|node| presence::count(*node).ok());
+        outcome.is_complete = outcome.is_complete && counts.next() == Some([clients, 0]);
+        outcome.all_online_us = outcome.is_complete.then(|| outcome.all_online_us.unwrap_or_else(now_us));
     }
 
     fn read_usage(&mut self, outcome: &mut Outcome) -> Result<()> {

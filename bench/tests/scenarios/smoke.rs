@@ -155,10 +155,11 @@ fn a_small_fleet_is_measured_on_a_slow_disk_and_loses_nothing() {
 #[ignore = "e2e/soak benchmark"]
 fn a_small_storm_with_tls_and_passwords_is_followed_through_each_fault() {
     let Run { stdout, folder, .. } = measure(
-        "storm --devices 12 --devices-per-process 5 --bystanders 3 --tls --passwords --rounds 1 \
+        "storm --devices 12 --devices-per-process 5 --bystanders 3 --tls --passwords --presence --rounds 1 \
          --faults kill,stop-all,cut --logs .",
     );
     assert_eq!(row(&stdout, "devices in"), [12; 4], "{stdout}");
+    assert_eq!(row(&stdout, "ms until all are shown online").len(), 4, "{stdout}");
     let [back_ms, puback_ms] =
         ["are back", "have a PUBACK"].map(|end| row(&stdout, &format!("ms until those {end}"))[0]);
     assert!(0 < back_ms && back_ms <= puback_ms, "{stdout}");
