@@ -31,6 +31,7 @@ use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::shared_subscription::Strategy;
 use mqtt_runtime::{bounded_file, spans, yaml_limits};
 use mqtt_shard::QueuePolicy;
+use mqtt_shard::space::quota::Quotas;
 use mqtt_storage::Place;
 use rustls_pki_types::ServerName;
 pub use storage::StorageSize;
@@ -133,6 +134,9 @@ pub struct Config {
     pub shards: u16,
     /// Limits of the session queues, if this node founds the cluster.
     pub queues: QueuePolicy,
+    /// Limits on what teams store.
+    #[doc(hidden)]
+    pub quotas: Quotas,
     /// Seconds for which a replica may be missing before its shard gets another one.
     pub repair_after_seconds: u16,
     /// Seconds for which a node may be missing before another one takes over the shards that only it had.
@@ -317,6 +321,8 @@ impl Config {
                 Some(shards) => within("replication.shards", shards, SHARDS_MAX)?,
             },
             queues: queues(file.queues.unwrap_or_default())?,
+            quotas: Quotas::new(file.quotas.unwrap_or_default())
+                .map_err(|error| ConfigError::value(&error.key, &error.value, &error.remedy))?,
             repair_after_seconds: match replication.repair_after_seconds {
                 None => REPAIR_AFTER_SECONDS_DEFAULT,
                 Some(seconds) => within("replication.repair_after_seconds", seconds, REPAIR_AFTER_SECONDS_MAX)?,

@@ -108,7 +108,8 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         let (memory, policy) = (memory.clone(), auth.clone());
         async move { memory.follow(|| policy.limits().memory_bytes).await }
     });
-    let (cluster_channels, cluster) = api::channels();
+    let (mut cluster_channels, cluster) = api::channels();
+    let quotas = cluster_channels.follow_quotas(config.quotas.clone());
     let span_counts = Arc::<SpanCounts>::default();
     let (spans, sending) = match &config.telemetry {
         None => (None, None),
@@ -172,6 +173,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let (told, absence) = (monitor.clone(), absence_seconds_max.clone());
     tokio::spawn(reloader.run_telling(requests, move |report, config| {
         told.reloaded(report);
+        quotas.send_replace(config.quotas.clone());
         absence.store(config.absence_seconds_max, Ordering::Relaxed);
     }));
     let probe = Arc::new(Probe::default());

@@ -283,6 +283,7 @@ impl Reloader {
             queues: _,
             restore_from: _,
             awaits_restore: _,
+            quotas,
             shards,
             repair_after_seconds,
             commit_delay_ms,
@@ -379,6 +380,10 @@ impl Reloader {
         if copy_per_subscription_identifier != old.copy_per_subscription_identifier {
             old.copy_per_subscription_identifier = copy_per_subscription_identifier;
             report.reloaded.push("copy_per_subscription_identifier".to_owned());
+        }
+        if quotas != old.quotas {
+            old.quotas = quotas;
+            report.reloaded.push("quotas".to_owned());
         }
         if client_id != old.client_id {
             old.client_id = client_id;

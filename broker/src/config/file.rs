@@ -9,6 +9,7 @@ use std::path::PathBuf;
 
 use mqtt_auth::AclMode;
 use mqtt_frontend::listener::settings::CertificateFiles;
+use mqtt_shard::space::quota::Quota;
 use mqtt_shard::{Overflow, QueueClass, ShardLimits};
 use serde::Deserialize;
 
@@ -98,6 +99,10 @@ pub struct File {
     /// Queues of persistent sessions, of the cluster that this node bootstraps. `PUT /api/v1/queues` of the admin API changes them
     /// later.
     pub queues: Option<Queues>,
+    /// Limits on what teams store: at most 256, with 4096 prefixes in all. The prefixes of two quotas must not overlap. Give all nodes the
+    /// same list; see [Quotas](../sizing.md#quotas).
+    #[doc(hidden)]
+    pub quotas: Option<Vec<Quota>>,
     /// Limits of each client and connection. A `packet_bytes_max` above its range, up to 268435455, is lowered with a warning.
     pub limits: Option<Limits>,
     /// Shared subscriptions (`$share/NAME/FILTER`).

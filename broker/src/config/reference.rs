@@ -12,6 +12,7 @@ use crate::limits::ClientLimits;
 const FILE_SOURCE: &str = include_str!("file.rs");
 /// Sections whose types belong to another module.
 const QUEUES_SOURCE: &str = include_str!("../../crates/shard/src/queue_policy.rs");
+const QUOTAS_SOURCE: &str = include_str!("../../crates/shard/src/space/quota/settings.rs");
 const LISTENER_SOURCE: &str = include_str!("../../crates/frontend/src/listener/settings.rs");
 const LIMITS_SOURCE: &str = include_str!("../../crates/auth/src/limits.rs");
 const RELOAD_SOURCE: &str = include_str!("../reload.rs");
@@ -87,7 +88,7 @@ fn keys() -> Vec<Key> {
 
 /// The source that defines a type of the configuration file.
 fn source_of(name: &str) -> Option<&'static str> {
-    [FILE_SOURCE, QUEUES_SOURCE, LISTENER_SOURCE]
+    [FILE_SOURCE, QUEUES_SOURCE, QUOTAS_SOURCE, LISTENER_SOURCE]
         .into_iter()
         .find(|source| source.contains(&format!("pub struct {name} {{\n")))
 }
@@ -146,6 +147,8 @@ fn file_with(path: &str, value: Option<&str>) -> String {
         format!("queues: {{classes: [{{name: n, user: u, {pair}}}]}}")
     } else if path.starts_with("queues.per_shard.") {
         format!("queues: {{per_shard: {{{pair}}}}}")
+    } else if path.starts_with("quotas[].") {
+        format!("quotas: [{{name: n, topic_prefixes: [t], {pair}}}]")
     } else if path.starts_with("admin.") {
         format!("admin: {{listen: \"127.0.0.1:1\", {pair}}}")
     } else if let Some((section, _)) = path.split_once('.') {

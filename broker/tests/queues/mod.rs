@@ -4,6 +4,7 @@
 //! - [`long`]: queues of sessions in segments, and their limits. [`settings`]: classes and the limits of a shard.
 //! - [`groups`] and [`administration`]: message queues, in the [`scene`] that they share. [`pages`]: their groups with a [`reader`].
 //! - [`presence`]: its events in both kinds of queues, through a kill and a restore.
+//! - [`quotas`]: both kinds of queues, and retained messages, within the quota of a team.
 //! - [`backup`]: all of it in a backup, and restored. [`backup_s3`]: in S3. [`backup_sent`]: restored by `ctl`. These two run
 //!   [`backup_ctl`] through a [`relay`]. [`backup_faults`] and [`backup_files`] also use the [`s3_model`].
 
@@ -20,6 +21,7 @@ mod long;
 mod members;
 mod pages;
 mod presence;
+mod quotas;
 mod reader;
 mod relay;
 mod s3_model;

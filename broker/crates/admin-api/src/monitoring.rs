@@ -32,6 +32,8 @@ const FINDING_KINDS: &[&str] = &[
     "storage_size_unknown",
     "clients_waiting",
     "emqx_topic",
+    "quota_filling",
+    "quota_full",
 ];
 
 operations! {

@@ -5,6 +5,7 @@ mod faults;
 mod message_queues;
 mod outlook;
 mod process;
+mod quotas;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -38,6 +39,7 @@ pub(super) async fn scrape(State(shared): State<Arc<Shared>>) -> Response {
     let mut registry = Registry::with_prefix("mqtt_broker");
     registry.register_collector(Box::new(Snapshot::of(&shared)));
     registry.register_collector(Box::new(outlook::Metrics::of(&shared)));
+    registry.register_collector(Box::new(quotas::Metrics::of(&shared)));
     registry.register_collector(Box::new(faults::Metrics::of(&shared)));
     let mut out = String::new();
     let encoded = text::encode_registry(&mut out, &registry)

@@ -41,6 +41,7 @@ use mqtt_shard::message_queue::pages::ReaderAnswer;
 use mqtt_shard::message_queue::{Change, PartitionId, PartitionStatus, Query, QueryAnswer, QueueCommand};
 use mqtt_shard::presence::PresenceCommand;
 use mqtt_shard::space::Outlook;
+use mqtt_shard::space::quota::QuotaOutlook;
 use mqtt_shard::{
     Command, Destination, Fanout, Outcome, Page, PublishOnce, SessionList, SharedGroups, StoredSession, Subscribed,
     Subscribers, Subscriptions, Totals,
@@ -195,6 +196,10 @@ impl ShardHost {
                 io.end_of_turn.ask();
             }
             ShardFrame::Usage { shard, report } => leaders.reported(from, shard, *report),
+            ShardFrame::QuotaUsage { shard, usage } => {
+                leaders.shared().stores.quotas.reported(shard, *usage);
+                io.end_of_turn.ask();
+            }
 
             // To an origin.
             ShardFrame::Replies { shard, replies } => {
@@ -573,6 +578,11 @@ impl Shards for ShardHost {
 
     fn outlook(&self) -> Option<Outlook> {
         self.leaders.shared().stores.outlook(self.io.me().node)
+    }
+
+    fn quota_outlooks(&self) -> Vec<QuotaOutlook> {
+        let directory = &self.io.deps.directory;
+        self.leaders.shared().stores.quotas.outlooks(&directory.quotas(), directory.shards())
     }
 
     fn commit_latencies(&self) -> Latencies {

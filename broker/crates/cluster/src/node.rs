@@ -48,6 +48,7 @@ use mqtt_model::identity::{GroupId, NodeId, NodeIncarnation};
 use mqtt_replication::LOOK;
 use mqtt_runtime::clock::Clock;
 use mqtt_shard::bus::{ToCluster, ToWorker};
+use mqtt_shard::space::quota::Quotas;
 use mqtt_shard::{CloseCause, Open, Outcome, Refusal};
 use mqtt_storage::Log;
 use rand::SeedableRng as _;
@@ -74,6 +75,7 @@ const BEAT: Duration = LOOK;
 struct ClusterNode {
     config: ClusterConfig,
     pause_max: pauses::PauseMax,
+    quotas: watch::Receiver<Quotas>,
     /// This object, for the tasks that it spawns.
     me: Weak<ClusterNode>,
     tasks: Tasks,
@@ -105,6 +107,7 @@ impl ClusterNode {
         pause_max: Duration,
         world: &ClusterWorld,
         status: watch::Sender<Status>,
+        quotas: watch::Receiver<Quotas>,
     ) -> Rc<ClusterNode> {
         let hello = Hello {
             protocol: PROTOCOL,
@@ -121,6 +124,7 @@ impl ClusterNode {
             links: Links::new(world.net.clone(), hello, config.peers.clone(), me.clone(), tasks.clone(), rng),
             config,
             pause_max: pauses::PauseMax(pause_max),
+            quotas,
             me: me.clone(),
             tasks,
             log: world.log.clone(),

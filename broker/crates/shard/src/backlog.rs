@@ -203,7 +203,7 @@ impl Backlog {
         totals.subtract_sealed(account, dropped);
         if let Some(run) = self.runs.pop_front_if(|run| run.is_empty()) {
             self.addressed -= usize::from(run.has_addressed());
-            totals.release_run(&run);
+            totals.release_run(account, &run);
         }
         dropped.items as u64
     }
@@ -230,7 +230,7 @@ impl Backlog {
         let mut removed = old.amount();
         if let Some(new) = old.with_only(kept) {
             removed -= new.amount();
-            totals.hold_run(&new);
+            totals.hold_run(account, &new);
             self.runs[index] = new;
         } else {
             self.addressed -= usize::from(old.has_addressed());
@@ -238,7 +238,7 @@ impl Backlog {
         }
         self.amount -= removed;
         totals.subtract_sealed(account, removed);
-        totals.release_run(&old);
+        totals.release_run(account, &old);
         removed.items as u64
     }
 

@@ -266,6 +266,15 @@ pub(crate) const PRESENCE_OUTBOX_BYTES_MAX: usize = SHARD_OUTBOX_BYTES_MAX / 2;
 /// Milliseconds for which an event waits while the outboxes have more than a quarter of that.
 pub(crate) const PRESENCE_WAIT_MS: u64 = 5_000;
 
+/// Entries of `quotas`.
+pub(crate) const QUOTAS_MAX: usize = 256;
+/// Bytes of the name of a quota.
+pub(crate) const QUOTA_NAME_BYTES_MAX: usize = 63;
+/// Prefixes of all quotas together.
+pub(crate) const QUOTA_PREFIXES_MAX: usize = 4096;
+/// Bytes of one of them.
+pub(crate) const QUOTA_PREFIX_BYTES_MAX: usize = 256;
+
 // Limits that depend on each other.
 const _: () = {
     assert!((WILL_WAIT_MS as u128) < ANSWER_WITHIN.as_millis(), "a CONNECT must not time out behind a will");

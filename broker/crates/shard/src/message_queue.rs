@@ -174,6 +174,7 @@ impl Shard {
                     partitions.values_mut().for_each(|partition| partition.discard_finished(totals));
                 }
                 self.message_queues.declare(catalog, shard, shards, effects);
+                self.assign_partitions();
             }
             QueueCommand::Declare { .. } => {}
             QueueCommand::Member(membership, command) => {
@@ -198,6 +199,7 @@ impl Shard {
     /// room than before; only a dead-letter queue that may drop applies its limits to it.
     pub(crate) fn append(&mut self, id: PartitionId, message: EncodedMessage, is_moved: bool) -> Outcome {
         let (free, recoveries, outline) = (self.unprotected_bytes(), self.recoveries(), Outline::of(&message.view()));
+        let (quota, of_quota) = self.quota_overflow(id).unzip();
         let MessageQueues { partitions, totals, candidates, .. } = &mut self.message_queues;
         let Some(partition) = partitions.get_mut(&id) else { return Outcome::Stored(0) };
         let message = Stored::of_encoded(&self.spill_buffer, message, outline, self.now_ms);
@@ -206,9 +208,14 @@ impl Shard {
         let bytes = queued.size();
         let declared = &partition.queue.declaration;
         let must_store = is_moved && (!declared.dead_letters || declared.overflow == Overflow::Refuse);
-        let admission = match self.space.overflow_of(id.queue) {
+        let admission = match of_quota.or(self.space.overflow_of(id.queue)) {
             _ if must_store => Admission::Store,
-            Some(overflow) if !is_moved || overflow != Overflow::Refuse => partition.turn_away(overflow),
+            Some(overflow) if !is_moved || overflow != Overflow::Refuse => {
+                if let Some(number) = quota {
+                    self.space.quotas.count(number, overflow, 1);
+                }
+                partition.turn_away(overflow)
+            }
             _ => partition.make_room(bytes, free, self.version, totals),
         };
         if self.version.has_backlog_gaps() {

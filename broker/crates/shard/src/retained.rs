@@ -19,6 +19,7 @@ use mqtt_model::trie::LevelMap;
 use crate::command::{Outcome, Refusal, Sender};
 use crate::limits;
 use crate::shares::{Full, Shares};
+use crate::space::quota::ledger::RetainedLedgers;
 use crate::state_machine::Shard;
 
 #[derive(Clone, Debug, Default)]
@@ -28,6 +29,7 @@ pub(crate) struct Retained {
     shares: Shares,
     /// The messages that expire, by time: first those of publishers, and then the states of presence.
     expiries: [BTreeSet<(u64, Arc<str>)>; 2],
+    pub quotas: RetainedLedgers,
 }
 
 #[derive(Clone, Debug)]
@@ -77,6 +79,7 @@ impl Retained {
             self.subtract(&replaced.message);
         }
         self.shares.add(message.author.as_ref(), amount(&message));
+        self.quotas.resize(&message.topic, message.size() as isize);
         if let Some(at_ms) = message.expires_at_ms {
             self.expiries_of(&message).insert((at_ms, message.topic.clone()));
         }
@@ -105,6 +108,7 @@ impl Retained {
 
     fn subtract(&mut self, message: &Message) {
         self.shares.subtract(message.author.as_ref(), amount(message));
+        self.quotas.resize(&message.topic, -(message.size() as isize));
         if let Some(at_ms) = message.expires_at_ms {
             self.expiries_of(message).remove(&(at_ms, message.topic.clone()));
         }
@@ -127,6 +131,23 @@ impl Retained {
     /// The usage of the messages of all users.
     pub(crate) fn shares(&self) -> &Shares {
         &self.shares
+    }
+
+    /// Whether a message would take more than the one that it replaces.
+    pub(crate) fn grows_by(&self, message: &Message) -> bool {
+        let present = self.messages.get(&message.topic).map_or(0, |kept| kept.message.size());
+        !message.payload.is_empty() && message.size() > present
+    }
+
+    /// Counts as many messages after a topic for their quotas as fit into a step, and returns the last topic; `None` if none was left.
+    pub(crate) fn count_some(&mut self, after: Option<&str>) -> Option<Arc<str>> {
+        let count = if self.quotas.is_empty() { 0 } else { limits::APPLY_WORK_MAX / 2 };
+        let mut last = None;
+        for RetainedEntry { message, .. } in self.messages.after(after).take(count) {
+            self.quotas.resize(&message.topic, message.size() as isize);
+            last = Some(&message.topic);
+        }
+        last.cloned()
     }
 
     /// Removes a message that has expired. False if there is none.
@@ -194,7 +215,11 @@ impl Shard {
     fn retain_at(&mut self, message: Message, epoch: u64, stored_ms: u64) -> Outcome {
         // The broker's own messages replace each other.
         self.space.publishes += u64::from(!message.topic.starts_with("$SYS/"));
-        match self.retained.put(message, epoch, stored_ms, self.queue_policy.per_shard.retained()) {
+        let stored = match self.exceeds_quota(&message) {
+            true => Err(Full::Everything),
+            false => self.retained.put(message, epoch, stored_ms, self.queue_policy.per_shard.retained()),
+        };
+        match stored {
             Ok(()) => Outcome::Stored(0),
             Err(why) => {
                 let count = match why {

@@ -274,7 +274,7 @@ impl Session {
     }
 
     pub(crate) fn account(&self) -> Account<'_> {
-        Account { owner: self.owner.as_ref(), class: self.class }
+        Account::new(&self.client_id, self.owner.as_ref(), self.class)
     }
 
     /// Sets the will and returns the previous one.

@@ -3,6 +3,7 @@
 //! Deliberately absent: the rule itself, which needs all shards of a store.
 
 pub(crate) mod orders;
+pub mod quota;
 mod usage;
 
 use std::collections::BTreeMap;
@@ -11,11 +12,13 @@ use mqtt_model::identity::ClientId;
 use serde::{Deserialize, Serialize};
 
 pub use self::orders::SpaceCommand;
+use self::quota::QuotaState;
 pub use self::usage::{Histogram, LargeQueue, Outlook, PartitionUsage, QueueName, SessionSizes, Usage};
 use crate::command::Effect;
 use crate::limits;
 use crate::message_queue::QueueId;
 use crate::queue_policy::{Overflow, QueuePolicy};
+use crate::session::Session;
 use crate::state_machine::Shard;
 
 /// What the stores of a shard's replicas allow its queues.
@@ -43,6 +46,7 @@ pub(crate) struct Space {
     applies: bool,
     /// See [`Usage::publishes`]. It is in no snapshot.
     pub publishes: u64,
+    pub quotas: QuotaState,
 }
 
 /// Why a session does not get a message.
@@ -50,7 +54,7 @@ pub(crate) struct Space {
 pub(crate) enum NoRoom {
     /// Its queue meets this policy.
     Overflow(Overflow),
-    /// Others have filled the store. The publisher must be refused, whoever else gets the message.
+    /// Others have filled the store or the quota. The publisher must be refused, whoever else gets the message.
     BelowShare,
 }
 
@@ -60,6 +64,17 @@ impl Limits {
         // Beside thousands of small queues, the equal share is far below the queues that shrink.
         let of_share = self.share_bytes.map(|share| share.max(self.store_bytes / 64));
         of_share.map_or(limits::UNLIMITED, |bytes| bytes.min(self.bytes_max(overflow)))
+    }
+
+    /// Whether a session whose queue has this policy gets a new message.
+    fn admit(&self, session: &Session, overflow: Overflow) -> Result<(), NoRoom> {
+        let bytes = session.durable.queue.bytes();
+        let keeps_up = session.holder.is_some() && bytes < limits::QUEUE_SHARE_BYTES_MIN;
+        if keeps_up || bytes as u64 <= self.bytes_max(overflow) {
+            return Ok(());
+        }
+        let is_below_share = overflow == Overflow::DropOldest || Some(bytes as u64) < self.share_bytes;
+        Err(if is_below_share { NoRoom::BelowShare } else { NoRoom::Overflow(overflow) })
     }
 
     fn bytes_max(&self, overflow: Overflow) -> u64 {
@@ -104,28 +119,32 @@ impl Shard {
 
     /// Whether [`NoRoom::BelowShare`] is possible.
     pub(crate) fn may_refuse_below_share(&self) -> bool {
-        self.space.limits().is_some_and(|limits| {
-            limits.droppable_bytes_max.is_some()
-                || (self.queued.has_protected() && Some(limits.protected_bytes_max) < limits.share_bytes)
-        })
+        !self.space.quotas.is_empty()
+            || self.space.limits().is_some_and(|limits| {
+                limits.droppable_bytes_max.is_some()
+                    || (self.queued.has_protected() && Some(limits.protected_bytes_max) < limits.share_bytes)
+            })
     }
 
-    /// Checks that the store has room for a new message in the queue of a session, and counts the message if not.
+    /// Checks that its quota and the store have room for a new message in the queue of a session, and counts the message if not.
     pub(crate) fn check_space(&mut self, client_id: &str, effects: &mut Vec<Effect>) -> Result<(), NoRoom> {
+        self.check_quota(client_id, effects)?;
         let is_limiting = |limits: &&Limits| limits.droppable_bytes_max.is_some() || self.queued.has_protected();
         let Some(of_store) = self.space.limits().filter(is_limiting) else { return Ok(()) };
-        let Some(session) = self.sessions.get_mut(client_id) else { return Ok(()) };
-        let (overflow, bytes) = (self.queue_policy.limits(session.class).overflow, session.durable.queue.bytes());
-        let keeps_up = session.holder.is_some() && bytes < limits::QUEUE_SHARE_BYTES_MIN;
-        if keeps_up || bytes as u64 <= of_store.bytes_max(overflow) {
-            return Ok(());
+        let Some(session) = self.sessions.get(client_id) else { return Ok(()) };
+        let admitted = of_store.admit(session, self.queue_policy.limits(session.class).overflow);
+        admitted.or_else(|no_room| self.turn_away(client_id, no_room, effects))
+    }
+
+    /// Counts a message that a session does not get, and returns the reason.
+    fn turn_away(&mut self, client_id: &str, no_room: NoRoom, effects: &mut Vec<Effect>) -> Result<(), NoRoom> {
+        if let Some(session) = self.sessions.get_mut(client_id) {
+            self.dropped_queue_full += 1;
+            effects.push(Effect::Overflowed(ClientId::clone(&session.client_id)));
+            if no_room != NoRoom::BelowShare {
+                session.durable.dropped += 1;
+            }
         }
-        self.dropped_queue_full += 1;
-        effects.push(Effect::Overflowed(ClientId::clone(&session.client_id)));
-        if overflow == Overflow::DropOldest || Some(bytes as u64) < of_store.share_bytes {
-            return Err(NoRoom::BelowShare);
-        }
-        session.durable.dropped += 1;
-        Err(NoRoom::Overflow(overflow))
+        Err(no_room)
     }
 }

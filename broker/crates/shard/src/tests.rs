@@ -12,6 +12,7 @@ mod model;
 mod overflow;
 mod presence;
 mod queue_policy;
+mod quotas;
 mod removal;
 mod replicas;
 mod retained;

@@ -9,6 +9,7 @@ use mqtt_admin_api::monitoring;
 use mqtt_admin_api::node::{Fault, Outlook};
 use mqtt_cluster::control::status::{Stage, Status};
 use mqtt_frontend::client_log::EmqxPrefix;
+use mqtt_shard::space::quota::QuotaOutlook;
 use mqtt_storage::{Fill, Health};
 use serde::{Deserialize, Serialize};
 
@@ -97,6 +98,7 @@ pub(super) struct ClusterFacts {
     pub survives: usize,
     /// Why none may.
     pub failover_reason: String,
+    pub quotas: Vec<QuotaOutlook>,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -198,6 +200,7 @@ impl ClusterFacts {
             under_replicated: status.under_replicated,
             survives: status.survives.nodes,
             failover_reason: status.not_failover_ready.clone(),
+            quotas: status.quotas.clone(),
         }
     }
 }

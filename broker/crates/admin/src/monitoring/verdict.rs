@@ -1,6 +1,7 @@
 //! Whether the cluster is healthy, as a pure function of the facts. Each finding says what is wrong and what to do next.
 
 mod of_node;
+mod of_quota;
 mod of_store;
 
 use std::collections::BTreeSet;
@@ -23,6 +24,7 @@ pub(super) fn judge(facts: &Facts) -> Health {
     };
     findings.extend(facts.nodes.iter().flat_map(|(name, node)| of_node::findings(name, node)));
     of_store::escalate(&mut findings, nodes.len());
+    findings.extend(cluster.iter().flat_map(|cluster| &cluster.quotas).filter_map(of_quota::finding));
     findings.extend(growing_backlog(facts, &totals));
     findings.extend(waiting_clients(facts));
     // Several nodes may name the same queue or client id.

@@ -9,6 +9,7 @@ use mqtt_runtime::latency::Latencies;
 use mqtt_runtime::progress::size;
 use mqtt_shard::Totals;
 use mqtt_shard::space::Outlook;
+use mqtt_shard::space::quota::QuotaOutlook;
 use mqtt_storage::{Fill, Health};
 use serde::{Deserialize, Serialize};
 
@@ -192,6 +193,9 @@ pub struct Status {
     /// How far the queues of that store are from their limit; `None` where the rule for space does not apply.
     #[doc(hidden)]
     pub outlook: Option<Outlook>,
+    /// The usage of the quotas in the whole cluster.
+    #[doc(hidden)]
+    pub quotas: Vec<QuotaOutlook>,
     /// What fills that store most.
     #[doc(hidden)]
     pub fill_cause: FillCause,

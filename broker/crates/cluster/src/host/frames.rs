@@ -8,6 +8,7 @@ use mqtt_model::identity::{ClientId, ConnectionId, Incarnation, NodeId, ShardId}
 use mqtt_model::message::{Message, Subscription};
 use mqtt_shard::message_queue::pages::{PageAnswer, PageQuery};
 use mqtt_shard::message_queue::{PartitionId, Query, QueryAnswer};
+use mqtt_shard::space::quota::QuotaUsage;
 use mqtt_shard::{Command, Delivery, Evicted, Outcome, RetainedPosition, StoredSession};
 use serde::{Deserialize, Serialize};
 
@@ -100,6 +101,8 @@ pub(super) enum ShardFrame {
     AskNextPage { shard: ShardId, connection: ConnectionId, query: PageQuery },
     /// Answers `AskNextPage` of the reader with this number.
     NextPage { connection: ConnectionId, number: u64, answer: PageAnswer },
+    /// From a leader to all nodes, when it has changed and at intervals. From link protocol 7 on.
+    QuotaUsage { shard: ShardId, usage: Box<QuotaUsage> },
 }
 
 /// A part of what a session has, as [`Outcome::Opened`] tells it.

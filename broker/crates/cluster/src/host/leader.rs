@@ -375,6 +375,7 @@ impl Leader {
             LeaderRequest::Will(will) => self.will_fired(&will),
             LeaderRequest::Redistribution { term } if term == self.term => self.redistributed(outcome),
             LeaderRequest::Space { is_order } => self.space_command_answered(is_order),
+            LeaderRequest::Quota(name) => self.quota_commands_answered(name),
             LeaderRequest::Presence { term } if term == self.term => self.presence_answered(outcome),
             LeaderRequest::Redistribution { .. } | LeaderRequest::Presence { .. } | LeaderRequest::Expiry => {}
         }

@@ -163,6 +163,10 @@ impl Leaders {
         if self.shared().stores.plan() {
             self.each(Leader::follow_plans);
         }
+        let quotas = self.shared().stores.quotas.plan();
+        if !quotas.is_empty() {
+            self.each(|leader| leader.follow_quota_plans(&quotas));
+        }
         let mut is_delaying = false;
         self.each(|leader| is_delaying |= leader.end_turn());
         if is_delaying && !std::mem::replace(&mut self.shared().has_delay_timer, true) {

@@ -22,6 +22,7 @@ use mqtt_runtime::spans::Spans;
 use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, RestoreBatch, Restored, ShardPosition};
 use mqtt_shard::bus::{ToCluster, ToWorker};
 use mqtt_shard::message_queue::{Catalog, Change, PartitionId, PartitionStatus, Query, QueryAnswer};
+use mqtt_shard::space::quota::{QuotaOutlook, Quotas};
 use mqtt_shard::{
     Outcome, Page, QueuePolicy, SessionList, SharedGroups, StoredSession, Subscribed, Subscriptions, Totals,
 };
@@ -67,6 +68,9 @@ pub(crate) trait Directory {
 
     /// The limits of the session queues; `None` while this node may know only earlier ones.
     fn queues(&self) -> Option<QueuePolicy>;
+
+    /// The quotas in this node's configuration.
+    fn quotas(&self) -> Quotas;
 
     /// The declared message queues, if this node knows a later revision than this.
     fn catalog_after(&self, revision: u64) -> Option<Catalog>;
@@ -227,6 +231,10 @@ pub(crate) trait Shards {
 
     /// How far this node's store is from dropping or refusing messages; `None` without the space rule.
     fn outlook(&self) -> Option<mqtt_shard::space::Outlook>;
+
+    /// The usage of the quotas in this node's configuration, as far as it is known.
+    fn quota_outlooks(&self) -> Vec<QuotaOutlook>;
+
     /// Whether a node has announced that its store is full. None does before cluster version 5.
     fn is_store_full(&self, node: NodeId) -> bool;
 

@@ -1,6 +1,7 @@
 //! What this node knows of the stores of the cluster, and the plan for each. `docs/internals/space.md` has the design; `rule` makes a
 //! plan, and the leaders carry it out.
 
+pub(super) mod quotas;
 mod rule;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,6 +13,7 @@ use mqtt_shard::space::{Limits, Outlook, SessionSizes, Usage};
 use mqtt_storage::{Fill, QueueRoom};
 use serde::{Deserialize, Serialize};
 
+use self::quotas::QuotaPlans;
 use self::rule::Plan;
 use crate::host::frames::ShardFrame;
 use crate::host::io::Io;
@@ -74,6 +76,8 @@ pub(super) struct Stores {
     /// Ticks for which publishers have outrun the plans.
     outrun_ticks: u32,
     ticks_until_idle: u32,
+    /// Quotas follow the same rule, whatever the stores.
+    pub quotas: QuotaPlans,
 }
 
 struct Store {
@@ -128,6 +132,8 @@ impl Stores {
         self.outrun_ticks = if self.is_outrun(io) { self.outrun_ticks.saturating_add(1) } else { 0 };
         self.has_news |= self.ticks_until_idle == 1;
         self.ticks_until_idle = self.ticks_until_idle.saturating_sub(1);
+        self.quotas.tick();
+        self.quotas.check_version(&*io.deps.directory);
     }
 
     pub(super) fn announced(&mut self, node: NodeId, capacity: Capacity) {

@@ -12,6 +12,7 @@ use mqtt_replication::{Transport, TransportError, Urgency};
 use mqtt_shard::QueuePolicy;
 use mqtt_shard::bus::ToWorker;
 use mqtt_shard::message_queue::{Catalog, LeaseAddress};
+use mqtt_shard::space::quota::Quotas;
 
 use crate::host::ports::{Directory, LocalFuture, Mesh, NotLinked, Workers};
 use crate::links::dialer::CallError;
@@ -52,6 +53,10 @@ impl Directory for ClusterNode {
 
     fn queues(&self) -> Option<QueuePolicy> {
         self.control.borrow().view().current().map(|control| control.queues.clone())
+    }
+
+    fn quotas(&self) -> Quotas {
+        self.quotas.borrow().clone()
     }
 
     fn catalog_after(&self, revision: u64) -> Option<Catalog> {

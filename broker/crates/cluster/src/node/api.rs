@@ -19,6 +19,7 @@ use mqtt_shard::message_queue::{
     Catalog, CatalogError, Change, Declaration, DeclaredQueue, PartitionId, PartitionStatus, Query, QueryAnswer,
     QueueId,
 };
+use mqtt_shard::space::quota::Quotas;
 use mqtt_shard::{Outcome, Page, QueuePolicy, SessionList, SharedGroups, StoredSession, Subscribed, Subscriptions};
 use mqtt_storage::Log;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -393,7 +394,8 @@ pub fn channels() -> (ClusterChannels, ClusterHandle) {
     let (status, seen) = watch::channel(Status { not_ready: "starts".into(), ..Status::default() });
     let (requests, asked) = mpsc::channel(REQUESTS_MAX);
     let heartbeat = Arc::new(AtomicU64::new(0));
-    let channels = ClusterChannels { status, requests: asked, heartbeat: heartbeat.clone() };
+    let (_, quotas) = watch::channel(Quotas::default());
+    let channels = ClusterChannels { status, requests: asked, heartbeat: heartbeat.clone(), quotas };
     (channels, ClusterHandle { status: seen, requests, heartbeat })
 }
 
@@ -405,9 +407,18 @@ pub struct ClusterChannels {
     status: watch::Sender<Status>,
     requests: mpsc::Receiver<ClusterRequest>,
     heartbeat: Arc<AtomicU64>,
+    quotas: watch::Receiver<Quotas>,
 }
 
 impl ClusterChannels {
+    /// Gives the node its quotas. The result replaces them.
+    #[doc(hidden)]
+    pub fn follow_quotas(&mut self, quotas: Quotas) -> watch::Sender<Quotas> {
+        let sender = watch::Sender::new(quotas);
+        self.quotas = sender.subscribe();
+        sender
+    }
+
     /// What the node does before [`run`], for administrators.
     pub fn tell_start(&self, what: &str) {
         self.status.send_modify(|status| status.not_ready = format!("starts, and {what}"));
@@ -446,7 +457,7 @@ pub async fn run_with_pause_max(
     mut channels: ClusterChannels,
 ) -> anyhow::Result<()> {
     mqtt_replication::seed(config.seed);
-    let this = ClusterNode::new(config, pause_max, &world, channels.status);
+    let this = ClusterNode::new(config, pause_max, &world, channels.status, channels.quotas);
     let _end = this.tasks.end_on_drop();
     this.start(Box::new(ShardHost::build)).await?;
     let (mut from_workers, mut handled) = (world.from_workers, 0);

@@ -72,6 +72,7 @@ impl ClusterNode {
         status.storage = storage;
         status.fill = self.log.fill().unwrap_or_default();
         status.outlook = self.host().outlook();
+        status.quotas = self.host().quota_outlooks();
         (status.fill.percent, status.fill_cause) =
             fill_level(status.fill, occupant(&self.log), status.outlook.as_ref());
         status.not_ready = self.why_not_ready(&status);

@@ -14,7 +14,7 @@ use super::extents::covering;
 use super::run::{Contents, Details, Expiry, Run, Slot};
 use super::segments::SegmentIo;
 use crate::limits;
-use crate::queue::{QueueTotals, Queued};
+use crate::queue::{Account, QueueTotals, Queued};
 
 /// Tails that are compared for one segment.
 const COMPARED_TAILS_MAX: usize = 4096;
@@ -129,10 +129,10 @@ impl Sealing {
     }
 
     /// Turns the tail of a backlog into runs, as far as the segment has room.
-    pub(crate) fn add(&mut self, backlog: &mut Backlog, totals: &mut QueueTotals) {
-        while let Some(run) = self.next_run(backlog, totals) {
+    pub(crate) fn add(&mut self, backlog: &mut Backlog, totals: &mut QueueTotals, account: Account<'_>) {
+        while let Some(run) = self.next_run(backlog, totals, account) {
             backlog.addressed += usize::from(run.has_addressed());
-            totals.hold_run(&run);
+            totals.hold_run(account, &run);
             backlog.runs.push_back(run);
         }
         backlog.tail.shrink_to_fit();
@@ -146,7 +146,13 @@ impl Sealing {
     }
 
     /// Seals a tail up to the last message that the segment has already, if that spares a later segment a large copy.
-    pub(crate) fn join(&mut self, backlog: &mut Backlog, totals: &mut QueueTotals, allowance: &mut Amount) {
+    pub(crate) fn join(
+        &mut self,
+        backlog: &mut Backlog,
+        totals: &mut QueueTotals,
+        account: Account<'_>,
+        allowance: &mut Amount,
+    ) {
         allowance.items = allowance.items.saturating_sub(backlog.tail.len() + TAIL_ITEMS);
         let tail = backlog.tail.iter().map(|(queued, _)| queued);
         let Some(last) = tail.clone().rposition(|queued| self.places.contains_key(&address(queued))) else { return };
@@ -164,13 +170,13 @@ impl Sealing {
         if spared_bytes >= limits::RUN_BYTES_MIN && is_dense && new_bytes <= allowance.bytes {
             allowance.bytes -= new_bytes;
             self.room = Amount { items: self.items + last + 1, bytes: usize::MAX };
-            self.add(backlog, totals);
+            self.add(backlog, totals, account);
         }
     }
 
-    /// Seals the tail of a backlog, whose next message then gets a later offset. False if the segment has no room for the whole tail.
+    /// Seals the tail of a partition, whose next message then gets a later offset. False if the segment has no room for the whole tail.
     pub(crate) fn leave_gap(&mut self, backlog: &mut Backlog, next: u64, totals: &mut QueueTotals) -> bool {
-        self.add(backlog, totals);
+        self.add(backlog, totals, Account::NOBODY);
         // Later messages may get the addresses of the sealed ones.
         self.places.clear();
         if backlog.tail.is_empty() {
@@ -179,7 +185,7 @@ impl Sealing {
         backlog.tail.is_empty()
     }
 
-    fn next_run(&mut self, backlog: &mut Backlog, totals: &mut QueueTotals) -> Option<Run> {
+    fn next_run(&mut self, backlog: &mut Backlog, totals: &mut QueueTotals, account: Account<'_>) -> Option<Run> {
         let first_at_ms = backlog.tail.front()?.1;
         let mut run = Run {
             segment: self.number,
@@ -223,7 +229,7 @@ impl Sealing {
             backlog.tail_first += 1;
             backlog.tail_bytes -= queued.size();
             backlog.addressed -= usize::from(queued.message.is_for_one());
-            totals.leave_memory(&queued);
+            totals.leave_memory(account, &queued);
         }
         let start = self.content.len() as u32;
         for slot in &slots {

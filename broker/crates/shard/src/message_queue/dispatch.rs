@@ -15,6 +15,7 @@ use crate::backlog::sealing::Sealing;
 use crate::command::{Destination, Effect};
 use crate::limits;
 use crate::outbox::{OnBehalfOf, OutboxEntry};
+use crate::queue::Account;
 use crate::queue::stored::Stored;
 use crate::state_machine::Shard;
 
@@ -123,7 +124,7 @@ impl Shard {
             let Some(partition) = partitions.get_mut(&id) else { continue };
             let was_read = partition.log.tail().next().is_some_and(|(first, _)| first < partition.read_to());
             were_read.extend((was_read && self.version.has_backlog_gaps()).then_some(id));
-            sealing.add(&mut partition.log, totals);
+            sealing.add(&mut partition.log, totals, Account::NOBODY);
         }
         self.work += sealing.finish(&mut self.segment_io, totals);
         // Behind an unfinished message, finished ones are sealed too. They stop counting at once.

@@ -59,7 +59,8 @@ impl Shard {
                 (limits.free(&self.queued, others, shard_max) + queue.bytes()) / 3
             }
         };
-        let bytes_max = limits.bytes_max.min(room as u64);
+        let of_quota = self.safe_quota_bytes(client_id, limits.overflow).unwrap_or(UNLIMITED);
+        let bytes_max = limits.bytes_max.min(room as u64).min(of_quota);
         let (messages, bytes) = (queue.len() as u64, queue.bytes() as u64);
         let is_large = bytes > bytes_max / 2;
         (is_large || messages > messages_max / 2).then(|| LongQueue {

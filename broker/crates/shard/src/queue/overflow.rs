@@ -74,7 +74,7 @@ pub(crate) fn remove_expired(session: &mut Session, totals: &mut QueueTotals, no
         totals.subtract(session.account(), queued);
     }
     let (account, queue) =
-        (Account { owner: session.owner.as_ref(), class: session.class }, &mut *session.durable.queue);
+        (Account::new(&session.client_id, session.owner.as_ref(), session.class), &mut *session.durable.queue);
     let is_swept = queue.swept_ms() != swept_ms;
     let Some(backlog) = queue.backlog.if_any().filter(|_| is_swept) else { return expired.len() as u64 };
     *work += backlog.work();
@@ -84,7 +84,8 @@ pub(crate) fn remove_expired(session: &mut Session, totals: &mut QueueTotals, no
 /// Drops the oldest message of a queue from number `from` on that is not in the middle of an exchange; if that is in a run, up to `count`
 /// of the run. Returns their number.
 pub(crate) fn drop_oldest(session: &mut Session, totals: &mut QueueTotals, from: u64, count: u64) -> u64 {
-    let (account, sent_to) = (Account { owner: session.owner.as_ref(), class: session.class }, session.durable.sent_to);
+    let (account, sent_to) =
+        (Account::new(&session.client_id, session.owner.as_ref(), session.class), session.durable.sent_to);
     let queue = &mut *session.durable.queue;
     match queue.take_oldest(from, sent_to) {
         Some(oldest) => {
@@ -114,13 +115,20 @@ impl Shard {
 
     /// Sets the policy. The next command waits until every session has its new class.
     pub(crate) fn set_queue_policy(&mut self, policy: QueuePolicy) {
-        if policy.classes != self.queue_policy.classes || policy.protected() != self.queue_policy.protected() {
-            self.queued.reset_protected(policy.protected());
-            self.defer(Rest::Classify(SessionPlace::default()));
-        }
+        let is_regrouped =
+            policy.classes != self.queue_policy.classes || policy.protected() != self.queue_policy.protected();
         self.space.follow(&policy);
         self.queue_policy = policy;
         self.next_relief_ms = 0;
+        if is_regrouped {
+            self.begin_classifying();
+        }
+    }
+
+    /// Has all sessions find their classes, and their queues counted again, before the next command.
+    pub(crate) fn begin_classifying(&mut self) {
+        self.queued.reset_protected(self.queue_policy.protected());
+        self.defer(Rest::Classify(SessionPlace::default()));
     }
 
     /// Finds the classes of some sessions and counts their queues. The order differs between replicas; the result does not.
@@ -128,7 +136,7 @@ impl Shard {
         self.work += SessionPlace::WORK;
         let next = self.sessions.change_some(place, SessionPlace::STEP, |session| {
             session.classify(&self.queue_policy);
-            self.queued.add_protected(session.account(), session.durable.queue.amount());
+            self.work += self.queued.count_again(session.account(), &session.durable.queue);
             self.work += self.queue_policy.classes.len();
         });
         if let Some(next) = next {

@@ -113,7 +113,7 @@ impl Shard {
             self.backlogs.refills.remove(&client_id);
             return;
         };
-        let account = Account { owner: session.owner.as_ref(), class: session.class };
+        let account = Account::new(&session.client_id, session.owner.as_ref(), session.class);
         let queue = &mut *session.durable.queue;
         if queue.backlog.oldest_run().is_some_and(|run| run.expires_at_ms <= self.now_ms) {
             self.dropped_queue_expired += queue.backlog.drop_some(u64::MAX, &mut self.queued, account);
@@ -151,6 +151,7 @@ impl Shard {
         self.work += backlog.work();
         if backlog.has_addressed() {
             self.queued.subtract_protected(account, backlog.amount());
+            self.queued.quotas.enter(account, |ledger| ledger.release_backlog(&backlog));
             self.backlogs.orphans.push_back(backlog);
         } else {
             backlog.drop_below(backlog.end(), &mut self.queued, account);
@@ -215,7 +216,8 @@ impl Shard {
         for client_id in self.sessions_to_seal() {
             if let Some(session) = self.sessions.get_mut(&client_id) {
                 is_protected = protected.contains(session.class);
-                sealing.add(&mut session.durable.queue.backlog, &mut self.queued);
+                let account = Account::new(&session.client_id, session.owner.as_ref(), session.class);
+                sealing.add(&mut session.durable.queue.backlog, &mut self.queued, account);
                 self.work += 1;
             }
         }
@@ -235,7 +237,8 @@ impl Shard {
                 && session.durable.queue.backlog.tail_bytes() > 0
                 && protected.contains(session.class) == is_protected
             {
-                sealing.join(&mut session.durable.queue.backlog, &mut self.queued, &mut allowance);
+                let account = Account::new(&session.client_id, session.owner.as_ref(), session.class);
+                sealing.join(&mut session.durable.queue.backlog, &mut self.queued, account, &mut allowance);
             }
         }
     }

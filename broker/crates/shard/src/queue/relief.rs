@@ -87,6 +87,8 @@ pub(crate) enum Goal {
     Relief,
     /// The queues of its sessions have no more live bytes than these.
     LiveBytes(u64),
+    /// The same for the sessions of the quota with this number.
+    QuotaBytes(usize, u64),
 }
 
 impl Shrink {
@@ -180,7 +182,7 @@ impl Shard {
                 Loses::Waiting => {
                     let dropped = match shrink.goal {
                         Goal::Relief => Some(drop_oldest(session, &mut self.queued, unsent, u64::MAX)),
-                        Goal::LiveBytes(_) => {
+                        Goal::LiveBytes(_) | Goal::QuotaBytes(..) => {
                             drop_towards(session, shrink.keeps, &mut self.queued, &mut self.segment_io)
                         }
                     };
@@ -239,6 +241,7 @@ impl Shard {
         match goal {
             Goal::Relief => self.is_relieved(),
             Goal::LiveBytes(bytes) => self.session_live_bytes() <= bytes,
+            Goal::QuotaBytes(number, bytes) => self.queued.quotas.live_bytes(number) <= bytes,
         }
     }
 
@@ -253,7 +256,7 @@ impl Shard {
 /// much of that is split; `None` if the replica has to supply it first.
 fn drop_towards(session: &mut Session, keeps: usize, totals: &mut QueueTotals, io: &mut SegmentIo) -> Option<u64> {
     let (unsent, sent_to) = (droppable_from(session), session.durable.sent_to);
-    let account = Account { owner: session.owner.as_ref(), class: session.class };
+    let account = Account::new(&session.client_id, session.owner.as_ref(), session.class);
     let queue = &mut *session.durable.queue;
     if let Some(oldest) = queue.take_oldest(unsent, sent_to) {
         totals.subtract(account, &oldest);

@@ -177,7 +177,7 @@ impl Shard {
     fn remove_from_backlog(&mut self, removing: &mut Removing) -> bool {
         let session = self.sessions.get_mut(&removing.client_id);
         let Some(session) = session.filter(|session| !session.durable.queue.backlog.is_empty()) else { return false };
-        let account = Account { owner: session.owner.as_ref(), class: session.class };
+        let account = Account::new(&session.client_id, session.owner.as_ref(), session.class);
         let backlog = &mut *session.durable.queue.backlog;
         if let Removal::First(Some(id)) = removing.removal {
             let part = backlog.part_from(Start::Offset(backlog.first()));

@@ -33,10 +33,11 @@ pub(crate) struct RunSweep {
 }
 
 impl Shard {
-    /// When the next sweep is due; never while the shard has plenty of room.
+    /// When the next sweep is due; never while the shard and its quotas have plenty of room.
     pub(crate) fn sweep_due_ms(&self) -> Option<u64> {
-        let is_store_filling = self.space.limits().is_some_and(|limits| limits.is_filling);
-        self.next_sweep_ms.filter(|_| is_store_filling || self.stored_bytes() > self.room().bytes_max / 4)
+        let is_filling =
+            self.space.limits().is_some_and(|limits| limits.is_filling) || self.space.quotas.is_any_filling();
+        self.next_sweep_ms.filter(|_| is_filling || self.stored_bytes() > self.room().bytes_max / 4)
     }
 
     /// A queue has got a message that expires then; `u64::MAX` for never.
@@ -90,7 +91,7 @@ impl Shard {
         let Some(session) = sweep.sessions.first().and_then(|client_id| self.sessions.get_mut(client_id)) else {
             return;
         };
-        let account = Account { owner: session.owner.as_ref(), class: session.class };
+        let account = Account::new(&session.client_id, session.owner.as_ref(), session.class);
         let backlog = &mut *session.durable.queue.backlog;
         self.work += backlog.work();
         let Some((index, run)) = backlog.runs().iter().enumerate().find(|(_, run)| run.sweep_due_ms() <= self.now_ms)

@@ -3,17 +3,19 @@
 use std::rc::Rc;
 
 use mqtt_model::flow::Amount;
+use mqtt_model::identity::ClientId;
 use mqtt_model::queue_segment::Segment;
 
 use crate::backlog::run::{Run, SLOT_BYTES_MIN};
 use crate::backlog::segments::{Moves, SegmentTable};
 use crate::command::Owner;
 use crate::limits;
-use crate::queue::Queued;
 use crate::queue::interned::Interned;
 use crate::queue::stored::Stored;
+use crate::queue::{Queue, Queued};
 use crate::queue_policy::{ClassNumber, ClassSet};
 use crate::shares::Shares;
+use crate::space::quota::ledger::SessionLedgers;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct QueueTotals {
@@ -31,18 +33,24 @@ pub(crate) struct QueueTotals {
     /// The size that the messages in memory would have in a segment.
     unsealed_bytes: usize,
     interned: Interned,
+    pub quotas: SessionLedgers,
 }
 
-/// The user and the class for which a queue counts.
+/// The session, the user and the class for which a queue counts.
 #[derive(Clone, Copy)]
 pub(crate) struct Account<'s> {
+    pub client_id: Option<&'s ClientId>,
     pub owner: Option<&'s Owner>,
     pub class: ClassNumber,
 }
 
-impl Account<'_> {
+impl<'s> Account<'s> {
     /// For messages that belong to no session.
-    pub(crate) const NOBODY: Account<'static> = Account { owner: None, class: ClassNumber::NOBODY };
+    pub(crate) const NOBODY: Account<'static> = Account { client_id: None, owner: None, class: ClassNumber::NOBODY };
+
+    pub(crate) fn new(client_id: &'s ClientId, owner: Option<&'s Owner>, class: ClassNumber) -> Account<'s> {
+        Account { client_id: Some(client_id), owner, class }
+    }
 }
 
 impl QueueTotals {
@@ -98,11 +106,24 @@ impl QueueTotals {
         account.owner.and_then(Owner::user).map_or(0, |user| self.shares.of(Some(user)).bytes)
     }
 
-    /// Sets the protected classes. Every queue must be counted again by [`QueueTotals::add_protected`].
+    /// Sets the protected classes. Every queue must be counted again by [`QueueTotals::count_again`].
     pub(crate) fn reset_protected(&mut self, classes: ClassSet) {
         self.protected_classes = classes;
         self.protected = Amount::default();
         self.shares = Shares::default();
+        self.quotas.clear();
+    }
+
+    /// Counts a queue after [`QueueTotals::reset_protected`], and returns the work.
+    pub(crate) fn count_again(&mut self, account: Account<'_>, queue: &Queue) -> usize {
+        let mut work = 0;
+        self.add_protected(account, queue.amount());
+        self.quotas.enter(account, |ledger| {
+            queue.items().iter().flatten().for_each(|queued| ledger.hold(queued));
+            ledger.hold_backlog(&queue.backlog);
+            work = queue.items().len() + queue.backlog.work();
+        });
+        work
     }
 
     /// Whether any queue that is not protected has a message.
@@ -124,9 +145,11 @@ impl QueueTotals {
         account.owner.and_then(Owner::user).is_none_or(|user| self.shares.of(Some(user)).bytes + bytes <= free)
     }
 
-    /// Counts messages of a queue, if it is protected.
+    /// Counts messages for the size of their queue, if it is protected or belongs to a quota.
     pub(crate) fn add_protected(&mut self, account: Account<'_>, amount: Amount) {
-        if self.protected_classes.contains(account.class) {
+        let is_protected = self.protected_classes.contains(account.class);
+        self.quotas.enter(account, |ledger| ledger.resize(account, is_protected, amount.bytes as isize));
+        if is_protected {
             self.protected += amount;
             if let Some(user) = account.owner.and_then(Owner::user) {
                 self.shares.add(Some(user), amount);
@@ -136,7 +159,9 @@ impl QueueTotals {
 
     /// Counts them no longer.
     pub(crate) fn subtract_protected(&mut self, account: Account<'_>, amount: Amount) {
-        if self.protected_classes.contains(account.class) {
+        let is_protected = self.protected_classes.contains(account.class);
+        self.quotas.enter(account, |ledger| ledger.resize(account, is_protected, -(amount.bytes as isize)));
+        if is_protected {
             self.protected -= amount;
             if let Some(user) = account.owner.and_then(Owner::user) {
                 self.shares.subtract(Some(user), amount);
@@ -147,6 +172,7 @@ impl QueueTotals {
     /// A message has come into a queue.
     pub(crate) fn add(&mut self, account: Account<'_>, queued: &Queued) {
         self.add_protected(account, queued.amount());
+        self.quotas.enter(account, |ledger| ledger.hold(queued));
         self.items += 1;
         self.bytes += queued.size();
         self.distinct_bytes += queued.entry_size();
@@ -162,7 +188,7 @@ impl QueueTotals {
         self.subtract_protected(account, queued.amount());
         self.items -= 1;
         self.bytes -= queued.size();
-        self.leave_memory(queued);
+        self.leave_memory(account, queued);
     }
 
     /// A segment was sealed or restored.
@@ -180,7 +206,8 @@ impl QueueTotals {
         self.distinct_bytes += self.segments.bytes();
     }
 
-    pub(crate) fn hold_run(&mut self, run: &Run) {
+    pub(crate) fn hold_run(&mut self, account: Account<'_>, run: &Run) {
+        self.quotas.enter(account, |ledger| ledger.hold_run(run));
         self.segments.hold(run);
     }
 
@@ -188,7 +215,7 @@ impl QueueTotals {
         self.add_protected(account, run.amount());
         self.items += run.amount().items;
         self.bytes += run.amount().bytes;
-        self.hold_run(run);
+        self.hold_run(account, run);
     }
 
     /// Messages have left a run.
@@ -198,12 +225,14 @@ impl QueueTotals {
         self.bytes -= amount.bytes;
     }
 
-    pub(crate) fn release_run(&mut self, run: &Run) {
+    pub(crate) fn release_run(&mut self, account: Account<'_>, run: &Run) {
+        self.quotas.enter(account, |ledger| ledger.release_run(run));
         self.change_segments(|segments| segments.release(run));
     }
 
     /// A message of a queue takes no memory any more: it has left the queue, or was sealed.
-    pub(crate) fn leave_memory(&mut self, queued: &Queued) {
+    pub(crate) fn leave_memory(&mut self, account: Account<'_>, queued: &Queued) {
+        self.quotas.enter(account, |ledger| ledger.release(queued));
         self.distinct_bytes -= queued.entry_size();
         self.unsealed_bytes -= SLOT_BYTES_MIN;
         if queued.message.kept().leave_queue() {

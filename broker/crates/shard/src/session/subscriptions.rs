@@ -157,7 +157,7 @@ impl Shard {
                 }
             } else if let Some((number, queued)) = left.queue.if_any().and_then(Queue::take_first) {
                 self.work += 1;
-                self.queued.subtract(Account { owner: left.owner.as_ref(), class: left.class }, &queued);
+                self.queued.subtract(Account::new(&left.client_id, left.owner.as_ref(), left.class), &queued);
                 if may_leave(&queued, number, left.sent_to) {
                     self.work += HAND_ON_WORK;
                     self.unassigned.put(queued.message.message());
@@ -165,7 +165,7 @@ impl Shard {
                 }
             } else {
                 let backlog = left.queue.if_any().and_then(|queue| queue.backlog.if_any()).map(std::mem::take);
-                let account = Account { owner: left.owner.as_ref(), class: left.class };
+                let account = Account::new(&left.client_id, left.owner.as_ref(), left.class);
                 return self.forget_backlog(backlog.unwrap_or_default(), account);
             }
         }

@@ -7,12 +7,14 @@ use crate::backlog::segments::Moves;
 use crate::message_queue::SweepRecord;
 use crate::queue::stored::Stored;
 use crate::retained::recent_pages::{RecentPages, StoredPage};
+use crate::space::quota::QuotaRecord;
 use crate::space::{Limits, Space};
 use crate::state_machine::Shard;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct SpaceRecord {
     limits: Option<Limits>,
+    quotas: QuotaRecord,
     session_moves: Moves,
     partition_moves: Moves,
     sweeps: Vec<SweepRecord>,
@@ -40,6 +42,7 @@ impl Shard {
         interned.sort_unstable();
         SpaceRecord {
             limits: self.space_limits().cloned(),
+            quotas: self.space.quotas.record().clone(),
             session_moves: self.queued.segments().moves().clone(),
             partition_moves: self.message_queues.totals.segments().moves().clone(),
             sweeps: self.message_queues.sweep_records(),
@@ -56,6 +59,7 @@ impl Shard {
     /// Completes a shard that has its backlogs again; `None` if the record refers to something that is missing.
     pub(super) fn restore_space(&mut self, record: SpaceRecord, messages: &[Stored]) -> Option<()> {
         self.space = Space::restored(record.limits);
+        self.restore_quotas(record.quotas);
         self.queued.add_moves(record.session_moves);
         self.message_queues.totals.add_moves(record.partition_moves);
         self.message_queues.restore_sweeps(record.sweeps);

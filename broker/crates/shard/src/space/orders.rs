@@ -1,15 +1,18 @@
 //! The orders with which a leader takes space back. Each names the size that is to be left, so one that comes late or twice takes no more.
 
 use std::collections::BinaryHeap;
+use std::sync::Arc;
 
 use mqtt_model::identity::ClientId;
 use serde::{Deserialize, Serialize};
 
 use super::Limits;
+use super::quota::QuotaCommand;
 use crate::backlog::compaction::Compaction;
 use crate::limits;
 use crate::message_queue::PartitionId;
 use crate::queue::relief::{Goal, Shrink};
+use crate::queue_policy::Overflow;
 use crate::session::SessionPlace;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
@@ -42,6 +45,8 @@ pub enum SpaceCommand {
         /// Nor does any, once all have so many live bytes together.
         live_bytes: u64,
     },
+    /// A command about quotas.
+    Quota(QuotaCommand),
 }
 
 /// The remaining work of an order.
@@ -49,6 +54,8 @@ pub(crate) enum Reclaim {
     CompactSessions(Compaction),
     CompactPartitions(Compaction),
     ShrinkSessions(Levelling),
+    /// The retained messages after this topic have to be counted for their quotas.
+    CountRetained(Option<Arc<str>>),
 }
 
 /// The queues above a level.
@@ -58,6 +65,8 @@ pub(crate) struct Levelling {
     /// Where the search for them resumes.
     place: Option<SessionPlace>,
     largest_first: BinaryHeap<(usize, ClientId)>,
+    /// The shard's count of dropped messages at the beginning.
+    dropped_before: u64,
 }
 
 impl Shard {
@@ -76,20 +85,32 @@ impl Shard {
                 };
                 self.rest.extend(reclaim.map(Rest::Reclaim));
             }
+            SpaceCommand::Quota(command) => self.quota_command(command),
             _ if self.restore.is_open => {}
             SpaceCommand::DropHistory { partition, bytes } => {
                 self.message_queues.shorten_history(partition, bytes as usize)
             }
-            SpaceCommand::ShrinkPartition { partition, bytes } => self.message_queues.shrink(partition, bytes as usize),
+            SpaceCommand::ShrinkPartition { partition, bytes } => {
+                _ = self.message_queues.shrink(partition, bytes as usize)
+            }
             SpaceCommand::ShrinkSessions { level_bytes, live_bytes } => {
-                self.defer(Rest::Reclaim(Reclaim::ShrinkSessions(Levelling {
-                    level_bytes: level_bytes as usize,
-                    goal: Goal::LiveBytes(live_bytes),
-                    place: Some(SessionPlace::default()),
-                    largest_first: BinaryHeap::new(),
-                })));
+                let place = Some(SessionPlace::default());
+                self.begin_levelling(level_bytes, Goal::LiveBytes(live_bytes), place, BinaryHeap::new());
             }
         }
+    }
+
+    /// Shrinks these queues, and those that a search from `place` on finds.
+    pub(super) fn begin_levelling(
+        &mut self,
+        level_bytes: u64,
+        goal: Goal,
+        place: Option<SessionPlace>,
+        largest_first: BinaryHeap<(usize, ClientId)>,
+    ) {
+        let (level_bytes, dropped_before) = (level_bytes as usize, self.dropped_queue_full);
+        let levelling = Levelling { level_bytes, goal, place, largest_first, dropped_before };
+        self.defer(Rest::Reclaim(Reclaim::ShrinkSessions(levelling)));
     }
 
     pub(crate) fn reclaim(&mut self, reclaim: Reclaim) {
@@ -101,6 +122,9 @@ impl Shard {
                 compaction.resume(&mut self.segment_io, &mut self.message_queues.totals).map(Reclaim::CompactPartitions)
             }
             Reclaim::ShrinkSessions(levelling) => return self.level(levelling),
+            Reclaim::CountRetained(after) => {
+                self.retained.count_some(after.as_deref()).map(|last| Reclaim::CountRetained(Some(last)))
+            }
         };
         self.work += limits::APPLY_WORK_MAX / 2;
         self.rest.extend(rest.map(Rest::Reclaim));
@@ -121,6 +145,13 @@ impl Shard {
             self.work += SessionPlace::WORK;
         } else {
             let Some((_, client_id)) = levelling.largest_first.pop().filter(|_| !self.has_reached(goal)) else {
+                if let Goal::QuotaBytes(number, _) = goal {
+                    self.space.quotas.count(
+                        number,
+                        Overflow::DropOldest,
+                        self.dropped_queue_full - levelling.dropped_before,
+                    );
+                }
                 return;
             };
             shrink = Some(Rest::Shrink(Shrink::new(client_id, level_bytes, goal)));

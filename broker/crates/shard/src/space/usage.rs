@@ -5,6 +5,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use mqtt_model::faults::{self, Bug};
@@ -115,9 +116,23 @@ pub enum QueueName {
 impl Histogram {
     /// Counts a queue, unless it is empty.
     pub fn add(&mut self, bytes: u64) {
-        let Some(shift) = bytes.checked_ilog2().map(|bits| bits.saturating_sub(BUCKET_BITS)) else { return };
-        let (count, sum) = self.0.entry(bytes >> shift << shift).or_default();
+        let Some(bucket) = bucket_of(bytes) else { return };
+        let (count, sum) = self.0.entry(bucket).or_default();
         (*count, *sum) = (*count + 1, *sum + bytes);
+    }
+
+    /// Counts a queue of this size no longer.
+    pub(crate) fn remove(&mut self, bytes: u64) {
+        let Some(Entry::Occupied(mut bucket)) = bucket_of(bytes).map(|bucket| self.0.entry(bucket)) else { return };
+        match *bucket.get() {
+            (1, _) => _ = bucket.remove(),
+            (count, sum) => _ = bucket.insert((count - 1, sum - bytes)),
+        }
+    }
+
+    /// The exact sum of the sizes.
+    pub(crate) fn total(&self) -> u64 {
+        self.0.values().map(|(_, sum)| sum).sum()
     }
 
     /// The sum of a function of the sizes. Each size counts as the mean of its bucket.
@@ -129,6 +144,12 @@ impl Histogram {
     pub fn largest(&self) -> u64 {
         self.0.last_key_value().map_or(0, |(_, (count, sum))| sum / count.max(&1))
     }
+}
+
+/// The lowest size in the bucket of a queue; `None` for an empty one.
+fn bucket_of(bytes: u64) -> Option<u64> {
+    let shift = bytes.checked_ilog2()?.saturating_sub(BUCKET_BITS);
+    Some(bytes >> shift << shift)
 }
 
 impl LargeQueue {

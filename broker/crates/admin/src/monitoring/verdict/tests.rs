@@ -1,5 +1,7 @@
 //! The verdict on a healthy cluster in which one thing is changed.
 
+use mqtt_shard::space::quota::QuotaOutlook;
+
 use super::*;
 use crate::monitoring::facts::Store;
 
@@ -133,6 +135,21 @@ fn each_fault_of_another_node_is_found() {
         let mut facts = Facts { backlogs: vec![3], ..healthy("abc", |_| ()) };
         fault(facts.nodes.get_mut("b").unwrap());
         assert_eq!(kinds(&judge(&facts)), (status, vec![kind]));
+    }
+}
+
+#[test]
+fn a_quota_is_named_once_when_it_is_nearly_used_up_or_has_lost_messages() {
+    for (percent, is_losing, wanted) in [
+        (79, false, &[][..]),
+        (80, false, &["quota_filling"]),
+        (100, false, &["quota_full"]),
+        (5, true, &["quota_full"]),
+    ] {
+        let quota = QuotaOutlook { name: "team-a".into(), percent, is_losing, ..QuotaOutlook::default() };
+        let verdict = judge(&healthy("abc", |cluster| cluster.quotas = vec![quota.clone()]));
+        assert_eq!(kinds(&verdict).1, wanted);
+        assert_eq!(verdict.summary.starts_with("Quota team-a "), !wanted.is_empty());
     }
 }
 

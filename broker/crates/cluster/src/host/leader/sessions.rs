@@ -101,10 +101,12 @@ impl Leader {
         }
         logged_ms.insert(client_id.clone(), now_ms);
         let (class, queues) = self.read(|state| state.queue_limits(client_id));
+        let quota = self.read(|state| state.quota_of_session(client_id).map(str::to_owned));
         tracing::warn!(
             shard = self.shard.0,
             %client_id,
             class = class.as_deref(),
+            quota = quota.as_deref(),
             messages_max = queues.messages_max,
             bytes_max = queues.bytes_max,
             overflow = ?queues.overflow,

@@ -1,8 +1,11 @@
 //! A leader's part in the space rule: it reports on its shard, and writes the limits and orders of the plans to the log.
 
+mod quotas;
+
 use mqtt_shard::space::{Limits, SessionSizes, SpaceCommand};
 use mqtt_shard::{Command, SessionPlace, Shard};
 
+use self::quotas::QuotaReporting;
 use super::Leader;
 use crate::host::frames::ShardFrame;
 use crate::host::origin::{LeaderRequest, ReplyTo};
@@ -25,6 +28,7 @@ pub(super) struct Reporting {
     /// Orders that have changed nothing so far. They are repeated only after a tick.
     fruitless: Vec<Command>,
     survey: Survey,
+    quotas: QuotaReporting,
 }
 
 /// The last walk through the sessions. Later reports repeat its sizes for a tick for each further step that it took, so that steady
@@ -56,6 +60,7 @@ impl Leader {
         if !self.read(Shard::version).max(self.io.deps.directory.cluster_version()).has_space_rule() {
             return;
         }
+        self.tick_quotas();
         let Report { voters, usage, .. } = self.report(None);
         let is_current = |report: &Report| report.voters == voters && report.usage == usage;
         self.space.is_due |=
@@ -67,12 +72,14 @@ impl Leader {
 
     /// A node has been linked anew.
     pub(super) fn repeat_report(&mut self) {
+        self.repeat_quota_reports();
         self.space.is_due |= self.read(Shard::version).has_space_rule();
         self.follow_plans();
     }
 
     /// Reports a large change at once.
     pub(super) fn report_if_changed(&mut self) {
+        self.report_changed_quotas();
         let Reporting { reported: (live, garbage), unreported_bytes_max: Some(bytes_max), .. } = self.space else {
             return;
         };

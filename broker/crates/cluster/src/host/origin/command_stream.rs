@@ -3,6 +3,7 @@
 //! Deliberately absent: time and the network. `origin` decides when to send and where.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use mqtt_model::encoding::encoded_bytes;
 use mqtt_model::flow::Window;
@@ -67,6 +68,8 @@ pub(crate) enum LeaderRequest {
     Redistribution { term: u64 },
     /// The shard takes space back, or else gets new limits.
     Space { is_order: bool },
+    /// The last of some commands for the quota with this name.
+    Quota(Arc<str>),
 }
 
 impl ReplyTo {

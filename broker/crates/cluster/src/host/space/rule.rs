@@ -1,6 +1,7 @@
 //! The space rule: who pays when one store fills. Pure.
 
 mod queues;
+pub(super) mod quota;
 
 use std::collections::BTreeMap;
 
@@ -21,6 +22,8 @@ const FILLING_PARTS: u64 = 4;
 const CROWDED_PERCENT: u64 = 75;
 /// Queues that cannot shrink leave one byte free for so many of theirs.
 const PROTECTED_TO_FREE: u64 = 3;
+/// The same within a quota, whose owner expects to get nearly all of it.
+const PROTECTED_TO_FREE_IN_QUOTA: u64 = 15;
 /// Less garbage in a shard is worth a compaction only if the store needs the room.
 const GARBAGE_BYTES_MIN: u64 = SEGMENT_BYTES as u64 / 2;
 
@@ -37,8 +40,16 @@ pub(super) struct Plan {
     pub outlook: Outlook,
 }
 
-/// A store at one moment.
+/// What the rule is applied to.
+#[derive(Clone, Copy)]
+enum Scope {
+    Store,
+    Quota,
+}
+
+/// A store or a quota at one moment.
 struct Rule<'r> {
+    scope: Scope,
     limit: u64,
     headroom: i64,
     reports: &'r [(ShardId, &'r Report)],
@@ -53,13 +64,7 @@ impl Plan {
     pub(super) fn of(limit: u64, headroom: i64, has_new_data: bool, reports: &[(ShardId, &Report)]) -> Plan {
         let live: u64 = reports.iter().map(|(_, report)| report.usage.live_bytes).sum();
         let garbage: u64 = reports.iter().map(|(_, report)| report.usage.garbage_bytes).sum();
-        let queues = Queues::of(reports);
-        // A store may stay beyond its limit, and a lower limit must not lower the shares.
-        let room = live.saturating_add_signed(headroom);
-        // Sessions and retained messages lower them, but by no more than half.
-        let others = live.saturating_sub(queues.live_bytes() + queues.history_live_bytes()).min(room / 2);
-        let share = (room - others - 2 * (room / STEP_PARTS)) / queues.count().max(1);
-        let rule = Rule { limit, headroom, reports, queues, share };
+        let rule = Rule::of(Scope::Store, limit, headroom, reports);
 
         let is_filling = live > limit / FILLING_PARTS || headroom < 0;
         let is_measured = !is_filling || reports.iter().all(|(_, report)| report.sessions.is_some());
@@ -81,7 +86,18 @@ impl Plan {
     }
 }
 
-impl Rule<'_> {
+impl<'r> Rule<'r> {
+    fn of(scope: Scope, limit: u64, headroom: i64, reports: &'r [(ShardId, &'r Report)]) -> Rule<'r> {
+        let live: u64 = reports.iter().map(|(_, report)| report.usage.live_bytes).sum();
+        let queues = Queues::of(reports);
+        // A store may stay beyond its limit, and a lower limit must not lower the shares.
+        let room = live.saturating_add_signed(headroom);
+        // Sessions and retained messages lower them, but by no more than half.
+        let others = live.saturating_sub(queues.live_bytes() + queues.history_live_bytes()).min(room / 2);
+        let share = (room - others - 2 * (room / STEP_PARTS)) / queues.count().max(1);
+        Rule { scope, limit, headroom, reports, queues, share }
+    }
+
     fn step(&self) -> u64 {
         self.limit / STEP_PARTS
     }
@@ -128,7 +144,11 @@ impl Rule<'_> {
 
     /// The size to which the queues that may drop would have to shrink.
     fn level(&self) -> u64 {
-        highest(|level| self.queues.droppable_above(level) >= self.wanted())
+        match self.scope {
+            Scope::Store => highest(|level| self.queues.droppable_above(level) >= self.wanted()),
+            // No publisher waits for the orders of a quota, so one has to free enough even if the queues share their messages.
+            Scope::Quota => highest(|level| self.queues.droppable_live_above(level) >= self.wanted()),
+        }
     }
 
     fn shrink(&self) -> Orders {
@@ -158,9 +178,12 @@ impl Rule<'_> {
     /// The bytes by which queues that cannot shrink may grow together, if none is to be larger than `size` yet.
     fn protected_room(&self, size: u64) -> i64 {
         let gives_way = self.queues.history_live_bytes() + self.queues.droppable_live_above(size.max(self.share));
-        let spare =
-            self.headroom + gives_way as i64 - (self.queues.protected_live_below(size) / PROTECTED_TO_FREE) as i64;
-        spare / (PROTECTED_TO_FREE + 1) as i64 * PROTECTED_TO_FREE as i64
+        let to_free = match self.scope {
+            Scope::Store => PROTECTED_TO_FREE,
+            Scope::Quota => PROTECTED_TO_FREE_IN_QUOTA,
+        };
+        let spare = self.headroom + gives_way as i64 - (self.queues.protected_live_below(size) / to_free) as i64;
+        spare / (to_free + 1) as i64 * to_free as i64
     }
 
     fn limits(&self, is_filling: bool, percent: u64, is_exhausted: bool) -> Limits {

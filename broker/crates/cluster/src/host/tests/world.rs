@@ -629,6 +629,10 @@ impl Directory for Wire {
         0
     }
 
+    fn quotas(&self) -> mqtt_shard::space::quota::Quotas {
+        Default::default()
+    }
+
     fn queues(&self) -> Option<QueuePolicy> {
         None
     }

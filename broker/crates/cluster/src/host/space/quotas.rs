@@ -1,0 +1,159 @@
+//! What this node knows of the quotas: the leaders' reports on each, and the plan that follows from them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::identity::ShardId;
+use mqtt_shard::space::quota::{Quota, QuotaOutlook, QuotaUsage};
+
+use super::rule::quota::QuotaPlan;
+use crate::host::ports::Directory;
+use crate::host::ticks_of;
+
+/// Leaders repeat their reports at this interval, which corrects one that a former leader has sent late.
+pub(in crate::host) const REPEAT_TICKS: u32 = ticks_of(Duration::from_secs(10));
+/// A quota without a report for so long has been removed.
+const SILENT_TICKS_MAX: u32 = 3 * REPEAT_TICKS;
+/// Limits wait so long for the reports on all shards. A shard may have no leader, or one that lacks the quota.
+const INCOMPLETE_TICKS_MAX: u32 = ticks_of(Duration::from_secs(5));
+/// A quota counts as losing messages for so long after the last one, and is logged once in that time.
+const LOSING_TICKS: u32 = ticks_of(Duration::from_secs(60));
+/// From this percentage on, a quota is logged as nearly used up.
+const WARNING_PERCENT: u64 = 80;
+
+/// The quotas on which leaders report, by name.
+#[derive(Default)]
+pub(in crate::host) struct QuotaPlans {
+    quotas: BTreeMap<Arc<str>, Reported>,
+    /// The quotas whose plans the leaders have to look at when the turn ends.
+    due: BTreeSet<Arc<str>>,
+    /// Ticks for which the cluster version has been too old for the configured quotas.
+    unsupported_ticks: u32,
+}
+
+#[derive(Default)]
+struct Reported {
+    usages: BTreeMap<ShardId, QuotaUsage>,
+    /// `None` after news, until the turn ends.
+    plan: Option<QuotaPlan>,
+    /// The limit and the percentage in the last plan.
+    level: (u64, u64),
+    /// Ticks since the first report, and since the last.
+    age_ticks: u32,
+    silent_ticks: u32,
+    /// Ticks for which it still counts as losing messages.
+    losing_ticks: u32,
+    /// Ticks until it may be logged again as losing messages, and as nearly used up.
+    quiet_ticks: [u32; 2],
+}
+
+impl QuotaPlans {
+    pub(in crate::host) fn reported(&mut self, shard: ShardId, usage: QuotaUsage) {
+        let quota = self.quotas.entry(usage.name.clone()).or_default();
+        let lost = |of: &QuotaUsage| of.dropped_messages + of.refused_messages;
+        let last = quota.usages.get(&shard);
+        if last.is_some_and(|last| lost(&usage) > lost(last)) {
+            quota.losing_ticks = LOSING_TICKS;
+        }
+        if last != Some(&usage) {
+            quota.plan = None;
+        }
+        quota.silent_ticks = 0;
+        self.due.insert(usage.name.clone());
+        quota.usages.insert(shard, usage);
+    }
+
+    /// Has the leaders look at the plan of a quota again when the turn ends.
+    pub(in crate::host) fn revisit(&mut self, name: Arc<str>) {
+        self.due.insert(name);
+    }
+
+    /// Makes new plans where there is news, and returns the quotas that the leaders have to look at.
+    pub(in crate::host) fn plan(&mut self) -> BTreeSet<Arc<str>> {
+        for name in &self.due {
+            if let Some(Reported { usages, plan, level, .. }) = self.quotas.get_mut(name) {
+                let outlook = &plan.get_or_insert_with(|| QuotaPlan::of(name, usages)).outlook;
+                *level = (outlook.limit_bytes, outlook.percent);
+            }
+        }
+        std::mem::take(&mut self.due)
+    }
+
+    /// The plan of a quota, and whether its limits are to be set in a cluster of so many shards. While reports are missing they are
+    /// too high, and would lift those from before a restart.
+    pub(in crate::host) fn plan_of(&self, name: &str, shards: u16) -> Option<(&QuotaPlan, bool)> {
+        let quota = self.quotas.get(name)?;
+        Some((quota.plan.as_ref()?, quota.is_known(shards)))
+    }
+
+    /// The usage of those configured quotas that are known.
+    pub(in crate::host) fn outlooks(&self, configured: &[Quota], shards: u16) -> Vec<QuotaOutlook> {
+        let known = configured.iter().filter_map(|quota| self.quotas.get_key_value(quota.name.as_str()));
+        known.filter(|(_, quota)| quota.is_known(shards)).map(|(name, quota)| quota.outlook(name)).collect()
+    }
+
+    pub(super) fn tick(&mut self) {
+        self.quotas.retain(|name, quota| {
+            quota.tick(name);
+            self.due.insert(name.clone());
+            quota.silent_ticks < SILENT_TICKS_MAX
+        });
+    }
+
+    /// Called at intervals. A node that starts assumes an old version for a moment.
+    pub(super) fn check_version(&mut self, directory: &dyn Directory) {
+        let version = directory.cluster_version();
+        let is_unsupported = !version.has_quotas() && directory.shards() > 0 && !directory.quotas().is_empty();
+        self.unsupported_ticks = if is_unsupported { self.unsupported_ticks.saturating_add(1) } else { 0 };
+        if self.unsupported_ticks == REPEAT_TICKS {
+            tracing::warn!("quotas are not in force: they need {}", version.upgrade_advice(ClusterVersion::has_quotas));
+        }
+    }
+}
+
+impl Reported {
+    fn is_known(&self, shards: u16) -> bool {
+        self.usages.len() >= shards.into() || self.age_ticks >= INCOMPLETE_TICKS_MAX
+    }
+
+    fn outlook(&self, name: &Arc<str>) -> QuotaOutlook {
+        let sum = |figure: fn(&QuotaUsage) -> u64| self.usages.values().map(figure).sum();
+        QuotaOutlook {
+            name: name.clone(),
+            bytes_max: self.level.0,
+            used_bytes: sum(|of| of.usage.live_bytes),
+            percent: self.level.1,
+            dropped_messages: sum(|of| of.dropped_messages),
+            refused_messages: sum(|of| of.refused_messages),
+            is_losing: self.losing_ticks > 0,
+        }
+    }
+
+    fn tick(&mut self, name: &Arc<str>) {
+        let QuotaOutlook { bytes_max, used_bytes, percent, dropped_messages, refused_messages, is_losing, .. } =
+            self.outlook(name);
+        let [of_losses, of_warning] = &mut self.quiet_ticks;
+        if is_losing && *of_losses == 0 {
+            *of_losses = LOSING_TICKS + 1;
+            tracing::warn!(
+                quota = %name, used_bytes, bytes_max, dropped_messages, refused_messages,
+                "a quota is used up, and its messages are dropped or refused; let its clients read their queues, or raise bytes_max",
+            );
+        } else if percent >= WARNING_PERCENT && !is_losing && *of_warning == 0 {
+            tracing::warn!(quota = %name, used_bytes, bytes_max, "a quota is nearly used up");
+        }
+        // The warning comes again only after the quota has had room for a while.
+        if percent >= WARNING_PERCENT {
+            *of_warning = LOSING_TICKS;
+        }
+        for ticks in [of_losses, of_warning, &mut self.losing_ticks] {
+            *ticks = ticks.saturating_sub(1);
+        }
+        (self.age_ticks, self.silent_ticks) = (self.age_ticks.saturating_add(1), self.silent_ticks + 1);
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,133 @@
+use mqtt_shard::message_queue::{PartitionId, QueueId};
+use mqtt_shard::space::quota::{QuotaCommand, QuotaLimits, QuotaOrder};
+use mqtt_shard::space::{PartitionUsage, SpaceCommand, Usage};
+use mqtt_shard::{Command, Overflow};
+
+use super::*;
+
+const MIB: u64 = 1 << 20;
+const LIMIT: u64 = 640;
+const SHARDS: u16 = 3;
+const PARTITION: PartitionId = PartitionId { queue: QueueId(1), index: 0 };
+
+/// The quota `a` in three empty shards. All sizes are in MiB.
+fn plans() -> QuotaPlans {
+    let mut plans = QuotaPlans::default();
+    (0..SHARDS).for_each(|shard| plans.has(shard, sessions(&[])));
+    plans
+}
+
+impl QuotaPlans {
+    fn has(&mut self, shard: u16, usage: QuotaUsage) {
+        self.reported(ShardId(shard), usage);
+        self.plan();
+    }
+
+    fn orders(&self) -> Vec<(u16, Command)> {
+        let orders = self.plan_of("a", SHARDS).unwrap().0.orders.iter();
+        orders.flat_map(|(shard, orders)| orders.iter().map(|order| (shard.0, order.clone()))).collect()
+    }
+
+    fn limits(&self, shard: u16) -> &QuotaLimits {
+        &self.plan_of("a", SHARDS).unwrap().0.limits[&ShardId(shard)]
+    }
+
+    fn shown(&self) -> Option<QuotaOutlook> {
+        self.outlooks(&[Quota { name: "a".into(), ..Quota::default() }], SHARDS).pop()
+    }
+}
+
+fn sessions(sizes: &[u64]) -> QuotaUsage {
+    let bytes = sizes.iter().sum::<u64>() * MIB;
+    let usage = Usage { live_bytes: bytes, session_live_bytes: bytes, session_bytes: bytes, ..Usage::default() };
+    let mut of = QuotaUsage { name: "a".into(), bytes_max: LIMIT * MIB, usage, ..QuotaUsage::default() };
+    sizes.iter().for_each(|size| of.sessions.droppable.add(size * MIB));
+    of
+}
+
+fn queue(overflow: Overflow, unread: u64, history: u64) -> QuotaUsage {
+    let [unread_bytes, history_bytes, live_bytes] = [unread, history, unread + history].map(|size| size * MIB);
+    let partition =
+        PartitionUsage { id: PARTITION, name: "q".into(), overflow, unread_bytes, history_bytes, live_bytes };
+    QuotaUsage { usage: Usage { live_bytes, partitions: vec![partition], ..Usage::default() }, ..sessions(&[]) }
+}
+
+fn order(order: QuotaOrder) -> Command {
+    Command::Space(SpaceCommand::Quota(QuotaCommand::Order("a".into(), order)))
+}
+
+fn shrink(level: u64, live: u64) -> Command {
+    order(QuotaOrder::ShrinkSessions { level_bytes: level * MIB, live_bytes: live * MIB })
+}
+
+#[test]
+fn expired_messages_go_first_then_history_and_then_the_largest_queue_of_any_shard() {
+    let (mut plans, mut expiring) = (plans(), sessions(&[1]));
+    expiring.usage.has_expired = true;
+    plans.has(0, sessions(&[600]));
+    plans.has(1, queue(Overflow::Refuse, 0, 40));
+    assert_eq!(plans.orders(), []);
+    plans.has(2, expiring);
+    assert_eq!(plans.orders(), [(2, Command::Tick)]);
+    plans.has(2, sessions(&[1]));
+    assert_eq!(
+        plans.orders(),
+        [(1, Command::Space(SpaceCommand::DropHistory { partition: PARTITION, bytes: 19 * MIB }))]
+    );
+    plans.has(1, queue(Overflow::Refuse, 40, 0));
+    assert_eq!(plans.orders(), [(0, shrink(579, 579))]);
+    plans.has(0, sessions(&[1]));
+    plans.has(1, queue(Overflow::DropOldest, 639, 0));
+    assert_eq!(plans.orders(), [(1, order(QuotaOrder::ShrinkPartition { partition: PARTITION, bytes: 618 * MIB }))]);
+}
+
+#[test]
+fn one_order_takes_back_enough_of_a_broadcast() {
+    let (mut plans, mut broadcast) = (plans(), sessions(&[641; 100]));
+    (broadcast.usage.live_bytes, broadcast.usage.session_live_bytes) = (641 * MIB, 641 * MIB);
+    plans.has(0, broadcast);
+    assert_eq!(plans.orders(), [(0, shrink(620, 620))]);
+}
+
+#[test]
+fn a_refusing_queue_and_retained_messages_stop_together_and_go_on_by_themselves() {
+    let mut plans = plans();
+    for (size, is_full) in [(580, false), (601, true), (700, true), (580, false)] {
+        plans.has(0, queue(Overflow::Refuse, size, 0));
+        let QuotaLimits { queues, retained_bytes_max, .. } = plans.limits(1);
+        assert_eq!((queues.full_queues.contains_key(&PARTITION.queue), *retained_bytes_max == 0), (is_full, is_full));
+        assert_eq!(plans.orders(), []);
+        assert!(!is_full || plans.shown().unwrap().percent == 100);
+    }
+}
+
+#[test]
+fn the_ceilings_of_a_shard_leave_out_what_the_others_have() {
+    let mut plans = plans();
+    plans.has(0, queue(Overflow::Refuse, 500, 0));
+    let ceilings = |shard| [plans.limits(shard).protected_ceiling_bytes, plans.limits(shard).droppable_ceiling_bytes];
+    assert_eq!([ceilings(0), ceilings(1)], [[680 * MIB, 800 * MIB], [180 * MIB, 300 * MIB]]);
+}
+
+#[test]
+fn a_lower_limit_holds_once_all_leaders_have_it() {
+    let mut plans = plans();
+    for (shard, sizes) in [(0, &[400][..]), (1, &[]), (2, &[])] {
+        assert_eq!(plans.orders(), []);
+        plans.has(shard, QuotaUsage { bytes_max: 320 * MIB, ..sessions(sizes) });
+    }
+    assert_eq!(plans.orders(), [(0, shrink(310, 310))]);
+}
+
+#[test]
+fn limits_wait_a_while_for_all_shards_and_a_silent_quota_is_forgotten() {
+    let mut plans = QuotaPlans::default();
+    plans.has(0, sessions(&[1]));
+    assert_eq!((plans.plan_of("a", SHARDS).unwrap().1, plans.shown()), (false, None));
+    plans.has(0, QuotaUsage { refused_messages: 2, ..sessions(&[1]) });
+    (0..INCOMPLETE_TICKS_MAX).for_each(|_| plans.tick());
+    let shown = plans.shown().unwrap();
+    assert_eq!((plans.plan_of("a", SHARDS).unwrap().1, shown.used_bytes, shown.is_losing), (true, MIB, true));
+    (0..SILENT_TICKS_MAX).for_each(|_| plans.tick());
+    assert!(plans.quotas.is_empty());
+}

@@ -1,0 +1,168 @@
+//! A shard's part in the quotas of `docs/internals/space.md`: it counts what belongs to each, and obeys limits and orders.
+//!
+//! A quota is known by its name in the log, and by its *number*, its index among the quotas in force, within the shard.
+
+pub(crate) mod ledger;
+mod orders;
+mod settings;
+mod usage;
+
+use std::sync::Arc;
+
+use mqtt_model::message::Message;
+use serde::{Deserialize, Serialize};
+
+pub use self::orders::{QuotaCommand, QuotaOrder};
+use self::settings::Prefixes;
+pub use self::settings::{Quota, Quotas};
+pub use self::usage::{QuotaOutlook, QuotaUsage};
+use super::{Limits, NoRoom};
+use crate::command::Effect;
+use crate::message_queue::PartitionId;
+use crate::queue_policy::Overflow;
+use crate::state_machine::Shard;
+
+/// What a quota allows in one shard.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QuotaLimits {
+    /// The limits of its queues, as if the quota were a store.
+    pub queues: Limits,
+    /// Once the quota has so many bytes in the shard, publishers have outrun the orders, and its queues that may drop get no more.
+    pub droppable_ceiling_bytes: u64,
+    /// The same for its other queues.
+    pub protected_ceiling_bytes: u64,
+    /// Once its retained messages in the shard have this size, they may not grow.
+    pub retained_bytes_max: u64,
+}
+
+/// The quotas in force in a shard.
+#[derive(Default)]
+pub(crate) struct QuotaState {
+    record: QuotaRecord,
+    queue_prefixes: Prefixes,
+    /// The partitions of each quota in this shard.
+    partitions: Vec<Vec<PartitionId>>,
+}
+
+/// The part of it that snapshots have.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct QuotaRecord {
+    quotas: Quotas,
+    /// One for each quota.
+    standings: Vec<Standing>,
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Standing {
+    limits: Option<QuotaLimits>,
+    dropped_messages: u64,
+    refused_messages: u64,
+}
+
+impl QuotaLimits {
+    fn ceiling_bytes(&self, overflow: Overflow) -> u64 {
+        if overflow == Overflow::DropOldest { self.droppable_ceiling_bytes } else { self.protected_ceiling_bytes }
+    }
+}
+
+impl QuotaState {
+    pub(crate) fn record(&self) -> &QuotaRecord {
+        &self.record
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.record.standings.is_empty()
+    }
+
+    /// Whether a quota is full enough for expired messages to be worth a search.
+    pub(crate) fn is_any_filling(&self) -> bool {
+        self.record.standings.iter().flat_map(|standing| &standing.limits).any(|limits| limits.queues.is_filling)
+    }
+
+    /// Counts messages that a quota has cost: refused ones under [`Overflow::Refuse`], and otherwise dropped ones.
+    pub(crate) fn count(&mut self, number: usize, overflow: Overflow, messages: u64) {
+        match self.record.standings.get_mut(number) {
+            Some(standing) if overflow == Overflow::Refuse => standing.refused_messages += messages,
+            Some(standing) => standing.dropped_messages += messages,
+            None => {}
+        }
+    }
+
+    fn limits(&self, number: usize) -> Option<&QuotaLimits> {
+        self.record.standings.get(number)?.limits.as_ref()
+    }
+}
+
+impl Shard {
+    /// Checks that the quota of a session has room for a new message in its queue, and counts the message if not.
+    pub(super) fn check_quota(&mut self, client_id: &str, effects: &mut Vec<Effect>) -> Result<(), NoRoom> {
+        let Some(number) = self.queued.quotas.number_of(client_id) else { return Ok(()) };
+        let Some((limits, session)) = self.space.quotas.limits(number).zip(self.sessions.get(client_id)) else {
+            return Ok(());
+        };
+        let overflow = self.queue_policy.limits(session.class).overflow;
+        let no_room = match limits.queues.admit(session, overflow) {
+            Ok(()) if self.quota_bytes(number) < limits.ceiling_bytes(overflow) => return Ok(()),
+            Ok(()) => NoRoom::BelowShare,
+            Err(no_room) => no_room,
+        };
+        let fate = if let NoRoom::Overflow(overflow) = no_room { overflow } else { Overflow::Refuse };
+        self.space.quotas.count(number, fate, 1);
+        self.turn_away(client_id, no_room, effects)
+    }
+
+    /// The size up to which the quota of a session lets its queue keep all messages for now.
+    pub(crate) fn safe_quota_bytes(&self, client_id: &str, overflow: Overflow) -> Option<u64> {
+        Some(self.space.quotas.limits(self.queued.quotas.number_of(client_id)?)?.queues.safe_bytes(overflow))
+    }
+
+    /// If the quota of a partition has no room for new messages: its number, and what becomes of them.
+    pub(crate) fn quota_overflow(&self, id: PartitionId) -> Option<(usize, Overflow)> {
+        let quotas = Some(&self.space.quotas).filter(|quotas| !quotas.is_empty())?;
+        let declaration = self.message_queues.declaration_of(id)?;
+        let number = quotas.queue_prefixes.number_of(&declaration.name)?;
+        let limits = quotas.limits(number)?;
+        let is_outrun = || self.quota_bytes(number) >= limits.ceiling_bytes(declaration.overflow);
+        let overflow = limits.queues.full_queues.get(&id.queue).copied();
+        Some((number, overflow.or_else(|| is_outrun().then_some(Overflow::Refuse))?))
+    }
+
+    /// Whether the quota of a topic has no room for this retained message, which is then counted.
+    pub(crate) fn exceeds_quota(&mut self, message: &Message) -> bool {
+        let Some(number) = self.retained.quotas.number_of(&message.topic) else { return false };
+        let is_full = |limits: &QuotaLimits| self.retained.quotas.bytes(number) >= limits.retained_bytes_max;
+        let exceeds = self.space.quotas.limits(number).is_some_and(is_full) && self.retained.grows_by(message);
+        self.space.quotas.count(number, Overflow::Refuse, exceeds.into());
+        exceeds
+    }
+
+    /// Finds the partitions of each quota, after the quotas or the message queues have changed.
+    pub(crate) fn assign_partitions(&mut self) {
+        let QuotaState { record, queue_prefixes, partitions } = &mut self.space.quotas;
+        *partitions = vec![Vec::new(); record.standings.len()];
+        for (id, name) in self.message_queues.names() {
+            if let Some(of_quota) = queue_prefixes.number_of(name).and_then(|number| partitions.get_mut(number)) {
+                of_quota.push(id);
+            }
+        }
+    }
+
+    /// Takes the quotas of a snapshot, before [`Shard::rebuild`] counts the sessions.
+    pub(crate) fn restore_quotas(&mut self, record: QuotaRecord) {
+        self.space.quotas.record = record;
+        self.follow_prefixes();
+        let mut after: Option<Arc<str>> = None;
+        while let Some(last) = self.retained.count_some(after.as_deref()) {
+            after = Some(last);
+        }
+    }
+
+    /// Begins to count by the prefixes of the quotas in force. Sessions and retained messages have to be counted again.
+    fn follow_prefixes(&mut self) {
+        let quotas = &self.space.quotas.record.quotas;
+        self.queued.quotas = ledger::SessionLedgers::of(quotas);
+        self.retained.quotas = ledger::RetainedLedgers::of(quotas);
+        self.space.quotas.queue_prefixes = Prefixes::of(quotas, |quota| &quota.queue_prefixes);
+        self.assign_partitions();
+    }
+}

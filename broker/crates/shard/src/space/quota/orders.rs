@@ -1,0 +1,100 @@
+//! The commands about quotas. As for a store, each order names the size that is to be left.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{QuotaLimits, QuotaRecord, Quotas};
+use crate::message_queue::PartitionId;
+use crate::queue::relief::Goal;
+use crate::queue_policy::Overflow;
+use crate::space::orders::Reclaim;
+use crate::state_machine::Shard;
+use crate::steps::Rest;
+
+/// Sizes that are compared for each unit of [`crate::limits::APPLY_WORK_MAX`].
+const SIZES_PER_WORK: usize = 16;
+
+/// A command about quotas.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum QuotaCommand {
+    /// Sets the quotas. One that stays keeps its limits and counters, and one that goes takes them along.
+    Set(Quotas),
+    /// An order for the quota with this name, if it still exists.
+    Order(Arc<str>, QuotaOrder),
+}
+
+/// What a shard has to do for a quota.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum QuotaOrder {
+    /// Sets the limits for new messages. Stored ones stay.
+    SetLimits(Box<QuotaLimits>),
+    /// A partition that may drop loses its oldest messages.
+    ShrinkPartition {
+        /// The partition.
+        partition: PartitionId,
+        /// The size that it keeps.
+        bytes: u64,
+    },
+    /// The sessions of the quota that may drop lose their oldest messages, the largest first.
+    ShrinkSessions {
+        /// A queue of this size loses no more.
+        level_bytes: u64,
+        /// Nor does any, once all sessions of the quota have so many live bytes together.
+        live_bytes: u64,
+    },
+}
+
+impl Shard {
+    pub(crate) fn quota_command(&mut self, command: QuotaCommand) {
+        match command {
+            _ if !self.version.has_quotas() => {}
+            QuotaCommand::Set(quotas) => self.set_quotas(quotas),
+            QuotaCommand::Order(name, order) => {
+                if let Some(number) = self.quotas().number_of(&name) {
+                    self.follow_order(number, order);
+                }
+            }
+        }
+    }
+
+    /// The next command waits until everything is counted by the new prefixes.
+    fn set_quotas(&mut self, quotas: Quotas) {
+        let old = std::mem::take(&mut self.space.quotas.record);
+        let standing = |name| old.standings.get(old.quotas.number_of(name)?).cloned();
+        let standings = quotas.iter().map(|quota| standing(&quota.name).unwrap_or_default()).collect();
+        let counts_alike = quotas.counts_like(&old.quotas);
+        self.space.quotas.record = QuotaRecord { quotas, standings };
+        if !counts_alike {
+            self.follow_prefixes();
+            self.begin_classifying();
+            self.defer(Rest::Reclaim(Reclaim::CountRetained(None)));
+        }
+    }
+
+    fn follow_order(&mut self, number: usize, order: QuotaOrder) {
+        let quotas = &mut self.space.quotas;
+        match order {
+            QuotaOrder::SetLimits(limits) => {
+                if let Some(standing) = quotas.record.standings.get_mut(number) {
+                    standing.limits = Some(*limits);
+                }
+            }
+            _ if self.restore.is_open => {}
+            QuotaOrder::ShrinkPartition { partition, bytes } => {
+                if quotas.partitions.get(number).is_some_and(|own| own.contains(&partition)) {
+                    quotas.count(number, Overflow::DropOldest, self.message_queues.shrink(partition, bytes as usize));
+                }
+            }
+            QuotaOrder::ShrinkSessions { level_bytes, live_bytes } => {
+                let Some(sizes) = self.queued.quotas.get(number).map(|ledger| &ledger.droppable.by_client_id) else {
+                    return;
+                };
+                let large = sizes.iter().filter(|(_, bytes)| **bytes as u64 > level_bytes);
+                let large = large.map(|(client_id, bytes)| (*bytes, client_id.clone())).collect();
+                self.work += sizes.len() / SIZES_PER_WORK;
+                self.begin_levelling(level_bytes, Goal::QuotaBytes(number, live_bytes), None, large);
+            }
+        }
+    }
+}
