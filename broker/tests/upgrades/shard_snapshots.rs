@@ -11,6 +11,7 @@ use mqtt_shard::message_queue::{
     Catalog, Declaration, GroupDeclaration, MemberCommand, Membership, PartitionAddress, PartitionId, QueueCommand,
     Verdict,
 };
+use mqtt_shard::presence::{Peer, PresenceCommand};
 use mqtt_test_support::golden;
 
 const NODE_A: NodeIncarnation = NodeIncarnation { node: NodeId(1), incarnation: Incarnation(2) };
@@ -29,6 +30,9 @@ fn golden_bytes_of_shard_snapshots() {
         let mut samples = vec![("Shard".to_owned(), snapshot.clone())];
         if version >= ClusterVersion::V4 {
             samples.push(("Backlogs".to_owned(), with_backlogs(version).snapshot().to_bytes().to_vec()));
+        }
+        if version.has_presence() {
+            samples.push(("Presence".to_owned(), with_presence().snapshot().to_bytes().to_vec()));
         }
         golden::check_lines(&format!("shard-snapshot-{}", snapshot[0]), samples.clone(), |bytes| {
             anyhow::ensure!(samples.iter().any(|(_, sample)| sample == bytes), "the same commands give another state");
@@ -121,6 +125,26 @@ fn with_backlogs(version: ClusterVersion) -> Shard {
         apply(&mut shard, NODE_B, Command::MessageQueues(command));
     }
     assert_eq!(shard.segments().len(), 2);
+    shard
+}
+
+/// Clients that are online, within their delay and waiting for their CONNACK, and the events that are due.
+fn with_presence() -> Shard {
+    let (mut shard, user, address) = (Shard::default(), Some("ann".into()), Some("192.0.2.7:4711".into()));
+    let peer = Peer { user, address, offline_delay_seconds: 30, offline_expiry_seconds: 60 };
+    for (slot, client_id) in (0..).zip(["online", "taken", "taken"]) {
+        let open = Open {
+            client_id: client_id.into(),
+            connection: ConnectionId { worker: 1, slot, generation: 2 },
+            clean_start: true,
+            session_expiry_seconds: 0,
+            receive_maximum: 3,
+            will: None,
+            owner: None,
+            user: None,
+        };
+        apply(&mut shard, NODE_A, PresenceCommand::Open(open, peer.clone()).into());
+    }
     shard
 }
 
