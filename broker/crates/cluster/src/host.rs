@@ -292,7 +292,7 @@ impl Shards for ShardHost {
                     let (shard, reply_to) = (shard_of(&open.client_id), ReplyTo::Open(open.connection));
                     request(shard, Command::Presence(command), reply_to);
                 }
-                PresenceCommand::Adopt(client_id, ..) => {
+                PresenceCommand::Track(client_id, ..) => {
                     request(shard_of(client_id), Command::Presence(command), ReplyTo::Nobody);
                 }
                 _ => self.origin().close(Command::Presence(command)),

@@ -286,7 +286,7 @@ pub const SEARCH_SLOTS_MAX: usize = 16_384;
 pub const WILL_TOPIC_SHOWN_BYTES_MAX: usize = 1_024;
 
 /// Connections that a worker tells their shards of in one tick, after presence was turned on for them.
-pub(crate) const PRESENCE_ADOPTIONS_PER_TICK: u32 = 256;
+pub(crate) const PRESENCE_TRACKED_PER_TICK: u32 = 256;
 /// Events on `$SYS/broker/clients/…` that wait to be published. At the limit, further ones are dropped.
 pub const PRESENCE_EVENTS_MAX: usize = 4096;
 /// Traces that a node follows at a time. At the limit, a further one is refused (409).

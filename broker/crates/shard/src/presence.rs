@@ -31,7 +31,7 @@ pub enum PresenceCommand {
     /// [`Command::Close`] with its reason. Without one, the connection counts as lost.
     Close(Close, Reason),
     /// A connection of the sender has presence from now on.
-    Adopt(ClientId, ConnectionId, Peer),
+    Track(ClientId, ConnectionId, Peer),
     /// Publishes the first due events. One that is no longer the first was published by an earlier leader, and is skipped.
     Publish(Vec<Routed>),
     /// Every client goes offline, in a copy of the shard that becomes a backup.
@@ -276,8 +276,8 @@ impl Shard {
             PresenceCommand::Open(..) if self.presence.is_full() => Some(Outcome::Refused(Refusal::Unavailable)),
             PresenceCommand::Open(open, peer) => self.open(origin, seq, open, Some(peer), effects),
             PresenceCommand::Close(close, reason) => Some(self.close(close, reason, effects)),
-            PresenceCommand::Adopt(client_id, connection, peer) => {
-                Some(self.adopt(origin, &client_id, connection, peer))
+            PresenceCommand::Track(client_id, connection, peer) => {
+                Some(self.track(origin, &client_id, connection, peer))
             }
             PresenceCommand::Publish(events) => self.publish_presence((origin, seq), events.into_iter(), effects),
             PresenceCommand::Export => {
@@ -290,7 +290,7 @@ impl Shard {
         }
     }
 
-    fn adopt(
+    fn track(
         &mut self,
         origin: NodeIncarnation,
         client_id: &ClientId,

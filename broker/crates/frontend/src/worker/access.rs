@@ -88,7 +88,7 @@ impl Core {
         }
         let before = std::mem::replace(&mut self.policy, self.auth.policy());
         if before.presence != self.policy.presence {
-            self.begin_adoption();
+            self.begin_tracking();
         }
         self.connections.limits = self.policy.limits.clone();
         self.connections.copy_per_identifier = self.policy.copy_per_subscription_identifier;

@@ -98,7 +98,7 @@ impl Core {
             ToWorker::Reader { connection, number, answer } => self.reader_answered(connection.into(), number, *answer),
             ToWorker::ClusterVersion(version) => {
                 self.cluster_version = version;
-                self.begin_adoption();
+                self.begin_tracking();
             }
             ToWorker::Drain { rate } => self.availability.begin_drain(rate),
         }

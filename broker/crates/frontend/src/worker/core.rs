@@ -66,7 +66,7 @@ pub(crate) struct Core {
     pub readers: BTreeSet<ConnectionKey>,
     pub shedding: Shedding,
     /// The next slot whose client may have got presence while it was connected.
-    pub next_adopted: Option<u32>,
+    pub next_untracked: Option<u32>,
     pub observers: Observers,
 }
 
@@ -103,7 +103,7 @@ impl Core {
             retained_retries: BTreeMap::new(),
             readers: BTreeSet::new(),
             shedding: Shedding::default(),
-            next_adopted: None,
+            next_untracked: None,
             observers: Observers::new(config.client_log, config.spans, published),
         }
     }
@@ -147,7 +147,7 @@ impl Core {
         }
         self.check_promises();
         self.follow_policy();
-        self.adopt_some();
+        self.track_some();
         self.observers.end_traces();
         self.observers.topics.tick(self.memory.pressure());
         self.check_spans();

@@ -11,7 +11,7 @@ use mqtt_shard::{Close, Open};
 use super::publish::delivery::Outgoing;
 use super::{Core, Ending};
 use crate::connection::{ConnectionKey, State};
-use crate::limits::PRESENCE_ADOPTIONS_PER_TICK;
+use crate::limits::PRESENCE_TRACKED_PER_TICK;
 use crate::session::ConnectParams;
 
 impl Core {
@@ -37,15 +37,15 @@ impl Core {
     }
 
     /// The settings or the cluster version have changed, so connected clients may have presence now.
-    pub(crate) fn begin_adoption(&mut self) {
-        self.next_adopted = self.presence_settings().map(|_| 0);
+    pub(crate) fn begin_tracking(&mut self) {
+        self.next_untracked = self.presence_settings().map(|_| 0);
     }
 
     /// Called each tick: tells the shards of some more of those clients.
-    pub(crate) fn adopt_some(&mut self) {
-        let Some(first) = self.next_adopted.filter(|_| self.availability.is_serving()) else { return };
-        let end = first + PRESENCE_ADOPTIONS_PER_TICK;
-        self.next_adopted = ((end as usize) < self.connections.slab.capacity()).then_some(end);
+    pub(crate) fn track_some(&mut self) {
+        let Some(first) = self.next_untracked.filter(|_| self.availability.is_serving()) else { return };
+        let end = first + PRESENCE_TRACKED_PER_TICK;
+        self.next_untracked = ((end as usize) < self.connections.slab.capacity()).then_some(end);
         for slot in first..end {
             let Some(connection) = self.connections.at(slot) else { continue };
             let params = match &connection.state {
@@ -55,7 +55,7 @@ impl Core {
             };
             let Some(peer) = self.peer(slot, params) else { continue };
             let id = self.id_of(ConnectionKey { slot, generation: connection.generation });
-            self.tell(ToCluster::Presence(Box::new(PresenceCommand::Adopt(params.client_id.clone(), id, peer))));
+            self.tell(ToCluster::Presence(Box::new(PresenceCommand::Track(params.client_id.clone(), id, peer))));
         }
     }
 

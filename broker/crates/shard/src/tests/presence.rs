@@ -141,11 +141,11 @@ fn k19_a_batch_of_an_earlier_leader_publishes_nothing_again() {
 }
 
 #[test]
-fn a_connected_client_is_adopted_once_and_only_on_its_own_connection() {
+fn a_connected_client_is_tracked_once_and_only_on_its_own_connection() {
     let mut given = Given::default();
     given.open(NODE_A, durable("c", 1));
     for (origin, slot, events) in [(NODE_B, 1, 0), (NODE_A, 2, 0), (NODE_A, 1, 1), (NODE_A, 1, 0)] {
-        given.say(origin, PresenceCommand::Adopt("c".into(), connection(slot), peer("a:1")).into());
+        given.say(origin, PresenceCommand::Track("c".into(), connection(slot), peer("a:1")).into());
         assert_eq!(given.events().len(), events);
     }
 }
