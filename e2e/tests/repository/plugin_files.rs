@@ -113,7 +113,7 @@ fn saved_resources_are_complete_and_always_restore() {
     };
     assert_eq!(
         items.iter().map(name).collect::<Vec<_>>().join(" "),
-        "issuer proxy backups authority device further key login mqtt-admin-token mqtt-user till tls web-token \
+        "issuer proxy backups authority device further key login mqtt-admin-token mqtt-user pumps till tls web-token \
          mqtt till device orders nightly kafka web team/chosen team/guest"
     );
     assert_eq!(items[2]["metadata"], json!({ "name": "backups", "labels": { "mqttbroker.dev/backups": "true" } }));
