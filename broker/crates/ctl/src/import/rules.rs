@@ -100,7 +100,7 @@ impl<'t> Rules<'t> {
                 ("pattern", _) => {
                     note(match (rule.access, rule.filter.contains("%c")) {
                         (Some(_), true) => {
-                            "is left out: an MqttUser has no %c; use %u, or keep both files (auth.passwords, auth.acls)"
+                            "is left out: an MqttUser has no %c; use %u, or make it a rule of auth.devices"
                         }
                         (Some(_), false) => {
                             "is written out for each user; later users and anonymous clients do not get it"
