@@ -2292,6 +2292,127 @@ spec:
                       type: string
                     maxItems: 1000
                     type: array
+                  confinedNamespaces:
+                    description: |-
+                      Namespaces whose users, queues and bridges this broker takes only within prefixes, whether or not `allowedNamespaces` lists them.
+                      Needs cluster version 5.
+                    items:
+                      description: A namespace whose users, queues and bridges stay within prefixes.
+                      properties:
+                        name:
+                          description: Name of the namespace. Its queues, client ids, user names and groups begin with this name and a dot.
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        namePrefixes:
+                          description: |-
+                            Up to 8 further prefixes of its client ids, user names and groups, such as `till-`. Each ends with `-`, `_` or `.`. Every user
+                            with such a name is confined, also one with a certificate or a token.
+                          items:
+                            maxLength: 48
+                            pattern: ^[A-Za-z0-9._-]+[._-]$
+                            type: string
+                          maxItems: 8
+                          type: array
+                        storedBytesMax:
+                          description: |-
+                            Most bytes of its sessions' queues, message queues and retained messages together, counting one copy: a number, or a quantity
+                            such as `1Gi`. Unset: the disk is the limit.
+                          maximum: 1000000000000000.0
+                          minimum: 1.0
+                          nullable: true
+                          pattern: ^([1-9][0-9]{0,15}|([1-9][0-9]{0,15}([.][0-9]{1,3})?|0[.]0?[1-9][0-9]{0,2})([kMGTP]|[KMGTP]i))$
+                          x-kubernetes-int-or-string: true
+                        topicPrefixes:
+                          description: |-
+                            Up to 8 prefixes of the topics that it may use, such as `shop/`. Each ends with `/`, and has no wildcard, no space and no `$` in
+                            front.
+                          items:
+                            maxLength: 128
+                            pattern: ^[^$+# ][^+# ]*/$
+                            type: string
+                          maxItems: 8
+                          minItems: 1
+                          type: array
+                      required:
+                      - name
+                      - topicPrefixes
+                      type: object
+                    maxItems: 100
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                  devices:
+                    description: |-
+                      Rules and passwords of a fleet, beside `MqttUser`s. A device is each user that neither an `MqttUser` nor `acls` names, however it has
+                      logged in. With this field, whatever no rule allows is denied.
+                    nullable: true
+                    properties:
+                      allow:
+                        description: What each device may do. In a topic filter, `%u` stands for its user name and `%c` for its client id.
+                        items:
+                          description: What a user may do with some topics.
+                          properties:
+                            access:
+                              default: All
+                              description: What is allowed.
+                              enum:
+                              - All
+                              - Publish
+                              - Subscribe
+                              type: string
+                            topic:
+                              description: Topic filter, such as `home/+/light`.
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                          required:
+                          - topic
+                          type: object
+                        maxItems: 64
+                        type: array
+                      deny:
+                        description: Topic filters, also with `%u` and `%c`, that a device may neither publish to nor receive from, whatever `allow` says.
+                        items:
+                          maxLength: 1024
+                          minLength: 1
+                          type: string
+                        maxItems: 64
+                        type: array
+                      passwords:
+                        description: Secrets with the parts of a password file. `key` defaults to `passwords`.
+                        nullable: true
+                        properties:
+                          key:
+                            description: Key of the file in each Secret.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          secretNames:
+                            description: Names of the Secrets. Brokers follow their content while they run; adding or removing a name restarts them one by one.
+                            items:
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            maxItems: 64
+                            minItems: 1
+                            type: array
+                        required:
+                        - secretNames
+                        type: object
+                      userPrefixes:
+                        description: |-
+                          The user names of devices begin with one of these texts. Other names get none of these rules, and no `MqttUser` of another
+                          namespace can have the name of a device. Unset: any name may be that of a device.
+                        items:
+                          maxLength: 128
+                          minLength: 1
+                          type: string
+                        maxItems: 64
+                        type: array
+                    type: object
                   http:
                     description: HTTP server that decides about logins that neither a password of the broker nor a token decides.
                     nullable: true
@@ -2556,10 +2677,12 @@ spec:
                 x-kubernetes-validations:
                 - message: 'auth.serviceAccounts needs MqttUsers: remove auth.passwords, auth.acls and auth.allowAnonymous'
                   rule: '!has(self.serviceAccounts) || !(has(self.passwords) || has(self.acls) || (has(self.allowAnonymous) && self.allowAnonymous))'
+                - message: 'auth.devices is for clients that log in: set allowAnonymous at a listener, not in auth'
+                  rule: '!has(self.devices) || !(has(self.allowAnonymous) && self.allowAnonymous)'
               config:
                 description: |-
                   Settings of the broker's configuration file that have no field here, with the names that they have there, such as
-                  `sys_interval_seconds`. Its sections with fields here are refused, except `log`, `sessions` and `shared_subscriptions`, where the
+                  `sys_interval_seconds`. Its sections with fields here are refused, except `log`, `presence`, `sessions` and `shared_subscriptions`, where the
                   fields take precedence. At most 32 KiB as JSON, 16 levels, and 1,000 elements in a list.
                 properties:
                   admin:
@@ -3213,6 +3336,28 @@ spec:
                           - TLSv1.3
                           nullable: true
                           type: string
+                        revocationLists:
+                          description: Secrets with revocation lists of `clientCA` (PEM or DER), all of which are obeyed. `key` defaults to `ca.crl`.
+                          nullable: true
+                          properties:
+                            key:
+                              description: Key of the file in each Secret.
+                              maxLength: 253
+                              minLength: 1
+                              nullable: true
+                              type: string
+                            secretNames:
+                              description: Names of the Secrets. Brokers follow their content while they run; adding or removing a name restarts them one by one.
+                              items:
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              maxItems: 64
+                              minItems: 1
+                              type: array
+                          required:
+                          - secretNames
+                          type: object
                         secretName:
                           description: |-
                             Name of a Secret of type `kubernetes.io/tls` with `tls.crt` and `tls.key`, such as cert-manager creates. A renewed certificate is
@@ -3636,6 +3781,44 @@ spec:
                 minimum: 0.0
                 nullable: true
                 type: integer
+              presence:
+                description: Whether each client is online, on `$SYS/presence/CLIENT_ID`. Off by default.
+                properties:
+                  clientIds:
+                    description: 'Only clients with these ids have presence. The patterns are like those of `users`. Unset: all client ids.'
+                    items:
+                      type: string
+                    maxItems: 256
+                    minItems: 1
+                    nullable: true
+                    type: array
+                  enabled:
+                    description: Publish and retain whether each client is online. Defaults to `true` if `users` or `clientIds` is set, and otherwise to `false`.
+                    nullable: true
+                    type: boolean
+                  offlineDelaySeconds:
+                    description: A client that reconnects within this time stays online, so `offline` is published only after it. Defaults to 0.
+                    format: int64
+                    maximum: 86400.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
+                  offlineExpirySeconds:
+                    description: For how long the state of an offline client is retained; 0 is for ever. Defaults to 2592000, which is 30 days.
+                    format: int64
+                    maximum: 4294967295.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
+                  users:
+                    description: 'Only the clients of these users have presence. In each pattern, `*` stands for any text. Unset: all clients.'
+                    items:
+                      type: string
+                    maxItems: 256
+                    minItems: 1
+                    nullable: true
+                    type: array
+                type: object
               queues:
                 default:
                   overflow: DropOldest
@@ -5194,6 +5377,13 @@ spec:
                 required:
                 - secretName
                 type: object
+              previousPasswordSeconds:
+                description: For how many seconds the previous password stays valid after a change. Lower or remove it to end that early. Defaults to 0.
+                format: int64
+                maximum: 31536000.0
+                minimum: 0.0
+                nullable: true
+                type: integer
               serviceAccountRef:
                 description: |-
                   ServiceAccount whose tokens are the password; the broker needs `auth.serviceAccounts`. The user name is
@@ -5676,6 +5866,8 @@ spec:
     message: 'service.loadBalancerClass and service.loadBalancerSourceRanges need service.type LoadBalancer: set it, or remove them'
   - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.tls) ? [self.tls] : []).all(self, has(self.clientCA) || !(has(self.clientCertificates) || has(self.userFrom)))))'
     message: 'listeners: tls.clientCertificates and tls.userFrom need tls.clientCA, the authority of the clients'' certificates'
+  - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.tls) ? [self.tls] : []).all(self, has(self.clientCA) || !has(self.revocationLists))))'
+    message: 'listeners: tls.revocationLists need tls.clientCA, the authority that has signed them'
   - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.tls) ? [self.tls] : []).all(self, has(self.issuerRef) || !has(self.dnsNames))))'
     message: 'listeners: tls.dnsNames are for the certificate that tls.issuerRef makes: set issuerRef, or remove them'
   - expression: '!variables.isList || [dyn(object.spec)].all(self, self.listeners.all(one, !has(one.nodePort) || (has(one.service) ? one.service.type : self.service.type) != ''ClusterIP''))'

@@ -170,6 +170,13 @@ spec:
                 required:
                 - secretName
                 type: object
+              previousPasswordSeconds:
+                description: For how many seconds the previous password stays valid after a change. Lower or remove it to end that early. Defaults to 0.
+                format: int64
+                maximum: 31536000.0
+                minimum: 0.0
+                nullable: true
+                type: integer
               serviceAccountRef:
                 description: |-
                   ServiceAccount whose tokens are the password; the broker needs `auth.serviceAccounts`. The user name is

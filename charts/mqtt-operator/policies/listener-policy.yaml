@@ -42,6 +42,8 @@ spec:
     message: 'service.loadBalancerClass and service.loadBalancerSourceRanges need service.type LoadBalancer: set it, or remove them'
   - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.tls) ? [self.tls] : []).all(self, has(self.clientCA) || !(has(self.clientCertificates) || has(self.userFrom)))))'
     message: 'listeners: tls.clientCertificates and tls.userFrom need tls.clientCA, the authority of the clients'' certificates'
+  - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.tls) ? [self.tls] : []).all(self, has(self.clientCA) || !has(self.revocationLists))))'
+    message: 'listeners: tls.revocationLists need tls.clientCA, the authority that has signed them'
   - expression: '!variables.isList || [variables.listeners].all(self, self.all(self, (has(self.tls) ? [self.tls] : []).all(self, has(self.issuerRef) || !has(self.dnsNames))))'
     message: 'listeners: tls.dnsNames are for the certificate that tls.issuerRef makes: set issuerRef, or remove them'
   - expression: '!variables.isList || [dyn(object.spec)].all(self, self.listeners.all(one, !has(one.nodePort) || (has(one.service) ? one.service.type : self.service.type) != ''ClusterIP''))'
