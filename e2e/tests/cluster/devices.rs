@@ -1,4 +1,4 @@
-//! Devices with passwords in several Secrets, beside an `MqttUser` whose password is rotated.
+//! Devices with passwords in several Secrets, beside an `MqttUser` whose password is rotated and who reads presence.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use mqtt_e2e::mqtt;
 use mqtt_e2e::resource::Resource;
 use mqtt_e2e::service::Endpoint;
 use mqtt_e2e::wait::{self, Seen};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::TRAFFIC_DEADLINE;
 use super::side::{self, SIDE, small};
@@ -33,7 +33,8 @@ pub(crate) async fn devices_work_beside_a_user_whose_password_is_rotated(cluster
     let login =
         |user: &str, password: &str| Endpoint { user: Some((user.to_owned(), password.to_owned())), ..service.clone() };
 
-    let reading = json!([{ "topic": "of/#", "access": "Subscribe" }]);
+    let reading =
+        json!([{ "topic": "of/#", "access": "Subscribe" }, { "topic": "$SYS/presence/#", "access": "Subscribe" }]);
     apply(cluster, "backend", BROKER, json!({ "allow": reading, "previousPasswordSeconds": 3600 })).await?;
     let first = login("backend", &new_password(cluster, "").await?);
     cluster.kubectl(["wait", "mqttuser/backend", "-n", SIDE, "--for=condition=Ready"]).output().await?;
@@ -64,6 +65,13 @@ pub(crate) async fn devices_work_beside_a_user_whose_password_is_rotated(cluster
     })
     .await?;
     ensure!(connect(&login("pump-1", "secret"), "probe").await.is_err(), "a removed device can connect");
+
+    let mut owner = connect(&second, "owner").await?;
+    mqtt::subscribe(&mut owner, "$SYS/presence/+").await?;
+    broker.patch(&json!({ "presence": { "clientIds": ["owner"] } })).await?;
+    let message = tokio::time::timeout(RENEWAL_DEADLINE, mqtt::receive(&mut owner)).await.context("no presence")??;
+    let presence: Value = serde_json::from_slice(&message.payload)?;
+    ensure!(presence["user"] == "backend" && presence["state"] == "online", "the presence is {presence}");
     ensure!(broker.pod_identities().await? == pods, "a pod was made again");
     side::delete(cluster).await
 }
