@@ -10,6 +10,8 @@ use super::*;
 
 const PRESENCE: &str = "presence: { client_ids: [device-*] }";
 const FILTER: &str = "$SYS/presence/#";
+/// The subscription option Retain Handling 2.
+const NO_RETAINED: u8 = 0x20;
 
 fn device(address: SocketAddr, number: usize) -> Client {
     connected(address, &Connect::clean(V3, &format!("device-{number:02}"))).0
@@ -146,7 +148,10 @@ fn an_old_client_that_meets_a_full_queue_is_not_blamed_for_the_end_of_its_connec
 fn k19_after_a_restore_those_that_were_online_are_offline_also_in_queues() {
     let old = Cluster::start(1, PRESENCE);
     declare(&old.brokers[0], "presence", json!({"filters": [FILTER], "groups": [{"name": "db"}]}));
-    subscriber(old.addresses[0], &Connect::kept(V5, "kept"), FILTER).disconnect();
+    // Without retained messages: a session that leaves before it has them all gets them when it returns.
+    let (mut kept, _) = connected(old.addresses[0], &Connect::kept(V5, "kept"));
+    assert_eq!(kept.subscribe(FILTER, 1 | NO_RETAINED), 1);
+    kept.disconnect();
     let _devices: Vec<_> = (0..20).map(|number| device(old.addresses[0], number)).collect();
     device(old.addresses[0], 20).disconnect();
     until_count(&old.brokers[0], 20, 1);
