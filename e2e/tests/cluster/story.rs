@@ -49,12 +49,23 @@ pub(crate) async fn a_node_cut_off_loses_nothing(cluster: &Cluster) -> Result<()
     asked.context("kubectl mqtt while the first broker's node is cut off")?;
     println!("{} is back: {}", pod.node, ledger.balance());
     ledger.more(500, TRAFFIC_DEADLINE).await.context("after the node came back")?;
+    evictions_end(cluster, &pod.node).await?;
     broker.available(3, TRAFFIC_DEADLINE).await?;
     let balance = ledger.settle(TRAFFIC_DEADLINE).await?;
     println!("{balance}");
     ensure!(balance.kept(), "the ledger does not balance: {balance}");
     ensure!(balance.received.iter().all(|received| *received == balance.acknowledged), "{balance}");
     Ok(())
+}
+
+/// Brokers reach a reconnected node sooner than Kubernetes does, which may evict its pods until it has removed the node's taints.
+async fn evictions_end(cluster: &Cluster, node: &str) -> Result<()> {
+    wait::until(&format!("{node} has no taint, and three pods are ready"), BOOT_DEADLINE, async || {
+        let taints = cluster.kubectl(["get", "node", node, "-o", "jsonpath={.spec.taints}"]).output().await?;
+        let ready = Installation::on(cluster).pods().await?.iter().filter(|pod| pod.ready && !pod.terminating).count();
+        Ok(seen(taints.is_empty() && ready == 3, || format!("{ready} ready; taints: {taints}")))
+    })
+    .await
 }
 
 pub(crate) async fn a_drained_node_loses_nothing(cluster: &Cluster) -> Result<()> {
