@@ -16,7 +16,7 @@ IMAGES=$CACHE/images
 RUNTIME=/run/mqtt-e2e # gone at a reboot, like the processes whose ids it holds
 
 NETNS=mqtt-e2e # control plane and switch; a node is $NETNS-nodeI
-BRIDGE=nodes
+SWITCH=nodes # the Linux bridge between the nodes
 NODE_NET=172.30.3 # nodeI is $NODE_NET.(10+I)
 CONTROL_IP=$NODE_NET.1
 POD_PREFIX=10.244 # nodeI has $POD_PREFIX.I.0/24

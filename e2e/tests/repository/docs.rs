@@ -196,6 +196,15 @@ fn every_variable_of_the_tests_is_explained() {
     assert!(missing.is_empty(), "CONTRIBUTING.md does not explain {missing:?}");
 }
 
+#[test]
+fn the_settings_of_the_scripts_overwrite_no_variable_of_the_tests() {
+    let [contributing, settings] =
+        ["CONTRIBUTING.md", "e2e/kube/lib/settings.sh"].map(|file| fs::read_to_string(root().join(file)).unwrap());
+    let assigned = settings.lines().filter_map(|line| Some(line.split_once('=')?.0));
+    let overwritten: Vec<&str> = assigned.filter(|name| contributing.contains(&format!("`{name}`"))).collect();
+    assert!(overwritten.is_empty(), "settings.sh assigns {overwritten:?}: give its own variables other names");
+}
+
 /// Capitalized words in the operator's sources that are not reasons.
 const NO_REASONS: [&str; 37] = [
     "Always",
