@@ -232,13 +232,23 @@ fn a_full_queue_at_the_receiving_broker_is_waited_out_in_either_direction() {
         bridge.until_logged("0x97");
         let mut worker = client(receiver.address, "worker");
         worker.subscribe("$share/sql/plant/#", 1);
-        let mut missing: BTreeSet<String> = (first..first + 300).map(|n| format!("{{\"n\":{n}}}")).collect();
-        while !missing.is_empty() {
-            let message = worker.message();
-            worker.send(&answer(PUBACK, message.id));
-            missing.remove(str::from_utf8(&message.payload).unwrap());
-        }
-        bridge.until_metric("written_total 300");
+        // After a refusal, the bridge repeats what was in flight. The last copies of a topic are in order.
+        let mut last_copies: Vec<(String, u32)> = Vec::new();
+        let drain = || {
+            for message in worker.all().iter().map(|packet| packet.message(V5)) {
+                worker.send(&answer(PUBACK, message.id));
+                let number = str::from_utf8(&message.payload).unwrap().trim_matches(|c: char| !c.is_ascii_digit());
+                let copy = (message.topic, number.parse().unwrap());
+                last_copies.retain(|earlier| *earlier != copy);
+                last_copies.push(copy);
+            }
+            let is_written = bridge.get("/metrics").contains("\nmqtt_bridge_written_total 300\n");
+            (is_written, [receiver.backlog(), receiver.of_group(2)])
+        };
+        until(drain, |(is_written, waiting_and_in_flight)| *is_written && *waiting_and_in_flight == ["0", "0"]);
+        assert_eq!(BTreeSet::from_iter(last_copies.iter().map(|copy| copy.1)), (first..first + 300).collect());
+        last_copies.sort_by(|one, other| one.0.cmp(&other.0));
+        assert!(last_copies.is_sorted(), "{last_copies:?}");
         bridge.until_metric("rejected_total 0");
         bridge.until_metric("running 1");
         bridge.stop();

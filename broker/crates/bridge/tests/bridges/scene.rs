@@ -150,7 +150,7 @@ impl<D> Scene<D> {
     }
 
     /// A number of the group, as the table of `ctl queue show` has it in this column.
-    fn of_group(&self, column: usize) -> String {
+    pub(crate) fn of_group(&self, column: usize) -> String {
         let shown = self.broker().ctl(["queue", "show", "readings"]).output().unwrap().stdout;
         let line = String::from_utf8(shown).unwrap().lines().find(|line| line.starts_with("sql ")).map(str::to_owned);
         line.unwrap_or_default().split_whitespace().nth(column).unwrap_or_default().to_owned()
