@@ -237,8 +237,8 @@ fn a_full_queue_at_the_receiving_broker_is_waited_out_in_either_direction() {
         let drain = || {
             for message in worker.all().iter().map(|packet| packet.message(V5)) {
                 worker.send(&answer(PUBACK, message.id));
-                let number = str::from_utf8(&message.payload).unwrap().trim_matches(|c: char| !c.is_ascii_digit());
-                let copy = (message.topic, number.parse().unwrap());
+                let number = (first..first + 300).find(|n| message.payload == format!("{{\"n\":{n}}}").as_bytes());
+                let copy = (message.topic, number.expect("a payload that was published"));
                 last_copies.retain(|earlier| *earlier != copy);
                 last_copies.push(copy);
             }
