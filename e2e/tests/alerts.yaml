@@ -176,6 +176,24 @@ tests:
                 Enlarge the store, let subscribers take their queues, or delete sessions.
               runbook_url: $DOCS/operating/monitoring.html#mqttstorefilling
 
+  - name: one of two quotas reaches 80 % and is then raised, and two brokers cause one alert
+    interval: 1m
+    input_series:
+      - { series: 'mqtt_broker_quota_fill_percent{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", quota="lab"}', values: 70+2x7 42x2 }
+      - { series: 'mqtt_broker_quota_fill_percent{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-1", quota="lab"}', values: 70+2x7 42x2 }
+      - { series: 'mqtt_broker_quota_fill_percent{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", quota="shop"}', values: 79x10 }
+    alert_rule_test:
+      - { alertname: MqttQuotaFilling, eval_time: 4m, exp_alerts: [] }
+      - alertname: MqttQuotaFilling
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: a, mqttbroker_dev_broker: mqtt, quota: lab }
+            exp_annotations:
+              summary: quota lab of a/mqtt is 82 % full
+              description: At 100 % the team's messages are dropped or refused. Raise storedBytesMax, or let the team read or delete what it stores.
+              runbook_url: $DOCS/operating/monitoring.html#mqttquotafilling
+      - { alertname: MqttQuotaFilling, eval_time: 9m, exp_alerts: [] }
+
   - name: a message queue drops one message, one group has a dead letter and another discards, after old ones of each
     interval: 1m
     input_series:

@@ -101,6 +101,15 @@ groups:
             The {{ .Labels.kind }} {{ .Labels.name }} has {{ .Value | humanize1024 }}B.{{ end }}
             Enlarge the store, let subscribers take their queues, or delete sessions.
           runbook_url: "$DOCS/operating/monitoring.html#mqttstorefilling"
+      # Every broker has the value of the whole cluster.
+      - alert: MqttQuotaFilling
+        expr: max by (namespace, mqttbroker_dev_broker, quota) (mqtt_broker_quota_fill_percent) >= 80
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "quota {{ $labels.quota }} of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} is {{ $value }} % full"
+          description: "At 100 % the team's messages are dropped or refused. Raise storedBytesMax, or let the team read or delete what it stores."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttquotafilling"
       - alert: MqttCertificateExpires
         expr: mqtt_broker_certificate_expiry_timestamp_seconds - time() < 3 * 24 * 3600
         for: 1h

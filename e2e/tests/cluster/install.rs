@@ -68,7 +68,8 @@ pub(crate) async fn dashboard_and_alerts_name_metrics_that_exist(cluster: &Clust
         metrics(cluster, &format!("/api/v1/namespaces/{OPERATOR_NAMESPACE}/pods/{operator}:8080/proxy/metrics"))
             .await?,
     );
-    // These metrics appear only after the first event, while a store fills, or where there are certificates or schedules.
+    // These metrics appear only after the first event, while a store fills, or where there are certificates, schedules or quotas.
+    exist.insert("mqtt_broker_quota_fill_percent".to_owned());
     exist.insert("mqtt_broker_storage_largest_queue_bytes".to_owned());
     exist.insert("mqtt_broker_storage_seconds_until_full".to_owned());
     exist.insert("mqtt_operator_backup_due_timestamp_seconds".to_owned());
