@@ -275,7 +275,7 @@ impl Core {
                     self.postpone_publish(key, publish.qos);
                 }
                 Ok(Some((Packet::Subscribe(_) | Packet::Unsubscribe(_), _))) if !self.try_admit_change(key) => {}
-                Ok(Some((packet, length))) => {
+                Ok(Some((ref packet, length))) => {
                     self.observers.topics.begin_packet(at);
                     at += length;
                     self.connections.work += PACKET_WORK;

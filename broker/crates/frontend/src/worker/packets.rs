@@ -11,7 +11,7 @@ use crate::connection::{ConnectionKey, State};
 
 impl Core {
     /// Processes one packet. If the packet has its own buffer, `whole` owns it.
-    pub(crate) fn packet(&mut self, key: ConnectionKey, packet: Packet<'_>, whole: Option<&Bytes>) {
+    pub(crate) fn packet(&mut self, key: ConnectionKey, packet: &Packet<'_>, whole: Option<&Bytes>) {
         if self.observers.is_tracing() {
             self.traced_packet(key, packet, whole)
         } else {
@@ -19,20 +19,21 @@ impl Core {
         }
     }
 
-    #[inline]
-    pub(crate) fn handle_packet(&mut self, key: ConnectionKey, packet: Packet<'_>, whole: Option<&Bytes>) {
+    // A call would cost each packet as many instructions as the dispatch itself.
+    #[inline(always)]
+    pub(crate) fn handle_packet(&mut self, key: ConnectionKey, packet: &Packet<'_>, whole: Option<&Bytes>) {
         let opened = self.connections.session(key).is_some();
         match packet {
-            Packet::Connect(connect) if !opened => self.connect(key, connect),
-            Packet::Auth(auth) => self.handle_auth(key, auth),
+            Packet::Connect(connect) if !opened => self.connect(key, *connect),
+            Packet::Auth(auth) => self.handle_auth(key, *auth),
             // [MQTT-3.1.0-1]
             _ if !opened => self.lost(key.slot),
             Packet::Publish(publish) => self.publish(key, publish, whole),
             Packet::PubAck(acknowledgement) => self.puback(key, acknowledgement),
-            Packet::Subscribe(subscribe) => self.subscribe(key, subscribe),
-            Packet::Unsubscribe(unsubscribe) => self.unsubscribe(key, unsubscribe),
+            Packet::Subscribe(subscribe) => self.subscribe(key, *subscribe),
+            Packet::Unsubscribe(unsubscribe) => self.unsubscribe(key, *unsubscribe),
             Packet::PingReq => self.send(key.slot, Packet::PingResp),
-            Packet::Disconnect(disconnect) => self.handle_disconnect(key, disconnect),
+            Packet::Disconnect(disconnect) => self.handle_disconnect(key, *disconnect),
             Packet::PubRec(acknowledgement) => self.pubrec(key, acknowledgement),
             Packet::PubRel(acknowledgement) => self.pubrel(key, acknowledgement.packet_id),
             Packet::PubComp(acknowledgement) => self.pubcomp(key, acknowledgement.packet_id),

@@ -46,10 +46,10 @@ struct Publisher {
 
 impl Core {
     /// Handles a PUBLISH, with its checks in order. If the packet has its own buffer, `whole` owns it.
-    pub(crate) fn publish(&mut self, key: ConnectionKey, publish: Publish<'_>, whole: Option<&Bytes>) {
+    pub(crate) fn publish(&mut self, key: ConnectionKey, publish: &Publish<'_>, whole: Option<&Bytes>) {
         let receive_maximum = usize::from(self.connections.limits.receive_maximum);
         let Some(session) = self.connections.count_publish(key) else { return };
-        let aliased;
+        let (aliased, resolved);
         let mut publish = publish;
         if !publish.properties.is_empty()
             && let Some(alias) = publish.properties.int(PropertyId::TopicAlias)
@@ -58,7 +58,8 @@ impl Core {
                 Ok(topic) => aliased = topic,
                 Err(why) => return self.break_off(key.slot, why),
             }
-            publish.topic = &aliased;
+            resolved = Publish { topic: &aliased, ..*publish };
+            publish = &resolved;
         }
         // A repeated packet is not a second message, whatever its flags and properties are.
         if publish.qos == QoS::ExactlyOnce {
@@ -67,11 +68,11 @@ impl Core {
                 begun => return self.repeated(key.slot, publish.packet_id, begun),
             }
         }
-        if let Err(why) = check_limits(session, &publish, receive_maximum) {
+        if let Err(why) = check_limits(session, publish, receive_maximum) {
             return self.break_off(key.slot, why);
         }
         let pressure = self.memory.pressure();
-        if pressure > Pressure::None && takes_memory(pressure, &mut self.router, &publish) {
+        if pressure > Pressure::None && takes_memory(pressure, &mut self.router, publish) {
             return self.refuse_publish(key, publish.qos);
         }
         let ConnectParams { epoch, version, persistent, .. } = session.params;
@@ -83,8 +84,8 @@ impl Core {
         if publish.topic.starts_with("$delayed/") {
             self.observers.client_log.note_emqx_topic(EmqxPrefix::Delayed, &publisher.client_id);
         }
-        if !(permitted && self.refuses_control_character(key, &publish)) {
-            self.accept_publish(&publisher, &publish, whole, permitted);
+        if !(permitted && self.refuses_control_character(key, publish)) {
+            self.accept_publish(&publisher, publish, whole, permitted);
         }
     }
 

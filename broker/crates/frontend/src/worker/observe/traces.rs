@@ -65,21 +65,21 @@ impl Observers {
 impl Core {
     /// Processes a packet, and tells the traces what became of it.
     #[cold]
-    pub(crate) fn traced_packet(&mut self, key: ConnectionKey, packet: Packet<'_>, whole: Option<&Bytes>) {
+    pub(crate) fn traced_packet(&mut self, key: ConnectionKey, packet: &Packet<'_>, whole: Option<&Bytes>) {
         // Removed for now, so that nothing else is traced meanwhile.
         let traces = std::mem::take(&mut self.observers.traces);
-        let client_id = match (&packet, self.connections.session_at(key.slot)) {
+        let client_id = match (packet, self.connections.session_at(key.slot)) {
             (Packet::Connect(connect), None) => connect.client_id.to_owned(),
             (_, Some(session)) => session.params.client_id.to_string(),
             _ => String::new(),
         };
-        let topic = self.topic_of(key, &packet);
+        let topic = self.topic_of(key, packet);
         let wanting: Vec<&FollowedTrace> =
             traces.iter().filter(|followed| followed.wants(&client_id, &topic)).collect();
         if wanting.is_empty() {
             self.handle_packet(key, packet, whole);
         } else {
-            let (name, mut what) = self.describe(key, &packet, &topic);
+            let (name, mut what) = self.describe(key, packet, &topic);
             let before = self.connections.counters;
             self.handle_packet(key, packet, whole);
             what.push_str(&changes(&before, &self.connections.counters));
@@ -87,9 +87,9 @@ impl Core {
                 followed.trace.add(&client_id, Way::FromClient, name, &topic, what.clone());
             }
         }
-        if let Packet::Publish(publish) = &packet {
+        if let Packet::Publish(publish) = packet {
             let what = format!("from {client_id}, QoS {}, {} bytes", publish.qos as u8, publish.payload.len());
-            let topic = self.topic_of(key, &packet);
+            let topic = self.topic_of(key, packet);
             self.trace_deliveries(&traces, &topic, publish.qos, &what);
         }
         self.observers.traces = traces;

@@ -106,7 +106,7 @@ impl Core {
 /// Messages to the client: PUBACK, PUBREC and PUBCOMP.
 impl Core {
     /// PUBACK: the delivery is complete.
-    pub(crate) fn puback(&mut self, key: ConnectionKey, acknowledgement: Acknowledgement<'_>) {
+    pub(crate) fn puback(&mut self, key: ConnectionKey, acknowledgement: &Acknowledgement<'_>) {
         let now = self.now();
         let Some(session) = self.connections.session(key) else { return };
         if let Some(lease) = session.acknowledge_lease(acknowledgement.packet_id, now) {
@@ -119,7 +119,7 @@ impl Core {
         }
         let known = session.acknowledge(acknowledgement.packet_id);
         if !known && session.extras.reader.is_some() {
-            return self.page_acknowledged(key, acknowledgement);
+            return self.page_acknowledged(key, *acknowledgement);
         }
         if session.has_missing_ack() {
             return self.disconnect_for_missing_ack(key.slot);
@@ -131,7 +131,7 @@ impl Core {
     }
 
     /// PUBREC: from now on the message is not sent again, only PUBREL.
-    pub(crate) fn pubrec(&mut self, key: ConnectionKey, pubrec: Acknowledgement<'_>) {
+    pub(crate) fn pubrec(&mut self, key: ConnectionKey, pubrec: &Acknowledgement<'_>) {
         let packet_id = pubrec.packet_id;
         let Some(session) = self.connections.session(key) else { return };
         // [MQTT-4.3.2-3]: a message of QoS 1 is answered by PUBACK.
