@@ -20,6 +20,8 @@ const SHORT_PERCENT: usize = 45;
 const EARLY_PERCENT: usize = 33;
 /// Such a queue leaves room for small ones: it never takes more than this.
 const PROTECTED_PERCENT_MAX: usize = 50;
+/// Such queues leave room for one message for so many of theirs.
+const PROTECTED_TO_RESERVE: usize = 3;
 /// The fill level at which a node warns.
 const WARNING_PERCENT: u64 = 80;
 /// Space is taken back in portions, so sizes may be off by this much.
@@ -196,7 +198,9 @@ impl Judge {
         let fixed = |other: &Account| if other.can_shrink() { other.owed.len().min(share) } else { other.owed.len() };
         let fixed = self.accounts.iter().map(fixed).filter(|other| *other > size).sum();
         let left = self.shape.messages(PROTECTED_PERCENT_MAX).saturating_sub(fixed);
-        let far_larger = share.max(2 * size + tolerance);
+        // A larger queue may use the reserve until a smaller one needs it.
+        let with_reserve = self.shape.messages(ROOM_PERCENT) / self.queues() + self.reserve(account, size);
+        let far_larger = share.max(with_reserve).max(2 * size + tolerance);
         first_of([
             (self.live() + account.refused < short, "the store has room"),
             (
@@ -205,6 +209,15 @@ impl Judge {
             ),
             (self.largest_that_can_shrink(reports) > far_larger, "a far larger queue has kept its messages"),
         ])
+    }
+
+    /// The messages that queues which cannot shrink leave to smaller ones, if `account` is such a queue and stops at `size`.
+    fn reserve(&self, account: &Account, size: usize) -> usize {
+        if account.can_shrink() {
+            return 0;
+        }
+        let protected = self.accounts.iter().filter(|other| !other.can_shrink());
+        protected.map(|other| other.owed.len().min(size)).sum::<usize>() / PROTECTED_TO_RESERVE
     }
 
     /// The messages that a store must hold. A broadcast counts once in each shard.
