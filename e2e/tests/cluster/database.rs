@@ -1,4 +1,4 @@
-//! Brokers whose state is in a PostgreSQL database, or moves there from their volumes.
+//! Brokers whose state is in a PostgreSQL database, or moves between it and their volumes.
 
 use std::time::Duration;
 
@@ -20,10 +20,7 @@ const MOVE_DEADLINE: Duration = Duration::from_secs(240);
 
 /// All pods are killed at once while messages flow, and come back without a volume.
 pub(crate) async fn brokers_without_volumes_lose_nothing(cluster: &Cluster) -> Result<()> {
-    let server = Postgres::start(cluster).await?;
-    side::make(cluster).await?;
-    let secret = ["create", "secret", "generic", "postgres", "-n", SIDE, &format!("--from-literal=uri={}", server.url)];
-    cluster.kubectl(secret).output().await?;
+    let _server = start_database(cluster).await?;
     let broker = Resource::named(cluster, SIDE, BROKER);
     let spec = json!({
         "replicas": 3, "storage": { "postgres": { "urlSecret": { "name": "postgres" } } },
@@ -42,18 +39,12 @@ pub(crate) async fn brokers_without_volumes_lose_nothing(cluster: &Cluster) -> R
     cluster.kubectl(kill).output().await?;
     ledger.more(300, TRAFFIC_DEADLINE).await?;
     broker.available(3, TRAFFIC_DEADLINE).await?;
-    let balance = ledger.settle(TRAFFIC_DEADLINE).await?;
-    println!("{balance}");
-    ensure!(balance.kept(), "the ledger does not balance: {balance}");
-    side::delete(cluster).await
+    settle_and_clean_up(cluster, ledger).await
 }
 
 /// From volumes to the database while messages flow. The volumes go, and with them nothing that was acknowledged.
 pub(crate) async fn brokers_move_from_volumes_to_a_database(cluster: &Cluster) -> Result<()> {
-    let server = Postgres::start(cluster).await?;
-    side::make(cluster).await?;
-    let secret = ["create", "secret", "generic", "postgres", "-n", SIDE, &format!("--from-literal=uri={}", server.url)];
-    cluster.kubectl(secret).output().await?;
+    let _server = start_database(cluster).await?;
     let broker = Resource::named(cluster, SIDE, BROKER);
     broker.apply(&side::small(json!({ "replicas": 3 }))).await?;
     broker.available(3, TRAFFIC_DEADLINE).await?;
@@ -75,6 +66,44 @@ pub(crate) async fn brokers_move_from_volumes_to_a_database(cluster: &Cluster) -
     let said = broker.get().await?["status"]["storage"].clone();
     ensure!(said == "PostgreSQL, and all brokers can write to it", "{said}");
     ledger.more(300, TRAFFIC_DEADLINE).await?;
+    settle_and_clean_up(cluster, ledger).await
+}
+
+/// Kubernetes cannot give the new broker a volume while the pods before it have none.
+pub(crate) async fn brokers_scale_out_while_they_move_to_volumes(cluster: &Cluster) -> Result<()> {
+    let _server = start_database(cluster).await?;
+    let broker = Resource::named(cluster, SIDE, BROKER);
+    let spec = json!({
+        "replicas": 3, "storage": { "postgres": { "urlSecret": { "name": "postgres" } } },
+        "replication": { "shards": 4 }, "resources": { "requests": { "cpu": "20m", "memory": "32Mi" } },
+    });
+    broker.apply(&spec).await?;
+    broker.available(3, TRAFFIC_DEADLINE).await?;
+
+    let ledger = Ledger::start(cluster.endpoint(SIDE, BROKER).await?, demo::load(BROKER), TRAFFIC_DEADLINE).await?;
+    ledger.more(300, TRAFFIC_DEADLINE).await?;
+    broker.patch(&json!({ "storage": null, "replicas": 4 })).await?;
+    wait::until("each broker has a volume", MOVE_DEADLINE, async || {
+        let claims = broker.owned("pvc").await?.len();
+        Ok(seen(claims == 4, || format!("{claims} claims exist")))
+    })
+    .await?;
+    broker.says("Progressing", "False", "Settled", MOVE_DEADLINE).await?;
+    broker.available(4, TRAFFIC_DEADLINE).await?;
+    ledger.more(300, TRAFFIC_DEADLINE).await?;
+    settle_and_clean_up(cluster, ledger).await
+}
+
+/// Also makes the namespace, with the URL in the Secret `postgres`.
+async fn start_database(cluster: &Cluster) -> Result<Postgres> {
+    let server = Postgres::start(cluster).await?;
+    side::make(cluster).await?;
+    let secret = ["create", "secret", "generic", "postgres", "-n", SIDE, &format!("--from-literal=uri={}", server.url)];
+    cluster.kubectl(secret).output().await?;
+    Ok(server)
+}
+
+async fn settle_and_clean_up(cluster: &Cluster, ledger: Ledger) -> Result<()> {
     let balance = ledger.settle(TRAFFIC_DEADLINE).await?;
     println!("{balance}");
     ensure!(balance.kept(), "the ledger does not balance: {balance}");

@@ -157,6 +157,9 @@ static TESTS: &[Test] = &[
     Test("brokers_move_from_volumes_to_a_database_and_lose_nothing", CLUSTER, 480, Local, |on| {
         Box::pin(database::brokers_move_from_volumes_to_a_database(&on.cluster))
     }),
+    Test("brokers_scale_out_while_they_move_to_volumes_and_lose_nothing", CLUSTER, 480, Local, |on| {
+        Box::pin(database::brokers_scale_out_while_they_move_to_volumes(&on.cluster))
+    }),
     Test("a_full_volume_refuses_and_goes_on_when_there_is_room", CLUSTER, 240, Local, |on| {
         Box::pin(volume::a_full_volume_refuses_and_goes_on(&on.cluster))
     }),

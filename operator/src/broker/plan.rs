@@ -195,10 +195,13 @@ pub(crate) fn plan(
     let others_left = scale == ScaleStep::Settled && view.certain;
     if matches!(scale, ScaleStep::Shrink { .. }) || others_left {
         record.in_database.retain(|ordinal| *ordinal < replicas);
-    } else if broker.wants_database() {
-        // What has a volume resumes from it.
-        let is_new = |ordinal: &i32| observed.claims.iter().all(|(of, _)| of != ordinal);
-        record.in_database.extend((present.unwrap_or(0)..replicas).filter(is_new));
+    } else {
+        let begins_in_database = |ordinal: &i32| match broker.wants_database() {
+            // What has a volume resumes from it.
+            true => observed.claims.iter().all(|(of, _)| of != ordinal),
+            false => places::gets_no_volume(observed, &places.in_database, *ordinal),
+        };
+        record.in_database.extend((present.unwrap_or(0)..replicas).filter(begins_in_database));
     }
     if let Some(storage) = &broker.spec.storage {
         record.database = Some(storage.clone());

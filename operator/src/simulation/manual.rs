@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use kube::runtime::controller::Action;
 use rand::Rng;
+use serde_json::json;
 
 use super::{Repeatable, STEPS, seeds, world::World};
 use crate::{
@@ -39,18 +40,29 @@ async fn it_is_safe_while_everything_fails_and_comes_to_rest_afterwards() {
             operator.step().await;
         }
         operator.world.stop_failing();
-        let mut steps = 0;
-        while !operator.is_at_rest() {
-            operator.step().await;
-            steps += 1;
-            assert!(steps < STEPS_TO_REST, "seed {seed} does not come to rest: {}", operator.world.describe());
-        }
-        assert!(operator.world.is_as_asked_for(), "seed {seed}: {}", operator.world.describe());
+        operator.come_to_rest(seed).await;
         operator.world.server.take_requests();
         for _ in 0..20 {
             operator.step().await;
         }
         assert_eq!(operator.world.server.take_writes(), Vec::<String>::new(), "seed {seed}: writes at rest");
+    }
+}
+
+/// The seed also chooses how far the move has come.
+#[tokio::test]
+async fn a_scale_out_does_not_stop_the_move_to_volumes() {
+    for seed in seeds(0..4) {
+        let _repeatable = Repeatable { test: "a_scale_out_does_not_stop_the_move_to_volumes", seed };
+        let mut operator = Operator::new(seed);
+        operator.world.move_the_state();
+        operator.come_to_rest(seed).await;
+        operator.world.move_the_state();
+        for _ in 0..seed * 7 % 30 {
+            operator.step().await;
+        }
+        operator.world.edit("replicas", json!(5));
+        operator.come_to_rest(seed).await;
     }
 }
 
@@ -94,6 +106,17 @@ impl Operator {
         self.last_action = reconcile(self.resource.clone(), self.context.clone()).await.ok();
         self.world.assert_that_it_was_safe(&before);
         self.world.everybody_elses_turn();
+    }
+
+    /// Panics unless the cluster becomes what its resource asks for.
+    async fn come_to_rest(&mut self, seed: u64) {
+        for _ in 0..STEPS_TO_REST {
+            self.step().await;
+            if self.is_at_rest() {
+                return assert!(self.world.is_as_asked_for(), "seed {seed}: {}", self.world.describe());
+            }
+        }
+        panic!("seed {seed} does not come to rest: {}", self.world.describe());
     }
 
     /// An outdated cache shows the state of some steps ago.

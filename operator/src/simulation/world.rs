@@ -145,7 +145,7 @@ impl World {
         serde_json::from_value(self.server.get(RESOURCE).unwrap()).unwrap()
     }
 
-    fn edit(&self, field: &str, value: Value) {
+    pub(super) fn edit(&self, field: &str, value: Value) {
         self.server.change(RESOURCE, |resource| {
             resource["spec"][field] = value;
             let generation = resource["metadata"]["generation"].as_i64().unwrap();
@@ -211,7 +211,7 @@ impl World {
     }
 
     /// From volumes to a database or back, whether or not all have arrived there. The schema refuses it for fewer than three brokers.
-    fn move_the_state(&mut self) {
+    pub(super) fn move_the_state(&mut self) {
         let spec = self.resource().spec;
         if spec.replicas < 3 {
             return;

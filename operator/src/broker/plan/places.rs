@@ -48,7 +48,7 @@ impl Places {
             Engine::Files => false,
             _ if is_needed_on_volume(broker, observed, ordinal) => false,
             Engine::Postgres | Engine::Redis => true,
-            Engine::Unknown if told.contains(&ordinal) => true,
+            Engine::Unknown if told.contains(&ordinal) || gets_no_volume(observed, &told, ordinal) => true,
             Engine::Unknown => match stateful_set {
                 // A new one begins where all are to be.
                 None => wants_database && observed.claims.iter().all(|(of, _)| *of != ordinal),
@@ -87,6 +87,14 @@ impl Places {
             false => gives_volumes(stateful_set),
         }
     }
+}
+
+/// Whether a new broker must begin in the database, and move after the others. Kubernetes gives it no volume while a pod before it has none,
+/// and that pod does not move before all brokers run.
+pub(crate) fn gets_no_volume(observed: &Observed, in_database: &BTreeSet<i32>, ordinal: i32) -> bool {
+    let has_one = observed.claims.iter().any(|(of, _)| *of == ordinal)
+        || observed.pods.iter().any(|(of, pod)| *of == ordinal && has_volume(pod));
+    !has_one && observed.pods.iter().any(|(of, pod)| *of < ordinal && in_database.contains(of) && !has_volume(pod))
 }
 
 /// Where a broker that runs says that it has its state.
@@ -222,6 +230,19 @@ mod tests {
         let ending = Arc::make_mut(&mut observed.pods[0].1);
         ending.metadata.deletion_timestamp = serde_json::from_value(json!("2026-03-01T12:00:00Z")).unwrap();
         assert_eq!(found(IN_DATABASE, &observed, &told(&[0])), (vec![0], vec![1, 2]));
+    }
+
+    #[test]
+    fn a_new_broker_behind_a_pod_without_a_volume_begins_in_the_database() {
+        let is_last_in_database = |observed: &Observed, in_database: &[i32]| {
+            Places::find(&valid(ON_VOLUMES), observed, Some(&told(in_database))).in_database.contains(&3)
+        };
+        assert!(is_last_in_database(&world("Fddx", true), &[1, 2]));
+        assert!(is_last_in_database(&world("ddd-", false), &[0, 1, 2]));
+        assert!(!is_last_in_database(&world("FDDx", true), &[1, 2]), "Kubernetes makes it with a volume");
+        assert!(!is_last_in_database(&world("FFFxd", true), &[4]), "it is the one that moves");
+        let with_claim = Observed { claims: vec![(3, Arc::default())], ..world("Fddx", true) };
+        assert!(!is_last_in_database(&with_claim, &[1, 2]), "its claim may have data");
     }
 
     #[test]
