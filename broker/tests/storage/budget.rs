@@ -176,15 +176,22 @@ fn append(address: SocketAddr, topic: &str, numbers: Range<usize>) -> usize {
 
 /// Fills the store with messages for a session that is away, until it reports that and refuses a retained message too. Returns their
 /// number. One refusal is not enough: the store may have room again when a snapshot has replaced the files before it.
+///
+/// The broker measures its store at intervals, in which a fast publisher adds megabytes. So each step waits for a measurement, and takes
+/// only half of what is left of three quarters of the store.
 fn fill(broker: &Broker, address: SocketAddr, topic: &str) -> usize {
-    let mut queued = queue(address, topic, 32 * MIB);
+    subscriber(address, topic).disconnect();
+    let mut queued = 0;
     let refuses_retained = || {
         let mut client = connected(address, &Connect::clean(V5, "client"));
         let id = client.publish_with(3, "more", &[], "retained");
         !is_acknowledged(&mut client, id)
     };
     broker.until("it is full", || {
-        queued += append(address, topic, queued..32 * MIB / WINDOW_BYTES);
+        if space(broker, "live_bytes") >= queued * WINDOW_BYTES {
+            let left = (space(broker, "size_bytes") / 4 * 3 / WINDOW_BYTES).saturating_sub(queued);
+            queued += append(address, topic, queued..queued + (left / 2).max(1));
+        }
         node(broker)["storage"]["state"] == "full"
             && broker.ask("GET /metrics").contains("\nmqtt_broker_storage_fill_percent 100\n")
             && refuses_retained()
@@ -320,6 +327,9 @@ fn live_data_is_refused_before_a_write_fails_and_can_be_taken_or_deleted() {
         assert!(broker.ask("DELETE /api/v1/sessions/away").contains(" 204 "));
         until_storage(&broker, "healthy");
         broker.until("the space is free", || space(&broker, "used_bytes") < 14 * MIB);
+
+        let at_full_speed = queue(address, "away", 32 * MIB);
+        assert!(at_full_speed < 32 * MIB / WINDOW_BYTES, "nothing was refused in {place}");
         assert_no_write_failed(&broker);
     }
 }
