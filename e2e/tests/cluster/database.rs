@@ -7,6 +7,7 @@ use mqtt_drill::Ledger;
 use mqtt_e2e::cluster::Cluster;
 use mqtt_e2e::demo;
 use mqtt_e2e::resource::Resource;
+use mqtt_e2e::service::Endpoint;
 use mqtt_e2e::wait::{self, seen};
 use serde_json::json;
 
@@ -103,7 +104,7 @@ async fn start_database(cluster: &Cluster) -> Result<Postgres> {
     Ok(server)
 }
 
-async fn settle_and_clean_up(cluster: &Cluster, ledger: Ledger) -> Result<()> {
+async fn settle_and_clean_up(cluster: &Cluster, ledger: Ledger<Endpoint>) -> Result<()> {
     let balance = ledger.settle(TRAFFIC_DEADLINE).await?;
     println!("{balance}");
     ensure!(balance.kept(), "the ledger does not balance: {balance}");
