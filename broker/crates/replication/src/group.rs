@@ -33,12 +33,6 @@ use super::tombstone::{Removal, was_erased};
 use super::wire::{decode, encode};
 use crate::StateMachine;
 
-/// A transfer of leadership has failed if it takes longer.
-const TRANSFER_TIMEOUT: Duration = Duration::from_millis(2_400);
-
-/// How long the next leader has to store the entries that it lacks, before the transfer begins.
-const SUCCESSOR_TIMEOUT: Duration = Duration::from_millis(200);
-
 /// A snapshot whose next piece takes longer does not arrive any more.
 pub(super) const ARRIVING_FOR: Duration = Duration::from_secs(10);
 
@@ -65,7 +59,7 @@ pub enum ProposeError {
 pub struct ChangeError(pub String);
 
 impl ChangeError {
-    fn of(error: impl ToString) -> ChangeError {
+    pub(super) fn of(error: impl ToString) -> ChangeError {
         ChangeError(error.to_string())
     }
 }
@@ -323,29 +317,7 @@ impl<S: StateMachine> Group<S> {
     /// Transfers the leadership to `to`. Does nothing unless `to` is a voter that soon has all entries up to now: `openraft` itself
     /// would not check.
     pub async fn transfer_leader(&self, to: NodeId) -> Result<(), ChangeError> {
-        let (raft, ReplicationStatus { voters, last_index, .. }) = (self.raft(), self.replication_status());
-        let has_log = |metrics: &_| ReplicationStatus::read(metrics).matched_by(to) >= last_index;
-        if !voters.contains(&to) || raft.wait(Some(SUCCESSOR_TIMEOUT)).metrics(has_log, "the successor").await.is_err()
-        {
-            return Err(ChangeError(format!("node {to} is not in sync")));
-        }
-        let term = self.leadership().borrow().term;
-        raft.trigger().transfer_leader(to.0).await.map_err(ChangeError::of)?;
-        let group = Rc::downgrade(&self.inner);
-        tokio::task::spawn_local(async move {
-            tokio::time::sleep(TRANSFER_TIMEOUT).await;
-            let Some(inner) = group.upgrade() else { return };
-            // `openraft` cannot cancel a transfer: the old leader writes no entries, sends no heartbeats and never
-            // campaigns again. If the new leader has failed, no other may be electable, so the old one restarts as a
-            // follower.
-            let now = inner.replica.leadership().borrow().clone();
-            if now.is_leader && now.term == term {
-                tracing::warn!(group = %inner.replica.parts.id, term, "the transfer of the leadership failed; restarting the replica");
-                // The task that watches the replica opens it again.
-                let _ = raft.shutdown().await;
-            }
-        });
-        Ok(())
+        self.inner.replica.transfer_leader(to).await
     }
 
     /// Reports that the stream to a member has closed. If that member led the group, the other one with the latest log asks for votes
@@ -357,12 +329,13 @@ impl<S: StateMachine> Group<S> {
     /// Ends this replica's leadership if it reaches no majority. With [watched](super::Settings::watched) settings, also sends
     /// heartbeats as the leader, and otherwise campaigns if the group has no leader, or one that is silent or whose node is not
     /// `alive`. A member that still hears the leader refuses its vote (Raft dissertation, section 9.6), so a node that is merely
-    /// cut off from the leader deposes nobody.
+    /// cut off from the leader deposes nobody. A transfer to a node that is not `alive` goes to another voter.
     ///
     /// Called at intervals of [`LOOK`](super::LOOK); `round` counts them, and is the same for all groups of a node, so that their
     /// heartbeats leave together.
     pub fn watch_leader(&self, round: u64, alive: &dyn Fn(NodeId) -> bool) {
         self.inner.replica.watch_leader(round, alive);
+        self.inner.replica.replace_lost_successor(alive);
         // A snapshot whose sender has gone must not keep its room.
         if self.inner.heard.get().is_some_and(|heard| heard.elapsed() >= ARRIVING_FOR)
             && let Ok(mut incoming) = self.inner.incoming.try_lock()

@@ -26,6 +26,7 @@ mod state_machine;
 mod status;
 mod survivor;
 mod tombstone;
+mod transfer;
 mod wire;
 
 #[cfg(test)]

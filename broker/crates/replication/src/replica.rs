@@ -31,6 +31,7 @@ use super::snapshot::Snapshots;
 use super::state_machine::{Applied, EffectSink, Machine};
 use super::status::{Leadership, is_sole_voter, leads_alone};
 use super::tombstone::Tombstone;
+use super::transfer::Transfer;
 use crate::StateMachine;
 
 /// The first pause before a stopped replica is opened again. It doubles with every failure.
@@ -104,6 +105,7 @@ pub(super) struct Replica<S: StateMachine> {
     /// Stays true once it is: see [`Replica::may_vouch`].
     vouches: Cell<bool>,
     pub(super) campaign: Campaign,
+    pub(super) last_transfer: Cell<Option<Transfer>>,
     pub(super) compactor: Compactor,
     /// Locked while the replica is opened again; stopping the replica waits for it.
     opening: Mutex<()>,
@@ -133,6 +135,7 @@ impl<S: StateMachine> Replica<S> {
             stopped: Cell::new(false),
             vouches: Cell::new(false),
             campaign: Campaign::default(),
+            last_transfer: Cell::default(),
             compactor,
             opening: Mutex::default(),
             claim,

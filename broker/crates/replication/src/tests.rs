@@ -623,6 +623,26 @@ fn a_leadership_that_nobody_took_is_not_lost() {
 }
 
 #[test]
+fn a_transfer_to_a_node_that_has_ended_goes_to_another_voter() {
+    simulate(43, async |nodes| {
+        let running = nodes.clone();
+        nodes.watch(move |_, other| running.groups.borrow().contains_key(&other));
+        let leader = three(&nodes).await;
+        assert_eq!(leader.inner_node(), NodeId(1));
+        let (successor, third) = (NodeId(2), NodeId(3));
+        nodes.write("one").await;
+        // The third one gets the last entry after the transfer has begun, and so takes the leader for active.
+        nodes.cut.borrow_mut().insert(third);
+        nodes.write("two").await;
+        nodes.kill(successor.0).await;
+        leader.transfer_leader(successor).await.unwrap();
+        nodes.cut.borrow_mut().remove(&third);
+        tokio::time::timeout(Duration::from_secs(1), nodes.write("three")).await.expect("a leader within a second");
+        assert_eq!(history(&nodes.leader().await), ["one", "two", "three"]);
+    });
+}
+
+#[test]
 fn who_leads_alone_sleeps_until_there_is_somebody_else() {
     simulate(8, async |nodes| {
         let first = nodes.start(1).await;
