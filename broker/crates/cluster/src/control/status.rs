@@ -107,6 +107,10 @@ impl Overview {
         (0..shards).map(ShardId).filter(|shard| !self.shards.contains_key(shard)).collect()
     }
 
+    pub(crate) fn is_draining(&self, node: NodeId) -> bool {
+        self.members.get(&node).is_some_and(|member| member.draining)
+    }
+
     /// Combines the latest report of each member. If two claim the same shard, the later term is right.
     pub fn gather<'r>(reports: impl Iterator<Item = (NodeIncarnation, &'r Report)>) -> Overview {
         let mut overview = Overview::default();

@@ -144,7 +144,7 @@ impl ClusterNode {
     /// Transfers all leaderships of this node and asks its clients to reconnect elsewhere, at most `rate` a second on
     /// each worker. Ready when this node leads nothing, or after `longest`.
     pub(super) async fn drain(&self, rate: u32, longest: Duration) {
-        if self.membership.borrow_mut().begin_drain() {
+        if self.membership.borrow_mut().begin_drain(Instant::now()) {
             self.to_all_workers(|| ToWorker::Drain { rate });
         }
         let deadline = Instant::now() + longest;

@@ -20,7 +20,7 @@ use crate::node::{BEAT, ClusterNode, next_beat};
 
 /// Interval of the renewals. All members renew at the same moments of the cluster's time, so that the leader confirms its leadership
 /// once for all.
-const RENEWAL_MS: u64 = 200;
+pub(super) const RENEWAL_MS: u64 = 200;
 /// Interval at which peers are asked again for their routes. They answer each request with whole lists.
 const ROUTES_RETRY: Duration = Duration::from_millis(500);
 

@@ -28,7 +28,7 @@ pub(super) struct Membership {
     /// The member that was last asked for the routes of shards without a leader, and when.
     recalled: Option<(NodeId, Instant)>,
     serving: bool,
-    draining: bool,
+    draining_since: Option<Instant>,
     /// The drain is over: the node holds no lease and asks for none until its process ends.
     drained: bool,
     left: bool,
@@ -67,7 +67,11 @@ impl Membership {
     }
 
     pub(super) fn is_draining(&self) -> bool {
-        self.draining
+        self.draining_since.is_some()
+    }
+
+    pub(super) fn draining_since(&self) -> Option<Instant> {
+        self.draining_since
     }
 
     pub(super) fn is_drained(&self) -> bool {
@@ -123,8 +127,10 @@ impl Membership {
     }
 
     /// True the first time.
-    pub(super) fn begin_drain(&mut self) -> bool {
-        !mem::replace(&mut self.draining, true)
+    pub(super) fn begin_drain(&mut self, now: Instant) -> bool {
+        let is_first = self.draining_since.is_none();
+        self.draining_since.get_or_insert(now);
+        is_first
     }
 
     pub(super) fn end_drain(&mut self) {

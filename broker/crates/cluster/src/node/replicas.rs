@@ -23,6 +23,7 @@ use crate::links::frames::Frame;
 use crate::links::link::Lane;
 use crate::links::pace::Pace;
 use crate::node::ClusterNode;
+use crate::node::lease::RENEWAL_MS;
 
 /// An answer of this size is a piece of a queue segment, which must not delay heartbeats.
 const BULK_ANSWER_BYTES_MIN: usize = 4 << 10;
@@ -33,6 +34,10 @@ const START_AGAIN: Duration = Duration::from_secs(1);
 /// If the leader has not counted a replica as a member for this long, the replica is stopped, and its node asks whether
 /// it may erase the data.
 const MOVED_FOR: Duration = Duration::from_secs(1);
+
+/// A draining node keeps its shards until the other nodes know of the drain, or they would hand them back. One renewal tells the
+/// control leader, the next one tells them, and a third may be lost to a change of the control leader.
+const DRAIN_NOTICE: Duration = Duration::from_millis(3 * RENEWAL_MS);
 
 /// The running replicas. It returns handles and never a borrow, since a replica calls back into the node.
 pub(super) struct Replicas {
@@ -276,19 +281,23 @@ impl ClusterNode {
         let (me, status) = (self.myself().node, replica.replication_status());
         let usable = |node| node == me || self.links.hears(node);
         let is_full = |node| self.host().is_store_full(node);
-        let is_ready = |node| usable(node) && status.in_sync(node, IN_SYNC_ENTRIES);
+        let overview = self.membership.borrow().overview();
+        let stays = |node| usable(node) && !overview.is_draining(node);
+        let is_ready = |node| stays(node) && status.in_sync(node, IN_SYNC_ENTRIES);
         // An earlier placement of a shard may have a single replica.
         let control = if group.shard().is_some() { self.current_control() } else { self.control() };
         let target = control.map(|control| {
             target(&control, group, me, &status.voters, is_full, is_ready)
                 .without(&self.rebuilds.borrow_mut().excluded_from(group), &status)
         });
-        let step = match target {
-            // A draining node transfers what it leads, and takes no new leadership.
-            _ if self.membership.borrow().is_draining() => {
-                reconfiguration::successor(me, &status, &status.voters, usable).map_or(Step::None, Step::Transfer)
-            }
-            Some(target) if !target.voters.is_empty() => reconfiguration::step(me, &status, &target, usable),
+        let draining_since = self.membership.borrow().draining_since();
+        let step = match (draining_since, target) {
+            (Some(since), _) if group.shard().is_some() && since.elapsed() < DRAIN_NOTICE => Step::None,
+            // When the whole cluster stops, no node stays.
+            (Some(_), _) => reconfiguration::successor(me, &status, &status.voters, stays)
+                .or_else(|| reconfiguration::successor(me, &status, &status.voters, usable))
+                .map_or(Step::None, Step::Transfer),
+            (None, Some(target)) if !target.voters.is_empty() => reconfiguration::step(me, &status, &target, usable),
             _ => Step::None,
         };
         if step != Step::None

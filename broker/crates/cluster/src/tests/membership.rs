@@ -227,6 +227,40 @@ fn a_drained_node_leads_nothing_and_is_gone_without_a_wait() {
     });
 }
 
+/// Starts a cluster, and drains nodes whose clients do not leave. Returns how many terms each shard has begun meanwhile.
+async fn terms_during_drain(cluster: &mut Cluster, draining: &[&str], staying: &str, delay: Duration) -> Vec<u64> {
+    cluster.start(&["a", "b", "c"]).await;
+    cluster.until_whole().await;
+    cluster.until("leaders are fanout", |cluster| fanout(cluster, &["a", "b", "c"])).await;
+    sleep(Duration::from_secs(2) + delay).await;
+    let before = cluster.node(staying).status().leaders;
+    for node in draining.iter().map(|name| cluster.node(name)) {
+        node.say(ToCluster::Connections { worker: 0, connections: 1 });
+        let request = ClusterRequest::Drain { rate: 10, patience: TIMEOUT, done: oneshot::channel().0 };
+        node.handle.requests.send(request).await.expect("a node that runs");
+    }
+    sleep(Duration::from_secs(5)).await;
+    let after = cluster.node(staying).status().leaders;
+    assert_eq!(after.len(), usize::from(SHARDS), "{after:?}");
+    for name in draining {
+        assert!(after.values().all(|(leader, _)| *leader != cluster.node(name).id), "{name} leads: {after:?}");
+    }
+    after.iter().map(|(shard, (_, report))| report.term - before[shard].1.term).collect()
+}
+
+#[test]
+fn a_draining_node_hands_over_each_shard_once_and_gets_none_back() {
+    // `a` leads the control group. The delays cover the interval of the renewals.
+    for (draining, staying) in [(&["a"][..], "b"), (&["c"], "a"), (&["a", "b"], "c"), (&["b", "c"], "a")] {
+        for delay in [0, 50, 100, 150].map(Duration::from_millis) {
+            simulate(async |mut cluster| {
+                let terms = terms_during_drain(&mut cluster, draining, staying, delay).await;
+                assert_eq!(terms.iter().max(), Some(&1), "{draining:?} after {delay:?}: {terms:?}");
+            });
+        }
+    }
+}
+
 #[test]
 fn a_full_disk_is_said_without_a_break_until_there_is_space() {
     simulate(async |mut cluster| {
