@@ -7,7 +7,10 @@ use kube::runtime::controller::Action;
 use rand::Rng;
 use serde_json::json;
 
-use super::{Repeatable, STEPS, seeds, world::World};
+use super::{
+    Repeatable, STEPS, seeds,
+    world::{CLAIMS, CONFIG_MAP, STATEFUL_SET, World},
+};
 use crate::{
     api::MqttBroker,
     broker::{
@@ -64,6 +67,35 @@ async fn a_scale_out_does_not_stop_the_move_to_volumes() {
         operator.world.edit("replicas", json!(5));
         operator.come_to_rest(seed).await;
     }
+}
+
+#[tokio::test]
+async fn a_stopped_cluster_resumes_from_claims_that_the_cache_lacks() {
+    let mut operator = Operator::new(0);
+    operator.world.edit("replicas", json!(5));
+    operator.come_to_rest(0).await;
+    operator.world.stop();
+    for _ in 0..20 {
+        operator.step().await;
+    }
+    let server = &operator.world.server;
+    assert_eq!(server.get(STATEFUL_SET).unwrap()["spec"]["replicas"], 0);
+    let paths = [1, 3, 4].map(|ordinal| format!("{CLAIMS}/data-mqtt-{ordinal}"));
+    let claims = paths.each_ref().map(|path| server.get(path).unwrap());
+    for path in &paths {
+        server.remove(path);
+    }
+    operator.writers.sync_pods(server);
+    for (path, claim) in paths.iter().zip(claims) {
+        server.insert(path, claim);
+    }
+
+    operator.world.edit("replicas", json!(4));
+    operator.world.move_the_state();
+    reconcile(Arc::new(operator.world.resource()), operator.context.clone()).await.unwrap();
+    let server = &operator.world.server;
+    assert_eq!(server.get(STATEFUL_SET).unwrap()["spec"]["replicas"], 5);
+    assert_eq!(server.get(CONFIG_MAP).unwrap()["data"]["in-database"], "");
 }
 
 struct Operator {

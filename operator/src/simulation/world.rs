@@ -22,9 +22,9 @@ use crate::{
 };
 
 const PODS: &str = "/api/v1/namespaces/ns/pods";
-const CLAIMS: &str = "/api/v1/namespaces/ns/persistentvolumeclaims";
-const STATEFUL_SET: &str = "/apis/apps/v1/namespaces/ns/statefulsets/mqtt";
-const CONFIG_MAP: &str = "/api/v1/namespaces/ns/configmaps/mqtt-config";
+pub(super) const CLAIMS: &str = "/api/v1/namespaces/ns/persistentvolumeclaims";
+pub(super) const STATEFUL_SET: &str = "/apis/apps/v1/namespaces/ns/statefulsets/mqtt";
+pub(super) const CONFIG_MAP: &str = "/api/v1/namespaces/ns/configmaps/mqtt-config";
 const RECORD: &str = "/api/v1/namespaces/ns/secrets/mqtt-cluster";
 const SECRETS: [&str; 5] = [
     "/api/v1/namespaces/ns/secrets/mqtt-peer-ca",
@@ -165,13 +165,15 @@ impl World {
             4 => self.lose_a_volume(),
             5 if self.server.get(STATEFUL_SET).is_some() => self.delete_and_make_again(),
             6 | 7 => self.move_the_state(),
-            8 => {
-                self.stops = true;
-                self.edit("replicas", json!(0));
-            }
+            8 => self.stop(),
             9..13 if self.resource().spec.replicas == 0 => self.scale(),
             _ => {}
         }
+    }
+
+    pub(super) fn stop(&mut self) {
+        self.stops = true;
+        self.edit("replicas", json!(0));
     }
 
     fn scale(&mut self) {

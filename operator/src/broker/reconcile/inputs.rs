@@ -127,8 +127,10 @@ async fn decide_founding(
     context: &Context,
 ) -> Result<(ClusterRecord, FoundingStep), Error> {
     let record = observed.cluster_record.as_deref().and_then(ClusterRecord::read);
-    if !valid.wants_database() && record.as_ref().is_none_or(|record| record.resource != valid.uid) {
-        // The record is begun anew only where there is really no volume.
+    let may_begin_anew = !valid.wants_database() && record.as_ref().is_none_or(|record| record.resource != valid.uid);
+    let is_stopped = observed.stateful_set.as_ref().and_then(|set| set.spec.as_ref()?.replicas) == Some(0);
+    if may_begin_anew || (is_stopped && valid.spec.replicas > 0) {
+        // The record is begun anew only where there is really no volume, and a stopped cluster resumes from all of its volumes.
         observed.claims = present_claims(&valid.names, &context.client).await.map_err(Error::observe)?;
     }
     if backups::restore::may_be_needed(observed) {
