@@ -13,6 +13,8 @@ IN_FLIGHT_SECONDS = 1
 SLOW_BALANCER_SECONDS = 8
 # Longer than a node waits for a shard, and than the readiness probe takes to fail.
 STALL_SECONDS = 8
+# Half of the window of an edge.
+OPEN_EXCHANGES = 10
 
 
 @contextlib.asynccontextmanager
@@ -62,6 +64,18 @@ async def stall_one(_cluster, service):
 
 
 @contextlib.asynccontextmanager
+async def cut_exchanges(_cluster, service):
+    """The links of the edges that subscribe at QoS 2 break between PUBREC and PUBREL."""
+    edges = {client_id for client_id in service.taps if client_id.endswith("qos2-subscriber")}
+    withheld = service.withheld_releases = dict.fromkeys(edges, 0)
+    await until("the edges have open exchanges", lambda: all(count >= OPEN_EXCHANGES for count in withheld.values()))
+    service.cut_off(edges)
+    service.withheld_releases = {}
+    service.cut_off(set())
+    yield
+
+
+@contextlib.asynccontextmanager
 async def stall_majority(cluster, service):
     """The clients' own node is the one whose disk works."""
     async with stalled([node for node in cluster.nodes if node is not busiest(service)]):
@@ -93,4 +107,4 @@ def busiest(service):
     return max(service.nodes, key=service.connections.__getitem__)
 
 
-FAULTS = {fault.__name__: fault for fault in (kill, drain, roll, stall_one, stall_majority)}
+FAULTS = {fault.__name__: fault for fault in (kill, drain, roll, stall_one, cut_exchanges, stall_majority)}

@@ -3,8 +3,9 @@
 import asyncio
 import collections
 import contextlib
+import functools
 
-from client import CONNECT, packet, read, text
+from client import CONNECT, PUBREL, packet, read, text
 
 # The readiness probe that the operator gives to its pods.
 PROBE_SECONDS = 2
@@ -22,10 +23,12 @@ class Service:
         self.follows_probes = True
         # The node whose bytes do not reach its clients.
         self.silenced = None
+        # The client ids that no PUBREL reaches, and how many each has missed.
+        self.withheld_releases = {}
         # The client ids that do not get through, and the CONNECT of each open connection.
         self.unreachable = set()
         self.greetings = {}
-        # By client id: what is called with the first byte and the body of each packet that the client sends after CONNECT.
+        # By client id: its `sent` and `received` are called with the first byte and the body of each packet after CONNECT.
         self.taps = {}
         self.port = None
 
@@ -56,6 +59,13 @@ class Service:
     def is_cut_off(self, greeting):
         return any(text(client_id) in greeting for client_id in self.unreachable)
 
+    def is_dropped(self, node, client_id, first):
+        """Decides about a packet from a node to a client."""
+        if first >> 4 == PUBREL and client_id in self.withheld_releases:
+            self.withheld_releases[client_id] += 1
+            return True
+        return node is self.silenced
+
     async def forward(self, from_client, to_client):
         with contextlib.closing(to_client), contextlib.suppress(OSError, EOFError):
             _, greeting = await read(from_client)
@@ -66,25 +76,24 @@ class Service:
                     to_node.close()
                     return
                 to_node.write(packet(CONNECT, greeting))
-                tap = next((tap for client_id, tap in self.taps.items() if text(client_id) in greeting), None)
+                client_id = next((client_id for client_id in self.taps if text(client_id) in greeting), None)
+                tap = self.taps.get(client_id)
                 self.greetings[to_client] = greeting
                 self.connections[node] += 1
-                await asyncio.gather(copy_packets(from_client, to_node, tap), copy(from_node, to_client, lambda: node is self.silenced))
+                await asyncio.gather(
+                    copy_packets(from_client, to_node, tap and tap.sent),
+                    copy_packets(from_node, to_client, tap and tap.received, functools.partial(self.is_dropped, node, client_id)),
+                )
                 self.connections[node] -= 1
                 del self.greetings[to_client]
 
 
-async def copy_packets(reader, writer, tap):
+async def copy_packets(reader, writer, tap, is_dropped=lambda _first: False):
     with contextlib.closing(writer), contextlib.suppress(OSError, EOFError):
         while not writer.is_closing():
             first, body = await read(reader)
+            if is_dropped(first):
+                continue
             if tap:
                 tap(first, body)
             writer.write(packet(first >> 4, body, first & 15))
-
-
-async def copy(reader, writer, is_dropped):
-    with contextlib.closing(writer), contextlib.suppress(OSError):
-        while data := await reader.read(1 << 16):
-            if not is_dropped():
-                writer.write(data)
