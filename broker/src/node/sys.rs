@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use mqtt_frontend::client_log::Presence;
-use mqtt_frontend::worker::{AdminRequest, Counters, WorkerHandle};
+use mqtt_frontend::worker::{AdminRequest, Counters, PublishedCounters, WorkerHandle};
 use mqtt_model::message::{Message, MessageFields};
 use mqtt_model::presence::topic_level;
 use tokio::sync::mpsc;
@@ -20,7 +20,7 @@ pub(super) async fn report(every: Duration, workers: Vec<WorkerHandle>) {
     interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         interval.tick().await;
-        let counters: Vec<Counters> = workers.iter().map(|worker| worker.counters.read()).collect();
+        let counters: Vec<&PublishedCounters> = workers.iter().map(|worker| &*worker.counters).collect();
         let messages = messages(start.elapsed(), &counters);
         for worker in &workers {
             if worker.admin_requests.send(AdminRequest::Report(messages.clone())).await.is_err() {
@@ -50,9 +50,11 @@ fn presence(event: &Presence) -> Message {
     })
 }
 
-fn messages(uptime: Duration, counters: &[Counters]) -> Vec<Message> {
+fn messages(uptime: Duration, published: &[&PublishedCounters]) -> Vec<Message> {
+    let counters: Vec<Counters> = published.iter().map(|worker| worker.read()).collect();
     let sum = |which: fn(&Counters) -> u64| counters.iter().map(which).sum::<u64>();
-    let dropped = counters.iter().flat_map(Counters::named).filter(|(name, _, _)| name.starts_with("dropped_"));
+    let dropped =
+        published.iter().flat_map(|worker| worker.named()).filter(|(name, _, _)| name.starts_with("dropped_"));
     let dropped: u64 = dropped.map(|(_, _, value)| value).sum();
     let (received, sent) = (sum(|counters| counters.messages_received), sum(|counters| counters.messages_sent));
     let figures = [
@@ -85,7 +87,9 @@ mod tests {
     fn the_workers_are_added_up() {
         let counters =
             Counters { sessions: 2, messages_sent: 3, dropped_expired: 1, dropped_too_large: 1, ..Counters::default() };
-        let messages = messages(Duration::from_secs(7), &[counters, counters]);
+        let worker = PublishedCounters::default();
+        worker.publish(&counters);
+        let messages = messages(Duration::from_secs(7), &[&worker, &worker]);
         let told = |name: &str| {
             let topic = format!("$SYS/broker/{name}");
             let found = messages.iter().find(|message| *message.topic == *topic).unwrap();

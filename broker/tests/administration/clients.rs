@@ -82,6 +82,38 @@ fn each_reason_is_listed_and_only_the_administrator_learns_that_a_user_is_unknow
 
 #[test]
 #[ignore = "e2e/test processes"]
+fn a_message_that_its_subscriber_refuses_is_counted_and_traced() {
+    let cluster = Cluster::start(1, "");
+    let (broker, address) = (&cluster.brokers[0], cluster.addresses[0]);
+    let mut publisher = connected(address, &Connect::clean(V5, "publisher"));
+    for (connect, name, refusal, words) in [
+        (Connect::clean(V5, "full"), "full", 0x97, "Quota exceeded"),
+        (Connect::kept(V5, "strict"), "strict", 0x99, "Payload format invalid"),
+    ] {
+        let trace = || get(broker, &format!("trace?client_id={name}&after=%7B%7D")).to_string();
+        trace();
+        let mut subscriber = connected(address, &connect);
+        assert_eq!(subscriber.subscribe(name, 2), 2);
+        // 0x10, No matching subscribers, is no error.
+        for (qos, packet_type, reason) in [(1, PUBACK, 0x10), (1, PUBACK, refusal), (2, PUBREC, refusal)] {
+            publisher.publishes(qos << 1, name, &[], "x");
+            let answer = answer_with(packet_type, subscriber.message().id, reason);
+            // The second one ends no delivery.
+            subscriber.send(&answer.repeat(2));
+        }
+        subscriber.nothing();
+        assert_eq!(trace().matches(&format!(", reason 0x{refusal:02x} ({words})")).count(), 4, "{}", trace());
+    }
+    let metrics = broker.ask("GET /metrics");
+    assert!(metrics.contains("mqtt_broker_messages_dropped_total{reason=\"subscriber_refused\"} 4\n"), "{metrics}");
+    assert_eq!(get(broker, "nodes")["nodes"][0]["messages_dropped"], 4);
+    assert_eq!(column(&one_by_one(broker, "refusals", ""), "client_id"), json!(["full"]));
+    let why = ctl(broker, &["why", "full"]).unwrap();
+    assert!(why.contains("Quota exceeded: the client has refused a message"), "{why}");
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
 fn every_kind_of_disconnect_is_remembered() {
     let (broker, address) = guarded();
     let ann = |client_id: &str| login(client_id, "ann", "right");

@@ -94,7 +94,7 @@ impl Snapshot {
         let node = &shared.node;
         let mut workers: BTreeMap<&'static str, (&'static str, u64)> = BTreeMap::new();
         for worker in &node.workers {
-            for (name, help, value) in worker.counters.read().named() {
+            for (name, help, value) in worker.counters.named() {
                 // The encoder appends a full stop to each help text.
                 workers.entry(name).or_insert((help.trim().trim_end_matches('.'), 0)).1 += value;
             }

@@ -77,7 +77,7 @@ pub(super) fn figures(shared: &Shared) -> Figures {
     };
     for worker in &node.workers {
         let counted = worker.counters.read();
-        let dropped = counted.named().filter(|(name, ..)| name.starts_with("dropped_"));
+        let dropped = worker.counters.named().into_iter().filter(|(name, ..)| name.starts_with("dropped_"));
         figures.messages_dropped += dropped.map(|(.., count)| count).sum::<u64>();
         figures.clients += counted.sessions;
         figures.messages_received += counted.messages_received;

@@ -163,7 +163,8 @@ fn drops(shared: &Shared) -> BTreeMap<&'static str, u64> {
     let not_reached = "QoS 0: another node was not reached";
     let mut drops = BTreeMap::from([(QUEUE_FULL, status.overflows.messages), (not_reached, status.forwards_dropped)]);
     for worker in &shared.node.workers {
-        for (_, reason, count) in worker.counters.read().named().filter(|(name, ..)| name.starts_with("dropped_")) {
+        for (_, reason, count) in worker.counters.named().into_iter().filter(|(name, ..)| name.starts_with("dropped_"))
+        {
             *drops.entry(reason.trim().trim_end_matches('.')).or_default() += count;
         }
     }

@@ -1,5 +1,7 @@
 //! `/metrics`, and the page of the manual that lists them.
 
+use mqtt_frontend::worker::PublishedCounters;
+
 use super::*;
 
 /// The reasons that are not counted by workers.
@@ -66,12 +68,12 @@ async fn metrics_are_well_formed_and_each_is_explained_once() {
             assert!(name.starts_with("mqtt_broker_") || name.starts_with("process_"), "{line}");
         }
     }
-    let counters = Counters::default();
-    let drops = counters.named().filter(|(name, ..)| name.starts_with("dropped_")).count();
+    let counters = PublishedCounters::default().named();
+    let drops = counters.iter().filter(|(name, ..)| name.starts_with("dropped_")).count();
     let told = samples.iter().filter(|sample| sample.starts_with("mqtt_broker_messages_dropped_total{")).count();
     // The reasons that are not counted by workers: other nodes' links, queues, and retained messages.
     assert_eq!(told, drops + CLUSTER_REASONS.len());
-    let refusals = counters.named().filter(|(name, ..)| name.starts_with("refused_")).count();
+    let refusals = counters.iter().filter(|(name, ..)| name.starts_with("refused_")).count();
     let told = samples.iter().filter(|sample| sample.starts_with("mqtt_broker_refused_total{")).count();
     assert_eq!(told, refusals);
 }
@@ -97,7 +99,7 @@ async fn the_list_of_metrics_in_the_documentation_is_made_of_what_is_served() {
             page.push_str(&format!("| `{name}{total}` | {kind} | {help} |\n"));
         }
     }
-    let counters = Counters::default();
+    let counters = PublishedCounters::default().named();
     for family in ["messages_dropped", "refused"] {
         page.push_str(&format!(
             "\n## `mqtt_broker_{family}_total`, by `reason`\n\n| reason | meaning |\n| --- | --- |\n"
@@ -106,7 +108,7 @@ async fn the_list_of_metrics_in_the_documentation_is_made_of_what_is_served() {
             let reason = sample.strip_prefix(&format!("mqtt_broker_{family}_total{{reason=\""));
             let Some(reason) = reason.and_then(|rest| rest.split('"').next()) else { continue };
             let counter = format!("{}_{reason}", family.trim_start_matches("messages_"));
-            let by_workers = counters.named().find(|(name, ..)| *name == counter).map(|(_, help, _)| help.trim());
+            let by_workers = counters.iter().find(|(name, ..)| *name == counter).map(|(_, help, _)| help.trim());
             let by_cluster = CLUSTER_REASONS.iter().find(|(name, _)| *name == reason).map(|(_, help)| *help);
             let meaning = by_workers.or(by_cluster).unwrap_or_else(|| panic!("{reason} is not in CLUSTER_REASONS"));
             page.push_str(&format!("| `{reason}` | {} |\n", meaning.trim_end_matches('.')));

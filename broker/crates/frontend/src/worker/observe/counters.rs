@@ -22,6 +22,8 @@ macro_rules! counters {
             /// Clients whose TLS handshake or CONNECT waits for admission.
             #[doc(hidden)]
             pub clients_waiting: AtomicU64,
+            /// Not in [`Counters`], where another field would break the programs that construct one.
+            pub(super) dropped_subscriber_refused: AtomicU64,
         }
 
         impl PublishedCounters {
@@ -134,6 +136,19 @@ counters! {
     clients_paced,
     /// Times the broker stopped reading from a publisher because a receiver did not keep up.
     publishers_slowed,
+}
+
+impl PublishedCounters {
+    /// Every counter with its name and description, also those that [`Counters`] lacks.
+    #[doc(hidden)]
+    pub fn named(&self) -> Vec<(&'static str, &'static str, u64)> {
+        let refused = (
+            "dropped_subscriber_refused",
+            "The subscriber answered with an error code in PUBACK or PUBREC.",
+            self.dropped_subscriber_refused.load(Ordering::Relaxed),
+        );
+        self.read().named().chain([refused]).collect()
+    }
 }
 
 impl Counters {

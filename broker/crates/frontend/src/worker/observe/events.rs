@@ -1,6 +1,7 @@
 //! Tells people what happens to clients, in the log and in the admin API.
 
 use std::fmt;
+use std::sync::atomic::Ordering;
 
 use mqtt_model::message::Message;
 use mqtt_model::protocol::{Connect, Explained, ReasonCode, Version};
@@ -79,6 +80,18 @@ impl Core {
         *last = Some(((happened, why.reason), now));
         if let Some(session) = self.connections.session_at(key.slot) {
             self.log(key.slot, happened, (&session.params).into(), why, topic);
+        }
+    }
+
+    /// Counts a message that its subscriber has answered with an error, and that is therefore not sent again ([MQTT-4.4.0-2]).
+    /// Quota exceeded is logged too: libraries and edges send it without telling their application.
+    #[cold]
+    pub(crate) fn report_refused_delivery(&mut self, key: ConnectionKey, reason: ReasonCode) {
+        self.observers.published.dropped_subscriber_refused.fetch_add(1, Ordering::Relaxed);
+        if reason == ReasonCode::QUOTA_EXCEEDED {
+            let words = "the client has refused a message, which is dropped; raise the client's limits, or connect a \
+                         Mosquitto edge with MQTT 3.1.1";
+            self.log_denied(key, Happened::LimitReached, reason.with_reason(words), "");
         }
     }
 

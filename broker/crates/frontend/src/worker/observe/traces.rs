@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use mqtt_auth::Grant;
 use mqtt_model::message::{Message, QoS};
-use mqtt_model::protocol::{Packet, parse_filter};
+use mqtt_model::protocol::{Acknowledgement, Packet, ReasonCode, parse_filter};
 use mqtt_model::shared_subscription::Member;
 use mqtt_model::trie::Trie;
 use mqtt_shard::bus::{RouteOwner, ToWorker};
@@ -219,10 +219,10 @@ impl Core {
                 let filters: Vec<&str> = unsubscribe.filters.iter().take(TRACE_NAMES_MAX).collect();
                 ("UNSUBSCRIBE", filters.join("; "))
             }
-            Packet::PubAck(acknowledgement) => ("PUBACK", format!("for packet {}", acknowledgement.packet_id)),
-            Packet::PubRec(acknowledgement) => ("PUBREC", format!("for packet {}", acknowledgement.packet_id)),
-            Packet::PubRel(acknowledgement) => ("PUBREL", format!("for packet {}", acknowledgement.packet_id)),
-            Packet::PubComp(acknowledgement) => ("PUBCOMP", format!("for packet {}", acknowledgement.packet_id)),
+            Packet::PubAck(acknowledgement) => ("PUBACK", describe_acknowledgement(acknowledgement)),
+            Packet::PubRec(acknowledgement) => ("PUBREC", describe_acknowledgement(acknowledgement)),
+            Packet::PubRel(acknowledgement) => ("PUBREL", describe_acknowledgement(acknowledgement)),
+            Packet::PubComp(acknowledgement) => ("PUBCOMP", describe_acknowledgement(acknowledgement)),
             Packet::Disconnect(disconnect) => ("DISCONNECT", format!("reason 0x{:02x}", disconnect.reason.0)),
             Packet::PingReq => ("PINGREQ", String::new()),
             Packet::Auth(_) => ("AUTH", String::new()),
@@ -281,4 +281,11 @@ fn changes(before: &Counters, after: &Counters) -> String {
         Some(format!("; {kind}: {}", help.trim().trim_end_matches('.')))
     });
     unusual.collect()
+}
+
+fn describe_acknowledgement(&Acknowledgement { packet_id, reason, .. }: &Acknowledgement<'_>) -> String {
+    match reason {
+        ReasonCode::SUCCESS => format!("for packet {packet_id}"),
+        _ => format!("for packet {packet_id}, reason 0x{:02x} ({})", reason.0, reason.words()),
+    }
 }

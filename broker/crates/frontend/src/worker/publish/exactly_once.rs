@@ -128,6 +128,9 @@ impl Core {
         if known && (waits || session.params.persistent || session.has_returned_leases()) {
             self.acknowledged(key.slot);
         }
+        if acknowledgement.reason.is_error() && known {
+            self.report_refused_delivery(key, acknowledgement.reason);
+        }
     }
 
     /// PUBREC: from now on the message is not sent again, only PUBREL.
@@ -141,6 +144,7 @@ impl Core {
         if pubrec.reason.is_error() {
             if session.give_up(packet_id) {
                 self.acknowledged(key.slot);
+                self.report_refused_delivery(key, pubrec.reason);
             }
             return;
         }
