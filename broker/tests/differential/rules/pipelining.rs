@@ -2,7 +2,7 @@
 
 use super::Effect::{Avoids, Explains};
 use super::example::*;
-use super::{Rule, View, avoid_filters, deliveries};
+use super::{Rule, View, avoid_filters, connect_of, deliveries};
 use crate::differential::conversation::*;
 use crate::differential::seen::Seen;
 use crate::differential::sessions::{Sessions, matches};
@@ -37,15 +37,18 @@ pub(super) const RESEND_ORDER: Rule = Rule {
         let withholds = Step { answers: Some(Answers::Nothing), ..connects(0, kept(), &[retain("a/b", 1)]) };
         vec![withholds, says(0, &[subscribe("a/+", 1), publish("a/c", 1)]), connects(0, kept(), &[])]
     },
-    effects: &[Explains(|view, _, ours| {
-        ours.retain(|seen| !(matches!(seen, Seen::ResentEarly(_)) && view.session().has_pipelined));
+    effects: &[Explains(|view, mosquitto, ours| {
+        // Both brokers seem to resend early behind a message that is too large for the new connection.
+        for seen in [mosquitto, ours] {
+            seen.retain(|seen| !(matches!(seen, Seen::ResentEarly(_)) && view.session().has_pipelined));
+        }
     })],
 };
 
 pub(super) const HASTY_END: Rule = Rule {
     name: "hasty-end",
     example: || vec![connects(0, kept(), &[subscribe("a", 1), Packet::Disconnect(0, None)])],
-    effects: &[Explains(hasty_end), Avoids(unfinished_requests)],
+    effects: &[Explains(hasty_end), Avoids(unfinished_requests), Avoids(subscribing_to_own_will)],
 };
 
 /// Only other QoS 2 messages follow one in its write.
@@ -123,8 +126,23 @@ fn unfinished_requests(sessions: &Sessions, step: &mut Step) {
     if step.connect.is_some() && step.packets == [Packet::HangUp] {
         step.packets.clear();
     }
-    // The session's next connection gets the retained messages.
+    // The session's next connection gets the retained messages, also those that are published until then. So none are asked for.
     if step.is_hasty() && sessions.after(step).of[step.client].is_kept {
-        avoid_filters(sessions, step, |sessions, filter, options| !sessions.retained_for(filter, options).is_empty());
+        let has_retain_handling = connect_of(sessions, step).protocol == Protocol::V5;
+        step.packets.retain_mut(|packet| {
+            let Packet::Subscribe(filters, _) = packet else { return true };
+            filters.iter_mut().for_each(|(_, options)| *options = *options & 0x0f | NO_RETAINED);
+            has_retain_handling
+        });
+    }
+}
+
+/// A write that causes a will does not subscribe a persistent session to it: the will does not wait for the subscription's route.
+fn subscribing_to_own_will(sessions: &Sessions, step: &mut Step) {
+    let Connect { will: Some(Message { topic, .. }), will_delay: 0, .. } = *connect_of(sessions, step) else { return };
+    let causes_will =
+        step.packets.last().is_some_and(|last| last.is_end() && !matches!(last, Packet::Disconnect(0, _)));
+    if causes_will && sessions.after(step).of[step.client].is_kept {
+        avoid_filters(sessions, step, |_, filter, _| matches(filter, topic));
     }
 }
