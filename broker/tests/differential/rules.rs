@@ -108,7 +108,8 @@ fn avoid_filters(sessions: &Sessions, step: &mut Step, mut is_avoided: impl FnMu
 /// Keeps a session that `is_concerned` from leaving messages unanswered.
 fn avoid_unanswered(sessions: &Sessions, step: &mut Step, is_concerned: fn(&Session) -> bool) {
     let (client, after) = (step.client, sessions.after(step));
-    let leaves_early = step.is_hasty() && after.of[client].is_kept;
+    let session = &after.of[client];
+    let leaves_early = step.is_hasty() && (session.is_kept || session.connect.receive_maximum.is_some());
     let is_concerned = |place| is_concerned(&sessions.at(step, place).of[client]);
     if !(leaves_early || after.answers[client] != Answers::All) || !(0..=step.packets.len()).any(is_concerned) {
         return;

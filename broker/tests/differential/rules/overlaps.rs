@@ -22,7 +22,7 @@ fn merge_copies(view: &View<'_>, mosquitto: &mut Vec<Seen>, _: &mut Vec<Seen>) {
         for subscription in subscriptions {
             let is_copy = |place: &usize| {
                 matches!(&mosquitto[*place], Seen::Delivery(seen) if seen.topic == message.topic
-                    && seen.payload == message.payload && *seen == copy(seen, message, &[*subscription]))
+                    && seen.payload == message.payload && *seen == copy(view, seen, message, &[*subscription]))
             };
             let is_free = |place: &usize| replacements[*place].is_none() && !places.contains(place);
             places.extend((0..mosquitto.len()).filter(is_free).find(is_copy));
@@ -32,7 +32,7 @@ fn merge_copies(view: &View<'_>, mosquitto: &mut Vec<Seen>, _: &mut Vec<Seen>) {
         let count = if overlap.protocol == Protocol::V5 { subscriptions.len() } else { 1 };
         let Some(places) = places.get(..count) else { continue };
         let Seen::Delivery(first) = &mosquitto[places[0]] else { continue };
-        let copies = groups(overlap).into_iter().map(|group| Seen::Delivery(copy(first, message, &group)));
+        let copies = groups(overlap).into_iter().map(|group| Seen::Delivery(copy(view, first, message, &group)));
         places.iter().for_each(|place| replacements[*place] = Some(Vec::new()));
         replacements[places[0]] = Some(copies.collect());
     }
@@ -53,10 +53,12 @@ fn groups(overlap: &Overlap) -> Vec<Vec<Subscription>> {
 }
 
 /// One copy of a delivered message for all these subscriptions.
-fn copy(delivery: &Delivery, message: &Message, subscriptions: &[Subscription]) -> Delivery {
+fn copy(view: &View<'_>, delivery: &Delivery, message: &Message, subscriptions: &[Subscription]) -> Delivery {
     let qos = subscriptions.iter().map(Subscription::qos).max().unwrap().min(message.qos);
     let retain = message.retain && subscriptions.iter().any(|one| one.options & RETAIN_AS_PUBLISHED != 0);
     let mut identifiers: Vec<u8> = subscriptions.iter().map(|one| one.identifier).filter(|id| *id > 0).collect();
+    // A session keeps its identifiers when a client of an earlier version resumes it, but they are not sent.
+    identifiers.retain(|_| view.session().connect.protocol == Protocol::V5);
     identifiers.sort_unstable();
     Delivery { qos, retain, identifiers, ..delivery.clone() }
 }
