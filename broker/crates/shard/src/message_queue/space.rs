@@ -60,7 +60,8 @@ impl MessageQueues {
 }
 
 impl Partition {
-    /// With the size of its messages as their live bytes; `None` without any.
+    /// With the size of its backlog as its live bytes; `None` if that is empty. Removed messages stay in the tail until it is sealed,
+    /// but are not unread: a queue that is refused for them would never seal it.
     fn usage(&self) -> Option<PartitionUsage> {
         let bytes = Some(self.log.amount().bytes as u64).filter(|_| !self.log.is_empty())?;
         let history_bytes = self.history_bytes() as u64;
@@ -68,7 +69,7 @@ impl Partition {
             id: self.id,
             name: self.queue.declaration.name.clone(),
             overflow: self.queue.declaration.overflow,
-            unread_bytes: bytes.saturating_sub(history_bytes),
+            unread_bytes: (self.held().bytes as u64).saturating_sub(history_bytes),
             history_bytes,
             live_bytes: bytes,
         })

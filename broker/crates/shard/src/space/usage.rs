@@ -59,7 +59,7 @@ pub struct PartitionUsage {
     pub unread_bytes: u64,
     /// The size of the others.
     pub history_bytes: u64,
-    /// The live bytes of both.
+    /// The live bytes of both, and of removed messages that are still stored.
     pub live_bytes: u64,
 }
 

@@ -33,6 +33,16 @@ fn finished_messages_behind_an_unfinished_one_take_no_room_and_do_not_come_back(
 }
 
 #[test]
+fn k14_finished_messages_in_the_tail_do_not_count_for_the_size_of_a_queue() {
+    let mut queues = behind_one(jobs(&[group("a")]));
+    queues.send((0..100).map(|number| numbered("jobs/a", number)));
+    queues.drain();
+    queues.wait(1_000);
+    let usage = &queues.replicas.leader.usage(0).partitions[0];
+    assert_eq!((usage.unread_bytes / 1_000, usage.live_bytes > 400_000), (4, true));
+}
+
+#[test]
 fn finished_messages_count_for_no_limit() {
     for (overflow, keep_seconds) in
         [(Overflow::Refuse, None), (Overflow::DropOldest, None), (Overflow::Refuse, Some(99))]
