@@ -20,6 +20,7 @@ const MIB: usize = 1 << 20;
 const SUCCESS: u8 = 0;
 const DISCONNECT: u8 = 0xE0;
 const SERVER_BUSY: u8 = 0x89;
+const QUOTA_EXCEEDED: u8 = 0x97;
 /// Bytes that a publisher sends before it waits for their acknowledgements, in at most so many messages.
 const WINDOW_BYTES: usize = 100_000;
 const WINDOW_MESSAGES: usize = 50;
@@ -450,6 +451,29 @@ fn the_warning_names_the_largest_queue_well_before_the_first_drop() {
     assert!(words.contains("are dropped at 100 %, in about") && words.contains("queues: session away ("), "{words}");
     assert!(broker.ask("GET /metrics").contains("largest_queue_bytes{kind=\"session\",name=\"away\"}"));
     assert_eq!(broker.call("GET /api/v1/sessions", "").1["sessions"][0]["dropped_messages"], 0);
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn one_message_for_each_absent_device_does_not_fill_the_store() {
+    const STORE_BYTES: usize = 128 * MIB;
+    let (broker, address) = start(&format!(
+        "data_dir: FOLDER/data\nstorage: {{ size_bytes: {STORE_BYTES} }}\nqueues: {{ overflow: refuse }}"
+    ));
+    let devices = Vec::from_iter((0..STORE_BYTES / WINDOW_BYTES).map(|number| format!("device-{number}")));
+    devices.iter().for_each(|device| subscriber(address, device).disconnect());
+    let mut writer = connected(address, &Connect::clean(V5, "writer"));
+    let reasons = Vec::from_iter(devices.iter().map(|device| {
+        let id = writer.publish(1, device, &payload(0, WINDOW_BYTES));
+        writer.answered(PUBACK, id)
+    }));
+    let stored = reasons.iter().filter(|reason| **reason == SUCCESS).count();
+    assert!(stored > devices.len() / 2 && reasons.last() == Some(&QUOTA_EXCEEDED), "{stored} were stored");
+
+    let mut bystander = subscriber(address, "bystander");
+    assert_eq!(append(address, "bystander", 0..1), 1);
+    bystander.gets(&payload(0, WINDOW_BYTES));
+    assert_eq!(node(&broker)["storage"]["state"], "healthy");
 }
 
 #[test]

@@ -70,7 +70,7 @@ impl Limits {
     fn admit(&self, session: &Session, overflow: Overflow) -> Result<(), NoRoom> {
         let bytes = session.durable.queue.bytes();
         let keeps_up = session.holder.is_some() && bytes < limits::QUEUE_SHARE_BYTES_MIN;
-        if keeps_up || bytes as u64 <= self.bytes_max(overflow) {
+        if keeps_up || (bytes as u64) < self.bytes_max(overflow) {
             return Ok(());
         }
         let is_below_share = overflow == Overflow::DropOldest || Some(bytes as u64) < self.share_bytes;

@@ -148,6 +148,16 @@ fn k14_no_message_is_acknowledged_that_a_queue_below_its_share_lacks() {
 }
 
 #[test]
+fn k14_without_any_room_only_a_connected_client_gets_a_message() {
+    let mut replicas = replicas();
+    replicas.leave_subscribed("absent", "a");
+    replicas.leave_subscribed("connected", "c");
+    replicas.connect("connected");
+    limit(&mut replicas, Limits { share_bytes: Some(MIB), droppable_bytes_max: Some(0), ..roomy() });
+    assert_eq!((replicas.publish("a", 0..1), replicas.publish("c", 0..1)), (1, 0));
+}
+
+#[test]
 fn k14_a_broadcast_is_sealed_once_behind_private_messages_and_for_tails_of_any_size() {
     // The first fills a segment by itself. With the second, one tail is more than four times as long as the others.
     for (broadcast_bytes, busy_messages) in [(5 << 20, 0), (200_000, 250)] {

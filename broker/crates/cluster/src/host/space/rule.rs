@@ -16,6 +16,8 @@ use super::Report;
 
 /// One part in so many of the limit is taken back at a time. As much garbage is always tolerated.
 const STEP_PARTS: u64 = 32;
+/// So many steps beyond the limit, nothing waits for messages to expire, and not even an empty queue gets a message.
+const EXCESS_STEPS_MAX: u64 = 2;
 /// From one part in so many of the limit on, leaders measure the queues of sessions.
 const FILLING_PARTS: u64 = 4;
 /// From this percentage on, publishers wait for connected clients with long queues.
@@ -69,7 +71,6 @@ impl Plan {
         let is_filling = live > limit / FILLING_PARTS || headroom < 0;
         let is_measured = !is_filling || reports.iter().all(|(_, report)| report.sessions.is_some());
         let reclaiming = if headroom < 0 && is_measured { rule.reclaim() } else { Orders::new() };
-        let is_exhausted = headroom < 0 && reclaiming.is_empty();
         let mut orders = BTreeMap::<_, Vec<_>>::new();
         for (shard, order) in reclaiming.into_iter().filter(|_| has_new_data).chain(rule.compactions(garbage)) {
             orders.entry(shard).or_default().push(order);
@@ -79,7 +80,7 @@ impl Plan {
             headroom,
             is_filling,
             is_outrun: garbage as i64 - headroom > (rule.step() / 2 * 3) as i64 && !orders.is_empty(),
-            limits: is_measured.then(|| rule.limits(is_filling, outlook.percent, is_exhausted)),
+            limits: is_measured.then(|| rule.limits(is_filling, outlook.percent, rule.excess(live))),
             orders,
             outlook,
         }
@@ -91,10 +92,7 @@ impl<'r> Rule<'r> {
         let live: u64 = reports.iter().map(|(_, report)| report.usage.live_bytes).sum();
         let queues = Queues::of(reports);
         // A store may stay beyond its limit, and a lower limit must not lower the shares.
-        let room = live.saturating_add_signed(headroom);
-        // Sessions and retained messages lower them, but by no more than half.
-        let others = live.saturating_sub(queues.live_bytes() + queues.history_live_bytes()).min(room / 2);
-        let share = (room - others - 2 * (room / STEP_PARTS)) / queues.count().max(1);
+        let share = equal_share(&queues, live, live.saturating_add_signed(headroom));
         Rule { scope, limit, headroom, reports, queues, share }
     }
 
@@ -105,6 +103,21 @@ impl<'r> Rule<'r> {
     /// The bytes to take back.
     fn wanted(&self) -> u64 {
         self.step() + self.headroom.min(0).unsigned_abs()
+    }
+
+    /// The live bytes that can be taken back if no queue is to shrink below `level`.
+    fn reclaimable(&self, level: u64) -> u64 {
+        self.queues.history_live_bytes() + self.queues.droppable_live_above(level)
+    }
+
+    /// By how much a store would exceed its limit after all space had been taken back; `None` if it would not.
+    ///
+    /// It ignores the headroom, which every restart and restore renews: the store would grow each time, until it is full.
+    fn excess(&self, live: u64) -> Option<u64> {
+        let reclaimable = self.reclaimable(equal_share(&self.queues, live, self.limit));
+        let excess = live.saturating_sub(reclaimable + self.limit);
+        let may_expire = excess < EXCESS_STEPS_MAX * self.step() && !self.expire().is_empty();
+        (excess > 0 && !may_expire).then_some(excess)
     }
 
     /// A shard compacts if most of it is garbage, or if the store needs the room and the shard has more than the mean.
@@ -125,7 +138,7 @@ impl<'r> Rule<'r> {
 
     fn expire(&self) -> Orders {
         // Some messages may expire all the time, and never enough.
-        let may_wait = self.headroom.unsigned_abs() < 2 * self.step();
+        let may_wait = self.headroom.unsigned_abs() < EXCESS_STEPS_MAX * self.step();
         let expiring = self.reports.iter().filter(|(_, report)| report.usage.has_expired && may_wait);
         expiring.map(|(shard, _)| (*shard, Command::Tick)).collect()
     }
@@ -177,7 +190,7 @@ impl<'r> Rule<'r> {
 
     /// The bytes by which queues that cannot shrink may grow together, if none is to be larger than `size` yet.
     fn protected_room(&self, size: u64) -> i64 {
-        let gives_way = self.queues.history_live_bytes() + self.queues.droppable_live_above(size.max(self.share));
+        let gives_way = self.reclaimable(size.max(self.share));
         let to_free = match self.scope {
             Scope::Store => PROTECTED_TO_FREE,
             Scope::Quota => PROTECTED_TO_FREE_IN_QUOTA,
@@ -186,14 +199,23 @@ impl<'r> Rule<'r> {
         spare / (to_free + 1) as i64 * to_free as i64
     }
 
-    fn limits(&self, is_filling: bool, percent: u64, is_exhausted: bool) -> Limits {
-        // Small queues can always grow a little, together by a step.
+    /// The sizes at which queues get no more: those that cannot shrink, and the others.
+    fn queue_bytes_max(&self, excess: Option<u64>) -> (u64, Option<u64>) {
+        // Any size above zero admits one message to each empty queue, and a whole fleet may have those.
+        if excess >= Some(EXCESS_STEPS_MAX * self.step()) {
+            return (0, Some(0));
+        }
+        // Until then small queues can grow a little, together by a step.
         let (least, largest) = (self.step() / self.queues.count().max(1), self.queues.largest_protected());
-        let protected_bytes_max =
-            highest(|size| self.protected_room(size) >= size.saturating_sub(largest) as i64).max(least);
+        let protected = highest(|size| self.protected_room(size) >= size.saturating_sub(largest) as i64);
         // The largest refuse first, and all but the small ones a step beyond the limit.
-        let left = self.step().saturating_add_signed(self.headroom);
-        let droppable_bytes_max = is_exhausted.then(|| scaled(self.level(), left, self.step()).max(least));
+        let droppable = excess.map(|excess| scaled(self.level(), self.step().saturating_sub(excess), self.step()));
+        (protected.max(least), droppable.map(|bytes| bytes.max(least)))
+    }
+
+    /// `excess` is the live bytes beyond the limit that cannot be taken back.
+    fn limits(&self, is_filling: bool, percent: u64, excess: Option<u64>) -> Limits {
+        let (protected_bytes_max, droppable_bytes_max) = self.queue_bytes_max(excess);
         let full_queues = self.queues.declared.iter().filter_map(|(id, queue)| {
             let (bytes_max, overflow) = match queue.overflow {
                 Overflow::DropOldest => (droppable_bytes_max?, Overflow::Refuse),
@@ -222,6 +244,12 @@ impl<'r> Rule<'r> {
             (used_bytes * 100 / (used_bytes + left_bytes.saturating_sub(self.step() / 4 * 5)).max(1)).min(100);
         Outlook { percent, used_bytes, limit_bytes: self.limit, left_bytes, largest: self.queues.largest.clone() }
     }
+}
+
+/// The equal share of `room`. Sessions and retained messages lower it, but by no more than half.
+fn equal_share(queues: &Queues<'_>, live: u64, room: u64) -> u64 {
+    let others = live.saturating_sub(queues.live_bytes() + queues.history_live_bytes()).min(room / 2);
+    (room - others - 2 * (room / STEP_PARTS)) / queues.count().max(1)
 }
 
 /// The highest size for which `holds`, which is false for all above it; 0 if there is none.

@@ -30,6 +30,13 @@ impl Stores {
         self.plan();
     }
 
+    /// With the same reports, and without the earlier plans.
+    fn restarted(&self) -> Stores {
+        let mut stores = Stores { reports: self.reports.clone(), ..Stores::default() };
+        NODES.into_iter().for_each(|node| stores.leave(node, LIMIT));
+        stores
+    }
+
     fn all_orders(&self) -> Vec<(u16, Command)> {
         (0..4).flat_map(|shard| self.orders(ShardId(shard)).iter().map(move |order| (shard, order.clone()))).collect()
     }
@@ -195,4 +202,46 @@ fn k14_a_queue_below_the_equal_share_refuses_rather_than_drops() {
     }
     stores.has(1, sessions(&[160, 20]));
     assert_eq!(stores.limits(ShardId(1)).unwrap().droppable_bytes_max, Some(20 * MIB / 3));
+}
+
+#[test]
+fn k14_a_restart_or_a_restore_does_not_end_the_refusals_of_a_store() {
+    let mut stores = stores();
+    stores.has(0, refusing_queue(480, 0));
+    stores.has(1, sessions(&[90, 90]));
+    assert_eq!(stores.limits(ShardId(1)).unwrap().droppable_bytes_max, Some(20 * MIB / 3));
+    assert_eq!(stores.restarted().limits(ShardId(1)).unwrap().droppable_bytes_max, Some(20 * MIB / 3));
+
+    stores.has(1, sessions(&[100, 100]));
+    assert_eq!(stores.restarted().limits(ShardId(1)).unwrap().protected_bytes_max, 0);
+}
+
+#[test]
+fn k14_a_store_beyond_its_limit_refuses_nothing_while_queues_can_give_way() {
+    let mut stores = stores();
+    stores.has(0, sessions(&[600]));
+    stores.has(3, sessions(&[100]));
+    assert_eq!(stores.limits(ShardId(3)).unwrap().droppable_bytes_max, None);
+}
+
+#[test]
+fn k14_expired_messages_go_before_a_refusal_unless_the_store_is_far_beyond_its_limit() {
+    for (size, is_refusing) in [(199, false), (200, true)] {
+        let (mut stores, mut expiring) = (stores(), refusing_queue(480, 0));
+        expiring.usage.has_expired = true;
+        stores.has(0, expiring);
+        stores.has(1, sessions(&[size]));
+        assert_eq!(stores.limits(ShardId(1)).unwrap().droppable_bytes_max.is_some(), is_refusing);
+    }
+}
+
+#[test]
+fn k14_the_first_messages_of_many_queues_do_not_fill_a_store() {
+    for (queues, bytes_max) in [(199, 20 * MIB / 200), (200, 0)] {
+        let mut stores = stores();
+        stores.has(0, refusing_queue(480, 0));
+        stores.has(1, sessions(&vec![1; queues]));
+        let limits = stores.limits(ShardId(1)).unwrap();
+        assert_eq!((limits.droppable_bytes_max, limits.protected_bytes_max), (Some(bytes_max), bytes_max));
+    }
 }

@@ -45,7 +45,9 @@ impl QuotaPlan {
             orders.entry(shard).or_default().push(for_quota(name, order));
         }
         let outlook = rule.outlook(live);
-        let queues = rule.limits(live > limit / FILLING_PARTS, outlook.percent, rule.headroom < 0 && orders.is_empty());
+        // From a step beyond the limit on, the ceilings stop the small queues.
+        let excess = (live > limit && orders.is_empty()).then(|| (live - limit).min(rule.step()));
+        let queues = rule.limits(live > limit / FILLING_PARTS, outlook.percent, excess);
         let unreported = (outlook.left_bytes.min(rule.headroom.max(0) as u64) / 8).max(limit / UNREPORTED_PARTS);
         QuotaPlan {
             limits: rule.limits_of_shards(&queues, usages),
@@ -64,7 +66,7 @@ impl Rule<'_> {
         usages: &BTreeMap<ShardId, QuotaUsage>,
     ) -> BTreeMap<ShardId, QuotaLimits> {
         let overshoot = (self.limit / OVERSHOOT_PARTS).max(OVERSHOOT_BYTES_MIN);
-        let gives_way = self.queues.history_live_bytes() + self.queues.droppable_live_above(self.share);
+        let gives_way = self.reclaimable(self.share);
         // Retained messages stop together with the largest queue that cannot shrink.
         let retained_room = self.protected_room(self.queues.largest_protected());
         let retained_room = u64::try_from(retained_room).ok().filter(|room| *room > self.step() / 2);
