@@ -115,8 +115,9 @@ impl Sessions {
             let session = &mut self.of[client];
             match packet {
                 Packet::Publish(message, _) => {
-                    let mut earlier = step.packets.iter().take(id.into());
-                    session.has_pipelined |= earlier.any(|packet| matches!(packet, Packet::Subscribe(..)));
+                    // A message that returns to its publisher is still under way at a later SUBSCRIBE.
+                    let end = if session.wants(message.topic) { step.packets.len() } else { id.into() };
+                    session.has_pipelined |= step.packets[..end].iter().any(|one| matches!(one, Packet::Subscribe(..)));
                     if self.publish(client, message) {
                         self.wanted.push(id);
                     }
