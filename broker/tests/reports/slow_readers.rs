@@ -370,3 +370,29 @@ fn the_send_buffers_of_subscribers_that_do_not_read_are_limited_and_counted() {
     drop(stopped);
     broker.until("they are no longer counted", || beside_heap() < buffered / 4);
 }
+
+/// The subscribers are sent a megabyte in one turn of their worker, as many small messages or as one.
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_burst_leaves_the_send_buffers_within_their_budget() {
+    const LIMIT: u64 = 200 << 20;
+    const SUBSCRIBERS: u64 = 40;
+    for (count, bytes) in [(1_000, 1_000), (1, 1_000_000)] {
+        let (broker, address) = start(&format!("limits: {{ memory_bytes: {LIMIT}, congestion_ms: 1 }}"));
+        let _stopped: Vec<TcpStream> =
+            (0..SUBSCRIBERS).map(|number| raw_subscriber(address, &number.to_string(), "much")).collect();
+        let mut publisher = connected(address, &Connect::clean(V5, "publisher"));
+        for _ in 0..4 {
+            publisher.send(&publish(V5, 0x30, "much", 0, &[], vec![0; bytes]).repeat(count));
+            publisher.publishes(0, "nobody", &[], "");
+        }
+        let mut buffered = 0;
+        broker.until("the buffers have stopped growing", || {
+            let before = std::mem::replace(&mut buffered, send_buffer_bytes(address));
+            before == buffered && buffered > LIMIT / 20
+        });
+        // A socket may take one sample interval unmeasured, and one segment beyond its limit.
+        let budget = LIMIT / 10 + SUBSCRIBERS * (192 << 10);
+        assert!(buffered < budget, "{} MiB in send buffers after messages of {bytes} bytes", buffered >> 20);
+    }
+}

@@ -77,6 +77,11 @@ impl Traffic {
         self.counts.bytes[1] += bytes as u64;
     }
 
+    #[inline]
+    pub(crate) fn bytes_sent(&self) -> u64 {
+        self.counts.bytes[1]
+    }
+
     /// Counts a read without making the connection busy.
     #[inline]
     pub(crate) fn read(&mut self, bytes: usize) {

@@ -1,7 +1,10 @@
 //! The table of a worker's connections, and the buffers, timer and counters that they share.
 
+use std::sync::Arc;
+
 use mqtt_auth::Policy;
 use mqtt_auth::limits::ClientLimits;
+use mqtt_runtime::memory::MemoryUse;
 use slab::Slab;
 
 use super::Counters;
@@ -47,7 +50,7 @@ pub(crate) struct Connections {
 }
 
 impl Connections {
-    pub(crate) fn new(policy: &Policy, promises: Promises) -> Connections {
+    pub(crate) fn new(policy: &Policy, promises: Promises, memory: Arc<MemoryUse>) -> Connections {
         Connections {
             slab: Slab::new(),
             handshakes: 0,
@@ -62,7 +65,7 @@ impl Connections {
             merge_buffer: Vec::new(),
             layouts: Layouts::default(),
             buffer_pool: BufferPool::default(),
-            send_buffers: SendBuffers::default(),
+            send_buffers: SendBuffers::new(memory),
             slow: SlowReceivers::new(),
             members: Members::default(),
             turn: EndOfTurn::default(),

@@ -83,7 +83,7 @@ impl Core {
             index: config.index,
             node: config.node,
             cluster_version: ClusterVersion::default(),
-            connections: Connections::new(&policy, Promises::new(config.clock)),
+            connections: Connections::new(&policy, Promises::new(config.clock), config.memory.clone()),
             auth,
             policy,
             memory: config.memory,
@@ -154,7 +154,7 @@ impl Core {
         self.check_congestion();
         self.check_leases();
         self.check_readers();
-        self.connections.follow_send_buffers(&self.memory);
+        self.connections.follow_send_buffers();
         self.connections.renew_rates();
         self.shed_connections();
         self.check_openings();

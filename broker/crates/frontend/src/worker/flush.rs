@@ -165,9 +165,8 @@ impl Core {
             if !connection.has_unsent() || connection.blocked {
                 break;
             }
-            let mut context = Context::from_waker(connection.waker.as_ref().unwrap_or(Waker::noop()));
-            let written =
-                connection.output.write_to(&mut connection.stream, &mut context, &mut self.connections.buffer_pool);
+            let written = self.connections.write_output(slot);
+            let connection = &mut self.connections.slab[slot as usize];
             // The next read fails as well, and ends the connection.
             if written.is_err() && has_waiting_packets(connection) {
                 connection.output.clear(&mut self.connections.buffer_pool);
@@ -176,8 +175,6 @@ impl Core {
             let is_full = connection.has_unsent();
             connection.blocked = is_full;
             let Ok(count) = written else { return self.lost(slot) };
-            self.connections.counters.bytes_sent += count as u64;
-            connection.traffic.wrote(count);
             // A socket that takes everything shows nothing: the client may be sent mere answers.
             if count > 0
                 && let Some(congestion) = connection.congestion()
@@ -188,9 +185,6 @@ impl Core {
             if is_full {
                 break;
             }
-        }
-        if self.connections.send_buffers.is_sample_due(self.connections.counters.bytes_sent) {
-            self.connections.sample_send_buffer(slot, &self.memory);
         }
         if self.leaves_too_much_unread(slot) {
             let words = "the client goes on sending, and does not read the answers";

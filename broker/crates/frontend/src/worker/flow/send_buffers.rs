@@ -1,29 +1,32 @@
 //! Counts what the kernel holds in the send buffers of a worker's clients, and limits it once it takes much of the broker's memory.
 //!
-//! Asking about every socket would cost too much. So a worker asks after about every 128 KiB that it writes, about the socket at hand,
-//! and then follows that socket until its buffer is small again. The more a socket is sent, the sooner it is found.
+//! Measuring after every write would cost too much. So a socket is measured after every 128 KiB that it takes, and from then on at every
+//! tick until its buffer is small again. All output goes through [`Connections::write_output`], so no socket takes more unnoticed.
 //!
 //! That is too late when a fleet returns to its queues: the first write to each socket is a *burst*, of which the kernel keeps a copy.
 //! So these sockets are limited before it, and the messages wait in the outputs, which share them.
 
 use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::task::{Context, Waker};
 
 use mqtt_runtime::memory::MemoryUse;
 
-use crate::connection::ConnectionKey;
+use crate::connection::{Connection, ConnectionKey};
 use crate::limits::{
     BURST_BYTES, BURSTS_UNLIMITED_MAX, HELD_BYTES_MIN, HELD_MEMORY_PERCENT, SEND_BUFFERS_PER_TICK_MAX, UNSENT_BYTES_MAX,
 };
 use crate::worker::Connections;
 
-/// After a large write, the following flushes make up for the samples of so many bytes at most.
-const SAMPLE_LAG_BYTES_MAX: u64 = 16 << 20;
+/// Bytes that a socket takes between two measurements.
+const SAMPLE_INTERVAL_BYTES: u64 = 128 << 10;
 
 /// The large send buffers of a worker.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct SendBuffers {
-    /// The number of bytes sent by this worker at which the next socket is asked.
-    next_sample: u64,
+    /// Has the sum over all workers.
+    memory: Arc<MemoryUse>,
     large: BTreeMap<ConnectionKey, LargeBuffer>,
     /// Where the next tick continues.
     cursor: ConnectionKey,
@@ -37,18 +40,57 @@ struct LargeBuffer {
 }
 
 impl SendBuffers {
-    /// Whether the next socket should be measured, now that the worker has sent this many bytes.
-    pub(crate) fn is_sample_due(&self, bytes_sent: u64) -> bool {
-        bytes_sent >= self.next_sample
+    pub(crate) fn new(memory: Arc<MemoryUse>) -> SendBuffers {
+        SendBuffers { memory, large: BTreeMap::new(), cursor: ConnectionKey::default() }
     }
 
     /// Size of a connection's buffer when it was last measured; 0 if it is small.
     pub(crate) fn bytes(&self, key: ConnectionKey) -> usize {
         self.large.get(&key).map_or(0, |buffer| buffer.bytes)
     }
+
+    fn is_over_budget(&self) -> bool {
+        self.memory.send_buffers_exceed(HELD_MEMORY_PERCENT)
+    }
+
+    /// Limits a socket that has no limit yet, until a measurement lifts it.
+    #[cold]
+    fn limit(&mut self, key: ConnectionKey, connection: &mut Connection) {
+        let buffer = self.large.entry(key).or_default();
+        if buffer.unsent_bytes_max == 0 {
+            buffer.unsent_bytes_max = UNSENT_BYTES_MAX;
+            connection.stream.limit_unsent(UNSENT_BYTES_MAX);
+        }
+    }
+}
+
+/// Whether a write of `count` bytes, which has brought a connection to `bytes_sent`, has completed a sample interval. The intervals begin
+/// at another offset for each slot, so that the receivers of the same messages are not all measured in the same turn.
+fn is_sample_due(slot: u32, bytes_sent: u64, count: usize) -> bool {
+    let offset = u64::from(slot) * (SAMPLE_INTERVAL_BYTES * 618 / 1000);
+    (bytes_sent + offset) % SAMPLE_INTERVAL_BYTES < count as u64
 }
 
 impl Connections {
+    /// Writes as much of the output of the connection at `slot` as its socket takes, and returns the number of bytes.
+    #[inline]
+    pub(crate) fn write_output(&mut self, slot: u32) -> io::Result<usize> {
+        let Some(connection) = self.slab.get_mut(slot as usize) else { return Ok(0) };
+        let key = ConnectionKey { slot, generation: connection.generation };
+        // A socket takes megabytes in one write.
+        if connection.output.len() > UNSENT_BYTES_MAX as usize && self.send_buffers.is_over_budget() {
+            self.send_buffers.limit(key, connection);
+        }
+        let mut context = Context::from_waker(connection.waker.as_ref().unwrap_or(Waker::noop()));
+        let count = connection.output.write_to(&mut connection.stream, &mut context, &mut self.buffer_pool)?;
+        self.counters.bytes_sent += count as u64;
+        connection.traffic.wrote(count);
+        if is_sample_due(slot, connection.traffic.bytes_sent(), count) {
+            self.measure_send_buffer(key);
+        }
+        Ok(count)
+    }
+
     /// A connection is about to be sent much of its persistent queue.
     pub(crate) fn begin_burst(&mut self, key: ConnectionKey) {
         let is_crowded = self.send_buffers.large.len() > BURSTS_UNLIMITED_MAX;
@@ -61,31 +103,22 @@ impl Connections {
         }
     }
 
-    /// Measures the buffer of the connection at `slot`, which was just written to.
-    #[cold]
-    pub(crate) fn sample_send_buffer(&mut self, slot: u32, memory: &MemoryUse) {
-        let oldest = self.counters.bytes_sent.saturating_sub(SAMPLE_LAG_BYTES_MAX);
-        let last = self.send_buffers.next_sample.max(oldest);
-        // From 64 to 192 KiB. With equal steps, receivers of the same messages would always have the same one of them asked.
-        self.send_buffers.next_sample = last + (64 << 10) + (last.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 47);
-        let generation = self.at(slot).map_or(0, |connection| connection.generation);
-        self.measure_send_buffer(ConnectionKey { slot, generation }, memory);
-    }
-
     /// Called at every tick: measures the large buffers again, in rotation if they are many.
-    pub(crate) fn follow_send_buffers(&mut self, memory: &MemoryUse) {
+    pub(crate) fn follow_send_buffers(&mut self) {
         let SendBuffers { large, cursor, .. } = &mut self.send_buffers;
         let mut keys = large.range(*cursor..).map(|(key, _)| *key);
         let measured: Vec<ConnectionKey> = keys.by_ref().take(SEND_BUFFERS_PER_TICK_MAX).collect();
         *cursor = keys.next().unwrap_or_default();
         for key in measured {
-            self.measure_send_buffer(key, memory);
+            self.measure_send_buffer(key);
         }
     }
 
-    fn measure_send_buffer(&mut self, key: ConnectionKey, memory: &MemoryUse) {
+    #[cold]
+    fn measure_send_buffer(&mut self, key: ConnectionKey) {
         let before = self.send_buffers.large.remove(&key).unwrap_or_default();
         let (mut bytes, is_crowded) = (0, self.send_buffers.large.len() >= BURSTS_UNLIMITED_MAX);
+        let is_over_budget = self.send_buffers.is_over_budget();
         if let Some(connection) = self.get(key)
             && let Some(buffer) = connection.stream.send_buffer()
         {
@@ -94,7 +127,7 @@ impl Connections {
             let unsent_bytes_max = match before.unsent_bytes_max {
                 limit if limit == BURST_BYTES as u32 && is_large && is_crowded => limit,
                 // While there is memory for it, a large buffer lets a client pause without losing messages of QoS 0.
-                _ if bytes > 0 && memory.send_buffers_exceed(HELD_MEMORY_PERCENT) => UNSENT_BYTES_MAX,
+                _ if bytes > 0 && is_over_budget => UNSENT_BYTES_MAX,
                 _ => 0,
             };
             if unsent_bytes_max != before.unsent_bytes_max {
@@ -102,6 +135,6 @@ impl Connections {
             }
             self.send_buffers.large.extend(is_large.then_some((key, LargeBuffer { bytes, unsent_bytes_max })));
         }
-        memory.count_send_buffer(before.bytes, bytes);
+        self.send_buffers.memory.count_send_buffer(before.bytes, bytes);
     }
 }

@@ -3,17 +3,16 @@
 use std::cell::OnceCell;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::task::{Context, Waker};
 
 use mqtt_model::identity::ConnectionId;
 use mqtt_model::message::{Message, MessageFields, QoS};
 use mqtt_model::shared_subscription::MessageLease;
 use mqtt_shard::bus::{AwaitsTaking, LeaseEnd};
 
-use crate::connection::{BufferPool, Connection, ConnectionKey, Content, Form, Piece, State, packet_bytes};
+use crate::connection::{Connection, ConnectionKey, Content, Form, Piece, State, packet_bytes};
 use crate::router::{Found, Subscriber};
 use crate::session::{Admission, Held, Identifiers, Session, Source, Waiting};
-use crate::worker::{Connections, Counters};
+use crate::worker::Connections;
 
 /// A message being delivered.
 pub(crate) struct Outgoing<'m> {
@@ -236,9 +235,11 @@ impl Connections {
             self.postpone(slot, Waiting { lease: None, ..source.waiting(topic, &form) });
             return true;
         }
-        let room = connection.output.len() < self.limits.output_bytes_max
-            || (self.promises.may_leave()
-                && make_room(connection, &mut self.buffer_pool, &mut self.counters, self.limits.output_bytes_max));
+        let (room, connection) = if connection.output.len() < self.limits.output_bytes_max {
+            (true, connection)
+        } else {
+            (self.make_room(slot), &mut self.slab[slot as usize])
+        };
         let State::Open(session) = &mut connection.state else { return false };
         let Admission::Send(packet_id) = session.admit(qos, room) else {
             self.defer(slot, source, source.waiting(topic, &form));
@@ -254,6 +255,20 @@ impl Connections {
         self.meter.sent(slot, &mut connection.traffic);
         self.turn.mark(slot, connection);
         true
+    }
+
+    /// Writes in the middle of a turn, so that a burst to a fast client needs no more memory than one turn's output. Returns whether the
+    /// output has room afterwards.
+    #[cold]
+    pub(crate) fn make_room(&mut self, slot: u32) -> bool {
+        if !self.promises.may_leave() || self.at(slot).is_none_or(|connection| connection.blocked) {
+            return false;
+        }
+        // If this fails, the flush at the end of the turn reports the error.
+        let _ = self.write_output(slot);
+        let connection = &mut self.slab[slot as usize];
+        connection.blocked = connection.has_unsent();
+        connection.output.len() < self.limits.output_bytes_max
     }
 
     /// Whether the message comes from the subscriber itself and No Local is set.
@@ -353,25 +368,4 @@ pub(super) fn seconds_left(expires_at_ms: u64, now_ms: u64) -> u32 {
         // ([MQTT-3.3.2-6]).
         left_ms => u32::try_from(left_ms.saturating_add(500) / 1000).unwrap_or(u32::MAX).max(1),
     }
-}
-
-/// Writes in the middle of a turn, so that a burst to a fast client needs no more memory than one turn's output.
-#[cold]
-pub(crate) fn make_room(
-    connection: &mut Connection,
-    buffer_pool: &mut BufferPool,
-    counters: &mut Counters,
-    bytes_max: usize,
-) -> bool {
-    if connection.blocked {
-        return false;
-    }
-    let mut context = Context::from_waker(connection.waker.as_ref().unwrap_or(Waker::noop()));
-    // If this fails, the flush at the end of the turn reports the error.
-    if let Ok(count) = connection.output.write_to(&mut connection.stream, &mut context, buffer_pool) {
-        counters.bytes_sent += count as u64;
-        connection.traffic.wrote(count);
-    }
-    connection.blocked = connection.has_unsent();
-    connection.output.len() < bytes_max
 }

@@ -2,10 +2,9 @@
 
 use mqtt_model::limits::RETAINED_FIRST_MS;
 
-use crate::connection::{ConnectionKey, State};
-use crate::session::{Postponed, Waiting};
+use crate::connection::ConnectionKey;
+use crate::session::{Postponed, Session, Waiting};
 use crate::worker::flow::congestion::backlog_bounds;
-use crate::worker::publish::delivery::make_room;
 use crate::worker::{Connections, Core, ticks};
 
 impl Core {
@@ -79,11 +78,7 @@ impl Connections {
         }
         let now_ms = self.promises.clock().cluster_ms();
         self.send_backlog(slot, now_ms);
-        while let Some(connection) = self.slab.get_mut(slot as usize)
-            && matches!(&connection.state, State::Open(session) if session.may_send_waiting())
-            && self.promises.may_leave()
-            && make_room(connection, &mut self.buffer_pool, &mut self.counters, self.limits.output_bytes_max)
-        {
+        while self.session_at(slot).is_some_and(Session::may_send_waiting) && self.make_room(slot) {
             self.send_backlog(slot, now_ms);
         }
         // The caller may be in the middle of delivering another message.
