@@ -474,6 +474,8 @@ fn one_message_for_each_absent_device_does_not_fill_the_store() {
     assert_eq!(append(address, "bystander", 0..1), 1);
     bystander.gets(&payload(0, WINDOW_BYTES));
     assert_eq!(node(&broker)["storage"]["state"], "healthy");
+    let log = fs::read_to_string(broker.path("log")).expect("a log");
+    assert!(log.lines().any(|line| line.contains("enlarge the store") && line.contains("store_bytes_max=")), "{log}");
 }
 
 #[test]

@@ -102,6 +102,7 @@ impl Leader {
         logged_ms.insert(client_id.clone(), now_ms);
         let (class, queues) = self.read(|state| state.queue_limits(client_id));
         let quota = self.read(|state| state.quota_of_session(client_id).map(str::to_owned));
+        let store_bytes_max = self.read(|state| state.space_limits().map(|limits| limits.store_bytes));
         tracing::warn!(
             shard = self.shard.0,
             %client_id,
@@ -109,8 +110,10 @@ impl Leader {
             quota = quota.as_deref(),
             messages_max = queues.messages_max,
             bytes_max = queues.bytes_max,
+            store_bytes_max,
             overflow = ?queues.overflow,
-            "the queue of a session is full and loses messages; let its client connect, end the session, or change queues",
+            "the queue of a session is full and loses messages; let its client connect, end the session, or change queues; \
+             if the queue is within its own limits, enlarge the store or the quota",
         );
     }
 }
