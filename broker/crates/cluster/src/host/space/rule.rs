@@ -166,11 +166,11 @@ impl<'r> Rule<'r> {
 
     fn shrink(&self) -> Orders {
         let level = self.level().max(self.share);
-        let (excess, mut orders) = (self.queues.droppable_above(level), Orders::new());
+        let (droppable, mut orders) = (self.queues.droppable_above(level), Orders::new());
         for (shard, Report { usage, sessions, .. }) in self.reports.iter().filter(|(_, report)| report.follows_rule()) {
             let own = sessions.as_ref().map_or(0, |sessions| sessions.droppable.sum(|size| size.saturating_sub(level)));
             if own > 0 {
-                let live_bytes = usage.session_live_bytes.saturating_sub(scaled(self.wanted(), own, excess).max(1));
+                let live_bytes = usage.session_live_bytes.saturating_sub(scaled(self.wanted(), own, droppable).max(1));
                 orders.push((*shard, Command::Space(SpaceCommand::ShrinkSessions { level_bytes: level, live_bytes })));
             }
         }

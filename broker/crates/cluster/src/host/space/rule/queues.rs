@@ -101,7 +101,7 @@ impl<'r> Queues<'r> {
         self.droppable.iter().map(|pool| pool.sizes.sum(|size| size.saturating_sub(level))).sum()
     }
 
-    /// The live bytes of that excess.
+    /// The same in live bytes.
     pub(super) fn droppable_live_above(&self, level: u64) -> u64 {
         self.droppable.iter().map(|pool| pool.live_bytes(|size| size.saturating_sub(level))).sum()
     }
