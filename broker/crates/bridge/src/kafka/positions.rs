@@ -13,21 +13,13 @@ use tokio::time::Instant;
 use super::Access;
 use super::client::{Consumer, code_of};
 use super::limits::{ANSWER_TIMEOUT, OPEN_TRANSACTION_GRACE_PERIOD, POLL_INTERVAL};
+use super::stored::Names;
 use super::topics::Probe;
 
 pub(super) const PARTITION: i32 = 0;
 
 /// The offset and the value of a partition's last committed record.
 pub(super) type Latest = (i64, Option<Vec<u8>>);
-
-/// The names under which Kafka knows a bridge.
-pub(super) struct Names {
-    pub topic: String,
-    /// `bridge-NAME`.
-    pub bridge: String,
-    /// `NAME/QUEUE/GROUP/`.
-    pub key_prefix: String,
-}
 
 pub(super) struct Positions {
     names: &'static Names,
@@ -42,16 +34,6 @@ struct Known {
     next: i64,
     /// For each of the bridge's partitions.
     latest: BTreeMap<u16, Latest>,
-}
-
-impl Names {
-    pub(super) fn key(&self, partition: u16) -> String {
-        format!("{}{partition}", self.key_prefix)
-    }
-
-    pub(super) fn transactional_id(&self, partition: u16) -> String {
-        format!("{}-{partition}", self.bridge)
-    }
 }
 
 impl Positions {

@@ -1,4 +1,4 @@
-//! A position as the value of a record in the topic of positions. Pure.
+//! A position as the key and the value of a record in the topic of positions. Pure.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -6,6 +6,15 @@ use std::rc::Rc;
 use serde::{Deserialize, Serialize};
 
 use crate::position::Position;
+
+/// The names under which Kafka knows a bridge.
+pub(super) struct Names {
+    pub topic: String,
+    /// `bridge-NAME`.
+    pub bridge: String,
+    /// `NAME/QUEUE/GROUP/`.
+    pub key_prefix: String,
+}
 
 /// Unlike a [`Position`], it can go to another thread. Histories are hexadecimal, as in the ids of messages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +38,20 @@ pub(super) struct TopicIds {
 struct Value<P, I> {
     position: P,
     topic_ids: I,
+}
+
+impl Names {
+    pub(super) fn new(topic: String, name: &str, queue: &str, group: &str) -> Names {
+        Names { topic, bridge: format!("bridge-{name}"), key_prefix: format!("{name}/{queue}/{group}/") }
+    }
+
+    pub(super) fn key(&self, partition: u16) -> String {
+        format!("{}{partition}", self.key_prefix)
+    }
+
+    pub(super) fn transactional_id(&self, partition: u16) -> String {
+        format!("{}-{partition}", self.bridge)
+    }
 }
 
 impl Stored {
@@ -75,6 +98,7 @@ impl Stored {
 mod tests {
     use super::*;
 
+    /// As release 0.4 has stored it.
     const VALUE: &str = r#"{"position":{"sought_at_ms":3,"next":9,"histories":[["00000000000000ab",8]],"rejected":{"key: no":{"00000000000000ab":[4,7]}}},"topic_ids":{"records":"r","positions":"p"}}"#;
 
     fn ids(records: &str, positions: &str) -> TopicIds {
@@ -87,6 +111,13 @@ mod tests {
         let position = Position { sought_at_ms: 3, next: 9, histories: vec![(0xab, 8)], rejected };
         assert_eq!(Stored::of(&position).encode(&ids("r", "p")), VALUE.as_bytes());
         assert_eq!(Stored::decode(VALUE.as_bytes(), &ids("r", "p")).unwrap().unwrap().position(), Some(position));
+    }
+
+    /// With another key a bridge would find no position, and with another id it would not fence its predecessor.
+    #[test]
+    fn key_and_transactional_id_are_those_of_release_0_4() {
+        let names = Names::new("positions".to_owned(), "plant", "readings", "sql");
+        assert_eq!([names.key(3), names.transactional_id(3)], ["plant/readings/sql/3", "bridge-plant-3"]);
     }
 
     #[test]

@@ -9,9 +9,8 @@ use tokio::sync::Semaphore;
 use super::Outbound;
 use super::client::blocking;
 use super::limits::{LARGE_BATCHES_MAX, SMALL_BATCH_BYTES_MAX};
-use super::positions::Names;
 use super::records::{Mapping, Records};
-use super::stored::Stored;
+use super::stored::{Names, Stored};
 use super::writer::{Fate, Load, Setback};
 use super::writers::Writers;
 use crate::batch::Batch;
@@ -31,8 +30,7 @@ pub(crate) struct Kafka<const IS_EXACT: bool> {
 
 impl<const IS_EXACT: bool> Kafka<IS_EXACT> {
     pub(crate) fn new(Outbound { access, mapping }: Outbound, Config { name, queue, group, .. }: &Config) -> Self {
-        let (bridge, key_prefix) = (format!("bridge-{name}"), format!("{name}/{queue}/{group}/"));
-        let names = mapping.positions_topic.clone().map(|topic| Names { topic, bridge, key_prefix });
+        let names = mapping.positions_topic.clone().map(|topic| Names::new(topic, name, queue, group));
         let topic = mapping.topic.name().map(str::to_owned);
         Kafka {
             description: access.url(topic.as_deref().unwrap_or("*")),

@@ -12,9 +12,9 @@ use mqtt_runtime::mutex::lock;
 
 use super::Access;
 use super::limits::RECORD_BATCH_BYTES_MAX;
-use super::positions::{Names, PARTITION, Positions};
+use super::positions::{PARTITION, Positions};
 
-use super::stored::{Stored, TopicIds};
+use super::stored::{Names, Stored, TopicIds};
 use super::topics::{self, Probe};
 use super::writer::{Fate, Load, Mark, Refusal, Setback, Writer};
 

@@ -15,4 +15,5 @@ mod manual;
 mod mqtt;
 mod outages;
 mod proof;
+mod released;
 mod rows;
