@@ -32,7 +32,17 @@ const CALM: Duration = Duration::from_secs(3);
 #[ignore = "e2e/test upgrade"]
 fn a_full_cluster_is_upgraded_without_a_loss_and_then_spares_small_queues() {
     if let Some(previous) = releases::broker(Release::last().name) {
-        is_upgraded(&previous);
+        is_upgraded(Release::last(), &previous);
+    }
+}
+
+#[test]
+#[ignore = "e2e/soak upgrades"]
+fn full_clusters_of_older_releases_are_upgraded_without_a_loss() {
+    for release in Release::older().filter(|release| release.has_long_queues()) {
+        if let Some(previous) = releases::broker(release.name) {
+            is_upgraded(release, &previous);
+        }
     }
 }
 
@@ -40,11 +50,11 @@ fn a_full_cluster_is_upgraded_without_a_loss_and_then_spares_small_queues() {
 #[test]
 #[ignore = "e2e/soak upgrades"]
 fn a_cluster_that_fills_before_it_is_finalized_loses_nothing_by_that() {
-    is_upgraded(&program());
+    Release::all().filter(|release| release.has_long_queues()).for_each(|release| is_upgraded(release, &program()));
 }
 
-fn is_upgraded(previous: &Path) {
-    let mut cluster = Cluster { nodes: Nodes::new(NODES), brokers: Vec::new() };
+fn is_upgraded(release: Release, previous: &Path) {
+    let mut cluster = Cluster { release, nodes: Nodes::new(NODES), brokers: Vec::new() };
     cluster.brokers = (0..NODES).map(|number| cluster.spawn(number, previous, tempdir().unwrap())).collect();
     cluster.until_whole();
     let address = cluster.nodes.clients[0];
@@ -52,14 +62,16 @@ fn is_upgraded(previous: &Path) {
     assert_eq!(cluster.brokers[0].call(&format!("PUT {QUEUE}"), declaration).1["ready"], true);
     let mut forgotten = Numbered::subscribe(address, FORGOTTEN, PAYLOAD_BYTES);
     let mut devices: Vec<_> = (0..DEVICES).map(|n| Numbered::subscribe(address, &format!("device-{n}"), 64)).collect();
-    let sent = STORE_MESSAGES / 4;
+    // The session outgrows the budget of its shard. Under the rule for space, it stays below an equal share and is spared.
+    let sent = STORE_MESSAGES / if release.has_space_rule() { 8 } else { 4 };
     forgotten.publish(address, 0..sent);
     let jobs = cluster.publish_jobs(0..STORE_MESSAGES * 3 / 4);
     cluster.calm_lengths();
     devices.iter_mut().for_each(|device| device.publish(address, 0..COMMANDS));
     let before = cluster.calm_lengths();
     println!("{} jobs, and sessions with {before:?} messages", jobs.len());
-    assert!(cluster.queue()["refused"].as_u64() > Some(0) && before[DEVICES] < sent, "the stores are not full");
+    assert!(cluster.queue()["refused"].as_u64() > Some(0), "the stores are not full");
+    assert_eq!(before[DEVICES] == sent, release.has_space_rule(), "whether the session has all {sent} messages");
     assert_eq!(before[..DEVICES], [COMMANDS; DEVICES]);
 
     (0..NODES).for_each(|number| cluster.restart(number));
@@ -84,13 +96,15 @@ fn is_upgraded(previous: &Path) {
 }
 
 struct Cluster {
+    /// The release whose cluster version it begins with.
+    release: Release,
     nodes: Nodes,
     brokers: Vec<Broker>,
 }
 
 impl Cluster {
     fn spawn(&self, number: usize, program: &Path, folder: TempDir) -> Broker {
-        let version = Release::last().cluster_version;
+        let version = self.release.cluster_version;
         let settings = format!(
             "  initial_version: {version}\nreplication: {{ shards: 4 }}\nstorage: {{ size_bytes: {STORE_BYTES} }}"
         );

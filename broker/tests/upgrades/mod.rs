@@ -16,6 +16,7 @@ mod first_release;
 mod full_cluster;
 mod long_queues;
 mod nodes;
+mod presence_and_pages;
 mod recording;
 mod refusals;
 mod releases;

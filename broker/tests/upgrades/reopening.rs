@@ -16,7 +16,7 @@ use mqtt_test_support::servers::{Postgres, Redis, Server};
 use mqtt_test_support::wire::V5;
 
 use crate::upgrades::nodes::{Alone, FILES};
-use crate::upgrades::{long_queues, releases, state};
+use crate::upgrades::{long_queues, presence_and_pages, releases, state};
 
 #[test]
 #[ignore = "e2e/test upgrade"]
@@ -53,18 +53,22 @@ fn older_releases_are_killed_and_their_stores_open() {
 /// Nothing is finalized, so the data also goes back once.
 fn is_killed_and_reopened(release: Release, place: &str) {
     let Some(previous) = releases::broker(release.name) else { return };
-    let alone = Alone::new(place);
+    let alone = Alone::new(&format!("{place}\n{}", presence_and_pages::settings(release)));
     let mut broker = alone.start(&previous, tempfile::tempdir().unwrap());
     state::store(&broker, alone.address);
     if release.has_long_queues() {
         long_queues::store(&broker, alone.address);
     }
+    let _online = release.has_presence().then(|| presence_and_pages::store(&broker, alone.address, "log"));
     for program in [program(), previous, program()] {
         broker = alone.start(&program, broker.kill());
     }
     state::check(alone.address);
     if release.has_long_queues() {
         long_queues::check(&broker, alone.address);
+    }
+    if release.has_presence() {
+        presence_and_pages::check(&broker, alone.address, "log", "node_lost");
     }
 }
 
@@ -98,11 +102,16 @@ fn keeps_its_node(release: Release) {
 #[test]
 fn the_kept_data_directory_of_each_release_opens() {
     for release in recorded() {
-        let alone = Alone::new(FILES);
+        let alone = Alone::new(&format!("{FILES}\n{}", presence_and_pages::settings(release)));
         let broker = alone.start(&program(), releases::unpack(release.name));
         state::check(alone.address);
         if release.has_long_queues() {
             long_queues::check(&broker, alone.address);
+        }
+        if release.has_presence() {
+            for name in ["snapshot", "log"] {
+                presence_and_pages::check(&broker, alone.address, name, "node_lost");
+            }
         }
     }
 }
@@ -110,10 +119,16 @@ fn the_kept_data_directory_of_each_release_opens() {
 #[test]
 fn the_kept_backup_of_each_release_is_restored() {
     for release in recorded().filter(|release| release.has_long_queues()) {
-        let alone = Alone::new(&format!("{FILES}\nrestore_from: {}", releases::kept(release.name, "zst").display()));
+        let (settings, backup) = (presence_and_pages::settings(release), releases::kept(release.name, "zst"));
+        let alone = Alone::new(&format!("{FILES}\n{settings}\nrestore_from: {}", backup.display()));
         let broker = alone.start(&program(), tempfile::tempdir().unwrap());
         state::check_messages(alone.address, &mut state::connect(alone.address, &state::session(V5, "sender"), true));
         long_queues::check(&broker, alone.address);
+        if release.has_presence() {
+            for name in ["snapshot", "log"] {
+                presence_and_pages::check(&broker, alone.address, name, "restored");
+            }
+        }
     }
 }
 

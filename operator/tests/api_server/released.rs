@@ -4,7 +4,7 @@ use std::{fs, sync::Arc};
 
 use kube::{CustomResourceExt, core::cel::Validator};
 use mqtt_operator::{
-    api::{MqttBackup, MqttBackupSchedule, MqttBroker, MqttQueue, MqttUser},
+    api::{MqttBackup, MqttBackupSchedule, MqttBridge, MqttBroker, MqttQueue, MqttUser},
     validate::validate,
 };
 use mqtt_test_support::releases::{Release, check_version};
@@ -24,6 +24,7 @@ fn the_resources_of_each_release_parse_whole_and_are_valid() {
                 "MqttQueue" => drop(parse::<MqttQueue>(&resource)),
                 "MqttBackup" => drop(parse::<MqttBackup>(&resource)),
                 "MqttBackupSchedule" => drop(parse::<MqttBackupSchedule>(&resource)),
+                "MqttBridge" => drop(parse::<MqttBridge>(&resource)),
                 kind => panic!("release {} has the unknown kind {kind}", release.name),
             }
         }

@@ -56,6 +56,16 @@ impl Release {
     pub fn has_long_queues(self) -> bool {
         self.cluster_version >= 4
     }
+
+    /// Whether all shards of a store share its space.
+    pub fn has_space_rule(self) -> bool {
+        self.cluster_version >= 5
+    }
+
+    /// Presence came together with pages and quotas.
+    pub fn has_presence(self) -> bool {
+        self.cluster_version >= 5
+    }
 }
 
 /// Checks that `--version` of a program that Cargo has built with the running test gives its name, this release and the commit.
