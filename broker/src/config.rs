@@ -5,6 +5,7 @@
 //! value and the remedy. Deliberately absent: whether a named host, certificate or directory exists; that shows when it
 //! is used.
 
+mod additions;
 mod devices;
 mod error;
 pub mod file;
@@ -27,9 +28,9 @@ use mqtt_auth::{AclMode, ClientIdRule, IssuerSettings, LoginServerSettings};
 pub use mqtt_frontend::listener::settings::{
     CertificateFiles, ClientCertificates, Listen, ListenTls, Network, TlsVersion, UserFrom,
 };
-use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
 use mqtt_model::shared_subscription::Strategy;
-use mqtt_runtime::{bounded_file, spans, yaml_limits};
+use mqtt_runtime::{spans, yaml_limits};
 use mqtt_shard::QueuePolicy;
 use mqtt_shard::space::quota::Quotas;
 use mqtt_storage::Place;
@@ -239,9 +240,7 @@ impl Config {
     /// The first error, with its place and remedy.
     pub fn load(run: &Run) -> Result<Config, ConfigError> {
         let Some(path) = &run.config else { return Config::new(file::File::default(), run) };
-        let text = bounded_file::read_to_string(path, limits::CONFIG_BYTES_MAX)
-            .map_err(|error| ConfigError::Unreadable { path: path.display().to_string(), error })?;
-        Config::read(path, &text, run)
+        Config::read(path, &additions::read_text(path)?, run)
     }
 
     /// Loads the configuration as if the file had this text.
@@ -253,11 +252,7 @@ impl Config {
     }
 
     fn read(path: &Path, text: &str, run: &Run) -> Result<Config, ConfigError> {
-        // The scanner would count a byte order mark as indentation.
-        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        yaml_limits::check(text).map_err(|excess| ConfigError::excessive(path, excess))?;
-        let file = file::parse(text).map_err(|error| ConfigError::malformed(path, text, &error))?;
-        Config::new(file, run).map_err(|error| error.at(path, text))
+        Config::new(parse(path, text)?, run).map_err(|error| error.at(path, without_byte_order_mark(text)))
     }
 
     fn new(file: file::File, run: &Run) -> Result<Config, ConfigError> {
@@ -380,6 +375,17 @@ impl Config {
     }
 }
 
+fn parse(path: &Path, text: &str) -> Result<file::File, ConfigError> {
+    let text = without_byte_order_mark(text);
+    yaml_limits::check(text).map_err(|excess| ConfigError::excessive(path, excess))?;
+    file::parse(text).map_err(|error| ConfigError::malformed(path, text, &error))
+}
+
+/// The scanner would count it as indentation.
+fn without_byte_order_mark(text: &str) -> &str {
+    text.strip_prefix('\u{feff}').unwrap_or(text)
+}
+
 fn queues(file: file::Queues) -> Result<QueuePolicy, ConfigError> {
     let file::Queues { overflow, messages_max, bytes_max, classes, per_shard } = file;
     let default = QueuePolicy::unlimited();
@@ -414,9 +420,10 @@ fn interval(key: &str, value: Option<u64>, default: u64) -> Result<Option<u64>, 
     }
 }
 
-fn initial_version(number: u64) -> Result<ClusterVersion, ConfigError> {
-    u8::try_from(number).ok().and_then(ClusterVersion::from_number).ok_or_else(|| {
-        let remedy = format!("choose from {} to {}", ClusterVersion::OLDEST, ClusterVersion::NEWEST);
+fn initial_version(number: Option<u64>) -> Result<ExactVersion, ConfigError> {
+    let Some(number) = number else { return Ok(ExactVersion::NEWEST) };
+    u8::try_from(number).ok().and_then(ExactVersion::from_number).ok_or_else(|| {
+        let remedy = format!("choose from {} to {}", ExactVersion::OLDEST, ExactVersion::NEWEST);
         ConfigError::value("cluster.initial_version", number, &remedy)
     })
 }
@@ -560,7 +567,7 @@ fn peers(flag: Option<String>, node_name: &str, file: file::Cluster) -> Result<P
         peers: file.peers,
         bootstrap: file.bootstrap,
         bootstrap_marker: file.bootstrap_marker,
-        initial_version: file.initial_version.map_or(Ok(ClusterVersion::NEWEST), initial_version)?,
+        initial_version: initial_version(file.initial_version)?.exported(),
         ca_file: file.tls.ca_file,
         cert_file: own(file.tls.cert_file),
         key_file: own(file.tls.key_file),

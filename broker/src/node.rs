@@ -20,8 +20,8 @@ use mqtt_cluster::control::state::{RUN_BITS, process};
 use mqtt_cluster::links::net::alone::AloneNet;
 use mqtt_cluster::links::net::tls::{TlsFiles, TlsNet};
 use mqtt_cluster::node::api::{
-    self, ClusterChannels, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Founding, IsRemovedUser,
-    TakeOver,
+    self, Additions, ClusterChannels, ClusterConfig, ClusterHandle, ClusterRequest, ClusterWorld, Founding,
+    IsRemovedUser, TakeOver,
 };
 use mqtt_frontend::client_log::ClientLog;
 use mqtt_frontend::listener::{self, ClientCapacity, ListenerState};
@@ -71,6 +71,12 @@ pub struct Node {
 /// If a file, directory or address cannot be used; the error names it.
 #[expect(clippy::disallowed_methods, reason = "what is random in a process begins here")]
 pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter>) -> Result<Node> {
+    let additions = Additions {
+        pause_max: Duration::from_millis(config.pause_max_ms),
+        initial_version: config.exact_initial_version(&run),
+        version: watch::Sender::default(),
+    };
+    let cluster_version = additions.version.subscribe();
     let store = open_store(&config).await?;
     let origin = started(&store);
     identity::seed_hashes(rand::random::<u64>());
@@ -137,7 +143,8 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
 
     let commands = handles.iter().map(|handle| handle.commands.clone()).collect();
     let shared = Shared { memory: memory.clone(), auth: auth.clone(), spans };
-    let ended = spawn_cluster(&config, store, shared, clock.clone(), from_workers, commands, cluster_channels)?;
+    let ended =
+        spawn_cluster(&config, store, shared, clock.clone(), from_workers, commands, (cluster_channels, additions))?;
     let restore_failed = restore::spawn(&config, &cluster).context("cannot start the thread that restores")?;
 
     let listener_states: Vec<Arc<ListenerState>> = listeners.iter().map(|(_, state)| state.clone()).collect();
@@ -186,6 +193,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         monitor,
         clock,
         cluster: cluster.clone(),
+        cluster_version,
         workers: handles,
         engine,
         memory,
@@ -340,7 +348,7 @@ fn spawn_cluster(
     clock: Clock,
     from_workers: mpsc::UnboundedReceiver<Vec<ToCluster>>,
     to_workers: Vec<mpsc::UnboundedSender<Vec<ToWorker>>>,
-    channels: ClusterChannels,
+    (channels, additions): (ClusterChannels, Additions),
 ) -> Result<oneshot::Receiver<Result<()>>> {
     let (config, origin) = (config.clone(), started(&store));
     let (end, ended) = oneshot::channel();
@@ -360,8 +368,7 @@ fn spawn_cluster(
                 Some(peers) => Rc::new(TlsNet::new(peer_files(peers), &peers.names).context("cluster.tls")?),
             };
             let world = ClusterWorld { origin, net, log, from_workers, to_workers, clock };
-            let pause_max = Duration::from_millis(config.pause_max_ms);
-            api::run_with_pause_max(cluster_config(&config, store, shared), pause_max, world, channels).await
+            api::run_with(cluster_config(&config, store, shared), additions, world, channels).await
         };
         // The process may be ending.
         let _ = end.send(running.await);

@@ -350,5 +350,5 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         seed: place.seed,
     };
     let around = ClusterWorld { origin, net: place.net, log, from_workers, to_workers, clock };
-    api::run(config, around, channels).await
+    mqtt_cluster::node::api::run_with(config, Default::default(), around, channels).await
 }

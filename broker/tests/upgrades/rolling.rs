@@ -18,7 +18,7 @@ use tempfile::tempdir;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
-use crate::upgrades::nodes::{Nodes, files, log, ready};
+use crate::upgrades::nodes::{Alone, FILES, Nodes, files, log, ready};
 use crate::upgrades::{long_queues, releases, state};
 
 const NODES: usize = 3;
@@ -104,6 +104,7 @@ impl Cluster {
         if raises_version {
             let refused = self.brokers[1].ask("POST /api/v1/cluster/finalize");
             assert!(refused.contains(" 409 "), "a member is older: {refused}");
+            assert!(refused.contains(&format!("without cluster version {CLUSTER_VERSION}")), "{refused}");
         }
         self.restart(0, &program());
         self.until_version(self.release.cluster_version);
@@ -217,6 +218,17 @@ fn dial(address: SocketAddr) -> Dial {
             Ok(wire)
         })
     })
+}
+
+#[test]
+#[ignore = "e2e/test upgrade"]
+fn a_new_cluster_has_the_newest_version() {
+    let (alone, nodes) = (Alone::new(FILES), Nodes::new(1));
+    for broker in [alone.spawn(&program(), tempdir().unwrap()), nodes.spawn(0, &program(), tempdir().unwrap(), 1, "")] {
+        broker.until_cluster("it has the newest version", |cluster| {
+            cluster.cluster_version == u32::from(CLUSTER_VERSION)
+        });
+    }
 }
 
 #[test]

@@ -58,12 +58,13 @@ use mqtt_cluster::node::api::{ClusterHandle, ClusterRequest};
 use mqtt_frontend::client_log::ClientLog;
 use mqtt_frontend::listener::ListenerState;
 use mqtt_frontend::worker::WorkerHandle;
+use mqtt_model::cluster_version::ExactVersion;
 use mqtt_runtime::clock::Clock;
 use mqtt_runtime::log_rate::LogRate;
 use mqtt_runtime::memory::MemoryUse;
 use mqtt_runtime::spans::SpanCounts;
 use tokio::net::TcpListener;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::timeout;
 
 use self::health::Pulse;
@@ -76,6 +77,8 @@ pub struct AdminState {
     pub clock: Clock,
     /// Access to the cluster thread.
     pub cluster: ClusterHandle,
+    /// The cluster version, which the status has only up to 5.
+    pub cluster_version: watch::Receiver<ExactVersion>,
     /// The counters of the workers, and access to them.
     pub workers: Vec<WorkerHandle>,
     /// Where the node stores its state.

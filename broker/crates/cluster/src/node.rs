@@ -44,6 +44,7 @@ use std::cell::{OnceCell, RefCell};
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
+use mqtt_model::cluster_version::ExactVersion;
 use mqtt_model::identity::{GroupId, NodeId, NodeIncarnation};
 use mqtt_replication::LOOK;
 use mqtt_runtime::clock::Clock;
@@ -56,7 +57,7 @@ use rand::rngs::SmallRng;
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 
-use self::api::{ClusterConfig, ClusterWorld};
+use self::api::{Additions, ClusterConfig, ClusterWorld};
 pub use self::identity::check_identity;
 use self::routes::Wait;
 use crate::control::status::{DamagedReplica, Stage, Status};
@@ -74,6 +75,7 @@ const BEAT: Duration = LOOK;
 /// One node.
 struct ClusterNode {
     config: ClusterConfig,
+    initial_version: ExactVersion,
     pause_max: pauses::PauseMax,
     quotas: watch::Receiver<Quotas>,
     /// This object, for the tasks that it spawns.
@@ -104,7 +106,7 @@ impl ClusterNode {
     /// Builds a node. Nothing runs before [`ClusterNode::start`].
     fn new(
         config: ClusterConfig,
-        pause_max: Duration,
+        Additions { pause_max, initial_version, version }: Additions,
         world: &ClusterWorld,
         status: watch::Sender<Status>,
         quotas: watch::Receiver<Quotas>,
@@ -123,6 +125,7 @@ impl ClusterNode {
         Rc::new_cyclic(|me: &Weak<ClusterNode>| ClusterNode {
             links: Links::new(world.net.clone(), hello, config.peers.clone(), me.clone(), tasks.clone(), rng),
             config,
+            initial_version,
             pause_max: pauses::PauseMax(pause_max),
             quotas,
             me: me.clone(),
@@ -142,7 +145,7 @@ impl ClusterNode {
             leader: RefCell::default(),
             replicas: replicas::Replicas::new(),
             rebuilds: RefCell::default(),
-            admin: admin::Admin::new(status),
+            admin: admin::Admin::new(status, version),
         })
     }
 
@@ -216,7 +219,7 @@ impl ClusterNode {
                 self.check_damage();
                 self.replicas.update_snapshot_progress();
             }
-            self.admin.publish(self.status(disk.check(&self.log)));
+            self.admin.publish(self.status(disk.check(&self.log)), self.exact_version());
             if !pauses.holds_deadlines() {
                 self.expire_settlements(began);
             }

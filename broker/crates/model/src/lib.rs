@@ -6,6 +6,7 @@ pub mod cluster_version;
 #[doc(hidden)]
 pub mod decoding;
 pub mod encoding;
+pub mod extended;
 pub mod faults;
 pub mod flow;
 pub mod identity;

@@ -7,7 +7,7 @@ use mqtt_admin_api::monitoring::EventKind;
 use mqtt_admin_api::monitoring::Severity::{Critical, Info, Warning};
 use mqtt_cluster::control::state::MemberState;
 use mqtt_cluster::control::status::Status;
-use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::cluster_version::ExactVersion;
 use mqtt_storage::Health;
 
 use super::journal::Happening;
@@ -22,6 +22,7 @@ pub(super) const QUEUE_FULL: &str = "Session queues are full";
 pub(super) struct Look {
     pub steady_ms: u64,
     pub status: Status,
+    pub cluster_version: ExactVersion,
     /// The members that were asked and gave no answer.
     pub silent: Vec<String>,
     /// Those that answered that they drain.
@@ -37,7 +38,7 @@ pub(super) struct Look {
 pub(super) struct Changes {
     before: Look,
     /// The members and the cluster version when the node last served.
-    cluster: Option<(BTreeSet<String>, ClusterVersion)>,
+    cluster: Option<(BTreeSet<String>, ExactVersion)>,
     lost: BTreeSet<String>,
     cut_off_since_ms: Option<u64>,
     is_majority_lost: bool,
@@ -56,7 +57,7 @@ impl Changes {
         if !look.status.draining && !look.status.left {
             happened.extend(self.of_majority(&look));
             happened.extend(self.of_presence(&look));
-            happened.extend(self.of_cluster(&look.status));
+            happened.extend(self.of_cluster(&look));
         }
         self.before = look;
         happened
@@ -105,13 +106,13 @@ impl Changes {
         happened
     }
 
-    fn of_cluster(&mut self, status: &Status) -> Vec<Happening> {
+    fn of_cluster(&mut self, Look { status, cluster_version, .. }: &Look) -> Vec<Happening> {
         // Until it serves, a node may still apply what happened long ago.
         if !status.serving {
             return Vec::new();
         }
         let members: BTreeSet<String> = status.members.iter().map(|member| member.name.clone()).collect();
-        let Some((before, version)) = self.cluster.replace((members.clone(), status.cluster_version)) else {
+        let Some((before, version)) = self.cluster.replace((members.clone(), *cluster_version)) else {
             return Vec::new();
         };
         let tell = |kind, name: &String, verb| {
@@ -119,8 +120,8 @@ impl Changes {
         };
         let joined = members.difference(&before).map(|name| tell(EventKind::MemberJoined, name, "joined"));
         let left = before.difference(&members).map(|name| tell(EventKind::MemberLeft, name, "left"));
-        let raised = (status.cluster_version > version).then(|| {
-            let what = format!("The cluster version was raised to {}", status.cluster_version.number());
+        let raised = (*cluster_version > version).then(|| {
+            let what = format!("The cluster version was raised to {cluster_version}");
             Happening::new(EventKind::VersionRaised, Info, what)
         });
         joined.chain(left).chain(raised).collect()
@@ -221,6 +222,10 @@ mod tests {
             (look(8, false, "abC", "c"), ""),
             (look(9, true, "abc", "c"), "a has contact with a majority again | b is back"),
             (look(10, true, "abd", ""), "d has joined the cluster | c has left the cluster"),
+            (
+                Look { cluster_version: ExactVersion::V6, ..look(11, true, "abd", "") },
+                "The cluster version was raised to 6",
+            ),
         ] {
             assert_eq!(told(&mut changes, look), expected);
         }

@@ -7,6 +7,7 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use mqtt_model::cluster_version::ExactVersion;
 use mqtt_model::message::{Message, MessageFields};
 use mqtt_shard::{QueuePolicy, SharedGroups};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -23,17 +24,20 @@ use crate::node::api::{ClusterRequest, FactorError, Inquiry, LeaveError, MemberA
 /// The node's end of its administration.
 pub(super) struct Admin {
     status: watch::Sender<Status>,
+    version: watch::Sender<ExactVersion>,
     /// Takes the questions of other members.
     inquiries: RefCell<Option<mpsc::Sender<Inquiry>>>,
     recovering: Cell<bool>,
 }
 
 impl Admin {
-    pub(super) fn new(status: watch::Sender<Status>) -> Admin {
-        Admin { status, inquiries: RefCell::default(), recovering: Cell::default() }
+    pub(super) fn new(status: watch::Sender<Status>, version: watch::Sender<ExactVersion>) -> Admin {
+        Admin { status, version, inquiries: RefCell::default(), recovering: Cell::default() }
     }
 
-    pub(super) fn publish(&self, status: Status) {
+    pub(super) fn publish(&self, status: Status, version: ExactVersion) {
+        // The version goes first, so whoever reads it after the status does not get an older one.
+        self.version.send_replace(version);
         self.status.send_if_modified(|known| std::mem::replace(known, status) != *known);
     }
 

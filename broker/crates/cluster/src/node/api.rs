@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
 use mqtt_model::identity::NodeIncarnation;
 use mqtt_model::message::Message;
 use mqtt_replication::{LocalFuture, Settings};
@@ -99,6 +99,26 @@ pub struct ClusterConfig {
     pub spans: Option<Spans>,
     /// Seed of all random choices.
     pub seed: u64,
+}
+
+/// What a node takes beside [`ClusterConfig`] and [`ClusterChannels`]. `mqtt_broker` does not export it, so it can grow.
+pub struct Additions {
+    /// The longest pause of a node that costs no connection.
+    pub pause_max: Duration,
+    /// Takes the place of [`ClusterConfig::initial_version`].
+    pub initial_version: ExactVersion,
+    /// Receives the cluster version with each [`Status`].
+    pub version: watch::Sender<ExactVersion>,
+}
+
+impl Default for Additions {
+    fn default() -> Additions {
+        Additions {
+            pause_max: PAUSE_MAX_DEFAULT,
+            initial_version: ExactVersion::NEWEST,
+            version: watch::Sender::default(),
+        }
+    }
 }
 
 /// See [`ClusterConfig::is_removed_user`].
@@ -347,7 +367,7 @@ pub enum FactorError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FinalizeError {
     /// A member runs an older release.
-    #[error("{name} runs a release without cluster version {version}; upgrade it first")]
+    #[error("{name} runs a release without cluster version {}; upgrade it first", ExactVersion::newest_of(*.version))]
     Older {
         /// Name of the member.
         name: String,
@@ -454,10 +474,21 @@ pub async fn run_with_pause_max(
     config: ClusterConfig,
     pause_max: Duration,
     world: ClusterWorld,
+    channels: ClusterChannels,
+) -> anyhow::Result<()> {
+    let initial_version = ExactVersion::of(config.initial_version);
+    run_with(config, Additions { pause_max, initial_version, ..Additions::default() }, world, channels).await
+}
+
+/// [`run`] with all settings of this release.
+pub async fn run_with(
+    config: ClusterConfig,
+    additions: Additions,
+    world: ClusterWorld,
     mut channels: ClusterChannels,
 ) -> anyhow::Result<()> {
     mqtt_replication::seed(config.seed);
-    let this = ClusterNode::new(config, pause_max, &world, channels.status, channels.quotas);
+    let this = ClusterNode::new(config, additions, &world, channels.status, channels.quotas);
     let _end = this.tasks.end_on_drop();
     this.start(Box::new(ShardHost::build)).await?;
     let (mut from_workers, mut handled) = (world.from_workers, 0);

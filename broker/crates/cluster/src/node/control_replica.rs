@@ -6,12 +6,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::{FutureExt as _, Shared};
+use mqtt_model::cluster_version::ExactVersion;
 use mqtt_model::identity::{GroupId, NodeIncarnation};
 use mqtt_replication::{Group, LocalFuture, Position};
 use tokio::sync::oneshot;
 
 use crate::control::replica::replica_of;
-use crate::control::state::{Answered, Control, ControlAnswer, ControlCommand, Member, Proposal};
+use crate::control::state::{Answered, AnyCommand, Control, ControlAnswer, ControlMachine, Entry, Member};
 use crate::control::view::ControlView;
 use crate::node::ClusterNode;
 
@@ -21,8 +22,10 @@ const GATHER: Duration = Duration::from_millis(5);
 #[derive(Default)]
 pub(super) struct ControlReplica {
     /// Only a leader reads its state; all else reads `view`.
-    group: Option<Group<Control>>,
+    group: Option<Group<ControlMachine>>,
     view: ControlView,
+    /// The cluster version of the state in `view`.
+    exact_version: ExactVersion,
     /// Unanswered proposals of this node, by number.
     proposals: BTreeMap<u64, oneshot::Sender<ControlAnswer>>,
     last_proposal: u64,
@@ -35,12 +38,17 @@ pub(super) struct ControlReplica {
 }
 
 impl ControlReplica {
-    pub(super) fn group(&self) -> Option<Group<Control>> {
+    pub(super) fn group(&self) -> Option<Group<ControlMachine>> {
         self.group.clone()
     }
 
     pub(super) fn view(&self) -> &ControlView {
         &self.view
+    }
+
+    /// The cluster version that the replica has applied; `None` before the bootstrap.
+    pub(super) fn exact_version(&self) -> Option<ExactVersion> {
+        self.view.latest().filter(|control| control.cluster != 0).map(|_| self.exact_version)
     }
 
     pub(super) fn leader_has(&mut self, version: u64) {
@@ -50,6 +58,7 @@ impl ControlReplica {
     pub(super) fn stopped(&mut self) {
         self.group = None;
         self.view.forget();
+        self.exact_version = ExactVersion::default();
     }
 
     /// Numbers a proposal that waits for its answer.
@@ -68,7 +77,10 @@ impl ControlReplica {
             }
         }
         // While the replica starts there is nothing to read yet; the start calls this function again.
-        self.group.as_ref()?.with(|control| self.view.update(control));
+        self.group.as_ref()?.with(|control| {
+            self.view.update(control);
+            self.exact_version = self.exact_version.max(control.exact_version());
+        });
         // A replica that is rebuilt reports old members once more, although routes have reached other members since.
         let control = self.view.latest().filter(|control| control.version >= self.acted_on)?.clone();
         self.acted_on = control.version;
@@ -104,7 +116,7 @@ impl ClusterNode {
         });
         let (id, settings) = (GroupId::CONTROL, self.config.settings.watched());
         let (node, log) = (self.myself().node, self.log.group(id));
-        let group = Group::start(node, id, Control::default(), log, transport, settings, sink).await?;
+        let group = Group::start(node, id, ControlMachine::default(), log, transport, settings, sink).await?;
         self.replicas.insert(id, replica_of(&group));
         self.control.borrow_mut().group = Some(group);
         self.control_applied(Vec::new());
@@ -112,11 +124,11 @@ impl ClusterNode {
     }
 
     /// Proposes a command to the control group; the answer arrives only if this node leads the group.
-    pub(super) async fn propose(&self, command: ControlCommand) -> Option<ControlAnswer> {
+    pub(super) async fn propose(&self, command: impl Into<AnyCommand>) -> Option<ControlAnswer> {
         let group = self.control.borrow().group()?;
         let (answer, answered) = oneshot::channel();
         let number = self.control.borrow_mut().register(answer);
-        let entry = postcard::to_stdvec(&Proposal { origin: self.myself(), number, command }).ok()?;
+        let entry = postcard::to_stdvec(&Entry { origin: self.myself(), number, command: command.into() }).ok()?;
         if group.propose(entry.into()).await.is_err() {
             self.control.borrow_mut().proposals.remove(&number);
             return None;

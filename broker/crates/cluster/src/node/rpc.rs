@@ -6,7 +6,7 @@ use bytes::Bytes;
 use mqtt_model::identity::{GroupId, NodeId};
 
 use crate::control::rpc::{ControlRequest, ControlResponse};
-use crate::control::state::{ControlAnswer, ControlCommand};
+use crate::control::state::{AnyCommand, ControlAnswer, ControlCommand, set_version};
 use crate::links::frames::Frame;
 use crate::links::link::Lane;
 use crate::node::ClusterNode;
@@ -128,7 +128,9 @@ impl ClusterNode {
             ControlRequest::SetQueues(queues) => ControlCommand::SetQueues(queues),
             ControlRequest::Leave { name, leaving } => ControlCommand::Leave { name, leaving },
             ControlRequest::SetFactor(factor) => ControlCommand::SetFactor(factor),
-            ControlRequest::SetVersion { version, checked } => ControlCommand::SetVersion { version, checked },
+            ControlRequest::SetVersion { version, checked } => {
+                return self.reply_to_command(set_version(version, checked)).await;
+            }
             ControlRequest::DeclareQueue { declaration, history } => {
                 ControlCommand::DeclareQueue { declaration, history }
             }
@@ -137,6 +139,11 @@ impl ClusterNode {
             ControlRequest::Restore(step) => ControlCommand::Restore(step),
             ControlRequest::ChangeBans { change, now_ms } => ControlCommand::ChangeBans { change, now_ms },
         };
+        self.reply_to_command(command.into()).await
+    }
+
+    /// Has the control group apply a command, if this node leads it.
+    async fn reply_to_command(&self, command: AnyCommand) -> ControlResponse {
         if let Err(leader) = self.led_control() {
             return ControlResponse::NotLeader(leader);
         }
@@ -145,7 +152,7 @@ impl ClusterNode {
             // The remains of a bootstrap that was interrupted. Others may have bootstrapped the cluster since.
             return ControlResponse::NotLeader(None);
         }
-        let joins = matches!(command, ControlCommand::Join(_));
+        let joins = matches!(command, AnyCommand::Released(ControlCommand::Join(_)));
         match self.propose(command).await {
             Some(ControlAnswer::Done(version)) if joins => ControlResponse::Joined { version, cluster: cluster() },
             answer => answer.map_or(ControlResponse::NotLeader(None), ControlResponse::Control),

@@ -176,7 +176,7 @@ fn k8_a_new_subscriber_reads_what_was_on_its_way_when_it_came() {
 #[test]
 fn k8_each_of_a_crowd_of_subscribers_reads_its_own_messages_with_and_without_surveys() {
     const READERS: u32 = 1_200;
-    for version in [ClusterVersion::V4, ClusterVersion::NEWEST] {
+    for version in [ExactVersion::V4, ExactVersion::NEWEST] {
         simulate(async |mut cluster| {
             cluster.initial_version = version;
             cluster.start(&["a", "b", "c"]).await;

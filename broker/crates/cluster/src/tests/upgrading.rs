@@ -1,6 +1,6 @@
 //! The cluster version: when it rises, and whom it keeps out. `tests/upgrades` runs older releases themselves.
 
-use mqtt_model::cluster_version::ClusterVersion::{V2, V5};
+use mqtt_model::cluster_version::ExactVersion::{V2, V5, V6};
 
 use super::*;
 use crate::links::frames::Hello;
@@ -16,14 +16,15 @@ impl Node {
 }
 
 impl Cluster {
-    fn has_version(&self, version: ClusterVersion) -> bool {
-        self.nodes.values().all(|node| node.status().cluster_version == version)
+    fn has_version(&self, version: ExactVersion) -> bool {
+        let is_recorded = |node: &Node| node.log.identity().is_some_and(|record| record[0] == version.number());
+        self.nodes.values().all(|node| node.status().cluster_version == version.exported() && is_recorded(node))
     }
 
-    /// Whether `a` takes a link from a node that speaks only the protocol of version 2.
-    async fn links_to_older_release(&self) -> bool {
+    /// Whether `a` takes a link from a node that supports no version after this one.
+    async fn links_to(&self, version: ExactVersion) -> bool {
         let hello = Hello {
-            protocol: 2,
+            protocol: version.link_protocol(),
             protocol_min: 2,
             cluster: None,
             origin: NodeIncarnation { node: NodeId(99), incarnation: Incarnation(1) },
@@ -42,15 +43,19 @@ impl Cluster {
 fn a_new_cluster_has_the_newest_version() {
     simulate(async |mut cluster| {
         cluster.start(&["a", "b", "c"]).await;
-        cluster.until("all know the version", |cluster| cluster.has_version(ClusterVersion::NEWEST)).await;
+        cluster.until("all know the version", |cluster| cluster.has_version(ExactVersion::NEWEST)).await;
         assert_eq!(cluster.node("b").finalize().await, Ok(ClusterVersion::NEWEST));
     });
 }
 
 #[test]
 fn the_version_rises_only_when_asked_and_while_every_member_is_there() {
+    [V2, V5].into_iter().for_each(is_finalized_from);
+}
+
+fn is_finalized_from(version: ExactVersion) {
     simulate(async |mut cluster| {
-        cluster.initial_version = V2;
+        cluster.initial_version = version;
         cluster.start(&["a", "b", "c"]).await;
         cluster.until_whole().await;
         let away = cluster.kill("c").await;
@@ -59,13 +64,11 @@ fn the_version_rises_only_when_asked_and_while_every_member_is_there() {
         cluster.restart(&away).await;
         cluster.until("c serves", |cluster| cluster.node("c").serves()).await;
         cluster.until_whole().await;
-        assert!(cluster.has_version(V2) && cluster.links_to_older_release().await);
+        assert!(cluster.has_version(version) && cluster.links_to(version).await);
 
-        assert_eq!(cluster.node("b").finalize().await, Ok(V5));
-        let is_recorded = |node: &Node| node.log.identity().is_some_and(|record| record[0] == 5);
-        cluster.until("every volume has the version", |cluster| cluster.nodes.values().all(is_recorded)).await;
-        cluster.until("all know the version", |cluster| cluster.has_version(V5)).await;
-        assert!(!cluster.links_to_older_release().await);
+        assert_eq!(cluster.node("b").finalize().await, Ok(ClusterVersion::NEWEST));
+        cluster.until("all know the version", |cluster| cluster.has_version(V6)).await;
+        assert!(!cluster.links_to(V5).await);
     });
 }
 
@@ -78,7 +81,7 @@ fn a_node_that_starts_without_a_majority_knows_the_version_from_its_volume() {
         cluster.kill("b").await;
         cluster.kill("c").await;
         cluster.restart(&first).await;
-        cluster.until("it knows the version", |cluster| cluster.has_version(V5)).await;
-        assert!(!cluster.links_to_older_release().await);
+        cluster.until("it knows the version", |cluster| cluster.has_version(V6)).await;
+        assert!(!cluster.links_to(V5).await);
     });
 }

@@ -1,11 +1,12 @@
 //! What each cluster version has added. A row never changes once its version is released: replicas apply old logs by it.
 
 use super::ClusterVersion::{self, V3, V4, V5};
+use super::ExactVersion::{self, V6};
 
 /// Makes a method of each row, which is true for the versions in the row's range.
 macro_rules! capabilities {
-    ($($(#[$doc:meta])+ $name:ident: $versions:expr;)+) => {
-        impl ClusterVersion {
+    ($type:ty; $($(#[$doc:meta])+ $name:ident: $versions:expr;)+) => {
+        impl $type {
             $(
                 $(#[$doc])+
                 #[doc(hidden)]
@@ -19,6 +20,8 @@ macro_rules! capabilities {
 }
 
 capabilities! {
+    ClusterVersion;
+
     /// An open QoS 2 exchange has a digest of its message.
     has_exchange_digests: V3..;
     /// A refused CONNECT learns who owns the session, so that the session of a removed user gives way to another user.
@@ -79,6 +82,13 @@ capabilities! {
     has_confinements: V5..;
 }
 
+capabilities! {
+    ExactVersion;
+
+    /// Links may carry digests of routes. Ask the version of the link, which has them before the upgrade is finalized.
+    has_route_digests: V6..;
+}
+
 impl ClusterVersion {
     /// The oldest version that has a capability, such as `ClusterVersion::has_bans`.
     #[doc(hidden)]
@@ -105,6 +115,12 @@ mod tests {
         for version in ClusterVersion::ALL {
             assert_eq!(version.has_disk_budget(), version.has_long_queues() && !version.has_space_rule(), "{version}");
         }
+    }
+
+    #[test]
+    fn a_link_has_the_capabilities_of_its_protocol() {
+        let has_digests = |protocol| ExactVersion::from_link_protocol(protocol).has_route_digests();
+        assert_eq!([2, 7, 8, 99].map(has_digests), [false, false, true, true]);
     }
 
     #[test]
