@@ -4631,7 +4631,7 @@ spec:
                 nullable: true
                 type: string
                 x-kubernetes-validations:
-                - message: version must be the tag of an image, such as 0.4.0
+                - message: version must be the tag of an image, such as 0.5.0
                   rule: self.matches('^[A-Za-z0-9_][A-Za-z0-9_.-]*$')
             type: object
             x-kubernetes-validations:
@@ -5501,7 +5501,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -5512,7 +5512,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 rules:
   # The resources themselves: read, and followed.
   - apiGroups: ["mqttbroker.dev"]
@@ -5628,7 +5628,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -5652,7 +5652,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -5678,7 +5678,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -5698,7 +5698,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 rules:
   # A name can't be demanded of what does not exist yet.
   - apiGroups: ["coordination.k8s.io"]
@@ -5718,7 +5718,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -5737,7 +5737,7 @@ metadata:
     app.kubernetes.io/instance: mqtt-operator
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: mqtt-operator
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   replicas: 1
   selector:
@@ -5750,7 +5750,7 @@ spec:
         app.kubernetes.io/instance: mqtt-operator
         app.kubernetes.io/managed-by: kubectl
         app.kubernetes.io/name: mqtt-operator
-        app.kubernetes.io/version: 0.4.0
+        app.kubernetes.io/version: 0.5.0
     spec:
       serviceAccountName: mqtt-operator
       automountServiceAccountToken: true

@@ -213,7 +213,7 @@ pub struct MqttBrokerSpec {
     #[schemars(length(min = 1, max = 128))]
     #[x_kube(
         validation = Rule::new("self.matches('^[A-Za-z0-9_][A-Za-z0-9_.-]*$')")
-            .message("version must be the tag of an image, such as 0.4.0")
+            .message("version must be the tag of an image, such as 0.5.0")
     )]
     pub version: Option<String>,
 

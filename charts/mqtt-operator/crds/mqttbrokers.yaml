@@ -2449,7 +2449,7 @@ spec:
                 nullable: true
                 type: string
                 x-kubernetes-validations:
-                - message: version must be the tag of an image, such as 0.4.0
+                - message: version must be the tag of an image, such as 0.5.0
                   rule: self.matches('^[A-Za-z0-9_][A-Za-z0-9_.-]*$')
             type: object
             x-kubernetes-validations:

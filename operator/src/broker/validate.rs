@@ -242,7 +242,7 @@ fn check_image(spec: &MqttBrokerSpec, report: &mut impl FnMut(&str, String)) {
     };
     let is_tag_character = |letter: char| letter.is_ascii_alphanumeric() || "_.-".contains(letter);
     if version.is_empty() || version.starts_with(['.', '-']) || !version.chars().all(is_tag_character) {
-        report("spec.version", format!("is {version:?}, must be the tag of an image, such as 0.4.0"));
+        report("spec.version", format!("is {version:?}, must be the tag of an image, such as 0.5.0"));
     }
     if spec.image.as_deref().is_some_and(names_tag_or_digest) {
         report(
