@@ -5,11 +5,22 @@ mod passwd;
 use std::path::Path;
 
 use anyhow::Result;
+pub use mqtt_ctl::flags::{
+    AdminAccess, BackupAction, BackupArguments, BanQuestion, Banned, ClientQuestion, CtlArguments, DeclarationFlags,
+    DeclareArguments, ImportArguments, ImportFiles, ImportSource, MonitoringQuestion, MosquittoFiles, MqttAccess,
+    Output, PublishArguments, PublishQuestion, Question, QueueQuestion, RecoverArguments, RefusalsArguments, Replay,
+    RetainedDeletion, SessionAction, SessionListing, SessionQuestion, SubscriptionsOf, TopArguments, TopOrder,
+    TopicArguments, TopicQuestion, TopicsArguments,
+};
+#[doc(hidden)]
+pub use mqtt_ctl::flags::{EmqxUsers, ImportTarget, MosquittoConf, PresenceArguments, RebalanceArguments};
 use mqtt_ctl::{LocalBroker, host_and_port};
 pub use passwd::{passwd, passwd_with};
 
 use crate::config::Config;
-pub use crate::config::flags::*;
+pub use crate::config::flags::{
+    CertificatesArguments, Cli, Command, LocalArguments, PasswdArguments, PasswdOptions, Run,
+};
 
 /// Asks the question and prints the answer.
 ///

@@ -18,25 +18,14 @@ pub mod log_target;
 pub mod node;
 pub mod reload;
 
-pub use mqtt_auth as auth;
-pub use mqtt_frontend::{listener, router, transport, worker};
-pub use mqtt_model::{cluster_version, faults, identity, message, protocol, trie};
-pub use mqtt_replication as replication;
-pub use mqtt_runtime::{bounded_file, clock, latency, memory, rate, stop_signals};
-pub use mqtt_shard as shard;
-pub use mqtt_storage as storage;
+mod exports;
+
+pub use exports::{
+    auth, bounded_file, clock, cluster, cluster_version, faults, identity, latency, listener, memory, message,
+    protocol, rate, replication, router, shard, stop_signals, storage, transport, trie, worker,
+};
 
 #[doc(hidden)]
 pub mod terminal {
     pub use mqtt_runtime::terminal::{note, print};
-}
-
-/// The nodes that together are one broker.
-pub mod cluster {
-    pub use mqtt_cluster::{control, node};
-
-    /// Bytes between nodes.
-    pub mod transport {
-        pub use mqtt_cluster::links::{dialer as links, frames, link, net, pace, tasks};
-    }
 }

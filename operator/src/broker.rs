@@ -7,8 +7,8 @@ pub(crate) mod reconcile;
 
 // Steps one and two: what exists, and what is asked for.
 pub(crate) mod observe;
-pub mod stored;
-pub mod validate;
+pub(crate) mod stored;
+pub(crate) mod validate;
 
 // Step three: what to do now, and every object as it should be.
 pub(crate) mod plan;
@@ -22,7 +22,7 @@ pub(crate) mod status;
 // Facts about a cluster that several steps use.
 pub(crate) mod cluster_record;
 pub(crate) mod image;
-pub mod names;
+pub(crate) mod names;
 pub(crate) mod peer_pki;
 mod pod_ids;
 mod resize;

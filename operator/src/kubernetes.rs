@@ -1,8 +1,8 @@
 //! What the resources share of Kubernetes. Deliberately absent: any decision about a broker, a user, a queue or a backup.
 
 // Leader election among several operators.
-pub mod leader;
-pub mod lease;
+pub(crate) mod leader;
+pub(crate) mod lease;
 
 // Watching kinds that may not be installed.
 pub(crate) mod kind;
@@ -17,10 +17,10 @@ pub(crate) mod event;
 pub(crate) mod readiness;
 
 // Values in objects and in the cluster's DNS.
-pub mod cluster_domain;
+pub(crate) mod cluster_domain;
 pub(crate) mod content_hash;
 pub(crate) mod quantity;
 
 // The kinds of other operators.
-pub mod certificate;
-pub mod pod_monitor;
+pub(crate) mod certificate;
+pub(crate) mod pod_monitor;

@@ -25,12 +25,12 @@ mod bridges;
 mod backups;
 
 pub mod broker_client;
+mod exports;
 mod kubernetes;
 mod mutex;
 
 // Released paths. Code within the crate names a module where it is defined.
-pub use broker::{names, stored, validate};
-pub use kubernetes::{certificate, cluster_domain, leader, lease, pod_monitor};
+pub use exports::{certificate, cluster_domain, leader, lease, names, pod_monitor, stored, validate};
 #[doc(hidden)]
 pub use queues::release_queues;
 

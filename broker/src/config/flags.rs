@@ -5,7 +5,7 @@ mod passwd;
 use std::path::PathBuf;
 
 use clap::{Args, FromArgMatches as _, Parser, Subcommand};
-pub use mqtt_ctl::flags::*;
+use mqtt_ctl::flags::{CtlArguments, RecoverArguments};
 
 pub use self::passwd::PasswdOptions;
 
@@ -178,6 +178,7 @@ pub struct LocalArguments {
 #[cfg(test)]
 mod tests {
     use clap::CommandFactory as _;
+    use mqtt_ctl::flags::Question;
 
     use super::*;
 
