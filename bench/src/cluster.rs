@@ -1,25 +1,23 @@
 //! Clusters on loopback, with their data on disk.
 
-use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::io::Write as _;
+use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 
+use crate::admin_api::{HTTP, PEERS, is_whole, numbers};
+pub(crate) use crate::admin_api::{admin, ask};
 use crate::peers::RABBITMQ_NODE;
 
 /// The usual number of nodes.
 pub(crate) const NODES: u16 = 3;
-/// All brokers listen on the port for MQTT, and on those that are 1000 (HTTP) and 2000 (the other nodes) higher.
-const HTTP: u16 = 1000;
-const PEERS: u16 = 2000;
 /// Ports of clusters start between these, below those that the kernel gives to connections.
 const PORTS: std::ops::Range<u16> = 21_000..30_000;
 /// How long a new cluster may take until it would survive the end of a node.
 pub(crate) const WHOLE_MAX: Duration = Duration::from_secs(60);
-const HTTP_MAX: Duration = Duration::from_secs(10);
 
 /// What to run, and the addresses of the nodes.
 pub(crate) type Prepared = (Vec<Command>, Vec<SocketAddr>);
@@ -69,11 +67,6 @@ pub(crate) fn configure(folder: &Path, nodes: u16, line: &str) -> Result<()> {
         writeln!(config, "{line}")?;
     }
     Ok(())
-}
-
-/// The address of the admin server of a node of [`ours`].
-pub(crate) fn admin(node: SocketAddr) -> SocketAddr {
-    SocketAddr::new(node.ip(), node.port() + HTTP)
 }
 
 /// RabbitMQ with quorum queues, and the epmd that its nodes find each other by.
@@ -187,38 +180,14 @@ fn wait_until_all_say(nodes: &[SocketAddr], patience: Duration, is_wanted: fn(&s
     Ok(())
 }
 
-fn is_whole(said: &str) -> bool {
-    said.contains("\"failover_ready\":true")
-}
-
 fn all_lead(said: &str) -> bool {
     let led = numbers(said, "shards_led");
     let share = led.iter().sum::<u16>() / (led.len() as u16).max(1);
     share > 0 && led.iter().all(|led| *led >= share)
 }
 
-/// The values of all fields with this name.
-fn numbers(said: &str, field: &str) -> Vec<u16> {
-    said.split(&format!("\"{field}\":"))
-        .skip(1)
-        .filter_map(|rest| rest.split([',', '}']).next()?.parse().ok())
-        .collect()
-}
-
 fn describe(node: SocketAddr) -> Result<String> {
     ask(node, "GET /api/v1/cluster", "")
-}
-
-/// The whole answer of a node's admin server to a method and a path.
-pub(crate) fn ask(node: SocketAddr, request: &str, body: &str) -> Result<String> {
-    let admin = admin(node);
-    let mut stream = TcpStream::connect(admin)?;
-    stream.set_read_timeout(Some(HTTP_MAX))?;
-    let headers = format!("Host: {admin}\r\nConnection: close\r\nContent-Length: {}", body.len());
-    stream.write_all(format!("{request} HTTP/1.1\r\n{headers}\r\n\r\n{body}").as_bytes())?;
-    let mut said = String::new();
-    stream.read_to_string(&mut said)?;
-    Ok(said)
 }
 
 #[cfg(test)]

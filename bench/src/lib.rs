@@ -11,6 +11,7 @@
 //! broker, and must not share its bugs. This project's broker runs with its default settings, except for a single
 //! worker on its single core.
 
+mod admin_api;
 pub mod backlog;
 pub mod backup;
 pub mod bars;
@@ -29,6 +30,7 @@ pub mod idle;
 pub mod instructions;
 pub mod latency;
 pub mod load;
+mod loopback;
 pub mod peers;
 pub mod plot;
 mod publisher;

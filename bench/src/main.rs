@@ -1,5 +1,9 @@
 //! `mqtt-bench run` compares brokers; the other commands are its parts.
 
+mod admin_api;
+mod devices;
+mod loopback;
+
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -42,6 +46,13 @@ enum What {
     /// Run a load process of `storm`
     #[command(hide = true)]
     StormLoad(storm::Share),
+    /// Measure what bystanders notice of restarts, scaling and backups while a large fleet sleeps and wakes
+    Devices(devices::Options),
+    /// Measure the CPU time of a large message to many connected persistent sessions
+    FanOut(devices::fan_out::Options),
+    /// Run a load process of `fan-out`
+    #[command(hide = true)]
+    FanOutLoad(devices::fan_out::Share),
     /// Download and build the brokers that Debian does not have, into the user's cache
     Peers {
         /// Build only these
@@ -294,6 +305,9 @@ fn main() -> Result<()> {
         What::Fleet(asked) => fleet::run(&our_broker(asked.broker.clone())?, &asked),
         What::Storm(asked) => storm::run(&our_broker(asked.broker.clone())?, &asked),
         What::StormLoad(share) => storm::serve(share),
+        What::Devices(asked) => devices::run(&our_broker(asked.nodes.broker.clone())?, &asked),
+        What::FanOut(asked) => devices::fan_out::run(&our_broker(asked.nodes.broker.clone())?, &asked),
+        What::FanOutLoad(share) => devices::fan_out::serve(share),
         What::Peers { which } => peers::build(&which),
         What::Load { address, scenario, seconds } => {
             let [Scenario { kind: Kind::Closed(load), .. }] =

@@ -187,8 +187,27 @@ fn a_storm_that_times_out_fails_and_still_has_its_table() {
 }
 
 #[test]
+#[ignore = "e2e/soak benchmark"]
+fn a_few_devices_are_kept_and_lose_nothing_in_any_round() {
+    let small = "devices --devices 60 --awake 6 --rate 50 --seconds 0 --port 18400";
+    let filled = measure(&format!("{small} --data . --rounds fill"));
+    assert!(filled.stdout.contains("60 devices fitted"), "{}", filled.stdout);
+    let Run { stdout, .. } = measure(&format!("{small} --data {}", filled.folder.path().display()));
+    let rounds: Vec<_> = stdout.lines().filter_map(|line| line.split(':').next()).collect();
+    assert_eq!(rounds.join(" "), "start calm roll kill empty scale backup pause power-cut commands verify");
+    assert!(stdout.contains("60 of 60 devices have everything"), "{stdout}");
+}
+
+#[test]
+#[ignore = "e2e/soak benchmark"]
+fn a_small_fan_out_reaches_the_sessions_of_every_load_process() {
+    let Run { stdout, .. } = measure("fan-out --sessions 12 --sessions-per-process 5 --messages 2 --port 18410");
+    assert!(stdout.contains("24 of 24 delivered"), "{stdout}");
+}
+
+#[test]
 fn a_broker_that_is_not_there_is_an_error_that_says_what_to_do() {
-    for command in ["run", "storm"] {
+    for command in ["run", "storm", "devices", "fan-out"] {
         let Run { succeeded, stderr, .. } = run(Path::new("/nowhere/mqtt-broker"), command);
         assert!(!succeeded && stderr.contains("cargo build --release -p mqtt-broker"), "{stderr}");
     }

@@ -1,0 +1,42 @@
+//! Requests to the admin server of a node. The library and the program each compile this module, so that it is not exported.
+
+use std::io::{Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
+use std::time::Duration;
+
+use anyhow::Result;
+
+/// All brokers listen on the port for MQTT, and on those that are 1000 (HTTP) and 2000 (the other nodes) higher.
+pub(crate) const HTTP: u16 = 1000;
+pub(crate) const PEERS: u16 = 2000;
+const HTTP_MAX: Duration = Duration::from_secs(10);
+
+/// The address of the admin server of a node.
+pub(crate) fn admin(node: SocketAddr) -> SocketAddr {
+    SocketAddr::new(node.ip(), node.port() + HTTP)
+}
+
+/// The whole answer of a node's admin server to a method and a path.
+pub(crate) fn ask(node: SocketAddr, request: &str, body: &str) -> Result<String> {
+    let admin = admin(node);
+    let mut stream = TcpStream::connect(admin)?;
+    stream.set_read_timeout(Some(HTTP_MAX))?;
+    let headers = format!("Host: {admin}\r\nConnection: close\r\nContent-Length: {}", body.len());
+    stream.write_all(format!("{request} HTTP/1.1\r\n{headers}\r\n\r\n{body}").as_bytes())?;
+    let mut said = String::new();
+    stream.read_to_string(&mut said)?;
+    Ok(said)
+}
+
+/// Whether a node says that the cluster would survive the end of any one.
+pub(crate) fn is_whole(said: &str) -> bool {
+    said.contains("\"failover_ready\":true")
+}
+
+/// The values of all fields with this name.
+pub(crate) fn numbers(said: &str, field: &str) -> Vec<u16> {
+    said.split(&format!("\"{field}\":"))
+        .skip(1)
+        .filter_map(|rest| rest.split([',', '}']).next()?.parse().ok())
+        .collect()
+}
