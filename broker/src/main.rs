@@ -12,6 +12,8 @@ use mqtt_broker::log_format::Lines;
 use mqtt_broker::reload::{LOG_FILTER_DEFAULT, SetLogFilter};
 use mqtt_broker::stop_signals::StopSignals;
 use mqtt_broker::{certificates, log_target, node, terminal};
+use mqtt_runtime::limits::MEMORY_POLL_INTERVAL;
+use mqtt_runtime::steps;
 use tokio::runtime::Runtime;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -187,6 +189,7 @@ async fn serve(run: Run, mut stop: StopSignals, set_log_filter: Option<SetLogFil
     if let (Some(set), Some(filter)) = (&set_log_filter, &config.log_filter) {
         set(filter)?;
     }
+    tokio::spawn(steps::watch("main".into(), MEMORY_POLL_INTERVAL));
     // The runtime has not handled signals yet: let it do so for those that arrived while the configuration was read.
     tokio::task::yield_now().await;
     let node = tokio::select! {

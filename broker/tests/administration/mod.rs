@@ -7,6 +7,7 @@ mod monitoring;
 mod publish;
 mod rebalance;
 mod sessions;
+mod steps;
 mod terminal;
 mod topics;
 

@@ -1,11 +1,12 @@
 //! `GET /metrics`: the text format of Prometheus. Names are stable; each is prefixed `mqtt_broker_`, but for those that every process
-//! has and those of message queues.
+//! has and those of threads and message queues.
 
 mod faults;
 mod message_queues;
 mod outlook;
 mod process;
 mod quotas;
+mod threads;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -44,6 +45,7 @@ pub(super) async fn scrape(State(shared): State<Arc<Shared>>) -> Response {
     let mut out = String::new();
     let encoded = text::encode_registry(&mut out, &registry)
         .and_then(|()| text::encode_registry(&mut out, &of_queues))
+        .and_then(|()| text::encode_registry(&mut out, &threads::registry()))
         .and_then(|()| text::encode_registry(&mut out, &process::registry()))
         .and_then(|()| text::encode_eof(&mut out));
     match encoded {

@@ -183,6 +183,7 @@ pub async fn run(config: WorkerConfig, channels: WorkerChannels) {
         interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             interval.tick().await;
+            mqtt_runtime::steps::tick();
             worker.core.borrow_mut().tick();
         }
     });

@@ -7,16 +7,22 @@ use std::{io, thread};
 
 use tokio::runtime::{Builder, LocalOptions};
 
+use crate::steps;
+
+/// The interval at which workers and the cluster's thread call [`steps::tick`].
+const TICK_INTERVAL: Duration = Duration::from_millis(100);
+
 /// Starts a thread that runs the future which `begin` makes there, and ends with it.
 ///
 /// A `LocalSet` on an ordinary runtime would be a second scheduler, which costs a system call whenever a socket wakes one of its tasks.
 pub fn spawn<F: Future<Output = ()>>(name: String, begin: impl FnOnce() -> F + Send + 'static) -> io::Result<()> {
     let (report, started) = mpsc::sync_channel(1);
-    thread::Builder::new().name(name).spawn(move || {
+    thread::Builder::new().name(name.clone()).spawn(move || {
         // The caller waits for the report, so it cannot be lost.
         match Builder::new_current_thread().enable_all().build_local(LocalOptions::default()) {
             Ok(runtime) => {
                 let _ = report.send(Ok(()));
+                runtime.spawn_local(steps::watch(name, TICK_INTERVAL));
                 runtime.block_on(begin());
             }
             Err(error) => drop(report.send(Err(error))),

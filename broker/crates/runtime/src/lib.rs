@@ -16,6 +16,7 @@ pub mod pem;
 pub mod progress;
 pub mod rate;
 pub mod spans;
+pub mod steps;
 pub mod stop_signals;
 pub mod terminal;
 #[cfg(any(test, feature = "test-util"))]

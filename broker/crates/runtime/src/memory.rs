@@ -120,6 +120,7 @@ impl MemoryUse {
             }
             self.was_scarce_lately.store(told.is_some_and(|told| told.elapsed() < WARNING_INTERVAL), Ordering::Relaxed);
             sleep(poll_interval(used_bytes, limit_bytes)).await;
+            crate::steps::tick();
         }
     }
 }

@@ -65,7 +65,7 @@ async fn metrics_are_well_formed_and_each_is_explained_once() {
             };
             assert_eq!(explained.get(family).and_then(Option::as_deref), Some(kind), "{line}");
             // Those of the process have the names that Prometheus gives them everywhere.
-            assert!(name.starts_with("mqtt_broker_") || name.starts_with("process_"), "{line}");
+            assert!(["mqtt_broker_", "mqtt_thread_", "process_"].iter().any(|start| name.starts_with(start)), "{line}");
         }
     }
     let counters = PublishedCounters::default().named();
