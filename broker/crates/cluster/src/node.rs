@@ -204,6 +204,7 @@ impl ClusterNode {
         beats.set_missed_tick_behavior(MissedTickBehavior::Skip);
         for beat in 0_u64.. {
             beats.tick().await;
+            mqtt_runtime::steps::tick();
             // A pause may begin in the middle of this beat, and only the next one notices it.
             let began = Instant::now();
             self.update_serving();
