@@ -44,9 +44,11 @@ impl Place {
 #[derive(Clone, Debug)]
 pub(super) struct Slot {
     pub place: Place,
-    /// The payload, while it is cached.
-    pub bytes: Option<Bytes>,
+    /// The payload, while it is cached. Few are, and the box halves the size of all others.
+    pub bytes: Option<Box<Bytes>>,
 }
+
+const _: () = assert!(size_of::<Slot>() <= 24, "a node has one for every entry since the last snapshot of each shard");
 
 /// A group. Its entries are `first..next()`.
 #[derive(Debug, Default)]

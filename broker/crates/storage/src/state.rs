@@ -122,7 +122,7 @@ impl State {
             self.segments.hold(place);
             self.cache_bytes += bytes.len();
             self.may_evict(id, index, place);
-            self.group(id).slots.push_back(Slot { place, bytes: Some(bytes.clone()) });
+            self.group(id).slots.push_back(Slot { place, bytes: Some(Box::new(bytes.clone())) });
             self.push(id, Kind::Entry, 0, index, place, bytes, Undo::Append);
         }
         self.evict();
@@ -206,7 +206,7 @@ impl State {
             slot.place = place;
             // The old bytes stay readable until the new position is on disk.
             let kept = slot.bytes.is_some();
-            slot.bytes = Some(payload.clone());
+            slot.bytes = Some(Box::new(payload.clone()));
             self.cache_bytes += if kept { 0 } else { payload.len() };
             self.may_evict(id, index, place);
         }
@@ -400,7 +400,7 @@ impl State {
             if bytes > bytes_max && !pieces.is_empty() {
                 break;
             }
-            pieces.push(match &slot.bytes {
+            pieces.push(match slot.bytes.as_deref() {
                 Some(bytes) => Piece::Cached(index, bytes.clone()),
                 None => Piece::Stored(index, slot.place),
             });
@@ -410,7 +410,7 @@ impl State {
 
     pub(super) fn cached(&self, id: GroupId, index: u64, place: Place) -> Option<Bytes> {
         let slot = self.groups.get(&id)?.slot(index)?;
-        if slot.place == place { slot.bytes.clone() } else { None }
+        if slot.place == place { slot.bytes.as_deref().cloned() } else { None }
     }
 
     pub(super) fn is_at(&mut self, id: GroupId, index: u64, place: Place) -> bool {
