@@ -13,6 +13,7 @@ mod compatibility;
 mod console;
 mod deployment;
 mod differential;
+mod endurance;
 mod faults;
 mod hostile;
 mod ledger;

@@ -121,6 +121,13 @@ impl Broker {
         self.process.process_id().unwrap()
     }
 
+    /// Its memory that no file backs.
+    pub fn memory_bytes(&self) -> u64 {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.process_id())).unwrap();
+        let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap();
+        line.trim().strip_suffix(" kB").unwrap().parse::<u64>().unwrap() * 1024
+    }
+
     /// The complete answer of the admin server; empty if there is none.
     pub fn ask(&self, what: &str) -> String {
         self.ask_with(what, "")
