@@ -23,6 +23,8 @@ mod queue;
 mod queue_policy;
 mod receivers;
 mod recovery;
+#[doc(hidden)]
+pub mod refusal_cause;
 mod retained;
 mod session;
 mod shares;
