@@ -134,6 +134,10 @@ impl Outage {
     }
 }
 
+/// Why a shard refuses a session or a subscription while the memory of its leader is full.
+pub(crate) const MEMORY_FULL: &str =
+    "a broker's memory is too full for more sessions or subscriptions; raise limits.memory_bytes, or delete sessions";
+
 impl Core {
     /// Ends a connection in place of an answer.
     #[cold]

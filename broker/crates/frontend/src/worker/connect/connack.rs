@@ -7,6 +7,7 @@ use mqtt_model::identity::ClientId;
 use mqtt_model::message::Subscription;
 use mqtt_model::protocol::{ConnAck, Explained, Packet, PropertiesBuilder, PropertyId, ReasonCode, Version};
 use mqtt_shard::bus::ToCluster;
+use mqtt_shard::refusal_cause::NO_MEMORY;
 use mqtt_shard::{Close, CloseCause, Outcome, Refusal, RetainedPosition};
 
 use crate::client_log::Happened;
@@ -14,7 +15,7 @@ use crate::connection::{Connection, ConnectionKey, Pause, State};
 use crate::listener::requests::USER_PROPERTY;
 use crate::session::{Awaited, AwaitedKind, ConnectParams, Opening, RetainedRead, Session};
 use crate::worker::access::lost_access;
-use crate::worker::availability::Outage;
+use crate::worker::availability::{MEMORY_FULL, Outage};
 use crate::worker::subscribe::filter_work;
 use crate::worker::{Core, Counters, ticks};
 
@@ -186,6 +187,10 @@ fn count_refusal(outcome: &Outcome, counters: &mut Counters) -> Explained {
             let words =
                 "the user has more persistent sessions than are left for others; delete some, or let them expire";
             ReasonCode::QUOTA_EXCEEDED.with_reason(words)
+        }
+        Outcome::Codes(codes) if *codes == [NO_MEMORY] => {
+            counters.refused_session_share += 1;
+            ReasonCode::QUOTA_EXCEEDED.with_reason(MEMORY_FULL)
         }
         Outcome::Refused(Refusal::NotOwner) => {
             counters.refused_client_id += 1;

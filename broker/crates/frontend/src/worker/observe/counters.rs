@@ -112,9 +112,9 @@ counters! {
     refused_client_id,
     /// A shard had the maximum number of sessions, or no space on its disk.
     refused_session_quota,
-    /// The user had more persistent sessions than remained for others.
+    /// The user had more persistent sessions than remained for others, or most of them while memory was full.
     refused_session_share,
-    /// The session had as many subscriptions, or as large ones, as it or its node may, or its user more than remained for others.
+    /// The session had as many subscriptions, or as large ones, as it or its node may, or its user more than remained for others or than memory allowed.
     refused_subscriptions_max,
     /// Too many subscriptions of the session could match the same message.
     refused_overlapping_max,

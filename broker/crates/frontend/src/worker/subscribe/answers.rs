@@ -10,13 +10,15 @@ use mqtt_model::protocol::{PacketType, ReasonCode, ReasonString, SubAck, Version
 use mqtt_model::sparse::Sparse;
 use mqtt_shard::bus::ToCluster;
 use mqtt_shard::limits::SESSION_SUBSCRIPTIONS_MAX;
+use mqtt_shard::refusal_cause::NO_MEMORY;
 use mqtt_shard::{Outcome, Refusal};
 
 use super::{READ_IN_PAGES, upgrading};
+use crate::client_log::Happened;
 use crate::connection::{ConnectionKey, Pause};
 use crate::limits::AWAITED_FILTERS_MAX;
 use crate::session::{Awaited, AwaitedKind, Change, Deferred, Session};
-use crate::worker::availability::Outage;
+use crate::worker::availability::{MEMORY_FULL, Outage};
 use crate::worker::{Core, Ending};
 
 impl Core {
@@ -108,7 +110,7 @@ impl Core {
         for (number, (place, filter)) in awaited.filters.iter().enumerate() {
             let code = codes.get(number).copied().unwrap_or(ReasonCode::QUOTA_EXCEEDED.0);
             awaited.codes[*place] = code;
-            full += u64::from(ReasonCode(code) == ReasonCode::QUOTA_EXCEEDED);
+            full += u64::from(ReasonCode(code) == ReasonCode::QUOTA_EXCEEDED || code == NO_MEMORY);
             if ReasonCode(code).is_error() && awaited.kind == AwaitedKind::Suback {
                 refused.push(filter.clone());
             }
@@ -181,7 +183,7 @@ impl Core {
         let (awaited_max, subscriptions_max) =
             (self.connections.limits.awaited_max, self.connections.limits.subscriptions_max);
         let Some(session) = self.connections.session(key) else { return };
-        let Awaited { token, packet_id, kind, codes, filters, .. } = session.awaited.remove(0);
+        let Awaited { token, packet_id, kind, mut codes, filters, .. } = session.awaited.remove(0);
         if session.awaited.is_empty() {
             session.awaited = Sparse::default();
         }
@@ -193,7 +195,18 @@ impl Core {
             true => subscriptions_max.min(SESSION_SUBSCRIPTIONS_MAX),
             false => subscriptions_max,
         };
-        let words = codes.iter().map(|code| reason_string_of(ReasonCode(*code), bound)).find(|words| !words.is_empty());
+        // More memory would not help a session that has all the subscriptions that it may have.
+        let has_room = session.subscriptions.len() < bound;
+        let without_memory = filters.iter().find(|(place, _)| has_room && codes.get(*place) == Some(&NO_MEMORY));
+        codes.iter_mut().filter(|code| **code == NO_MEMORY).for_each(|code| *code = ReasonCode::QUOTA_EXCEEDED.0);
+        let words = match without_memory {
+            Some((_, filter)) => {
+                let why = ReasonCode::QUOTA_EXCEEDED.with_reason(MEMORY_FULL);
+                self.log_denied(key, Happened::LimitReached, why, filter);
+                Some(why.words)
+            }
+            None => codes.iter().map(|code| reason_string_of(ReasonCode(*code), bound)).find(|words| !words.is_empty()),
+        };
         let answer = |core: &mut Core, packet: PacketType| {
             core.send_explained(key.slot, words.unwrap_or_default(), |version, properties, out| {
                 SubAck { packet_id, properties, codes: &codes }.encode(packet, version, out);
