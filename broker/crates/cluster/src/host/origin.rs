@@ -5,6 +5,7 @@ mod closes;
 pub(super) mod command_stream;
 mod publish;
 mod publishes;
+mod refusal_cause;
 mod refusals;
 mod sequence_map;
 mod shortage;
@@ -210,6 +211,7 @@ impl Origin {
         if let ReplyTo::Publish(key) = reply_to {
             self.end_span(key, What::Store { shard, stored: matches!(outcome, Outcome::Stored(_)) });
         }
+        refusal_cause::mark(&mut outcome, &reply_to, shard, &self.replicas);
         match (reply_to, &command, outcome) {
             (ReplyTo::Open(connection), _, outcome @ Outcome::Opened { epoch, session_present, .. }) => {
                 if let Some(open) = command.as_open() {
