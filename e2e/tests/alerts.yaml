@@ -252,6 +252,18 @@ tests:
       - { expr: *firing, eval_time: 16m, exp_samples: [{ labels: '{alertname="MqttConnectionsRefused", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }] }
       - { expr: *firing, eval_time: 28m, exp_samples: [] }
 
+  - name: memory fills, beside a broker that knows no limit
+    interval: 1m
+    input_series:
+      - *leading
+      - { series: 'mqtt_broker_memory_bytes{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0"}', values: 550x9 570x9 }
+      - { series: 'mqtt_broker_memory_limit_bytes{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0"}', values: 1000x19 }
+      - { series: 'mqtt_broker_memory_bytes{namespace="b", mqttbroker_dev_broker="mqtt", pod="mqtt-0"}', values: 570x19 }
+      - { series: 'mqtt_broker_memory_limit_bytes{namespace="b", mqttbroker_dev_broker="mqtt", pod="mqtt-0"}', values: 0x19 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 13m, exp_samples: [] }
+      - { expr: *firing, eval_time: 17m, exp_samples: [{ labels: '{alertname="MqttMemoryFilling", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }] }
+
   - name: a shard does not answer the probe
     interval: 1m
     input_series:

@@ -3,6 +3,7 @@
 mod bans;
 mod clients;
 mod faults;
+mod memory;
 mod monitoring;
 mod publish;
 mod rebalance;

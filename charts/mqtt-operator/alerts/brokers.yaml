@@ -150,6 +150,15 @@ groups:
           summary: "a shard of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} has a leader, but does not store the messages of the probe"
           description: "Messages of clients may wait or be refused too. Check the brokers' stores and logs."
           runbook_url: "$DOCS/operating/monitoring.html#mqttprobeunanswered"
+      # Sessions may fill 70 % of the limit.
+      - alert: MqttMemoryFilling
+        expr: mqtt_broker_memory_bytes / (0.7 * (mqtt_broker_memory_limit_bytes > 0)) > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.pod }} uses {{ $value | humanizePercentage }} of the memory that sessions may fill; at 100%, new ones are refused"
+          description: "Raise resources.limits.memory, or delete sessions or retained messages."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttmemoryfilling"
       - alert: MqttMemoryScarce
         expr: mqtt_broker_memory_pressure > 0
         for: 5m

@@ -34,6 +34,8 @@ const FINDING_KINDS: &[&str] = &[
     "emqx_topic",
     "quota_filling",
     "quota_full",
+    "memory_filling",
+    "memory_full",
 ];
 
 operations! {

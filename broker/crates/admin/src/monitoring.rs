@@ -13,6 +13,7 @@ mod journal;
 mod limits;
 mod outlook;
 mod service;
+mod session_memory;
 mod trends;
 mod verdict;
 mod watch;

@@ -132,7 +132,7 @@ impl NodeFacts {
         let (status, steady_ms) = (node.cluster.status.borrow().clone(), node.clock.steady_ms());
         let overflow = status.overflows.last.as_ref();
         let overflow = overflow.filter(|last| node.clock.wall_ms() < last.at_ms + QUEUE_FULL_SHOWN_MS);
-        let faults = super::faults(shared);
+        let mut faults = super::faults(shared);
         // Links read their files when they are made, not with the other settings.
         let of_peers = node
             .peer_files
@@ -141,6 +141,7 @@ impl NodeFacts {
             .map(|error| format!("cluster.tls: {error:#}"));
         let memory = node.monitor.memory();
         let trends = &memory.trends;
+        faults.extend(trends.session_memory.fault(&node.monitor.name));
         let leaderless_ms = trends.leaderless_since_ms.map_or(0, |since_ms| steady_ms.saturating_sub(since_ms));
         NodeFacts {
             cluster: not_ready.is_none().then(|| ClusterFacts::of(&status, leaderless_ms)),

@@ -30,8 +30,10 @@ pub(super) const COPIED_SAMPLES_MAX: usize = 2_000;
 /// Points of one answer; a longer time has longer steps.
 pub(super) const HISTORY_POINTS_MAX: u64 = 360;
 
-/// A store is filling from here on, as in the operator's conditions and the chart's alerts.
+/// A store, or the memory for sessions, is filling from here on, as in the operator's conditions and the chart's alerts.
 pub(crate) const FILL_WARNING_PERCENT: u64 = 80;
+/// For so long memory is called filling or full after it last was.
+pub(super) const MEMORY_LEVEL_SHOWN_MS: u64 = 60_000;
 /// The growth of a store is noted in steps of one part in so many of its limit.
 pub(super) const FILL_STEP_PARTS: u64 = 200;
 /// The time left follows from so many of the last steps.

@@ -10,6 +10,7 @@ use super::limits::{
     FIGHT_TAKEOVERS, GROWTH_AT_ONCE_MESSAGES, GROWTH_MESSAGES, NAMED_MAX, QUEUE_FULL_SHOWN_MS, SAMPLE_MS,
 };
 use super::outlook::FillRate;
+use super::session_memory::SessionMemory;
 
 const SAMPLES_PER_MINUTE: usize = (60_000 / SAMPLE_MS) as usize;
 
@@ -27,6 +28,7 @@ pub(super) struct Trends {
     /// When the probe last lost a message, on the same clock.
     pub probe_lost_at_ms: Option<u64>,
     pub fill_rate: FillRate,
+    pub session_memory: SessionMemory,
 }
 
 #[derive(Default)]

@@ -56,9 +56,11 @@ async fn look_for_events(shared: &Arc<Shared>) {
             (look.draining, look.silent) = (draining.map(|figures| figures.node).collect(), answers.missing);
         }
         let (steady_ms, is_leaderless) = (look.steady_ms, has_contact(&look.status) && look.status.without_leader > 0);
-        let happened = changes.look(look);
+        let mut happened = changes.look(look);
         let mut memory = node.monitor.memory();
         let trends = &mut memory.trends;
+        let (used_bytes, limit_bytes) = (node.memory.used_bytes(), node.memory.limit_bytes());
+        happened.extend(trends.session_memory.note(&node.monitor.name, steady_ms, used_bytes, limit_bytes));
         trends.leaderless_since_ms = is_leaderless.then(|| trends.leaderless_since_ms.unwrap_or(steady_ms));
         if happened.iter().any(|happening| happening.kind == EventKind::ProbeLost) {
             trends.probe_lost_at_ms = Some(steady_ms);
