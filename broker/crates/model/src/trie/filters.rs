@@ -13,20 +13,12 @@
 
 use std::num::NonZeroU64;
 
-use smallvec::SmallVec;
-
 use crate::trie::levels::bytes_equal;
 use crate::trie::prefetch::{fetch, prefer_huge_pages};
 
-/// The bytes of a filter. Short ones are stored beside the value, so that comparing them needs no further memory
-/// access.
-pub(super) type Text = SmallVec<[u8; 56]>;
-
-/// A filter and its value. With a value of 24 bytes it covers two cache lines, never three.
+/// The key of a filter, and its entry.
 #[derive(Clone, Debug)]
-#[repr(align(32))]
 pub(super) struct Filter<T> {
-    pub(super) text: Text,
     /// Never 0, so that an empty slot needs no extra space.
     pub(super) key: NonZeroU64,
     pub(super) value: T,
@@ -240,13 +232,13 @@ mod tests {
     use super::*;
 
     fn filter(key: u64, value: u64) -> Filter<u64> {
-        Filter { text: Text::new(), key: NonZeroU64::new(key).expect("not 0"), value }
+        Filter { key: NonZeroU64::new(key).expect("not 0"), value }
     }
 
     /// The router checks that its subscribers have this size.
     #[test]
     fn a_filter_with_a_value_of_24_bytes_takes_a_line_and_a_half() {
-        assert_eq!(size_of::<Option<Filter<[u64; 3]>>>(), 96);
+        assert_eq!(size_of::<Option<Filter<(crate::trie::Text, [u64; 3])>>>(), 96);
     }
 
     #[test]

@@ -18,8 +18,8 @@ pub type ValueId = u32;
 const PLACE_BITS: u32 = 20;
 /// The other bits limit the number of segments.
 const DEPTH_MAX: u32 = 12;
-/// Greatest number of filters or prefixes in a segment, for random keys: moving them takes some tens of milliseconds.
-pub(super) const SEGMENT_MAX: usize = 1 << 17;
+/// Greatest number of filters or prefixes in a segment, for random keys: moving them is one step of the thread.
+pub(super) const SEGMENT_MAX: usize = 1 << 15;
 
 /// The filters and prefixes whose keys begin with the same bits.
 #[derive(Clone, Debug)]
@@ -63,6 +63,10 @@ impl<T> Segments<T> {
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Segment<T>> {
         self.all.iter()
+    }
+
+    pub(super) fn into_filters(self) -> impl Iterator<Item = Filter<T>> {
+        self.all.into_iter().flat_map(|segment| segment.filters.into_iter())
     }
 
     /// Length of the directory, and so the greatest number of segments.

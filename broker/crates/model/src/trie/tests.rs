@@ -53,7 +53,7 @@ fn removing_every_filter_leaves_nothing_behind() {
         assert_eq!(trie.remove(filter), None, "{filter}");
     }
     assert!(trie.is_empty());
-    assert_eq!(trie.prefixes_used(), 0);
+    assert_eq!(trie.index.prefixes_used(), 0);
 }
 
 #[test]
@@ -63,20 +63,20 @@ fn the_tables_grow_and_shrink_with_the_filters() {
     for (number, filter) in filters.iter().enumerate() {
         trie.insert(filter, number);
     }
-    assert_eq!(trie.prefixes_used(), 1 + 100 + 100 + filters.len());
+    assert_eq!(trie.index.prefixes_used(), 1 + 100 + 100 + filters.len());
     for (number, filter) in filters.iter().enumerate() {
         assert_eq!(matched(&trie, &filter.replace('+', "x")), [number]);
         assert_eq!(trie.remove(filter), Some(number));
         assert!(matched(&trie, &filter.replace('+', "x")).is_empty());
         assert_eq!(trie.get(&filters[filters.len() - 1]).is_some(), number + 1 < filters.len());
     }
-    assert_eq!((trie.prefixes_used(), trie.prefix_places()), (0, 0));
-    assert!(trie.filter_places() < 100, "{}", trie.filter_places());
+    assert_eq!((trie.index.prefixes_used(), trie.index.prefix_places()), (0, 0));
+    assert!(trie.index.filter_places() < 100, "{}", trie.index.filter_places());
 }
 
 #[test]
 fn no_filter_that_comes_moves_more_than_a_segment() {
-    let mut trie = Trie::with_few_keys(u64::MAX, 1000);
+    let mut trie = Trie { index: super::FilterIndex::with_few_keys(u64::MAX, 1000) };
     let mut most = 0;
     for number in 0..200_000_u32 {
         let before = trie.moves();
@@ -91,14 +91,14 @@ fn no_filter_that_comes_moves_more_than_a_segment() {
 
 #[test]
 fn what_led_somewhere_once_is_forgotten() {
-    let mut trie = Trie::with_few_keys(u64::MAX, 1000);
+    let mut trie = Trie { index: super::FilterIndex::with_few_keys(u64::MAX, 1000) };
     for number in 0..50_000 {
         trie.insert(&format!("{number}/+"), ());
         trie.remove(&format!("{}/+", number - 100));
     }
-    let others = (50_000..100_000).filter(|number| trie.leads(&number.to_string())).count();
+    let others = (50_000..100_000).filter(|number| trie.index.leads(&number.to_string())).count();
     assert!(others < 5_000, "{others}");
-    assert!((49_900..50_000).all(|number| trie.leads(&number.to_string())));
+    assert!((49_900..50_000).all(|number| trie.index.leads(&number.to_string())));
 }
 
 #[test]
@@ -130,7 +130,7 @@ proptest! {
         keys in prop_oneof![Just(u64::MAX), 1_u64..40],
         segment_max in 1_usize..20,
     ) {
-        let mut trie = Trie::with_few_keys(keys, segment_max);
+        let mut trie = Trie { index: super::FilterIndex::with_few_keys(keys, segment_max) };
         let mut model = BTreeMap::new();
         for (number, (filter, insert)) in steps.into_iter().enumerate() {
             if insert {
@@ -157,7 +157,7 @@ proptest! {
         for filter in model.keys() {
             trie.remove(filter);
         }
-        prop_assert_eq!(trie.prefixes_used(), 0);
+        prop_assert_eq!(trie.index.prefixes_used(), 0);
     }
 }
 

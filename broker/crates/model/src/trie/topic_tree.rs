@@ -32,7 +32,7 @@ pub struct LevelMap<T> {
 
 /// A topic name, ordered level by level.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Topic(Arc<str>);
+pub struct Topic(pub Arc<str>);
 
 impl<T> Default for LevelMap<T> {
     fn default() -> Self {
@@ -152,6 +152,11 @@ impl<T> LevelMap<T> {
             Some((name, below.is_none().then_some(value), has_children))
         })
     }
+}
+
+/// The values of a map, which is freed as they are taken.
+pub fn into_values<T>(map: LevelMap<T>) -> impl Iterator<Item = T> {
+    map.topics.into_values()
 }
 
 fn is_below(topic: &str, parent: &str) -> bool {
