@@ -40,7 +40,7 @@ pub enum ExactVersion {
     V4,
     /// [`ClusterVersion::V5`].
     V5,
-    /// Every link has protocol 8.
+    /// Broadcasts may be pending, and every link has protocol 8.
     V6,
 }
 

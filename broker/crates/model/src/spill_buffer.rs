@@ -12,12 +12,13 @@ use std::rc::{Rc, Weak};
 use bytes::Bytes;
 use tokio::sync::Notify;
 
+use crate::identity::Map;
+
 /// Bytes in a [`SpillBuffer`]. They never change, but may move between memory and a file.
 pub struct Blob {
     bytes: RefCell<Bytes>,
     in_memory: Cell<bool>,
-    /// See [`BlobIndex`].
-    place: Cell<u32>,
+
     /// How many queues it stands in.
     queues: Cell<u32>,
     spill_buffer: SpillBuffer,
@@ -132,7 +133,7 @@ impl SpillBuffer {
         let kept = Rc::new(Blob {
             bytes: RefCell::new(bytes),
             in_memory: Cell::new(in_memory),
-            place: Cell::new(0),
+
             queues: Cell::new(0),
             spill_buffer: self.clone(),
         });
@@ -209,20 +210,20 @@ impl SpillBuffer {
 pub struct BlobIndex {
     /// The blobs, by number.
     pub all: Vec<Rc<Blob>>,
+    /// The numbers of those that have several holders, by address.
+    shared: Map<usize, usize>,
 }
 
 impl BlobIndex {
-    /// The number of a blob, and whether it is new.
+    /// The number of a blob, and whether it is new. To be called once for each of its holders.
     pub fn place(&mut self, kept: &Rc<Blob>) -> (usize, bool) {
-        // The remembered number may belong to another index, so check it.
-        let remembered = kept.place.get() as usize;
-        if self.all.get(remembered).is_some_and(|known| Rc::ptr_eq(known, kept)) {
-            return (remembered, false);
+        let next = self.all.len();
+        let is_shared = Rc::strong_count(kept) > 1;
+        let place = if is_shared { *self.shared.entry(Rc::as_ptr(kept).addr()).or_insert(next) } else { next };
+        if place == next {
+            self.all.push(kept.clone());
         }
-        let place = self.all.len();
-        kept.place.set(place as u32);
-        self.all.push(kept.clone());
-        (place, true)
+        (place, place == next)
     }
 }
 
@@ -293,7 +294,11 @@ mod tests {
     fn places_are_given_once_in_each_count() {
         let (_shelf, kept) = shelf_of(0, 3);
         let mut places = BlobIndex::default();
-        assert_eq!([&kept[2], &kept[0], &kept[2]].map(|kept| places.place(kept)), [(0, true), (1, true), (0, false)]);
+        let second_holder = kept[2].clone();
+        assert_eq!(
+            [&kept[2], &kept[0], &second_holder].map(|kept| places.place(kept)),
+            [(0, true), (1, true), (0, false)]
+        );
         let mut others = BlobIndex::default();
         assert_eq!([&kept[0], &kept[2]].map(|kept| others.place(kept)), [(0, true), (1, true)]);
     }

@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use crate::queue_segment::{Segment, SegmentRead};
 use crate::spill_buffer::Blob;
+use crate::steps::Steps;
 
 /// The replicated state of a group. Implementations are pure: the same entries in the same order give the same state
 /// and the same effects on every replica. They must never read a clock or draw a random number.
@@ -88,6 +89,16 @@ pub trait StateMachine: 'static {
     /// # Errors
     /// If the bytes are not a state of this version; the replica stops and reports the error.
     fn restore(&mut self, bytes: &Bytes) -> io::Result<()>;
+}
+
+/// The functions of a state that may be too large to be written, loaded or freed while its thread waits.
+pub struct Stepwise<S: StateMachine> {
+    /// Whether a draft has fixed the moment of its snapshot. From then on entries may be applied between its steps.
+    pub is_frozen: fn(&S::Draft) -> bool,
+    /// Builds the state of a snapshot, which is to replace this one.
+    pub load: fn(&S, Bytes) -> Steps<io::Result<S>>,
+    /// Takes the bulk out of a state and frees it. The state must not apply entries or be written afterwards.
+    pub dismantle: fn(&mut S) -> Steps<()>,
 }
 
 /// A state at one moment: the head, followed by the pieces from the spill buffer.

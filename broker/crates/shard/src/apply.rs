@@ -4,6 +4,8 @@ use std::io;
 use std::rc::Rc;
 
 use bytes::Bytes;
+use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
+use mqtt_model::encoding::encoded;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, Incarnation, NodeIncarnation};
 use mqtt_model::queue_segment::{Segment, SegmentRead};
@@ -16,7 +18,7 @@ use crate::presence::Reason;
 use crate::publish::Publisher;
 use crate::session::connections::{held, opened};
 use crate::session::subscriptions::{QUOTA_EXCEEDED, Request, SESSION_WORK, SUCCESS, filter_work};
-use crate::snapshot::Draft;
+use crate::snapshot::{self, Draft};
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 use crate::streams::Expected;
@@ -26,10 +28,13 @@ impl StateMachine for Shard {
     type Draft = Draft;
 
     fn apply(&mut self, index: u64, entry: &[u8], effects: &mut Vec<Effect>) -> io::Result<()> {
-        let entry = postcard::from_bytes::<Entry>(entry).map_err(|error| {
+        let (entry, version) = decode_entry(entry).map_err(|error| {
             io::Error::new(io::ErrorKind::InvalidData, format!("entry {index} of the shard's log: {error}"))
         })?;
         self.begin_entry(entry);
+        if let Some(version) = version {
+            self.set_version(version);
+        }
         self.apply_some(effects);
         Ok(())
     }
@@ -84,11 +89,12 @@ impl StateMachine for Shard {
     }
 
     fn write_some(&self, draft: &mut Draft) -> Option<Image> {
-        self.write_snapshot_part(draft)
+        draft.write_some(self)
     }
 
     fn restore(&mut self, bytes: &Bytes) -> io::Result<()> {
-        self.restore_snapshot(bytes)
+        *self = snapshot::load(self, bytes.clone()).finish()?;
+        Ok(())
     }
 }
 
@@ -123,7 +129,7 @@ impl Shard {
         self.apply_commands(effects);
         for effect in effects.iter().skip(before) {
             match effect {
-                Effect::RouteAdded(filter) => _ = self.wanted.insert(filter.clone()),
+                Effect::RouteAdded(filter) => _ = self.wanted.insert(filter),
                 Effect::RouteRemoved(filter) => _ = self.wanted.remove(filter),
                 _ => {}
             }
@@ -177,6 +183,7 @@ impl Shard {
             self.forget_destinations(before, effects);
             self.end_leases_of(before, effects);
         }
+        self.catch_up_for(&command, effects);
         let is_publish = is_publish(&command);
         match self.command(origin, seq, command, effects) {
             Some(outcome) if is_publish => self.answer_publish((origin, seq), outcome, effects),
@@ -247,6 +254,7 @@ impl Shard {
                 self.recent_pages.expire(self.now_ms);
                 self.begin_sweep();
                 self.defer(Rest::PassTime(limits::TICK_DUE_MAX));
+                self.defer(Rest::ContinueBroadcast(limits::BROADCAST_BATCH));
                 Outcome::Done
             }
             Command::Retain { message, publisher_epoch: 0 } => self.retain(message, 0),
@@ -286,6 +294,7 @@ impl Shard {
                 false => Outcome::Refused(Refusal::Quota),
             },
             Command::SetQueues(policy) => {
+                self.finish_broadcasts();
                 self.set_queue_policy(policy);
                 Outcome::Done
             }
@@ -298,7 +307,7 @@ impl Shard {
                 Outcome::Done
             }
             Command::SetVersion(version) => {
-                self.set_version(version);
+                self.set_version(ExactVersion::of(version));
                 Outcome::Done
             }
             Command::EndLoans { done, returned } => {
@@ -420,6 +429,18 @@ impl Shard {
         }
         (self.presence.end_delay(self.now_ms) || self.retained.remove_expired(self.now_ms)).then_some(1)
     }
+}
+
+/// The bytes of an entry for the log of `shard`. [`Command::SetVersion`] can name no version after 5, so a later cluster version follows
+/// each entry until the shard has it, and holds from the beginning of that entry.
+pub fn encode_entry(shard: &Shard, entry: &Entry, cluster_version: ExactVersion) -> Bytes {
+    let is_behind = shard.version == ClusterVersion::NEWEST && shard.exact_version < cluster_version;
+    if is_behind { encoded(&(entry, cluster_version)) } else { encoded(entry) }
+}
+
+fn decode_entry(bytes: &[u8]) -> postcard::Result<(Entry, Option<ExactVersion>)> {
+    let (entry, rest) = postcard::take_from_bytes(bytes)?;
+    Ok((entry, (!rest.is_empty()).then(|| postcard::from_bytes(rest)).transpose()?))
 }
 
 /// The size of the message that a command stores itself. The copies of an exchange or a will make room one by one.

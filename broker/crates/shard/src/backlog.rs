@@ -51,6 +51,12 @@ pub(crate) struct BacklogRecord {
     tail: Vec<(QueuedRecord, u64)>,
 }
 
+impl BacklogRecord {
+    pub(crate) fn message_indexes(&mut self) -> impl Iterator<Item = &mut usize> {
+        self.tail.iter_mut().map(|(queued, _)| &mut queued.message)
+    }
+}
+
 impl EmptyValue for Backlog {
     const EMPTY: &'static Self = &Backlog {
         runs: VecDeque::new(),

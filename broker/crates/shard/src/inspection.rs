@@ -278,8 +278,11 @@ impl Shard {
             connected: false,
         };
         let mut add_all = |filter: Option<&Arc<str>>, subscribers: &SmallMap<SubscriptionOptions>| {
-            for (client_id, options) in subscribers.iter() {
-                if found.takes(client_id) && away(client_id).is_some() {
+            for (client_id, options) in subscribers.after(Some(&wanted.after)) {
+                if !found.takes(client_id) {
+                    break;
+                }
+                if away(client_id).is_some() {
                     found.add(subscribed(client_id, filter, options));
                 }
             }

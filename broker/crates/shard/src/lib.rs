@@ -1,18 +1,20 @@
 //! The replicated state machine of one shard: persistent sessions with their queues and QoS 2 exchanges, retained
 //! messages, the holders of client ids, wills and presence.
 //!
-//! Commands in, effects out. Deliberately absent: sockets, files, clocks, randomness, async. Each entry carries the
+//! Commands in, effects out. Deliberately absent: sockets, files, clocks, randomness, a runtime. Each entry carries the
 //! time, set by the shard's leader.
 
 mod apply;
 mod backlog;
 pub mod backup;
 pub mod ban;
+mod broadcasts;
 pub mod bus;
 mod command;
 mod inspection;
 mod legacy;
 pub mod limits;
+mod matching;
 pub mod message_queue;
 mod outbox;
 pub mod policy_record;
@@ -40,6 +42,8 @@ pub mod window;
 #[cfg(test)]
 mod tests;
 
+pub use apply::encode_entry;
+pub use broadcasts::is_broadcasting;
 pub use command::{
     Ack, ClientEpoch, Close, CloseCause, Command, Delivery, Destination, Effect, Entry, Evicted, Fanout, Holder,
     NewOwner, Numbered, Open, Outcome, Owner, PublishOnce, Redistribute, Refusal, Relayed, RetainedPosition, Sender,
@@ -65,5 +69,6 @@ pub use session::shared_subscriptions::Unassigned;
 #[doc(hidden)]
 pub use session::will_index::{WillPlace, WillTopic};
 pub use session::{Attached, SessionPlace};
-pub use state_machine::{Shard, Totals};
+pub use snapshot::STEPWISE;
+pub use state_machine::{Shard, Totals, routes_digest};
 pub use streams::Expected;

@@ -29,6 +29,11 @@ pub const APPLY_WORK_MAX: usize = 4096;
 /// Expiries of sessions and retained messages, and wills, that a shard handles in one batch. It resumes after `DUE_PAUSE`, so that other
 /// commands come in between.
 pub const TICK_DUE_MAX: usize = 128;
+/// A message with more matching subscriptions in a shard is queued in batches of this size, between other commands. This and the next
+/// change only with the cluster version.
+pub(crate) const BROADCAST_BATCH: usize = 4096;
+/// Such messages that are not in all their queues yet. At the limit, other commands wait until the oldest one is.
+pub(crate) const BROADCASTS_PENDING_MAX: usize = 32;
 /// Absent sessions that one node finds for deletion at a time.
 pub(crate) const ABSENT_BATCH_ITEMS_MAX: usize = 512;
 /// Bytes of their client ids, not counting the last one.

@@ -8,9 +8,10 @@ mod payload;
 mod publishing;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::sync::Arc;
 
-use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
 use mqtt_model::encoding::{Chunks, MapChunks};
 use mqtt_model::identity::{ClientId, ConnectionId, NodeIncarnation};
 use serde::{Deserialize, Serialize};
@@ -21,6 +22,7 @@ pub use self::publishing::Routed;
 use crate::command::{Close, Command, Effect, Holder, Open, Outcome, Refusal};
 use crate::limits;
 use crate::outbox::Requester;
+use crate::snapshot::Reader;
 use crate::state_machine::Shard;
 
 /// The commands of presence. From cluster version 5 on.
@@ -92,7 +94,7 @@ pub struct Event {
 }
 
 /// The presence of a shard's clients. Encoded by [`Presence::write_next`] and [`Presence::finish`].
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default)]
 pub(crate) struct Presence {
     online: BTreeMap<ClientId, Online>,
     /// Clients whose CONNECT is not answered yet.
@@ -101,10 +103,8 @@ pub(crate) struct Presence {
     due: BTreeMap<u64, Event>,
     /// The last sequence number.
     sequence: u64,
-    #[serde(skip)]
     due_bytes: usize,
     /// The clients that have left and still count as online, by the end of their delay.
-    #[serde(skip)]
     delays: BTreeSet<(u64, ClientId)>,
 }
 
@@ -251,11 +251,19 @@ impl Presence {
         snapshot.push(&self.sequence);
     }
 
-    /// Computes what a snapshot does not have.
-    pub(crate) fn rebuild(&mut self) {
-        self.due_bytes = self.due().map(Event::size).sum();
-        let delay = |(client_id, online): (&ClientId, &Online)| Some((online.delay_ends_ms()?, client_id.clone()));
-        self.delays = self.online.iter().filter_map(delay).collect();
+    /// Restores the presence of a snapshot.
+    pub(crate) async fn read(reader: &mut Reader<'_>) -> io::Result<Presence> {
+        let mut presence = Presence::default();
+        let add_online = |(client_id, online): (ClientId, Online)| {
+            presence.delays.extend(online.delay_ends_ms().map(|at_ms| (at_ms, client_id.clone())));
+            presence.online.insert(client_id, online);
+        };
+        reader.each(add_online).await?;
+        presence.connecting = reader.collect().await?;
+        presence.due = reader.collect().await?;
+        presence.sequence = reader.value().await?;
+        presence.due_bytes = presence.due().map(Event::size).sum();
+        Ok(presence)
     }
 }
 
@@ -271,7 +279,7 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
         // The sender may have learnt of the cluster's version before the leader, and an older snapshot would lose the states.
-        self.set_version(ClusterVersion::first_with(ClusterVersion::has_presence));
+        self.set_version(ExactVersion::of(ClusterVersion::first_with(ClusterVersion::has_presence)));
         match command {
             PresenceCommand::Open(..) if self.presence.is_full() => Some(Outcome::Refused(Refusal::Unavailable)),
             PresenceCommand::Open(open, peer) => self.open(origin, seq, open, Some(peer), effects),

@@ -73,7 +73,7 @@ impl Fate {
 
 impl Shard {
     /// Queues a message for every session that matches it. The outcome is certain once one queue has it. If there are very many
-    /// sessions, most get it in the next steps, before the next command; the entry is committed, so no failure can prevent that.
+    /// sessions, most get it in the next steps or entries (`broadcasts`); the entry is committed, so no failure can prevent that.
     pub(crate) fn publish(&mut self, encoded: EncodedMessage, publisher: Publisher, effects: &mut Vec<Effect>) {
         self.space.publishes += 1;
         let message = encoded.view();
@@ -107,7 +107,15 @@ impl Shard {
     /// Queues a message for further sessions until the step is over.
     pub(crate) fn broadcast(&mut self, mut broadcast: Broadcast, effects: &mut Vec<Effect>) {
         while let Some(receiver) = broadcast.receivers.next(&self.matching, &mut self.work) {
-            broadcast.fate = broadcast.fate.max(Fate::of(self.queue_for(receiver, &broadcast, effects)));
+            self.catch_up(&receiver.client_id, effects);
+            let last = self.may_leave_pending(broadcast.matches).then(|| receiver.client_id.clone());
+            let retained_topic = broadcast.retained_topic.as_deref();
+            let queued = self.queue_for(receiver, &broadcast.message, retained_topic, Shard::check_space, effects);
+            broadcast.fate = broadcast.fate.max(Fate::of(queued));
+            if let Some(last) = last.filter(|_| broadcast.fate == Fate::Stored) {
+                self.leave_pending(broadcast.message, last);
+                break;
+            }
             let is_certain = |_: &mut Publisher| broadcast.fate == Fate::Stored && !self.may_refuse_below_share();
             if let Some(publisher) = broadcast.publisher.take_if(is_certain) {
                 self.published(publisher, Outcome::Stored(broadcast.matches), effects);
@@ -121,13 +129,20 @@ impl Shard {
         }
     }
 
-    /// Queues a message for a session.
-    fn queue_for(&mut self, receiver: Match, broadcast: &Broadcast, effects: &mut Vec<Effect>) -> Result<(), NoRoom> {
+    /// Queues a message for a session, if `check_space` admits it.
+    pub(crate) fn queue_for(
+        &mut self,
+        receiver: Match,
+        message: &Stored,
+        retained_topic: Option<&str>,
+        check_space: impl Fn(&mut Shard, &str, &mut Vec<Effect>) -> Result<(), NoRoom>,
+        effects: &mut Vec<Effect>,
+    ) -> Result<(), NoRoom> {
         let Match { client_id, qos, retain, mut identifiers } = receiver;
         let Some(session) = self.sessions.get_mut(&client_id) else {
             return Err(NoRoom::Overflow(Overflow::DropNewest));
         };
-        if let Some(topic) = &broadcast.retained_topic
+        if let Some(topic) = retained_topic
             && let Some(retained_backlog) = session.retained_backlog_if_any()
         {
             retained_backlog.note(topic);
@@ -135,9 +150,8 @@ impl Shard {
         }
         let is_held = session.holder.is_some();
         identifiers.sort_unstable();
-        let message = broadcast.message.clone();
-        let queued = Queued { message, qos, retain, received: false, identifiers: identifiers.into() };
-        self.check_space(&client_id, effects)?;
+        let queued = Queued { message: message.clone(), qos, retain, received: false, identifiers: identifiers.into() };
+        check_space(self, &client_id, effects)?;
         self.enqueue_for(&client_id, queued, effects).map_err(NoRoom::Overflow)?;
         if is_held {
             effects.push(Effect::Deliverable(client_id));

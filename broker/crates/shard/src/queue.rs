@@ -47,7 +47,7 @@ pub(crate) struct Queued {
 /// A queued message in a snapshot; `message` is an index into the snapshot's messages.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct QueuedRecord {
-    message: usize,
+    pub message: usize,
     qos: QoS,
     retain: bool,
     received: bool,
@@ -280,6 +280,11 @@ impl Queue {
     pub(crate) fn take_first(&mut self) -> Option<(u64, Queued)> {
         let number = self.first;
         Some((number, self.remove(number)?))
+    }
+
+    /// Frees the room that a connected client needed.
+    pub(crate) fn shrink(&mut self) {
+        self.items.shrink();
     }
 
     /// Appends a message to the head. The caller has checked that there is room.

@@ -6,13 +6,10 @@ use std::collections::binary_heap::PeekMut;
 
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::{MessageView, QoS, SubscriptionOptions};
-use mqtt_model::trie::{Trie, ValueId};
+use mqtt_model::trie::ValueId;
 use smallvec::SmallVec;
 
-use crate::small_map::SmallMap;
-
-/// Persistent subscriptions above QoS 0, by filter and client id.
-pub(crate) type Matching = Trie<SmallMap<SubscriptionOptions>>;
+use crate::matching::Matching;
 
 /// The most subscriptions that are sorted at once, which is faster than merging them one by one.
 const FEW_MAX: usize = 2_048;
@@ -37,6 +34,31 @@ impl Match {
         Match { client_id, qos, retain, identifiers: Vec::from_iter(options.identifier) }
     }
 
+    /// How one session gets a message, if at all. Adds the cost of the search to `work`.
+    pub(crate) fn of_session(
+        client_id: &ClientId,
+        message: &MessageView<'_>,
+        matching: &Matching,
+        work: &mut usize,
+    ) -> Option<Match> {
+        let mut found = None;
+        *work += matching.for_each_match(message.topic, |_, subscribers| {
+            if let Some(options) =
+                subscribers.get(client_id).filter(|options| !options.no_local || **client_id != *message.publisher)
+            {
+                Match::of(client_id.clone(), options, message.qos, message.retain).merge_into(&mut found);
+            }
+        });
+        found
+    }
+
+    fn merge_into(mut self, found: &mut Option<Match>) {
+        match found {
+            Some(found) => found.absorb(&mut self),
+            None => *found = Some(self),
+        }
+    }
+
     /// Adds another subscription of the same session ([MQTT-3.3.4-2], [MQTT-3.3.4-4]).
     fn absorb(&mut self, other: &mut Match) {
         self.qos = self.qos.max(other.qos);
@@ -54,9 +76,8 @@ pub(crate) enum Receivers {
 impl Receivers {
     /// The receivers of a message, and the number of subscriptions that match it. Adds the cost of the search to `work`.
     pub(crate) fn of(message: &MessageView<'_>, matching: &Matching, work: &mut usize) -> (Receivers, usize) {
-        let (mut few, mut filters, mut matches) = (SmallVec::<[Match; 1]>::new(), SmallVec::<[ValueId; 4]>::new(), 0);
-        *work += matching.for_each_match(message.topic, |filter, subscribers| {
-            filters.push(filter);
+        let (mut few, mut matches) = (SmallVec::<[Match; 1]>::new(), 0);
+        *work += matching.for_each_match(message.topic, |_, subscribers| {
             matches += subscribers.len();
             if matches > FEW_MAX {
                 return;
@@ -68,10 +89,7 @@ impl Receivers {
             }
         });
         if matches > FEW_MAX {
-            *work += filters.len();
-            let filters = filters.into_iter().filter_map(|filter| Subscribers::of(filter, matching)).collect();
-            let (publisher, qos, retain) = (message.publisher.into(), message.qos, message.retain);
-            return (Receivers::Many(Box::new(Merge { filters, publisher, qos, retain })), matches);
+            return (Receivers::after(None, message, matching, work), matches);
         }
         *work += matches;
         // The subscribers of each filter are sorted already, so this only merges.
@@ -84,6 +102,22 @@ impl Receivers {
             is_same
         });
         (Receivers::Few(few.into_iter()), matches)
+    }
+
+    /// The receivers after a client id, or all, found as they are needed.
+    pub(crate) fn after(
+        client_id: Option<&str>,
+        message: &MessageView<'_>,
+        matching: &Matching,
+        work: &mut usize,
+    ) -> Receivers {
+        let mut filters = BinaryHeap::new();
+        *work += matching.for_each_match(message.topic, |filter, subscribers| {
+            let first = subscribers.after(client_id).next().map(|(client_id, options)| (client_id.clone(), *options));
+            filters.extend(first.map(|next| Subscribers { filter, next, page: Default::default() }));
+        });
+        let (publisher, qos, retain) = (message.publisher.into(), message.qos, message.retain);
+        Receivers::Many(Box::new(Merge { filters, publisher, qos, retain }))
     }
 
     /// Whether it is known that there is none.
@@ -128,11 +162,7 @@ impl Merge {
             if options.no_local && *client_id == *self.publisher {
                 continue;
             }
-            let mut one = Match::of(client_id, &options, self.qos, self.retain);
-            match &mut found {
-                Some(found) => found.absorb(&mut one),
-                None => found = Some(one),
-            }
+            Match::of(client_id, &options, self.qos, self.retain).merge_into(&mut found);
         }
         found
     }
@@ -147,15 +177,10 @@ struct Subscribers {
 }
 
 impl Subscribers {
-    fn of(filter: ValueId, matching: &Matching) -> Option<Subscribers> {
-        let (client_id, options) = matching.value(filter)?.iter().next()?;
-        Some(Subscribers { filter, next: (client_id.clone(), *options), page: Default::default() })
-    }
-
     /// Goes to the next subscriber; false if there is none.
     fn advance(&mut self, matching: &Matching) -> bool {
         if self.page.len() == 0 {
-            let after = matching.value(self.filter).into_iter().flat_map(|all| all.after(&self.next.0));
+            let after = matching.value(self.filter).into_iter().flat_map(|all| all.after(Some(&self.next.0)));
             let page: Vec<_> = after.take(PAGE).map(|(client_id, options)| (client_id.clone(), *options)).collect();
             self.page = page.into_iter();
         }

@@ -14,11 +14,12 @@ use std::sync::Arc;
 use mqtt_model::flow::Amount;
 use mqtt_model::message::Message;
 use mqtt_model::presence;
-use mqtt_model::trie::LevelMap;
+use mqtt_model::trie::{self, LevelMap, Topic};
 
 use crate::command::{Outcome, Refusal, Sender};
 use crate::limits;
 use crate::shares::{Full, Shares};
+use crate::snapshot::originals::OpenSnapshots;
 use crate::space::quota::ledger::RetainedLedgers;
 use crate::state_machine::Shard;
 
@@ -30,15 +31,16 @@ pub(crate) struct Retained {
     /// The messages that expire, by time: first those of publishers, and then the states of presence.
     expiries: [BTreeSet<(u64, Arc<str>)>; 2],
     pub quotas: RetainedLedgers,
+    pub snapshots: OpenSnapshots<Topic, RetainedEntry>,
 }
 
 #[derive(Clone, Debug)]
-struct RetainedEntry {
-    message: Message,
+pub(crate) struct RetainedEntry {
+    pub message: Message,
     /// Epoch of the publisher's connection; 0 if unknown.
-    epoch: u64,
+    pub epoch: u64,
     /// When the message was stored; 0 for a will, and before cluster version 5.
-    stored_ms: u64,
+    pub stored_ms: u64,
 }
 
 pub(crate) fn amount(message: &Message) -> Amount {
@@ -73,7 +75,8 @@ impl Retained {
         self.add(message, epoch, 0);
     }
 
-    fn add(&mut self, message: Message, epoch: u64, stored_ms: u64) {
+    pub(crate) fn add(&mut self, message: Message, epoch: u64, stored_ms: u64) {
+        self.snapshots.save(|| Topic(message.topic.clone()), || self.messages.get(&message.topic).cloned());
         let entry = RetainedEntry { message: message.clone(), epoch, stored_ms };
         if let Some(replaced) = self.messages.insert(message.topic.clone(), entry) {
             self.subtract(&replaced.message);
@@ -102,6 +105,7 @@ impl Retained {
 
     pub(crate) fn remove(&mut self, topic: &str) {
         if let Some(removed) = self.messages.remove(topic) {
+            self.snapshots.save(|| Topic(removed.message.topic.clone()), || Some(removed.clone()));
             self.subtract(&removed.message);
         }
     }
@@ -177,17 +181,19 @@ impl Retained {
         page
     }
 
-    /// The messages after a topic, in order, with the epochs of their publishers' connections and the times of storing.
-    pub(crate) fn after(&self, topic: Option<&str>) -> impl Iterator<Item = (&Message, (u64, u64))> {
-        self.messages.after(topic).map(|kept| (&kept.message, (kept.epoch, kept.stored_ms)))
+    /// The messages after a topic, in order.
+    pub(crate) fn after(&self, topic: Option<&str>) -> impl Iterator<Item = &Message> {
+        self.messages.after(topic).map(|kept| &kept.message)
     }
 
-    pub(crate) fn restored(messages: Vec<(Message, u64)>, stored_ms: &[u64]) -> Retained {
-        let mut retained = Retained::default();
-        for (at, (message, epoch)) in messages.into_iter().enumerate() {
-            retained.add(message, epoch, stored_ms.get(at).copied().unwrap_or(0));
-        }
-        retained
+    /// The same with all that a snapshot has of each.
+    pub(crate) fn entries_after(&self, topic: Option<&str>) -> impl Iterator<Item = (Topic, &RetainedEntry)> {
+        self.messages.after(topic).map(|kept| (Topic(kept.message.topic.clone()), kept))
+    }
+
+    /// Takes all entries out of a shard that is about to be dropped.
+    pub(crate) fn take_entries(&mut self) -> impl Iterator<Item = RetainedEntry> + use<> {
+        trie::into_values(std::mem::take(&mut self.messages))
     }
 
     pub(crate) fn items(&self) -> usize {

@@ -27,6 +27,7 @@ use crate::queue_policy::{ClassNumber, QueuePolicy};
 use crate::retained::backlog::RetainedBacklog;
 use crate::session::session_shares::filter_amount;
 use crate::small_map::SmallMap;
+use crate::snapshot::originals::OpenSnapshots;
 
 /// A session, or (if `expiry_seconds` is 0) the record of which connection holds a client id.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -107,6 +108,7 @@ pub(crate) struct Sessions {
     table: HashTable<Box<Session>>,
     /// How often the table was rehashed, which moves all sessions.
     moves: u64,
+    pub snapshots: OpenSnapshots<ClientId, Session>,
 }
 
 /// A place among the sessions of a shard, from which a walk through all of them resumes in a later step.
@@ -161,6 +163,7 @@ impl Sessions {
         let to = place.at + places;
         for at in place.at..to {
             if let Some(session) = self.table.get_bucket_mut(at) {
+                self.snapshots.save(|| session.client_id.clone(), || Some(Session::clone(session)));
                 change(session);
             }
         }
@@ -181,13 +184,17 @@ impl Sessions {
     }
 
     pub(crate) fn get_mut(&mut self, client_id: &str) -> Option<&mut Session> {
-        self.table.find_mut(hash(client_id), |session| *session.client_id == *client_id).map(|session| &mut **session)
+        let session = self.table.find_mut(hash(client_id), |session| *session.client_id == *client_id)?;
+        self.snapshots.save(|| session.client_id.clone(), || Some(Session::clone(session)));
+        Some(session)
     }
 
     /// The session of a client id; creates an empty one without a holder if there is none.
     pub(crate) fn get_or_create(&mut self, client_id: &ClientId) -> &mut Session {
         self.make_room();
         let hash_of = hash(client_id);
+        let known = || self.table.find(hash_of, |session| session.client_id == *client_id);
+        self.snapshots.save(|| client_id.clone(), || known().map(|session| Session::clone(session)));
         let entry =
             self.table.entry(hash_of, |session| session.client_id == *client_id, |session| hash(&session.client_id));
         entry.or_insert_with(|| Box::new(Session { client_id: client_id.clone(), ..Session::default() })).into_mut()
@@ -196,17 +203,24 @@ impl Sessions {
     /// Adds a session that does not exist yet.
     pub(crate) fn insert(&mut self, session: Session) {
         self.make_room();
+        self.snapshots.save(|| session.client_id.clone(), || None);
         self.table.insert_unique(hash(&session.client_id), Box::new(session), |session| hash(&session.client_id));
     }
 
     pub(crate) fn remove(&mut self, client_id: &str) -> Option<Session> {
         let found = self.table.find_entry(hash(client_id), |session| *session.client_id == *client_id).ok()?;
-        Some(*found.remove().0)
+        let session = *found.remove().0;
+        self.snapshots.save(|| session.client_id.clone(), || Some(session.clone()));
+        Some(session)
     }
 
     /// All sessions. The order differs between replicas.
     pub(crate) fn values(&self) -> impl Iterator<Item = &Session> {
         self.table.iter().map(|session| &**session)
+    }
+
+    pub(crate) fn into_values(self) -> impl Iterator<Item = Box<Session>> {
+        self.table.into_iter()
     }
 }
 

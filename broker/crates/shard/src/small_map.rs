@@ -1,10 +1,11 @@
-//! An ordered map for the many that have one entry: the subscriptions of a device, the subscribers of its topic. A `BTreeMap`
+//! An ordered map for the many that have few entries: the subscriptions of a device, the subscribers of its topic. A `BTreeMap`
 //! allocates room for eleven entries with the first.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
+use serde::ser::SerializeMap as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// Values by name, in the order of the names.
@@ -13,15 +14,19 @@ pub(crate) enum SmallMap<V> {
     #[default]
     Empty,
     One(Arc<str>, V),
-    /// At least two.
+    /// From two to [`FEW_MAX`], in order.
+    Few(Box<[(Arc<str>, V)]>),
     Many(BTreeMap<Arc<str>, V>),
 }
+
+const FEW_MAX: usize = 8;
 
 impl<V> SmallMap<V> {
     pub(crate) fn len(&self) -> usize {
         match self {
             SmallMap::Empty => 0,
             SmallMap::One(..) => 1,
+            SmallMap::Few(few) => few.len(),
             SmallMap::Many(map) => map.len(),
         }
     }
@@ -34,6 +39,7 @@ impl<V> SmallMap<V> {
         match self {
             SmallMap::Empty => None,
             SmallMap::One(only, value) => (**only == *name).then_some(value),
+            SmallMap::Few(few) => few.iter().find_map(|(known, value)| (**known == *name).then_some(value)),
             SmallMap::Many(map) => map.get(name),
         }
     }
@@ -42,25 +48,28 @@ impl<V> SmallMap<V> {
         match self {
             SmallMap::Empty => None,
             SmallMap::One(only, value) => (**only == *name).then_some(value),
+            SmallMap::Few(few) => few.iter_mut().find_map(|(known, value)| (**known == *name).then_some(value)),
             SmallMap::Many(map) => map.get_mut(name),
         }
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&Arc<str>, &V)> {
-        let (one, many) = match self {
-            SmallMap::Empty => (None, Default::default()),
-            SmallMap::One(name, value) => (Some((name, value)), Default::default()),
-            SmallMap::Many(map) => (None, map.iter()),
-        };
-        one.into_iter().chain(many)
+        self.after(None)
     }
 
-    /// The entries after a name that is in the map.
-    pub(crate) fn after(&self, name: &str) -> impl Iterator<Item = (&Arc<str>, &V)> + use<'_, V> {
+    /// The entries after a name, or all.
+    #[inline]
+    pub(crate) fn after(&self, name: Option<&str>) -> impl Iterator<Item = (&Arc<str>, &V)> + use<'_, V> {
+        let (mut one, mut few, mut many) = (None, &[][..], Default::default());
         match self {
-            SmallMap::Empty | SmallMap::One(..) => Default::default(),
-            SmallMap::Many(map) => map.range::<str, _>((Bound::Excluded(name), Bound::Unbounded)),
+            SmallMap::Empty => {}
+            SmallMap::One(only, value) => one = (Some(&**only) > name).then_some((only, value)),
+            SmallMap::Few(all) => few = &all[all.partition_point(|(known, _)| Some(&**known) <= name)..],
+            SmallMap::Many(map) => {
+                many = map.range::<str, _>((name.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded))
+            }
         }
+        one.into_iter().chain(few.iter().map(|(name, value)| (name, value))).chain(many)
     }
 
     /// Adds or replaces a value.
@@ -77,11 +86,24 @@ impl<V> SmallMap<V> {
         removed
     }
 
+    /// Replaces each name by an equal one, whose memory it shares with others.
+    pub(crate) fn share_names(&mut self, mut share: impl FnMut(Arc<str>, &V) -> Arc<str>) {
+        match self {
+            SmallMap::Empty => {}
+            SmallMap::One(name, value) => *name = share(name.clone(), value),
+            SmallMap::Few(few) => few.iter_mut().for_each(|(name, value)| *name = share(name.clone(), value)),
+            SmallMap::Many(map) => {
+                *map = std::mem::take(map).into_iter().map(|(name, value)| (share(name, &value), value)).collect()
+            }
+        }
+    }
+
     /// Removes and returns all entries.
     pub(crate) fn take(&mut self) -> BTreeMap<Arc<str>, V> {
         match std::mem::take(self) {
             SmallMap::Empty => BTreeMap::new(),
             SmallMap::One(name, value) => BTreeMap::from([(name, value)]),
+            SmallMap::Few(few) => few.into_iter().collect(),
             SmallMap::Many(map) => map,
         }
     }
@@ -89,16 +111,19 @@ impl<V> SmallMap<V> {
 
 impl<V> From<BTreeMap<Arc<str>, V>> for SmallMap<V> {
     fn from(mut map: BTreeMap<Arc<str>, V>) -> SmallMap<V> {
-        if map.len() > 1 {
-            return SmallMap::Many(map);
+        match map.len() {
+            0 | 1 => map.pop_first().map_or(SmallMap::Empty, |(name, value)| SmallMap::One(name, value)),
+            2..=FEW_MAX => SmallMap::Few(map.into_iter().collect()),
+            _ => SmallMap::Many(map),
         }
-        map.pop_first().map_or(SmallMap::Empty, |(name, value)| SmallMap::One(name, value))
     }
 }
 
 impl<V: Serialize> Serialize for SmallMap<V> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.iter())
+        let mut map = serializer.serialize_map(Some(self.len()))?;
+        self.iter().try_for_each(|(name, value)| map.serialize_entry(name, value))?;
+        map.end()
     }
 }
 
@@ -116,11 +141,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_behaves_and_is_encoded_like_an_ordered_map(changes in prop::collection::vec(("[abc]", any::<Option<u8>>()), 0..20)) {
+        fn it_behaves_and_is_encoded_like_an_ordered_map(changes in prop::collection::vec(("[a-p]", any::<Option<u8>>()), 0..60)) {
             let (mut small, mut model) = (SmallMap::Empty, BTreeMap::<Arc<str>, u8>::new());
             for (name, value) in changes {
                 prop_assert_eq!(small.get(&name), model.get(&*name));
                 prop_assert_eq!(small.get_mut(&name), model.get_mut(&*name));
+                prop_assert!(small.after(Some(&name)).eq(model.iter().filter(|(known, _)| ***known > *name)));
                 if let Some(value) = value {
                     small.insert(name.as_str().into(), value);
                     model.insert(name.into(), value);

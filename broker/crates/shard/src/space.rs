@@ -119,16 +119,25 @@ impl Shard {
 
     /// Whether [`NoRoom::BelowShare`] is possible.
     pub(crate) fn may_refuse_below_share(&self) -> bool {
-        !self.space.quotas.is_empty()
-            || self.space.limits().is_some_and(|limits| {
-                limits.droppable_bytes_max.is_some()
-                    || (self.queued.has_protected() && Some(limits.protected_bytes_max) < limits.share_bytes)
-            })
+        !self.space.quotas.is_empty() || self.may_store_refuse_below_share()
+    }
+
+    /// The same without the quotas.
+    pub(crate) fn may_store_refuse_below_share(&self) -> bool {
+        self.space.limits().is_some_and(|limits| {
+            limits.droppable_bytes_max.is_some()
+                || (self.queued.has_protected() && Some(limits.protected_bytes_max) < limits.share_bytes)
+        })
     }
 
     /// Checks that its quota and the store have room for a new message in the queue of a session, and counts the message if not.
     pub(crate) fn check_space(&mut self, client_id: &str, effects: &mut Vec<Effect>) -> Result<(), NoRoom> {
         self.check_quota(client_id, effects)?;
+        self.check_store(client_id, effects)
+    }
+
+    /// The same without the quotas.
+    pub(crate) fn check_store(&mut self, client_id: &str, effects: &mut Vec<Effect>) -> Result<(), NoRoom> {
         let is_limiting = |limits: &&Limits| limits.droppable_bytes_max.is_some() || self.queued.has_protected();
         let Some(of_store) = self.space.limits().filter(is_limiting) else { return Ok(()) };
         let Some(session) = self.sessions.get(client_id) else { return Ok(()) };

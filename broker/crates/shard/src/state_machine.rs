@@ -1,35 +1,34 @@
 //! The state of a shard, and the queries of its leader. `apply` changes the state.
 
 use std::collections::BTreeSet;
-use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
+use mqtt_model::filter_set::{Digest, FilterSet};
 use mqtt_model::identity::{ClientId, NodeIncarnation};
-use mqtt_model::message::QoS;
-use mqtt_model::shared_subscription::shared_filter;
 use mqtt_model::spill_buffer::SpillBuffer;
 
 use crate::backlog::segments::SegmentIo;
 use crate::backup::restore::Restore;
+use crate::broadcasts::Broadcasts;
 use crate::command::{ClientEpoch, Delivery, Effect, Numbered};
 use crate::limits;
+use crate::matching::Matching;
 use crate::message_queue::MessageQueues;
 use crate::outbox::Outboxes;
 use crate::outbox::leases::MessageLeases;
 use crate::presence::Presence;
+use crate::queue::QueueTotals;
 use crate::queue::refill::SessionBacklogs;
-use crate::queue::{Account, QueueTotals};
 use crate::queue_policy::QueuePolicy;
-use crate::receivers::Matching;
 use crate::retained::publisher_epochs::PublisherEpochs;
 use crate::retained::recent_pages::RecentPages;
 use crate::retained::{Page, Retained};
 use crate::session::evictions::Evictions;
 use crate::session::session_shares::SessionShares;
 use crate::session::shared_subscriptions::Strays;
-use crate::session::subscriptions::{filter_work, set_matching};
+use crate::session::subscriptions::filter_work;
 use crate::session::wills::Wills;
 use crate::session::{Attached, SessionPlace, Sessions};
 use crate::space::Space;
@@ -40,6 +39,8 @@ use crate::streams::{Expected, Streams};
 #[derive(Default)]
 pub struct Shard {
     /// Selects the rules, and the format of snapshots.
+    pub(crate) exact_version: ExactVersion,
+    /// The same for the capabilities up to version 5.
     pub(crate) version: ClusterVersion,
     /// The shard's clock, which never goes back.
     pub(crate) now_ms: u64,
@@ -71,8 +72,9 @@ pub struct Shard {
     /// Sessions with shared subscriptions.
     pub(crate) sharing: BTreeSet<ClientId>,
     pub(crate) matching: Matching,
+    pub(crate) broadcasts: Broadcasts,
     /// All filters that this shard wants, in order.
-    pub(crate) wanted: BTreeSet<Arc<str>>,
+    pub(crate) wanted: FilterSet,
     /// Sessions that will expire, by time.
     pub(crate) expiries: BTreeSet<(u64, ClientId)>,
     /// An absence whose beginning is unknown counts from this time: that of the upgrade to version 5, or of the restore.
@@ -153,48 +155,13 @@ impl Shard {
         self.stored_bytes() + bytes <= self.room().bytes_max
     }
 
-    /// Computes everything that is derived from the sessions, after a snapshot has restored them into an empty shard.
-    pub(crate) fn rebuild(&mut self) {
-        self.space.follow(&self.queue_policy);
-        self.queued.reset_protected(self.queue_policy.protected());
-        for session in self.sessions.values() {
-            self.session_shares.add(session);
-            for (filter, options) in session.durable.subscriptions.iter() {
-                if shared_filter(filter).is_some() {
-                    self.sharing.insert(session.client_id.clone());
-                    continue;
-                }
-                set_matching(&mut self.matching, filter, &session.client_id, Some(*options), &mut Vec::new());
-                if options.qos > QoS::AtMostOnce {
-                    self.wanted.insert(filter.clone());
-                }
-            }
-            if session.durable.queue.has_shared() || session.durable.queue.backlog.has_addressed() {
-                // It may have unsubscribed since.
-                self.sharing.insert(session.client_id.clone());
-            }
-            self.wanted.extend(session.members());
-            if let Some(at) = session.durable.expires_at_ms {
-                self.expiries.insert((at, session.client_id.clone()));
-            }
-            for queued in session.durable.queue.items().iter().flatten() {
-                self.queued.add(session.account(), queued);
-            }
-            session.durable.queue.backlog.count(&mut self.queued, session.account());
-        }
-        self.backlogs.orphans.iter().for_each(|backlog| backlog.count(&mut self.queued, Account::NOBODY));
-        self.wanted.extend(self.message_queues.routes());
-        self.wills.count_again(self.sessions.values().filter_map(|session| session.durable.will.as_deref()));
-        self.index_wills();
-        self.presence.rebuild();
-    }
-
     /// Applies later commands by the rules of this version, unless the shard has a newer one.
-    pub(crate) fn set_version(&mut self, version: ClusterVersion) {
-        if version.has_absences() && !self.version.has_absences() {
+    pub(crate) fn set_version(&mut self, version: ExactVersion) {
+        if version.exported().has_absences() && !self.version.has_absences() {
             self.absences_from_ms = self.now_ms;
         }
-        self.version = self.version.max(version);
+        self.exact_version = self.exact_version.max(version);
+        self.version = self.exact_version.exported();
     }
 }
 
@@ -243,14 +210,13 @@ impl Shard {
 
     /// Filters that this shard wants, in order and after one of them, as many as fit into one step; and whether they are the last.
     pub fn routes(&self, after: Option<&str>) -> (Vec<Arc<str>>, bool) {
-        let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         let (mut filters, mut work) = (Vec::new(), 0);
-        for filter in self.wanted.range::<str, _>((from, Bound::Unbounded)) {
+        for filter in self.wanted.after(after) {
             if work >= limits::ROUTE_CHANGES_MAX {
                 return (filters, false);
             }
             work += filter_work(filter);
-            filters.push(filter.clone());
+            filters.push(filter.into());
         }
         (filters, true)
     }
@@ -290,6 +256,7 @@ impl Shard {
     pub fn next_due_ms(&self) -> Option<u64> {
         let expiry = self.expiries.first().map(|(at, _)| *at);
         let of_parts = [
+            (!self.broadcasts.is_empty()).then_some(0),
             self.wills.next_due_ms(),
             self.evictions.next_due_ms(),
             self.presence.next_due_ms(),
@@ -344,4 +311,9 @@ impl Shard {
     pub fn is_subscribed(&self, client_id: &str, filter: &str) -> bool {
         self.sessions.get(client_id).is_some_and(|session| session.durable.subscriptions.get(filter).is_some())
     }
+}
+
+/// The digest of all [routes](Shard::routes) of a shard.
+pub fn routes_digest(shard: &Shard) -> Digest {
+    shard.wanted.digest()
 }

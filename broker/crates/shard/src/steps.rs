@@ -34,6 +34,8 @@ pub(crate) enum Rest {
     Unsubscribe(Request, vec::IntoIter<Arc<str>>),
     Publish(EncodedMessage, Publisher),
     Broadcast(Broadcast),
+    /// The oldest pending broadcast goes to up to so many further sessions.
+    ContinueBroadcast(usize),
     Forget(LeftBehind),
     /// The sessions from this place on need their classes under a new policy.
     Classify(SessionPlace),
@@ -91,6 +93,7 @@ impl Shard {
             }
             Rest::Publish(message, publisher) => return self.publish(message, publisher, effects),
             Rest::Broadcast(broadcast) => return self.broadcast(broadcast, effects),
+            Rest::ContinueBroadcast(count) => return self.continue_broadcast(count, effects),
             Rest::Forget(left) => return self.forget(left, effects),
             Rest::Classify(place) => return self.classify_some(place),
             Rest::BeginExpiry(place) => return self.begin_expiry(place),

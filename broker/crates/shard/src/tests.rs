@@ -2,6 +2,7 @@
 
 mod absence;
 mod backlogs;
+mod broadcasts;
 mod disk_budget;
 mod exactly_once;
 mod golden;
@@ -19,6 +20,7 @@ mod retained;
 mod retained_copies;
 mod session_shares;
 mod shares;
+mod snapshots;
 mod space;
 mod steps;
 mod versions;
@@ -119,6 +121,24 @@ impl Given {
         self.say(NODE_B, Command::Publish(message(topic, payload).into()))
     }
 
+    /// A shard of the newest version with so many absent devices, which subscribe to `all` and to their own ids.
+    fn fleet(devices: usize) -> Given {
+        let mut given = Given::default();
+        given.say(NODE_A, Command::SetVersion(mqtt_model::cluster_version::ClusterVersion::NEWEST));
+        let entry = Entry { now_ms: 0, commands: Vec::new() };
+        let entry = crate::encode_entry(&given.shard, &entry, mqtt_model::cluster_version::ExactVersion::NEWEST);
+        given.shard.apply(1, &entry, &mut Vec::new()).unwrap();
+        (0..devices).for_each(|number| given.add_device(&device(number)));
+        given
+    }
+
+    fn add_device(&mut self, client_id: &str) {
+        let (epoch, _) = self.open(NODE_A, durable(client_id, 1));
+        self.subscribe(client_id, epoch, "all", QoS::AtLeastOnce);
+        self.subscribe(client_id, epoch, client_id, QoS::AtLeastOnce);
+        self.say(NODE_A, close(client_id, epoch, CloseCause::Normal));
+    }
+
     fn queue(&self, client_id: &str) -> Vec<(u64, String)> {
         let deliveries = self.shard.deliveries(client_id, 1, usize::MAX, usize::MAX);
         deliveries.into_iter().map(|d| (d.seq, String::from_utf8(d.message.view().payload.to_vec()).unwrap())).collect()
@@ -157,6 +177,10 @@ fn message(topic: &str, payload: &str) -> Message {
 
 fn connection(slot: u32) -> ConnectionId {
     ConnectionId { worker: 0, slot, generation: 1 }
+}
+
+fn device(number: usize) -> String {
+    format!("d{number:05}")
 }
 
 fn durable(client_id: &str, slot: u32) -> Open {
@@ -280,7 +304,7 @@ fn k13_sessions_that_expire_in_one_second_leave_room_for_the_commands_of_others(
         }
         left = given.shard.sessions.len();
     }
-    assert_eq!((left, given.shard.wanted.len()), (1, 0));
+    assert_eq!((left, given.shard.wanted.after(None).count()), (1, 0));
 }
 
 #[test]
@@ -444,7 +468,7 @@ fn k13_a_command_of_very_many_filters_or_messages_is_applied_in_parts() {
             Effect::Reply { outcome, .. } => Some(outcome),
             _ => None,
         });
-        (parts, last.expect("answered"), given.shard.totals().queued_items, given.shard.wanted.len())
+        (parts, last.expect("answered"), given.shard.totals().queued_items, given.shard.wanted.after(None).count())
     };
     let open = || Command::Open(Open { clean_start: true, ..durable("c", 1) });
     assert!(matches!(apply(vec![open()]), (1, Outcome::Opened { epoch: 1, .. }, 0, 0)));

@@ -87,6 +87,10 @@ capabilities! {
 
     /// Links may carry digests of routes. Ask the version of the link, which has them before the upgrade is finalized.
     has_route_digests: V6..;
+    /// A message for very many sessions reaches their queues over several entries: `docs/internals/fleets.md`.
+    has_pending_broadcasts: V6..;
+    /// Leaders tell the nodes whose commands wait that the shard makes progress.
+    has_progress_reports: V6..;
 }
 
 impl ClusterVersion {

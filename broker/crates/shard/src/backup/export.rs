@@ -91,7 +91,10 @@ impl Shard {
         let nodes: BTreeSet<NodeId> = self.streams.nodes().chain(destinations).collect();
         let end = |node| Command::NodeGone(NodeIncarnation { node, incarnation: Incarnation(u64::MAX) });
         let offline = (!self.presence.is_empty()).then(|| PresenceCommand::Export.into());
-        let numbered = (1..).zip(commands.into_iter().chain(offline).chain(nodes.into_iter().map(end)));
+        // Setting the policy ends the pending broadcasts.
+        let broadcasts = self.exact_version.has_pending_broadcasts().then(|| Command::SetQueues(self.queue_policy()));
+        let numbered =
+            (1..).zip(commands.into_iter().chain(offline).chain(nodes.into_iter().map(end)).chain(broadcasts));
         Entry { now_ms, commands: numbered.map(|(seq, command)| Numbered { origin: EXPORTER, seq, command }).collect() }
     }
 
@@ -109,7 +112,7 @@ impl Shard {
             .filter(|session| session.expiry_seconds > 0 && !session.has_expired(self.now_ms))
             .collect();
         sessions.sort_unstable_by_key(|session| &session.client_id);
-        let retained = self.retained.after(None).map(|(message, _)| message);
+        let retained = self.retained.after(None);
         // The state of a client with a due event is out of date.
         let changed: BTreeSet<&str> = self.presence.due().map(|event| &*event.client_id).collect();
         let is_wanted = move |message: &&Message| match presence::client_id(&message.topic) {

@@ -18,7 +18,7 @@ use crate::queue::stored::{Outline, Stored};
 use crate::queue::{Queue, Queued};
 use crate::session::connections::NEVER;
 use crate::session::session_shares::filter_amount;
-use crate::session::subscriptions::{filter_work, set_matching};
+use crate::session::subscriptions::filter_work;
 use crate::session::{Session, SessionPlace};
 use crate::state_machine::Shard;
 use crate::steps::Rest;
@@ -186,7 +186,8 @@ impl Shard {
         }
         let client_id: &ClientId = &session.client_id;
         if shared_filter(&filter).is_none() {
-            return set_matching(&mut self.matching, &filter, client_id, Some(options), effects);
+            self.matching.subscribe(filter, client_id, options, effects);
+            return;
         }
         self.sharing.insert(client_id.clone());
         effects.extend((options.qos > QoS::AtMostOnce).then(|| Effect::RouteAdded(member(&filter, client_id))));

@@ -68,6 +68,13 @@ struct GroupRecord {
     reader: Option<MemberKey>,
 }
 
+impl PartitionRecord {
+    pub(crate) fn message_indexes(&mut self) -> impl Iterator<Item = &mut usize> {
+        let jobs = self.groups.iter_mut().flat_map(|(.., jobs)| jobs);
+        self.log.message_indexes().chain(jobs.map(|job| &mut job.queued.message))
+    }
+}
+
 impl MessageQueues {
     /// In the order of the partitions.
     pub(crate) fn sweep_records(&self) -> Vec<SweepRecord> {

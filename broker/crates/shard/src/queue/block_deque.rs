@@ -5,21 +5,25 @@
 
 use std::collections::VecDeque;
 
+use mqtt_model::sparse::Sparse;
+
 /// Items in a block.
 const BLOCK_ITEMS: usize = 128;
+/// Up to this length the list grows by single items: most devices of a fleet have a few messages each.
+const SHORT_ITEMS_MAX: usize = 8;
 
 #[derive(Clone, Debug)]
-pub(crate) struct BlockDeque<T> {
+pub(crate) struct BlockDeque<T: 'static> {
     /// The oldest items, at most a block of them. Empty only if there are no others.
     front: VecDeque<T>,
     /// The other items. Every block but the last is full, and none is empty.
-    blocks: VecDeque<Vec<T>>,
+    blocks: Sparse<VecDeque<Vec<T>>>,
     len: usize,
 }
 
 impl<T> BlockDeque<T> {
     pub(crate) const fn new() -> Self {
-        BlockDeque { front: VecDeque::new(), blocks: VecDeque::new(), len: 0 }
+        BlockDeque { front: VecDeque::new(), blocks: Sparse::NONE, len: 0 }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -36,7 +40,7 @@ impl<T> BlockDeque<T> {
     pub(crate) fn get_mut(&mut self, index: usize) -> Option<&mut T> {
         match index.checked_sub(self.front.len()) {
             None => self.front.get_mut(index),
-            Some(behind) => self.blocks.get_mut(behind / BLOCK_ITEMS)?.get_mut(behind % BLOCK_ITEMS),
+            Some(behind) => self.blocks.if_any()?.get_mut(behind / BLOCK_ITEMS)?.get_mut(behind % BLOCK_ITEMS),
         }
     }
 
@@ -51,7 +55,10 @@ impl<T> BlockDeque<T> {
 
     pub(crate) fn push_back(&mut self, item: T) {
         self.len += 1;
-        match self.blocks.back_mut() {
+        if self.len <= SHORT_ITEMS_MAX {
+            self.front.reserve_exact(1);
+        }
+        match self.blocks.if_any().and_then(VecDeque::back_mut) {
             None if self.front.len() < BLOCK_ITEMS => self.front.push_back(item),
             Some(last) if last.len() < BLOCK_ITEMS => last.push(item),
             _ => {
@@ -66,7 +73,7 @@ impl<T> BlockDeque<T> {
         let item = self.front.pop_front()?;
         self.len -= 1;
         if self.front.is_empty()
-            && let Some(next) = self.blocks.pop_front()
+            && let Some(next) = self.blocks.if_any().and_then(VecDeque::pop_front)
         {
             self.front = next.into();
             if self.blocks.len() <= self.blocks.capacity() / 4 {
@@ -74,6 +81,11 @@ impl<T> BlockDeque<T> {
             }
         }
         Some(item)
+    }
+
+    /// Frees the room for further items.
+    pub(crate) fn shrink(&mut self) {
+        self.front.shrink_to_fit();
     }
 }
 

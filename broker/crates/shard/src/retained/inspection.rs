@@ -25,7 +25,7 @@ impl Shard {
     /// The figures of the shard without the retained messages of the probe, of which each node has one in it.
     pub fn totals_of_clients(&self) -> Totals {
         let mut totals = self.totals();
-        let following = self.retained.after(Some(PROBE_TOPIC)).map(|(message, _)| message);
+        let following = self.retained.after(Some(PROBE_TOPIC));
         for message in following.take_while(|message| is_of_probe(&message.topic)) {
             totals.retained_items -= 1;
             totals.retained_bytes -= message.size();

@@ -7,15 +7,17 @@
 //! an answer.
 
 use std::collections::BTreeMap;
+use std::io;
 
-use mqtt_model::identity::ClientId;
+use mqtt_model::identity::{ClientId, Map};
 
 use crate::limits;
+use crate::snapshot::Reader;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct PublisherEpochs {
     /// The newest epoch of each client, and the sequence number of its last change.
-    by_client: BTreeMap<ClientId, (u64, u64)>,
+    by_client: Map<ClientId, (u64, u64)>,
     /// The clients by that sequence number.
     order: BTreeMap<u64, ClientId>,
     raised: u64,
@@ -26,17 +28,17 @@ impl PublisherEpochs {
     /// A connection of a client publishes: returns whether no newer one has. From now on, messages of older connections
     /// are refused.
     pub(crate) fn admit(&mut self, client_id: &ClientId, epoch: u64) -> bool {
-        match self.by_client.get(client_id) {
+        let known = match self.by_client.get(client_id) {
             Some((newest, _)) if *newest == epoch => return true,
             Some((newest, _)) if *newest > epoch => return false,
-            Some((_, at)) => {
-                self.order.remove(at);
-            }
-            None => self.bytes += client_id.len(),
-        }
+            known => known.and_then(|(_, at)| self.order.remove(at)),
+        };
+        self.bytes += if known.is_none() { client_id.len() } else { 0 };
+        // Both maps share one copy of the text.
+        let client_id = known.unwrap_or_else(|| client_id.clone());
         self.raised += 1;
         self.by_client.insert(client_id.clone(), (epoch, self.raised));
-        self.order.insert(self.raised, client_id.clone());
+        self.order.insert(self.raised, client_id);
         while self.order.len() > limits::SHARD_PUBLISHERS_MAX || self.bytes > limits::SHARD_PUBLISHERS_BYTES_MAX {
             let Some((_, oldest)) = self.order.pop_first() else { break };
             self.by_client.remove(&oldest);
@@ -62,12 +64,16 @@ impl PublisherEpochs {
         self.order.values().map(|client_id| (client_id.clone(), epoch(client_id))).collect()
     }
 
-    pub(crate) fn restored(publisher_epochs: Vec<(ClientId, u64)>) -> PublisherEpochs {
+    /// Restores what [`PublisherEpochs::all`] has returned.
+    pub(crate) async fn read(reader: &mut Reader<'_>) -> io::Result<PublisherEpochs> {
         let mut restored = PublisherEpochs::default();
-        for (client_id, epoch) in publisher_epochs {
-            restored.admit(&client_id, epoch);
-        }
-        restored
+        reader.each(|(client_id, epoch)| _ = restored.admit(&client_id, epoch)).await?;
+        Ok(restored)
+    }
+
+    /// The client ids, which are freed as they are taken.
+    pub(crate) fn into_client_ids(self) -> impl Iterator<Item = ClientId> {
+        self.by_client.into_keys().chain(self.order.into_values())
     }
 }
 
@@ -115,6 +121,10 @@ mod tests {
         }
         let all = publisher_epochs.all();
         assert_eq!(all, [("b".into(), 2), ("a".into(), 3)]);
-        assert_eq!(PublisherEpochs::restored(all.clone()).all(), all);
+        let bytes = mqtt_model::encoding::encoded(&all);
+        let read = mqtt_model::steps::Steps::new(1, async move |budget| {
+            PublisherEpochs::read(&mut Reader::new(&bytes, budget)).await
+        });
+        assert_eq!(read.finish().unwrap().all(), all);
     }
 }

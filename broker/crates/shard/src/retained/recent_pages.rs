@@ -31,7 +31,7 @@ pub(crate) struct StoredPage<M = Stored> {
     at_ms: u64,
     pub(super) outline: Outline,
     pub(super) was_queued: bool,
-    pub(super) messages: Vec<M>,
+    pub messages: Vec<M>,
 }
 
 /// Tells most pages apart without reading them.

@@ -194,6 +194,9 @@ impl Shard {
         if sent_to > session.durable.sent_to {
             session.durable.sent_to = sent_to;
         }
+        if let Some(queue) = session.durable.if_any().and_then(|durable| durable.queue.if_any()) {
+            queue.shrink();
+        }
         self.backlogs.check(session);
         session.tell_members(false, effects);
         self.work += session.memberships_work();

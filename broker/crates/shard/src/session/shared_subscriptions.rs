@@ -7,6 +7,7 @@
 //! then.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -14,7 +15,6 @@ use mqtt_model::encoding::{Chunks, MapChunks};
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::{Message, QoS};
 use mqtt_model::shared_subscription::{Kind, Member, shared_filter};
-use serde::Deserialize;
 
 use crate::command::{Ack, Destination, Effect, NewOwner, Outcome, Redistribute, Refusal};
 use crate::limits;
@@ -25,10 +25,11 @@ use crate::queue::stored::Stored;
 use crate::queue_policy::Overflow;
 use crate::session::Session;
 use crate::session::subscriptions::filter_work;
+use crate::snapshot::Reader;
 use crate::state_machine::Shard;
 
 /// Messages without a member, numbered from 1. Encoded by [`Strays::write_next`] and [`Strays::finish`].
-#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Strays {
     last: u64,
     messages: BTreeMap<u64, Message>,
@@ -54,6 +55,11 @@ impl Strays {
         snapshot.push(&self.last);
         draft.finish(snapshot);
         snapshot.push(&self.bytes);
+    }
+
+    /// Restores the messages of a snapshot.
+    pub(crate) async fn read(reader: &mut Reader<'_>) -> io::Result<Strays> {
+        Ok(Strays { last: reader.value().await?, messages: reader.collect().await?, bytes: reader.value().await? })
     }
 
     /// A message counts for as much as in a queue.

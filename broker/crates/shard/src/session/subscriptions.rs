@@ -14,11 +14,9 @@ use crate::command::{Effect, Outcome, Owner};
 use crate::limits;
 use crate::queue::{Account, Queue};
 use crate::queue_policy::ClassNumber;
-use crate::receivers::Matching;
 use crate::session::connections::held;
 use crate::session::session_shares::filter_amount;
 use crate::session::shared_subscriptions::{may_leave, set_member};
-use crate::small_map::SmallMap;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 
@@ -102,13 +100,14 @@ impl Shard {
                 // A worker does not report the end of a read at QoS 0.
                 retained_backlog.end(&subscription.filter);
             }
-            session.durable.subscriptions.insert(subscription.filter.clone(), subscription.options);
+            let Subscription { mut filter, options } = subscription;
             if shared {
                 self.sharing.insert(client_id.clone());
-                set_member(client_id, &subscription.filter, queued, effects);
-                continue;
+                set_member(client_id, &filter, queued, effects);
+            } else {
+                filter = self.matching.subscribe(filter, client_id, options, effects);
             }
-            set_matching(&mut self.matching, &subscription.filter, client_id, Some(subscription.options), effects);
+            session.durable.subscriptions.insert(filter, options);
         }
         self.defer(Rest::Subscribe(request, subscriptions));
         None
@@ -140,7 +139,7 @@ impl Shard {
                 set_member(client_id, &filter, false, effects);
                 continue;
             }
-            set_matching(&mut self.matching, &filter, client_id, None, effects);
+            self.matching.unsubscribe(&filter, client_id, effects);
         }
         self.defer(Rest::Unsubscribe(request, filters));
         None
@@ -153,7 +152,7 @@ impl Shard {
             if let Some(filter) = left.filters.next() {
                 self.work += filter_work(&filter);
                 if shared_filter(&filter).is_none() {
-                    set_matching(&mut self.matching, &filter, &left.client_id, None, effects);
+                    self.matching.unsubscribe(&filter, &left.client_id, effects);
                 }
             } else if let Some((number, queued)) = left.queue.if_any().and_then(Queue::take_first) {
                 self.work += 1;
@@ -170,32 +169,5 @@ impl Shard {
             }
         }
         self.defer(Rest::Forget(left));
-    }
-}
-
-/// Adds, replaces or removes a subscription; reports when the shard starts or stops wanting the filter.
-pub(crate) fn set_matching(
-    matching: &mut Matching,
-    filter: &Arc<str>,
-    client_id: &ClientId,
-    options: Option<SubscriptionOptions>,
-    effects: &mut Vec<Effect>,
-) {
-    match options.filter(|options| options.qos > QoS::AtMostOnce) {
-        Some(options) => {
-            let (_, subscribers, new) = matching.entry(filter, SmallMap::default);
-            subscribers.insert(client_id.clone(), options);
-            if new {
-                effects.push(Effect::RouteAdded(filter.clone()));
-            }
-        }
-        None => {
-            let Some(subscribers) = matching.get_mut(filter) else { return };
-            subscribers.remove(client_id);
-            if subscribers.is_empty() {
-                matching.remove(filter);
-                effects.push(Effect::RouteRemoved(filter.clone()));
-            }
-        }
     }
 }

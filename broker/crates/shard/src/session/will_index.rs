@@ -112,15 +112,9 @@ impl Shard {
         self.wills.index.ended.get(&epoch)?.node
     }
 
-    /// Fills the index after a snapshot was restored.
-    pub(crate) fn index_wills(&mut self) {
-        self.wills.index_unpublished(self.now_ms);
+    /// Adds the copies of wills in the outboxes to the index, after a snapshot was restored.
+    pub(crate) fn index_will_copies(&mut self) {
         let index = &mut self.wills.index;
-        for session in self.sessions.values() {
-            if let Some((will, holder)) = session.durable.will.as_ref().zip(session.holder) {
-                index.connect(session.epoch, &will.message.topic, holder.origin);
-            }
-        }
         for copy in self.traffic.outboxes.values().flat_map(|outbox| &outbox.leaving) {
             if let OnBehalfOf::Over { epoch, .. } = copy.behalf {
                 index.disconnect(epoch, copy.message.encoded().view().topic, None);

@@ -1,6 +1,7 @@
 //! Wills whose connection has ended: those that wait for their delay, and those that are due and not published yet.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -15,22 +16,20 @@ use crate::command::{ClientEpoch, Effect, Holder, Will};
 use crate::limits;
 use crate::session::will_index::WillIndex;
 use crate::shares::Shares;
+use crate::snapshot::Reader;
 
 /// Encoded by [`Wills::write_next`] and [`Wills::finish`].
-#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Wills {
     waiting: BTreeMap<ClientEpoch, Waiting>,
     /// Wills that wait for their delay, by time.
-    #[serde(skip)]
     by_time: BTreeSet<(u64, ClientEpoch)>,
     /// Wills that are due: their receivers are not known yet.
     due: BTreeMap<ClientEpoch, Due>,
     /// Number of copies of wills in outboxes, by client id; never 0.
     leaving: BTreeMap<ClientId, u32>,
     /// The usage of each user: these wills, and those of connected clients.
-    #[serde(skip)]
     shares: Shares,
-    #[serde(skip)]
     pub(super) index: WillIndex,
 }
 
@@ -98,19 +97,26 @@ impl Wills {
         snapshot.push(&self.leaving);
     }
 
-    /// Orders and counts everything again after a snapshot was restored, with the wills of these sessions.
-    pub(crate) fn count_again<'w>(&mut self, of_sessions: impl Iterator<Item = &'w Will>) {
-        self.by_time = self.waiting.iter().map(|(key, waiting)| (waiting.due_ms, key.clone())).collect();
-        self.shares = Shares::default();
-        let waiting = self.waiting.values().map(|waiting| (&waiting.author, &waiting.message));
-        let due = self.due.values().map(|due| (&due.author, &due.message));
-        for (author, message) in waiting.chain(due).chain(of_sessions.map(|will| (&will.author, &will.message))) {
-            self.shares.add(author.user.as_ref(), amount(message));
-        }
+    /// Restores the wills of a snapshot. Those of connected clients are [held](Wills::hold) again afterwards.
+    pub(crate) async fn read(reader: &mut Reader<'_>) -> io::Result<Wills> {
+        let mut wills = Wills::default();
+        let add_waiting = |(key, will): (ClientEpoch, Waiting)| {
+            wills.shares.add(will.author.user.as_ref(), amount(&will.message));
+            wills.by_time.insert((will.due_ms, key.clone()));
+            wills.waiting.insert(key, will);
+        };
+        reader.each(add_waiting).await?;
+        let add_due = |(key, will): (ClientEpoch, Due)| {
+            wills.shares.add(will.author.user.as_ref(), amount(&will.message));
+            wills.due.insert(key, will);
+        };
+        reader.each(add_due).await?;
+        wills.leaving = reader.collect().await?;
+        Ok(wills)
     }
 
     /// Adds the wills that wait or are due to the index, after a snapshot was restored.
-    pub(super) fn index_unpublished(&mut self, now_ms: u64) {
+    pub(crate) fn index_unpublished(&mut self, now_ms: u64) {
         let waiting = self.waiting.iter().map(|(key, will)| (key.1, &will.message, will.due_ms <= now_ms));
         for (epoch, message, is_due) in waiting.chain(self.due.iter().map(|(key, will)| (key.1, &will.message, true))) {
             self.index.disconnect(epoch, &message.topic, None);

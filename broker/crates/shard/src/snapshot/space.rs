@@ -1,8 +1,8 @@
-//! The part of a snapshot that follows the backlogs from cluster version 5 on.
+//! The part of a snapshot that follows the backlogs from cluster version 5 on. After the record come two lists of times:
+//! when the clients have left that are away from sessions without an expiry, and when the retained messages were stored.
 
 use serde::{Deserialize, Serialize};
 
-use super::Messages;
 use crate::backlog::segments::Moves;
 use crate::message_queue::SweepRecord;
 use crate::queue::stored::Stored;
@@ -24,22 +24,20 @@ pub(super) struct SpaceRecord {
     recent_pages: Vec<StoredPage<usize>>,
     next_rationed_page_ms: u64,
     absences_from_ms: u64,
-    /// When the clients have left that are away from sessions without an expiry, in the order of those sessions.
-    pub departures_ms: Vec<u64>,
-    /// When the retained messages were stored, in their order.
-    pub retained_ms: Vec<u64>,
+}
+
+impl SpaceRecord {
+    /// Replaces the index of each message.
+    pub(super) fn renumber(&mut self, renumber: impl FnMut(&mut usize)) {
+        let of_pages = self.recent_pages.iter_mut().flat_map(|page| &mut page.messages);
+        self.interned.iter_mut().chain(of_pages).for_each(renumber);
+        self.interned.sort_unstable();
+    }
 }
 
 impl Shard {
-    /// All queues must have been written.
-    pub(super) fn space_record(
-        &self,
-        messages: &mut Messages,
-        departures_ms: Vec<u64>,
-        retained_ms: Vec<u64>,
-    ) -> SpaceRecord {
-        let mut interned: Vec<_> = self.queued.interned().all().map(|message| messages.place(message)).collect();
-        interned.sort_unstable();
+    /// `place` returns the index of a message.
+    pub(super) fn space_record(&self, place: &mut impl FnMut(&Stored) -> usize) -> SpaceRecord {
         SpaceRecord {
             limits: self.space_limits().cloned(),
             quotas: self.space.quotas.record().clone(),
@@ -47,12 +45,10 @@ impl Shard {
             partition_moves: self.message_queues.totals.segments().moves().clone(),
             sweeps: self.message_queues.sweep_records(),
             credits: self.message_queues.credits(),
-            interned,
-            recent_pages: self.recent_pages.records(|message| messages.place(message)),
+            interned: self.queued.interned().all().map(&mut *place).collect(),
+            recent_pages: self.recent_pages.records(place),
             next_rationed_page_ms: self.next_rationed_page_ms,
             absences_from_ms: self.absences_from_ms,
-            departures_ms,
-            retained_ms,
         }
     }
 

@@ -7,8 +7,6 @@ mod orders;
 mod settings;
 mod usage;
 
-use std::sync::Arc;
-
 use mqtt_model::message::Message;
 use serde::{Deserialize, Serialize};
 
@@ -151,10 +149,6 @@ impl Shard {
     pub(crate) fn restore_quotas(&mut self, record: QuotaRecord) {
         self.space.quotas.record = record;
         self.follow_prefixes();
-        let mut after: Option<Arc<str>> = None;
-        while let Some(last) = self.retained.count_some(after.as_deref()) {
-            after = Some(last);
-        }
     }
 
     /// Begins to count by the prefixes of the quotas in force. Sessions and retained messages have to be counted again.

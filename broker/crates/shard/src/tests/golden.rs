@@ -8,3 +8,10 @@ use crate::Entry;
 fn golden_bytes_of_entries() {
     check_golden_bytes::<Entry>("shard-entry");
 }
+
+#[test]
+fn golden_bytes_of_version_6() {
+    check_golden_bytes::<crate::broadcasts::Broadcasts<usize>>("shard-broadcasts");
+    let shard = super::Given::fleet(0).shard;
+    assert_eq!(mqtt_model::state_machine::StateMachine::snapshot(&shard).to_bytes()[0], 11);
+}

@@ -1,0 +1,161 @@
+//! Messages for so many sessions that they reach the queues over several entries, so that other commands come in between.
+//!
+//! Such a message is acknowledged once it is pending here, which is part of the replicated state. Each [`Command::Tick`] queues the oldest
+//! one for a batch of sessions, in the order of their client ids. A session *catches up* with all pending broadcasts before its client
+//! connects, before its subscriptions change, and before it gets a later message. So no client can tell that they were pending.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use mqtt_model::identity::ClientId;
+use serde::{Deserialize, Serialize};
+
+use crate::command::{Command, Effect};
+use crate::limits::{BROADCAST_BATCH, BROADCASTS_PENDING_MAX};
+use crate::queue::stored::Stored;
+use crate::receivers::{Match, Receivers};
+use crate::state_machine::Shard;
+use crate::steps::Rest;
+
+/// The pending broadcasts of a shard. In a snapshot, `M` is the index of a message.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Broadcasts<M = Stored> {
+    /// The oldest first, each with the client id up to which all sessions have it.
+    pending: VecDeque<(M, ClientId)>,
+    /// For each session that has caught up, how many of these it has passed.
+    caught_up: BTreeMap<ClientId, usize>,
+}
+
+impl Default for Broadcasts {
+    fn default() -> Broadcasts {
+        Broadcasts { pending: VecDeque::new(), caught_up: BTreeMap::new() }
+    }
+}
+
+impl Broadcasts {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.pending.is_empty()
+    }
+
+    /// `place` returns the index of a message.
+    pub(crate) fn record(&self, mut place: impl FnMut(&Stored) -> usize) -> Broadcasts<usize> {
+        let pending = self.pending.iter().map(|(message, last)| (place(message), last.clone())).collect();
+        Broadcasts { pending, caught_up: self.caught_up.clone() }
+    }
+
+    fn remove_oldest(&mut self) {
+        self.pending.pop_front();
+        self.caught_up.retain(|_, passed| {
+            *passed = passed.saturating_sub(1);
+            *passed > 0
+        });
+    }
+}
+
+impl Broadcasts<usize> {
+    pub(crate) fn message_indexes(&mut self) -> impl Iterator<Item = &mut usize> {
+        self.pending.iter_mut().map(|(index, _)| index)
+    }
+
+    /// `None` if a message is missing.
+    pub(crate) fn restore(self, messages: &[Stored]) -> Option<Broadcasts> {
+        let pending = self.pending.into_iter().map(|(index, last)| Some((messages.get(index)?.clone(), last)));
+        Some(Broadcasts { pending: pending.collect::<Option<_>>()?, caught_up: self.caught_up })
+    }
+}
+
+impl Shard {
+    /// Whether a message with so many matching subscriptions becomes pending once one queue has it. Where space is short, any queue may
+    /// refuse it, so the publisher's answer has to wait for all.
+    pub(crate) fn may_leave_pending(&self, matches: u32) -> bool {
+        matches as usize > BROADCAST_BATCH
+            && self.exact_version.has_pending_broadcasts()
+            && !self.may_store_refuse_below_share()
+            && !self.space.quotas.is_any_filling()
+    }
+
+    /// Leaves a message pending for the sessions after `last`. At the limit, the next command waits for the end of the oldest one.
+    pub(crate) fn leave_pending(&mut self, message: Stored, last: ClientId) {
+        self.broadcasts.pending.push_back((message, last));
+        if self.broadcasts.pending.len() > BROADCASTS_PENDING_MAX {
+            self.defer(Rest::ContinueBroadcast(usize::MAX));
+        }
+    }
+
+    /// Ends all pending broadcasts before the next command.
+    pub(crate) fn finish_broadcasts(&mut self) {
+        (0..self.broadcasts.pending.len()).for_each(|_| self.defer(Rest::ContinueBroadcast(usize::MAX)));
+    }
+
+    /// Queues the oldest pending broadcast for up to `count` further sessions.
+    pub(crate) fn continue_broadcast(&mut self, count: usize, effects: &mut Vec<Effect>) {
+        let Some((message, last)) = self.broadcasts.pending.front().cloned() else { return };
+        let encoded = message.encoded();
+        let view = encoded.view();
+        // The search is not counted, or with very many filters each step would repeat it for one receiver.
+        let mut receivers = Receivers::after(Some(&last), &view, &self.matching, &mut 0);
+        for left in (0..count).rev() {
+            let Some(receiver) = receivers.next(&self.matching, &mut self.work) else {
+                return self.broadcasts.remove_oldest();
+            };
+            self.broadcasts.pending[0].1 = receiver.client_id.clone();
+            if !self.broadcasts.caught_up.contains_key(&receiver.client_id) {
+                self.queue_pending(receiver, &message, view.retain.then_some(view.topic), effects);
+            }
+            if self.is_step_over() && left > 0 {
+                return self.defer(Rest::ContinueBroadcast(left));
+            }
+        }
+    }
+
+    /// Has the session of a command catch up, if the command depends on its queue or changes its subscriptions.
+    pub(crate) fn catch_up_for(&mut self, command: &Command, effects: &mut Vec<Effect>) {
+        match command {
+            _ if self.broadcasts.is_empty() => {}
+            _ if let Some(open) = command.as_open() => self.catch_up(&open.client_id, effects),
+            Command::Subscribe { client_id, .. }
+            | Command::Unsubscribe { client_id, .. }
+            | Command::Enqueue { client_id, .. }
+            | Command::EnqueueAgain { client_id, .. }
+            | Command::DropQueued { client_id, .. } => self.catch_up(client_id, effects),
+            _ => {}
+        }
+    }
+
+    /// Queues for a session all pending broadcasts that it has not passed.
+    pub(crate) fn catch_up(&mut self, client_id: &ClientId, effects: &mut Vec<Effect>) {
+        if self.broadcasts.is_empty() {
+            return;
+        }
+        let count = self.broadcasts.pending.len();
+        let passed = self.broadcasts.caught_up.insert(client_id.clone(), count).unwrap_or(0);
+        for index in passed..count {
+            let (message, last) = self.broadcasts.pending[index].clone();
+            let encoded = message.encoded();
+            let view = encoded.view();
+            if *client_id > last
+                && let Some(receiver) = Match::of_session(client_id, &view, &self.matching, &mut self.work)
+            {
+                self.queue_pending(receiver, &message, view.retain.then_some(view.topic), effects);
+            }
+        }
+    }
+
+    /// The message is acknowledged, so space that has become short since cannot refuse it. A full queue meets its policy, and counts that.
+    fn queue_pending(
+        &mut self,
+        receiver: Match,
+        message: &Stored,
+        retained_topic: Option<&str>,
+        effects: &mut Vec<Effect>,
+    ) {
+        let check = |shard: &mut Shard, client_id: &str, effects: &mut Vec<Effect>| {
+            if shard.may_store_refuse_below_share() { Ok(()) } else { shard.check_store(client_id, effects) }
+        };
+        let _ = self.queue_for(receiver, message, retained_topic, check, effects);
+    }
+}
+
+/// Whether a shard has pending broadcasts, for which its leader has to propose ticks.
+pub fn is_broadcasting(shard: &Shard) -> bool {
+    !shard.broadcasts.is_empty()
+}

@@ -1,0 +1,203 @@
+//! Builds a shard from its snapshot, and frees the one that it replaces, in steps.
+
+use std::{io, mem};
+
+use bytes::Bytes;
+use mqtt_model::cluster_version::ExactVersion;
+use mqtt_model::identity::ClientId;
+use mqtt_model::message::{Message, QoS};
+use mqtt_model::shared_subscription::shared_filter;
+use mqtt_model::steps::{StepBudget, Steps};
+
+use super::reader::{Reader, invalid};
+use super::records::{Header, OutboxesRecord, SessionRecord};
+use super::{STEP_WORK_MAX, format};
+use crate::broadcasts::Broadcasts;
+use crate::outbox::leases::MessageLeases;
+use crate::presence::Presence;
+use crate::queue::stored::{Stored, StoredRecord};
+use crate::queue::{Account, Queued, QueuedRecord};
+use crate::retained::publisher_epochs::PublisherEpochs;
+use crate::session::shared_subscriptions::Strays;
+use crate::session::subscriptions::filter_work;
+use crate::session::wills::Wills;
+use crate::state_machine::Shard;
+
+/// The shard of a snapshot, on the spill buffer of `replaced`.
+pub(crate) fn load(replaced: &Shard, bytes: Bytes) -> Steps<io::Result<Shard>> {
+    let mut shard = Shard::on(replaced.spill_buffer.clone());
+    Steps::new(STEP_WORK_MAX, async move |budget| {
+        let mut reader = Reader::new(&bytes, budget);
+        let client_ids = shard.load_parts(&mut reader).await?;
+        shard.rebuild(client_ids, &mut reader.finish()?).await;
+        Ok(shard)
+    })
+}
+
+/// Frees the parts of a shard that grow with the number of its clients.
+pub(super) fn dismantle(shard: &mut Shard) -> Steps<()> {
+    let sessions = mem::take(&mut shard.sessions).into_values();
+    let subscribers = mem::take(&mut shard.matching).into_subscribers();
+    let publishers = mem::take(&mut shard.publisher_epochs).into_client_ids();
+    let (retained, expiries) = (shard.retained.take_entries(), mem::take(&mut shard.expiries));
+    Steps::new(STEP_WORK_MAX, async move |mut budget| {
+        for session in sessions {
+            budget.spend(1 + session.durable.subscriptions.len() + session.durable.queue.items().len()).await;
+        }
+        budget.drop_all(subscribers.chain(publishers)).await;
+        budget.drop_all(retained).await;
+        budget.drop_all(expiries).await;
+    })
+}
+
+impl Shard {
+    /// Decodes a snapshot into an empty shard, and returns the client ids in order.
+    async fn load_parts(&mut self, reader: &mut Reader<'_>) -> io::Result<Vec<ClientId>> {
+        let first: u8 = reader.value().await.map_err(|_| invalid("it is empty"))?;
+        let version = ExactVersion::ALL.into_iter().find(|version| format(*version) == first);
+        self.exact_version =
+            version.ok_or_else(|| invalid(format!("version {first} is not known; run the release that wrote it")))?;
+        self.version = self.exact_version.exported();
+        reader.value::<Header>().await?.restore(self);
+        self.wills = Wills::read(reader).await?;
+        self.evictions = reader.value().await?;
+        let messages = self.load_messages(reader).await?;
+        let client_ids = self.load_sessions(reader, &messages).await?;
+        self.traffic = reader.value::<OutboxesRecord>().await?.restore(&messages).ok_or_else(missing)?;
+        let retained: Vec<(Message, u64)> = reader.collect().await?;
+        self.unassigned = Strays::read(reader).await?;
+        self.publisher_epochs = PublisherEpochs::read(reader).await?;
+        self.leases = MessageLeases::restored(reader.collect().await?, &messages).ok_or_else(missing)?;
+        if self.version.has_exchange_digests() {
+            self.load_digests(reader).await?;
+        }
+        if self.version.has_long_queues() {
+            self.load_backlogs(reader, &messages).await?;
+        }
+        let mut retained_ms: Vec<u64> = Vec::new();
+        if self.version.has_space_rule() {
+            self.restore_space(reader.value().await?, &messages).ok_or_else(missing)?;
+            self.load_departures(reader, &client_ids).await?;
+            retained_ms = reader.collect().await?;
+        }
+        // They count for the quotas, which are known by now.
+        for (index, (message, epoch)) in retained.into_iter().enumerate() {
+            reader.budget.spend(filter_work(&message.topic)).await;
+            self.retained.add(message, epoch, retained_ms.get(index).copied().unwrap_or(0));
+        }
+        if self.version.has_presence() {
+            self.presence = Presence::read(reader).await?;
+        }
+        if self.exact_version.has_pending_broadcasts() {
+            self.broadcasts = reader.value::<Broadcasts<usize>>().await?.restore(&messages).ok_or_else(missing)?;
+        }
+        reader.budget.drop_all(messages).await;
+        Ok(client_ids)
+    }
+
+    async fn load_messages(&self, reader: &mut Reader<'_>) -> io::Result<Vec<Stored>> {
+        let records: Vec<StoredRecord> = reader.collect().await?;
+        let mut bytes = reader.take_last(records.iter().map(|record| record.length as usize).sum())?;
+        let mut messages = Vec::with_capacity(records.len());
+        for record in records {
+            messages.push(Stored::restored(&self.spill_buffer, &record, bytes.split_to(record.length as usize)));
+            reader.budget.spend(1).await;
+        }
+        Ok(messages)
+    }
+
+    async fn load_sessions(&mut self, reader: &mut Reader<'_>, messages: &[Stored]) -> io::Result<Vec<ClientId>> {
+        let mut client_ids = Vec::new();
+        for _ in 0..reader.value::<usize>().await? {
+            let (record, count): (SessionRecord, usize) = reader.value().await?;
+            let mut items = Vec::new();
+            for _ in 0..count {
+                let item: Option<QueuedRecord> = reader.value().await?;
+                items.push(item.map(|item| Queued::restored(item, messages).ok_or_else(missing)).transpose()?);
+            }
+            let mut session = record.restore(items);
+            session.classify(&self.queue_policy);
+            client_ids.push(session.client_id.clone());
+            self.sessions.insert(session);
+        }
+        Ok(client_ids)
+    }
+
+    async fn load_digests(&mut self, reader: &mut Reader<'_>) -> io::Result<()> {
+        for _ in 0..reader.value::<usize>().await? {
+            let (client_id, packet_id, digest): (ClientId, u16, _) = reader.value().await?;
+            let exchange =
+                self.sessions.get_mut(&client_id).and_then(|session| session.durable.exchanges.get_mut(&packet_id));
+            exchange.ok_or_else(|| invalid("an exchange is missing"))?.digest = Some(digest);
+        }
+        Ok(())
+    }
+
+    async fn load_departures(&mut self, reader: &mut Reader<'_>, client_ids: &[ClientId]) -> io::Result<()> {
+        let mut departures_ms = reader.collect::<Vec<u64>>().await?.into_iter();
+        for client_id in client_ids {
+            if let Some(session) = self.sessions.get_mut(client_id).filter(|session| session.is_absent_without_expiry())
+                && let Some(at_ms @ 1..) = departures_ms.next()
+            {
+                session.durable.left_at_ms = at_ms;
+            }
+            reader.budget.spend(1).await;
+        }
+        Ok(())
+    }
+
+    /// Computes the indexes and totals, which no snapshot has.
+    async fn rebuild(&mut self, client_ids: Vec<ClientId>, budget: &mut StepBudget) {
+        self.space.follow(&self.queue_policy);
+        self.queued.reset_protected(self.queue_policy.protected());
+        self.wills.index_unpublished(self.now_ms);
+        for client_id in client_ids {
+            budget.spend(self.index_subscriptions(&client_id) + self.index_session(client_id)).await;
+        }
+        self.backlogs.orphans.iter().for_each(|backlog| backlog.count(&mut self.queued, Account::NOBODY));
+        self.message_queues.routes().iter().for_each(|route| _ = self.wanted.insert(route));
+        self.index_will_copies();
+    }
+
+    /// Returns the work, as does the next.
+    fn index_subscriptions(&mut self, client_id: &ClientId) -> usize {
+        let Some(durable) = self.sessions.get_mut(client_id).and_then(|session| session.durable.if_any()) else {
+            return 0;
+        };
+        let (mut work, mut effects) = (0, Vec::new());
+        durable.subscriptions.share_names(|filter, options| {
+            work += filter_work(&filter);
+            if shared_filter(&filter).is_some() {
+                self.sharing.insert(client_id.clone());
+                return filter;
+            }
+            if options.qos > QoS::AtMostOnce {
+                self.wanted.insert(&filter);
+            }
+            self.matching.subscribe(filter, client_id, *options, &mut effects)
+        });
+        work
+    }
+
+    fn index_session(&mut self, client_id: ClientId) -> usize {
+        let Some(session) = self.sessions.get(&client_id) else { return 0 };
+        let queue = &session.durable.queue;
+        self.session_shares.add(session);
+        if queue.has_shared() || queue.backlog.has_addressed() {
+            // It may have unsubscribed since.
+            self.sharing.insert(client_id.clone());
+        }
+        session.members().for_each(|member| _ = self.wanted.insert(&member));
+        self.expiries.extend(session.durable.expires_at_ms.map(|at_ms| (at_ms, client_id)));
+        if let Some((will, holder)) = session.durable.will.as_ref().zip(session.holder) {
+            self.wills.hold(will, session.epoch, holder.origin);
+        }
+        queue.items().iter().flatten().for_each(|queued| self.queued.add(session.account(), queued));
+        queue.backlog.count(&mut self.queued, session.account());
+        1 + queue.items().len() + queue.backlog.work()
+    }
+}
+
+fn missing() -> io::Error {
+    invalid("a message is missing")
+}

@@ -1,0 +1,261 @@
+//! Writes a snapshot in steps. The shard applies no entry until the small parts are [`Frozen`]. Sessions and retained messages are written
+//! while they change, from their [`Originals`].
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::mem;
+use std::rc::Rc;
+
+use mqtt_model::encoding::Chunks;
+use mqtt_model::identity::ClientId;
+use mqtt_model::spill_buffer::BlobIndex;
+use mqtt_model::state_machine::Image;
+use mqtt_model::trie::Topic;
+use serde::Serialize;
+
+use super::frozen::{Freezing, Frozen};
+use super::originals::Originals;
+use super::records::SessionRecord;
+use super::{STEP_WORK_MAX, WORK_BYTES};
+use crate::queue::stored::Stored;
+use crate::retained::{Retained, RetainedEntry};
+use crate::session::subscriptions::SESSION_WORK;
+use crate::session::{Session, SessionPlace, Sessions};
+use crate::state_machine::Shard;
+
+/// A snapshot that is being written.
+#[derive(Default)]
+pub struct Draft {
+    freezing: Freezing,
+    writer: Option<Box<Writer>>,
+}
+
+struct Writer {
+    frozen: Frozen,
+    sessions: Rc<RefCell<Originals<ClientId, Session>>>,
+    retained: Rc<RefCell<Originals<Topic, RetainedEntry>>>,
+    /// Where the search for client ids resumes; `None` once it has found all.
+    search: Option<SessionPlace>,
+    /// The sessions that are not written to their end.
+    client_ids: BTreeSet<ClientId>,
+    /// The next item of the first one's queue; `None` before its record.
+    next_item: Option<usize>,
+    out: Sections,
+}
+
+#[derive(Default)]
+struct Sections {
+    messages: Messages,
+    sessions: Sequence,
+    digests: Sequence,
+    backlogs: Sequence,
+    departures_ms: Sequence,
+    partitions: Sequence,
+    retained: Sequence,
+    retained_ms: Sequence,
+}
+
+/// Each queued message once, even if several queues have it.
+#[derive(Default)]
+struct Messages {
+    places: BlobIndex,
+    records: Sequence,
+}
+
+/// Encoded items, and their number.
+#[derive(Default)]
+struct Sequence {
+    count: usize,
+    items: Chunks,
+}
+
+impl Draft {
+    pub(super) fn is_frozen(&self) -> bool {
+        self.writer.is_some()
+    }
+
+    /// Writes the next part; returns the image after the last.
+    pub(crate) fn write_some(&mut self, shard: &Shard) -> Option<Image> {
+        let mut work = 0;
+        while work < STEP_WORK_MAX {
+            let done = match &mut self.writer {
+                None => self.freezing.copy_next(shard),
+                Some(writer) => writer.write_next(shard),
+            };
+            if let Some(done) = done {
+                work += done;
+            } else if let Some(writer) = self.writer.take() {
+                return Some(writer.out.image(writer.frozen));
+            } else {
+                self.writer = Some(Box::new(Writer::new(shard, mem::take(&mut self.freezing).finish(shard))));
+            }
+        }
+        None
+    }
+}
+
+impl Writer {
+    fn new(shard: &Shard, frozen: Frozen) -> Writer {
+        Writer {
+            frozen,
+            sessions: shard.sessions.snapshots.begin(),
+            retained: shard.retained.snapshots.begin(),
+            search: Some(SessionPlace::default()),
+            client_ids: BTreeSet::new(),
+            next_item: None,
+            out: Sections::default(),
+        }
+    }
+
+    /// Here and below, the result is the work, or `None` if nothing was left.
+    fn write_next(&mut self, shard: &Shard) -> Option<usize> {
+        (self.find_client_ids(&shard.sessions))
+            .or_else(|| self.write_session(&shard.sessions))
+            .or_else(|| self.write_partition())
+            .or_else(|| self.write_retained(&shard.retained))
+    }
+
+    fn find_client_ids(&mut self, sessions: &Sessions) -> Option<usize> {
+        let ((some, next), before) = (sessions.some(self.search?), self.client_ids.len());
+        self.client_ids.extend(some.map(|session| session.client_id.clone()));
+        self.search = next;
+        Some(SessionPlace::WORK + self.client_ids.len() - before)
+    }
+
+    fn write_session(&mut self, sessions: &Sessions) -> Option<usize> {
+        let mut originals = self.sessions.borrow_mut();
+        // A session that was deleted before the search reached it is only among the originals.
+        let found = self.client_ids.first();
+        let (client_id, session) = match originals.first() {
+            Some((changed, original)) if found.is_none_or(|found| changed <= found) => (changed, original),
+            _ => (found?, sessions.get(found?)),
+        };
+        let work = session.map_or(1, |session| self.out.write_session(session, &mut self.next_item));
+        if session.is_none() || self.next_item.is_none() {
+            let client_id = client_id.clone();
+            if found == Some(&client_id) {
+                self.client_ids.pop_first();
+            }
+            originals.set_written(client_id);
+        }
+        Some(work)
+    }
+
+    fn write_partition(&mut self) -> Option<usize> {
+        let mut record = self.frozen.partitions.pop_front()?;
+        record.message_indexes().for_each(|index| *index = self.out.messages.place(&self.frozen.messages[*index]));
+        Some(self.out.partitions.push(&record))
+    }
+
+    fn write_retained(&mut self, retained: &Retained) -> Option<usize> {
+        let (mut originals, mut work) = (self.retained.borrow_mut(), 0);
+        let last = originals.last_written().cloned();
+        let mut present = retained.entries_after(last.as_ref().map(|last| &*last.0)).peekable();
+        while work < STEP_WORK_MAX {
+            let (topic, entry) = match (originals.first(), present.peek()) {
+                (Some((changed, original)), next) if next.is_none_or(|(next, _)| changed <= next) => {
+                    (changed.clone(), original)
+                }
+                (_, Some((next, entry))) => (next.clone(), Some(*entry)),
+                (_, None) => break,
+            };
+            work += entry.map_or(1, |entry| self.out.write_retained(entry));
+            present.next_if(|(next, _)| *next == topic);
+            originals.set_written(topic);
+        }
+        (work > 0).then_some(work)
+    }
+}
+
+impl Sections {
+    /// Writes a session, or as much of its queue from `next_item` on as a step may take.
+    fn write_session(&mut self, session: &Session, next_item: &mut Option<usize>) -> usize {
+        let mut work = if next_item.is_none() { self.write_record(session) } else { 0 };
+        for (index, item) in session.durable.queue.items().iter_from(next_item.take().unwrap_or(0)) {
+            if work >= STEP_WORK_MAX {
+                *next_item = Some(index);
+                break;
+            }
+            let record = item.as_ref().map(|item| item.record(&mut |message| self.messages.place(message)));
+            work += 1 + self.sessions.items.push(&record) / WORK_BYTES;
+        }
+        work
+    }
+
+    /// Writes all of a session but the items of its queue.
+    fn write_record(&mut self, session: &Session) -> usize {
+        let Session { client_id, durable, .. } = session;
+        let mut work = SESSION_WORK + durable.subscriptions.len();
+        for (packet_id, exchange) in durable.exchanges.iter() {
+            work += exchange.digest.map_or(0, |digest| self.digests.push(&(client_id, packet_id, digest)));
+        }
+        if session.is_absent_without_expiry() {
+            self.departures_ms.push(&durable.left_at_ms);
+        }
+        let backlog = &durable.queue.backlog;
+        if !backlog.is_empty() || backlog.first() > 0 {
+            work += self.backlogs.push(&(client_id, backlog.record(&mut |message| self.messages.place(message))));
+        }
+        work + self.sessions.push(&(SessionRecord::of(session), durable.queue.items().len()))
+    }
+
+    fn write_retained(&mut self, entry: &RetainedEntry) -> usize {
+        self.retained_ms.push(&entry.stored_ms);
+        self.retained.push(&(&entry.message, entry.epoch))
+    }
+
+    /// Joins all parts in the order of the format.
+    fn image(mut self, mut frozen: Frozen) -> Image {
+        frozen.renumber(|message| self.messages.place(message));
+        let (version, mut head) = (frozen.version.exported(), frozen.front);
+        self.messages.records.append_to(&mut head);
+        self.sessions.append_to(&mut head);
+        head.push(&frozen.outboxes);
+        self.retained.append_to(&mut head);
+        head.extend(frozen.middle);
+        head.push(&frozen.leases);
+        if version.has_exchange_digests() {
+            self.digests.append_to(&mut head);
+        }
+        if version.has_long_queues() {
+            head.push(&frozen.backlogs);
+            self.backlogs.append_to(&mut head);
+            self.partitions.append_to(&mut head);
+        }
+        if let Some(space) = &frozen.space {
+            head.push(space);
+            self.departures_ms.append_to(&mut head);
+            self.retained_ms.append_to(&mut head);
+        }
+        if version.has_presence() {
+            head.extend(frozen.presence);
+        }
+        if frozen.version.has_pending_broadcasts() {
+            head.push(&frozen.broadcasts);
+        }
+        Image { head: head.finish(), kept: self.messages.places.all }
+    }
+}
+
+impl Messages {
+    fn place(&mut self, message: &Stored) -> usize {
+        let (place, is_new) = self.places.place(message.kept());
+        if is_new {
+            self.records.push(&message.record());
+        }
+        place
+    }
+}
+
+impl Sequence {
+    /// Returns the work.
+    fn push(&mut self, item: &impl Serialize) -> usize {
+        self.count += 1;
+        1 + self.items.push(item) / WORK_BYTES
+    }
+
+    fn append_to(self, chunks: &mut Chunks) {
+        chunks.push(&self.count);
+        chunks.extend(self.items);
+    }
+}
