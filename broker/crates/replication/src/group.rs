@@ -1,6 +1,6 @@
 //! A Raft group, as the rest of the broker uses it.
 
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::io;
 use std::rc::Rc;
@@ -26,9 +26,10 @@ use super::queue_segments::{Pinned, QueueSegments};
 use super::raft::{Command, Snapshot, SnapshotMeta};
 use super::replica::{Parts, Replica, Running};
 use super::settings::Settings;
-use super::snapshot::{Data, Snapshots};
+use super::snapshot::Data;
 use super::state_machine::{EffectSink, Position};
 use super::status::{Leadership, ReplicationStatus};
+use super::stepping::{Stepper, Stepping};
 use super::tombstone::{Removal, was_erased};
 use super::wire::{decode, encode};
 use crate::StateMachine;
@@ -117,13 +118,17 @@ impl<S: StateMachine> Group<S> {
         settings: Settings,
         sink: EffectSink<S::Effect>,
     ) -> io::Result<Group<S>> {
-        let state = Rc::new(RefCell::new(state));
-        let snapshots = Snapshots::new(log.clone());
-        let applied = Rc::default();
-        let parts = Parts { node, id, state, applied, log, snapshots, transport, settings, sink };
+        Stepping::new(node, None).start(id, state, log, transport, settings, sink).await
+    }
+
+    pub(super) async fn of(parts: Parts<S>) -> io::Result<Group<S>> {
         let replica = Replica::start(parts).await?;
         let (arriving, heard) = Default::default();
         Ok(Group { inner: Rc::new(Inner { replica, incoming: Mutex::default(), arriving, heard }) })
+    }
+
+    pub(super) fn stepper(&self) -> &Stepper<S> {
+        &self.inner.replica.parts.stepper
     }
 
     fn raft(&self) -> Running<S> {

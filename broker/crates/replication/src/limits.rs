@@ -7,6 +7,9 @@ pub const ENTRIES_WORK_MAX: usize = 512;
 /// The work of an entry beside its commands, and one more for every 64 bytes.
 pub const ENTRY_WORK: usize = 16;
 
+/// How long a leader waits for a member to load a large snapshot before it sends one again. The loss of the link ends the wait.
+pub(crate) const SNAPSHOT_LOAD_TIMEOUT: Duration = Duration::from_secs(120);
+
 // Append requests.
 
 /// A follower that the majority does not need gets entries at this interval. It is also the longest that a commit waits for such a

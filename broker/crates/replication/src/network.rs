@@ -29,6 +29,7 @@ use super::queue_segments::SegmentPiece;
 use super::raft::{LogId, Snapshot, SnapshotMeta, Types, Vote};
 use super::snapshot::{Data, Snapshots, Stored};
 use super::wire::{decode, encode, entries_bytes};
+use crate::limits::SNAPSHOT_LOAD_TIMEOUT;
 
 /// Number of append requests in transit to one follower.
 const PIPELINE_MAX: usize = 16;
@@ -419,12 +420,15 @@ impl RaftNetworkV2<Types> for PeerClient {
                 streaming_error(RPCError::Unreachable(Unreachable::new(&error)))
             })?;
             self.network.transport.pace(self.to, self.network.group, chunk.len()).await;
+            // The member answers the last block when it has loaded the snapshot, which may wait for those of other groups.
+            let is_long = offset > 0 && (offset + chunk.len()) as u64 == total;
+            let timeout = if is_long { SNAPSHOT_LOAD_TIMEOUT } else { option.hard_ttl() };
             let request =
                 Request::Snapshot { vote, meta: meta.clone(), offset: offset as u64, total, chunk, has_segments };
             let answer = tokio::select! {
                 biased;
                 closed = &mut cancel => return Err(StreamingError::Closed(closed)),
-                answer = self.call(&request, option.hard_ttl()) => answer,
+                answer = self.call(&request, timeout) => answer,
             };
             match answer.map_err(streaming_error)? {
                 Answer::Snapshot(answer) => return Ok(answer),

@@ -54,7 +54,8 @@ impl StoreBuilder<Types, RaftLog, Machine<Counter>> for Builder {
         let state = Rc::new(RefCell::new(Counter::default()));
         let settings =
             Settings { snapshot_entries: 1, snapshot_log_bytes: 1, snapshot_entries_max: 16, ..Settings::default() };
-        let machine = Machine::new(state, Rc::default(), Snapshots::new(group.clone()), Rc::new(|_, _| {}), settings);
+        let stepper = crate::stepping::Stepper::new(state, crate::Stepping::new(mqtt_model::identity::NodeId(0), None));
+        let machine = Machine::new(stepper, Rc::default(), Snapshots::new(group.clone()), Rc::new(|_, _| {}), settings);
         Ok(((), RaftLog(group), machine.recover().await.unwrap()))
     }
 }

@@ -30,6 +30,7 @@ use super::settings::Settings;
 use super::snapshot::Snapshots;
 use super::state_machine::{Applied, EffectSink, Machine};
 use super::status::{Leadership, is_sole_voter, leads_alone};
+use super::stepping::Stepper;
 use super::tombstone::Tombstone;
 use super::transfer::Transfer;
 use crate::StateMachine;
@@ -47,6 +48,7 @@ pub(super) struct Parts<S: StateMachine> {
     pub node: NodeId,
     pub id: GroupId,
     pub state: Rc<RefCell<S>>,
+    pub stepper: Rc<Stepper<S>>,
     /// The position of `state` in the log.
     pub applied: Rc<RefCell<Applied>>,
     pub log: GroupLog,
@@ -66,8 +68,8 @@ impl<S: StateMachine> Parts<S> {
         // Elections are off until the replica may vote again: see [`Replica::may_vouch`].
         config.enable_elect &= Tombstone::read(&self.log)?.is_none();
         let config = Arc::new(config);
-        let (state, applied) = (self.state.clone(), self.applied.clone());
-        let mut machine = Machine::new(state, applied, self.snapshots.clone(), observed(self), self.settings);
+        let (stepper, applied) = (self.stepper.clone(), self.applied.clone());
+        let mut machine = Machine::new(stepper, applied, self.snapshots.clone(), observed(self), self.settings);
         if !keeps_state {
             machine = machine.recover().await?;
         }
@@ -231,7 +233,7 @@ impl<S: StateMachine> Replica<S> {
         let keeps_state = is_whole && self.is_sole_voter() && self.applied_index() < Some(self.parts.log.next_index());
         if !keeps_state {
             self.parts.snapshots.segments.forget_state();
-            self.parts.state.borrow_mut().restore(&self.fresh)?;
+            self.parts.stepper.load(&self.fresh).await?;
             (self.parts.sink)(Default::default(), None);
         }
         let raft = self.parts.open(keeps_state, &self.compactor).await?;

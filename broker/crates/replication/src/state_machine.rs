@@ -15,11 +15,13 @@ use openraft::{EntryPayload, OptionalSend};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use crate::LocalFuture;
 use crate::limits::{ENTRIES_WORK_MAX, ENTRY_WORK};
 use crate::queue_segments::Pinned;
 use crate::raft::{LogId, Membership, Snapshot, SnapshotMeta, Types};
 use crate::settings::Settings;
 use crate::snapshot::{Data, Snapshots};
+use crate::stepping::Stepper;
 
 /// Snapshots from this size on get a line in the log: clients may notice them.
 const LOGGED_SNAPSHOT_BYTES_MIN: usize = 1 << 20;
@@ -44,6 +46,7 @@ pub(super) fn position(id: &LogId) -> Position {
 
 pub(super) struct Machine<S: StateMachine> {
     state: Rc<RefCell<S>>,
+    stepper: Rc<Stepper<S>>,
     applied: Rc<RefCell<Applied>>,
     snapshots: Snapshots,
     sink: EffectSink<S::Effect>,
@@ -70,20 +73,20 @@ impl Applied {
 impl<S: StateMachine> Machine<S> {
     /// Continues with the current state, which contains the entries up to `applied`.
     pub(super) fn new(
-        state: Rc<RefCell<S>>,
+        stepper: Rc<Stepper<S>>,
         applied: Rc<RefCell<Applied>>,
         snapshots: Snapshots,
         sink: EffectSink<S::Effect>,
         settings: Settings,
     ) -> Machine<S> {
-        Machine { state, applied, snapshots, sink, settings }
+        Machine { state: stepper.state(), stepper, applied, snapshots, sink, settings }
     }
 
     /// Restores the group's snapshot from disk, if there is one. Before this call the state must be empty.
     pub(super) async fn recover(self) -> io::Result<Machine<S>> {
         *self.applied.borrow_mut() = Applied::default();
         match self.snapshots.recover().await? {
-            Some((meta, stored)) => self.replace(&meta, &stored.file.data)?,
+            Some((meta, stored)) => self.replace(&meta, &stored.file.data).await?,
             None => self.snapshots.restored(&*self.state.borrow()),
         }
         self.snapshots.segments.spare_unknown_files();
@@ -95,9 +98,14 @@ impl<S: StateMachine> Machine<S> {
         self.applied.borrow().last
     }
 
-    fn replace(&self, meta: &SnapshotMeta, bytes: &Bytes) -> io::Result<()> {
+    async fn replace(&self, meta: &SnapshotMeta, bytes: &Bytes) -> io::Result<()> {
         self.snapshots.segments.forget_state();
-        self.state.borrow_mut().restore(bytes)?;
+        let begun = Instant::now();
+        self.stepper.load(bytes).await?;
+        if bytes.len() >= LOGGED_SNAPSHOT_BYTES_MIN {
+            let took_ms = begun.elapsed().as_millis() as u64;
+            tracing::info!(group = %self.snapshots.group(), bytes = bytes.len(), took_ms, "loaded a snapshot");
+        }
         self.snapshots.restored(&*self.state.borrow());
         self.snapshots.calibrate(self.state.borrow().payload_bytes());
         {
@@ -114,7 +122,7 @@ impl<S: StateMachine> Machine<S> {
         let segments = &self.snapshots.segments;
         while self.state.borrow().is_applying() {
             (self.sink)(position, Some(std::mem::take(effects)));
-            tokio::task::yield_now().await;
+            self.stepper.end_step().await;
             let awaited = self.state.borrow().awaited_read();
             if let Some(read) = awaited {
                 let parts = Box::pin(segments.read_for_state(&read)).await?;
@@ -189,7 +197,8 @@ impl<S: StateMachine> RaftStateMachine<Types> for Machine<S> {
         {
             let mut applied = self.applied.borrow_mut();
             if !force && room.is_none() {
-                if !self.settings.is_snapshot_due(applied.entries, applied.log_bytes, self.snapshots.bytes()) {
+                let is_due = self.settings.is_snapshot_due(applied.entries, applied.log_bytes, self.snapshots.bytes());
+                if !is_due || self.stepper.is_node_busy() {
                     return None;
                 }
                 // A snapshot that does not fit would stop the replica.
@@ -206,13 +215,7 @@ impl<S: StateMachine> RaftStateMachine<Types> for Machine<S> {
             SnapshotMeta { last_log_id: applied.last, last_membership: applied.membership.clone() }
         };
         let begun = Instant::now();
-        let mut draft = S::Draft::default();
-        let image = loop {
-            if let Some(image) = self.state.borrow().write_some(&mut draft) {
-                break image;
-            }
-            tokio::task::yield_now().await;
-        };
+        let image = self.stepper.freeze().await;
         let (snapshots, payload_bytes) = (self.snapshots.clone(), self.state.borrow().payload_bytes());
         let mut unwritten = self.state.borrow().segments();
         let segments = snapshots.segments.pin(unwritten.iter().map(|segment| segment.id()).collect());
@@ -233,7 +236,7 @@ impl<S: StateMachine> RaftStateMachine<Types> for Machine<S> {
         // The snapshot must be on disk before the log that it covers is purged.
         let stored = self.snapshots.install(meta, snapshot).await?;
         self.snapshots.segments.end_staging();
-        self.replace(meta, &stored.file.data)
+        self.replace(meta, &stored.file.data).await
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
@@ -245,13 +248,13 @@ impl<S: StateMachine> RaftStateMachine<Types> for Machine<S> {
 pub(super) struct SnapshotBuilder {
     snapshots: Snapshots,
     meta: SnapshotMeta,
-    image: Image,
+    image: LocalFuture<io::Result<Image>>,
     segments: Rc<Pinned>,
     /// Those of them that were not durable yet.
     unwritten: Vec<Rc<Segment>>,
     payload_bytes: u64,
     room: Option<Reservation>,
-    /// How long the group applied no entries while the image was taken.
+    /// How long the group applied no entries while its state was frozen.
     paused: Duration,
 }
 
@@ -260,10 +263,11 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let begun = Instant::now();
+        let image = self.image.as_mut().await?;
         if !self.unwritten.is_empty() {
             self.snapshots.segments.until_stored(&self.unwritten).await?;
         }
-        let (image, segments) = (std::mem::take(&mut self.image), std::mem::take(&mut self.segments));
+        let segments = std::mem::take(&mut self.segments);
         let stored = self.snapshots.write(&self.meta, image, segments).await?;
         drop(self.room.take());
         if self.snapshots.newest().is_some_and(|(newest, _)| newest == self.meta) {
