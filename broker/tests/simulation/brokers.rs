@@ -25,6 +25,7 @@ use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep};
 
 use crate::client::{Dial, Wire};
+use crate::fleet::Slowness;
 use crate::world::{Place, World};
 
 /// Those that found the cluster.
@@ -57,6 +58,8 @@ pub(crate) struct Brokers {
     pub store_bytes: Cell<Option<u64>>,
     pub queues: RefCell<QueuePolicy>,
     pub presence: RefCell<Option<mqtt_model::presence::Settings>>,
+    /// For the brokers that start from now on.
+    pub slowness: Cell<Slowness>,
     spoil: Spoil,
     /// How often a broker found that its disk had lost something.
     pub damaged: Cell<u32>,
@@ -89,6 +92,7 @@ impl Brokers {
             store_bytes: Cell::new(None),
             queues: RefCell::new(QueuePolicy::unlimited()),
             presence: RefCell::default(),
+            slowness: Cell::default(),
             spoil,
             damaged: Cell::new(0),
         })
@@ -275,6 +279,7 @@ impl Brokers {
 async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
     let origin = NodeIncarnation { node: NodeId(place.node), incarnation: Incarnation(place.run << RUN_BITS) };
     let clock = place.clocks.clock();
+    mqtt_replication::slow_down(origin.node, brokers.slowness.get().step);
     let disk = (brokers.spoil)(Rc::new(place.disk.clone()));
     let (log, recovered) = Log::open(disk, Options { identity: place.node, limits: Default::default() }).await?;
     if let Some(bytes) = brokers.store_bytes.get() {
@@ -303,7 +308,7 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
             channels,
         ));
         accepted.push(handle.accepted);
-        to_workers.push(handle.commands);
+        to_workers.push(brokers.slowness.get().delay_routes(handle.commands));
     }
     drop(to_cluster);
     let (channels, cluster) = api::channels();

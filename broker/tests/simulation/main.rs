@@ -10,6 +10,7 @@ mod bugs;
 mod chaos;
 mod clocks;
 mod fault;
+mod fleet;
 mod groups;
 mod hostile;
 mod k1;

@@ -34,6 +34,7 @@ use bytes::Bytes;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::{Message, QoS};
+use mqtt_replication::Stepping;
 use mqtt_runtime::latency::Latencies;
 use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, RestoreBatch, Restored, ShardPosition};
 use mqtt_shard::bus::{ToCluster, ToWorker};
@@ -132,6 +133,12 @@ impl ShardHost {
         }
         self.origin().end_turn();
         self.receiver().end_turn();
+        self.send_commands();
+        self.leaders.end_turn();
+    }
+
+    fn send_commands(&self) {
+        let me = self.io.me();
         let unsent = self.origin().shards_with_unsent();
         for shard in unsent {
             for (leader, commands) in std::iter::from_fn(|| self.origin().next_commands(shard)) {
@@ -139,7 +146,6 @@ impl ShardHost {
                 if leader == me.node { self.handle(me, frame) } else { self.io.send(leader, frame) }
             }
         }
-        self.leaders.end_turn();
     }
 
     fn tick(&self) {
@@ -208,6 +214,7 @@ impl ShardHost {
             }
             ShardFrame::OpenedPart { shard, seq, part } => self.origin().opened_part(from.node, shard, seq, part),
             ShardFrame::Expects { shard, seq } => self.origin().expected(shard, seq),
+            ShardFrame::Progress { shard, next } => self.origin().progressed(shard, next),
             ShardFrame::NotLeader { shard, leader } => self.origin().not_leader(shard, from.node, leader),
             ShardFrame::Relayed { shard, to, number } => {
                 self.origin().arrived(shard, Destination::Node(sender(to)), number, None);
@@ -380,7 +387,9 @@ impl Shards for ShardHost {
 
     fn stopped(&self, shard: ShardId) {
         self.leaders.resign(shard);
-        self.replicas.remove(shard);
+        if let Some(group) = self.replicas.remove(shard) {
+            self.io.deps.tasks.spawn(Stepping::free(group));
+        }
     }
 
     fn link_up(&self, peer: NodeIncarnation) {
@@ -399,9 +408,11 @@ impl Shards for ShardHost {
     }
 
     fn link_has_room(&self, peer: NodeIncarnation) {
-        self.leaders.each(|leader| leader.resume_deliveries(peer.node));
+        // Deliveries come last, since those of a broadcast fill the link again.
+        self.send_commands();
         self.leaders.each(|leader| leader.relay_to_node(peer));
         self.leaders.each(|leader| leader.answer_page_queries());
+        self.leaders.resume_deliveries(peer.node);
         self.io.end_of_turn.ask();
     }
 

@@ -41,6 +41,11 @@ pub const PAUSE_MAX_DEFAULT: Duration = Duration::from_secs(2);
 /// Connections of a suspended member that may lose their client ids. Beyond the limit its clients have given it up, and it is evicted.
 pub(crate) const REVOKED_CONNECTIONS_MAX: usize = 16_384;
 
+/// Pages of route lists that another node's workers have not applied yet. Further ones wait at the sender.
+pub(crate) const ROUTE_PAGES_IN_FLIGHT_MAX: usize = 16;
+/// Pages of route lists that a node sends to a peer, takes from it, or reads from a shard in one turn.
+pub(crate) const ROUTE_PAGES_PER_TURN: usize = 2;
+
 /// Bytes in flight to another node. At the limit, frames wait at the sender; heartbeats, votes and lease renewals never do.
 pub const LINK_WINDOW_BYTES: usize = 2 << 20;
 /// Bytes that wait at the sender. At the limit commands, deliveries and relayed messages for that node wait where they are

@@ -20,6 +20,7 @@ mod joining;
 mod lease;
 mod membership;
 mod pauses;
+mod readiness;
 
 mod control_leader;
 mod control_replica;
@@ -63,11 +64,11 @@ use self::routes::Wait;
 use crate::control::status::{DamagedReplica, Stage, Status};
 use crate::host::ports::{BuildShards, ShardHostDeps, Shards};
 use crate::links::dialer::{LinkEvents, Links};
-use crate::links::frames::{Frame, Hello, PROTOCOL, PROTOCOL_MIN, Peer};
+use crate::links::frames::{Frame, Hello, PROTOCOL, PROTOCOL_MIN, Peer, RouteSource};
 use crate::links::tasks::{EndOfTurn, Tasks};
 use crate::routing::forwards::Forwards;
 use crate::routing::inbound::Inbound;
-use crate::routing::routes::Routes;
+use crate::routing::routes::{Routes, TransferFrame};
 
 /// All periodic work of a node falls on the same moments: waking the thread costs more than most of it.
 const BEAT: Duration = LOOK;
@@ -253,7 +254,9 @@ impl ClusterNode {
                 self.routes.borrow_mut().worker_wants(worker, filter, wanted);
             }
             ToCluster::Settle { connection, token } => {
-                self.routes.borrow_mut().settle(Wait::Worker { connection, token, since: Instant::now() });
+                self.routes
+                    .borrow_mut()
+                    .settle(RouteSource::Node, Wait::Worker { connection, token, since: Instant::now() });
             }
             ToCluster::RoutesApplied { worker, number } => self.routes.borrow_mut().worker_applied(worker, number),
             ToCluster::BansApplied { worker, number } => self.workers.borrow_mut().bans_applied(worker, number),
@@ -320,11 +323,10 @@ impl LinkEvents for ClusterNode {
         if !self.greet(peer) {
             return;
         }
-        self.routes.borrow_mut().link_up(node);
+        self.link_routes(peer);
         for frame in self.forwards.borrow_mut().link_up(peer.origin) {
             self.links.send(node, &frame);
         }
-        self.ask_for_routes(node);
         self.host().link_up(peer.origin);
         self.end_of_turn.ask();
     }
@@ -358,7 +360,10 @@ impl LinkEvents for ClusterNode {
             // It leaves nothing for the end of the turn.
             Frame::Raft { call, group, request } => return self.receive_raft(node, call, group, request),
             Frame::Ask { call, request } => self.receive_request(node, call, &request),
-            Frame::Shard(bytes) => self.host().frame(peer.origin, bytes),
+            Frame::Shard(bytes) => match TransferFrame::decode(&bytes) {
+                Some(frame) => self.routes.borrow_mut().transfer_frame(node, frame),
+                None => self.host().frame(peer.origin, bytes),
+            },
             Frame::Route(frame) => self.receive_routes(node, frame),
             Frame::Forward { number, messages } => self.receive_forward(peer.origin, number, messages),
             Frame::Forwarded { number, held } => self.forwards.borrow_mut().acknowledged(node, number, &held),

@@ -36,7 +36,7 @@ pub struct Report {
     pub synced: bool,
     /// The shards that it leads.
     pub leads: Vec<ShardReport>,
-    /// How far it is with the snapshots that it gets; empty if there are none.
+    /// What it lacks before it may lead, such as snapshots or routes; empty if it is ready.
     pub receives: String,
     /// Its clocks.
     pub time: TimeReport,
@@ -91,7 +91,7 @@ pub struct MemberReport {
     pub draining: bool,
     /// Number of shards that it leads.
     pub leads: u16,
-    /// How far it is with the snapshots that it gets; empty if there are none.
+    /// What it lacks before it may lead, such as snapshots or routes; empty if it is ready.
     pub receives: String,
 }
 
@@ -109,6 +109,11 @@ impl Overview {
 
     pub(crate) fn is_draining(&self, node: NodeId) -> bool {
         self.members.get(&node).is_some_and(|member| member.draining)
+    }
+
+    /// Whether a member has reported that it is ready to lead.
+    pub(crate) fn is_ready(&self, node: NodeId) -> bool {
+        self.members.get(&node).is_some_and(|member| member.receives.is_empty())
     }
 
     /// Combines the latest report of each member. If two claim the same shard, the later term is right.
@@ -354,7 +359,7 @@ impl Status {
             recoveries: control.recoveries.clone(),
             ..Status::default()
         };
-        status.not_failover_ready = status.why_not_failover_ready();
+        status.not_failover_ready = status.why_not_failover_ready(overview);
         status
     }
 
@@ -402,7 +407,7 @@ impl Status {
         self.damaged.iter().map(|(group, replica)| replica.describe(*group))
     }
 
-    fn why_not_failover_ready(&self) -> String {
+    fn why_not_failover_ready(&self, overview: &Overview) -> String {
         let unreachable = self.members.iter().filter(|member| member.state == MemberState::Unreachable);
         let unreachable: Vec<&str> = unreachable.map(|member| member.name.as_str()).collect();
         if self.cluster == 0 {
@@ -418,13 +423,16 @@ impl Status {
             format!("unreachable: {}", unreachable.join(", "))
         } else if self.under_replicated > 0 {
             format!("{} of {} shards lack replicas that are in sync", self.under_replicated, self.shards)
+        } else if let Some(member) = self.members.iter().find(|member| !overview.is_ready(member.origin.node)) {
+            let lack = if member.catching_up.is_empty() { "has not reported" } else { &member.catching_up };
+            format!("{} is not ready to lead: it {lack}", member.name)
         } else {
             String::new()
         }
     }
 }
 
-/// Who votes in each group, and which of them can be reached and have the log.
+/// Who votes in each group, and which of them can be reached, have the log, and could lead.
 fn voters(
     control: &Control,
     control_voters: &BTreeSet<NodeId>,
@@ -435,7 +443,9 @@ fn voters(
     groups.insert(GroupId::CONTROL, Some(Voters { all: control_voters.clone(), sound: sound(control_voters) }));
     for shard in (0..control.shards).map(ShardId) {
         let report = overview.shards.get(&shard).map(|(_, report)| report);
-        let voters = report.map(|report| Voters { all: report.voters.clone(), sound: sound(&report.in_sync) });
+        let ready =
+            |report: &ShardReport| report.in_sync.iter().copied().filter(|node| overview.is_ready(*node)).collect();
+        let voters = report.map(|report| Voters { all: report.voters.clone(), sound: sound(&ready(report)) });
         groups.insert(GroupId::of_shard(shard), voters);
     }
     groups
@@ -489,7 +499,8 @@ mod tests {
     #[test]
     fn a_single_replica_is_explained_by_the_factor_or_by_the_members() {
         let why = |factor_wanted| {
-            Status { cluster: 1, factor: 1, factor_wanted, ..Status::default() }.why_not_failover_ready()
+            Status { cluster: 1, factor: 1, factor_wanted, ..Status::default() }
+                .why_not_failover_ready(&Overview::default())
         };
         assert!(why(1).starts_with("replication.factor is 1"), "{}", why(1));
         assert!(why(3).ends_with("three members are needed for three"), "{}", why(3));

@@ -103,6 +103,8 @@ pub(super) enum ShardFrame {
     NextPage { connection: ConnectionId, number: u64, answer: PageAnswer },
     /// From a leader to all nodes, when it has changed and at intervals. From link protocol 7 on.
     QuotaUsage { shard: ShardId, usage: Box<QuotaUsage> },
+    /// From a leader that is applying entries, at intervals: the commands from this number on wait behind those. From link protocol 8 on.
+    Progress { shard: ShardId, next: u64 },
 }
 
 /// A part of what a session has, as [`Outcome::Opened`] tells it.

@@ -27,7 +27,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 
-use mqtt_model::encoding::encoded;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, NodeId, NodeIncarnation, ShardId};
 use mqtt_replication::{Group, Position};
@@ -57,6 +56,7 @@ use crate::host::io::Io;
 use crate::host::legacy::disk_budget::Levels;
 use crate::host::origin::{LeaderRequest, OriginPort, ReplyTo};
 use crate::host::space::Stores;
+use crate::limits::ROUTE_PAGES_PER_TURN;
 
 pub(super) struct Leader {
     io: Rc<Io>,
@@ -162,17 +162,24 @@ impl Leader {
 
     fn start_term(&mut self) {
         self.propose_settings();
-        self.io.deps.announcer.lead(self.shard, self.term);
-        // There may be hundreds of thousands of filters.
-        let announce = |leader: &mut Leader, after: Option<Arc<str>>| {
-            let (filters, ends) = leader.read(|state| state.routes(after.as_deref()));
-            leader.io.deps.announcer.list(leader.shard, leader.term, &filters, ends);
-            (!ends).then(|| filters.last().cloned())
-        };
-        self.spawn(async move |leader| leader.in_steps(None, announce).await);
+        if self.io.deps.announcer.lead(self.shard, self.term, self.read(mqtt_shard::routes_digest)) {
+            self.announce_routes();
+        }
         self.resume_unfinished(None);
         self.read(Shard::destinations).into_iter().for_each(|to| self.relay(to));
         self.propose_ends(&self.io.deps.directory.ended());
+    }
+
+    /// Hands all filters of the shard to the node. There may be hundreds of thousands.
+    fn announce_routes(&self) {
+        let step = |leader: &mut Leader, after: Option<Arc<str>>| {
+            (0..ROUTE_PAGES_PER_TURN).try_fold(after, |after, _| {
+                let (filters, ends) = leader.read(|state| state.routes(after.as_deref()));
+                leader.io.deps.announcer.list(leader.shard, leader.term, &filters, ends);
+                (!ends).then(|| filters.last().cloned())
+            })
+        };
+        self.spawn(async move |leader| leader.in_steps(None, step).await);
     }
 
     /// Resumes what the last leader, or the last link to a node, has left unfinished: connections that have to close, wills, and
@@ -249,7 +256,8 @@ impl Leader {
 
     fn propose(&self, entry: &Entry) {
         let (io, shared, me, group) = (self.io.clone(), self.shared.clone(), self.me.clone(), self.group.clone());
-        let (shard, commands, bytes) = (self.shard, entry.commands.len(), encoded(entry));
+        let bytes = self.read(|state| mqtt_shard::encode_entry(state, entry, io.deps.directory.exact_version()));
+        let (shard, commands) = (self.shard, entry.commands.len());
         self.io.deps.tasks.spawn(async move {
             let (begun, entry_bytes) = (Instant::now(), bytes.len());
             let result = group.propose(bytes).await;
@@ -273,6 +281,7 @@ impl Leader {
         if position.term != term {
             return;
         }
+        self.proposals.note_progress();
         let _span = tracing::debug_span!("shard", shard = shard.0, term).entered();
         let (mut replies, mut unsettled) = (Replies::new(), Replies::new());
         let (mut deliverable, mut relayable, mut has_unassigned) = (Vec::new(), BTreeSet::new(), false);
@@ -386,7 +395,18 @@ impl Leader {
         self.wills.awaits(token) || self.presence.awaits(token) || self.redistribution.awaits(token)
     }
 
+    /// Tells the origins whose commands wait behind others that the shard is slow, and has not failed.
+    fn report_progress(&mut self) {
+        let waiting = self.group.with(|state| self.proposals.take_waiting_origins(state));
+        for (origin, next) in
+            waiting.into_iter().filter(|_| self.io.deps.directory.exact_version().has_progress_reports())
+        {
+            self.io.send_to(origin, ShardFrame::Progress { shard: self.shard, next });
+        }
+    }
+
     pub(super) fn tick(&mut self) {
+        self.report_progress();
         self.queries.tick(|from| self.io.is_linked(from));
         self.tick_slow_readers();
         self.propose_settings();

@@ -6,9 +6,9 @@ use std::cell::{RefCell, RefMut};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use mqtt_model::identity::{ClientId, GroupId, NodeIncarnation, ShardId};
-use mqtt_replication::Group;
-use mqtt_shard::{Command, Outcome, Shard};
+use mqtt_model::identity::{ClientId, GroupId, NodeId, NodeIncarnation, ShardId};
+use mqtt_replication::{Group, Position, Stepping};
+use mqtt_shard::{Command, Effect, Outcome, Shard};
 use tokio::time::sleep;
 
 use crate::control::replica::{Replica, replica_of};
@@ -26,13 +26,15 @@ pub(super) struct Leaders {
     io: Rc<Io>,
     origin: OriginPort,
     replicas: Rc<Replicas>,
+    stepping: Rc<Stepping<Shard>>,
     shared: Rc<RefCell<Shared>>,
     led: RefCell<BTreeMap<ShardId, Rc<RefCell<Leader>>>>,
 }
 
 impl Leaders {
     pub(super) fn new(io: Rc<Io>, origin: OriginPort, replicas: Rc<Replicas>) -> Leaders {
-        Leaders { io, origin, replicas, shared: Rc::default(), led: RefCell::default() }
+        let stepping = Stepping::new(io.me().node, Some(mqtt_shard::STEPWISE));
+        Leaders { io, origin, replicas, stepping, shared: Rc::default(), led: RefCell::default() }
     }
 
     /// Starts this node's replica of a shard, and follows its leadership.
@@ -41,15 +43,25 @@ impl Leaders {
         let (leaders, deps, id) = (Rc::downgrade(&self), &self.io.deps, GroupId::of_shard(shard));
         let sink = Rc::new(move |position, effects| {
             if let (Some(leaders), Some(effects)) = (leaders.upgrade(), effects) {
-                leaders.with(shard, |leader| leader.applied(position, effects));
+                leaders.applied(shard, position, effects);
             }
         });
-        let (node, state, transport) = (self.io.me().node, Shard::on(deps.log.spill_buffer()), deps.transport.clone());
-        let group = Group::start(node, id, state, deps.log.group(id), transport, deps.settings, sink).await?;
+        let (state, transport) = (Shard::on(deps.log.spill_buffer()), deps.transport.clone());
+        let group = self.stepping.start(id, state, deps.log.group(id), transport, deps.settings, sink).await?;
         self.replicas.update(shard, |hosted| hosted.group = Some(group.clone()));
         let replica = replica_of(&group);
         deps.tasks.spawn(self.clone().follow_leadership(shard, group));
         Ok(replica)
+    }
+
+    fn applied(&self, shard: ShardId, position: Position, effects: Vec<Effect>) {
+        let is_broadcasting = self.with(shard, |leader| {
+            leader.applied(position, effects);
+            leader.read(mqtt_shard::is_broadcasting)
+        });
+        if is_broadcasting == Some(true) {
+            self.expire(shard);
+        }
     }
 
     async fn follow_leadership(self: Rc<Self>, shard: ShardId, group: Group<Shard>) {
@@ -126,6 +138,14 @@ impl Leaders {
         self.shared().large_answers.confirmed(from, shard, client_id);
         self.send_large_answers(from);
         self.with(shard, |leader| leader.deliver(client_id));
+    }
+
+    /// The link to a node has room again. The shards take turns with the sessions that waited for it, until it is crowded again.
+    pub(super) fn resume_deliveries(&self, node: NodeId) {
+        let mut has_resumed = true;
+        while std::mem::take(&mut has_resumed) {
+            self.each(|leader| has_resumed |= leader.resume_delivery(node));
+        }
     }
 
     fn send_large_answers(&self, to: NodeIncarnation) {

@@ -327,6 +327,11 @@ impl Origin {
         self.io.end_of_turn.ask();
     }
 
+    /// A shard is applying entries, behind which the commands from this number on wait.
+    pub(super) fn progressed(&mut self, shard: ShardId, next: u64) {
+        self.streams.entry(shard).and_modify(|stream| stream.progressed(next));
+    }
+
     /// A node has answered that it does not lead a shard, and may have named another.
     pub(super) fn not_leader(&mut self, shard: ShardId, from: NodeId, named: Option<NodeId>) {
         let Some(stream) = self.streams.get_mut(&shard).filter(|stream| stream.leader() == Some(from)) else { return };

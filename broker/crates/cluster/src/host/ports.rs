@@ -10,7 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
+use mqtt_model::filter_set::Digest;
 use mqtt_model::identity::{ClientId, Incarnation, NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::Message;
 use mqtt_model::shared_subscription::MessageLease;
@@ -77,6 +78,11 @@ pub(crate) trait Directory {
 
     /// The cluster version; an older one while this node has not learnt of a newer.
     fn cluster_version(&self) -> ClusterVersion;
+
+    /// The same with the versions after 5.
+    fn exact_version(&self) -> ExactVersion {
+        ExactVersion::newest_of(self.cluster_version())
+    }
 
     /// Whether it is certain that no client can log in as this user any more; `None` stands for anonymous clients.
     fn is_removed_user(&self, user: Option<&str>) -> bool;
@@ -294,8 +300,8 @@ pub(crate) trait Forwarder {
 /// An announcement carries shard and term: a later term replaces everything from earlier ones, which are ignored from
 /// then on.
 pub(crate) trait RouteAnnouncer {
-    /// This node leads `shard` in `term`. [`RouteAnnouncer::list`] follows.
-    fn lead(&self, shard: ShardId, term: u64);
+    /// This node leads `shard`, whose filters have this digest, in `term`. True if [`RouteAnnouncer::list`] has to follow.
+    fn lead(&self, shard: ShardId, term: u64, digest: Digest) -> bool;
 
     /// The next of all filters that the shard wants, in order; `ends` with the last.
     fn list(&self, shard: ShardId, term: u64, filters: &[Arc<str>], ends: bool);

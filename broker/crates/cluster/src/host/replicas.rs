@@ -28,8 +28,8 @@ impl Replicas {
         self.0.borrow_mut().entry(shard).and_modify(change);
     }
 
-    pub(super) fn remove(&self, shard: ShardId) {
-        self.0.borrow_mut().remove(&shard);
+    pub(super) fn remove(&self, shard: ShardId) -> Option<Group<Shard>> {
+        self.0.borrow_mut().remove(&shard)?.group
     }
 
     pub(super) fn group(&self, shard: ShardId) -> Option<Group<Shard>> {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
-use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
 use mqtt_model::identity::{GroupId, Incarnation, NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::Message;
 use mqtt_model::shared_subscription::MessageLease;
@@ -48,7 +48,7 @@ impl Directory for ClusterNode {
     }
 
     fn members(&self) -> BTreeSet<NodeId> {
-        self.routes.borrow().members().clone()
+        self.routes.borrow().publishing_members()
     }
 
     fn queues(&self) -> Option<QueuePolicy> {
@@ -65,6 +65,10 @@ impl Directory for ClusterNode {
 
     fn cluster_version(&self) -> ClusterVersion {
         ClusterNode::cluster_version(self)
+    }
+
+    fn exact_version(&self) -> ExactVersion {
+        ClusterNode::exact_version(self)
     }
 
     fn is_removed_user(&self, user: Option<&str>) -> bool {

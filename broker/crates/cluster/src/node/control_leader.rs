@@ -153,7 +153,9 @@ impl ControlLeader {
         self.clocks.retain(|node, _| control.members.contains_key(node));
         for member in control.reachable() {
             // Silence counts from when this leader first expects to hear from the member.
-            self.heard.entry(member.origin).or_insert_with(|| (now, Report::default()));
+            self.heard
+                .entry(member.origin)
+                .or_insert_with(|| (now, Report { receives: "has not reported".into(), ..Report::default() }));
         }
         let mut commands = Vec::new();
         for member in control.members.values() {

@@ -171,6 +171,7 @@ impl ClusterNode {
         self.routes.borrow_mut().set_suspended(control.suspended().map(|origin| origin.node).collect());
         self.links.remember(control.members.values().map(|member| (member.origin.node, member.address.clone())));
         for origin in &ended {
+            self.membership.borrow_mut().forget_report(origin.node);
             self.forwards.borrow_mut().ended(*origin);
             // This node's batches to itself are still answered by its workers.
             if origin.node != me.node {

@@ -16,21 +16,22 @@ use crate::control::rpc::{ControlRequest, ControlResponse};
 use crate::control::state::ControlAnswer;
 use crate::control::status::{Lag, Report, ShardReport};
 use crate::control::time::{self, ClusterTime, TimeReport};
+use crate::node::readiness::Readiness;
 use crate::node::{BEAT, ClusterNode, next_beat};
 
 /// Interval of the renewals. All members renew at the same moments of the cluster's time, so that the leader confirms its leadership
 /// once for all.
 pub(super) const RENEWAL_MS: u64 = 200;
-/// Interval at which peers are asked again for their routes. They answer each request with whole lists.
+/// Interval at which peers are asked again for their routes.
 const ROUTES_RETRY: Duration = Duration::from_millis(500);
 
 impl ClusterNode {
     pub(super) async fn lease_loop(self: Rc<Self>, first_beat: Instant) {
-        let (mut wall_differs, mut routes_asked) = (false, first_beat);
+        let (mut wall_differs, mut routes_asked, mut readiness) = (false, first_beat, Readiness::default());
         loop {
             if self.joined().is_some() && !self.membership.borrow().is_drained() {
                 let (sent_ms, me) = (self.clock.steady_ms(), self.myself());
-                let reply = self.ask_current_leader(ControlRequest::Renew(me, self.report())).await;
+                let reply = self.ask_current_leader(ControlRequest::Renew(me, self.report(&mut readiness))).await;
                 if self.membership.borrow().is_drained() || self.myself() != me {
                     // The request has become unnecessary.
                     continue;
@@ -50,7 +51,7 @@ impl ClusterNode {
                         if !self.knows_routes() {
                             if routes_asked.elapsed() >= ROUTES_RETRY {
                                 routes_asked = Instant::now();
-                                self.ask_all_for_routes();
+                                self.ask_again_for_routes();
                             }
                             self.recall_routes();
                         }
@@ -145,7 +146,7 @@ impl ClusterNode {
     }
 
     /// The report that this node sends to the control leader.
-    fn report(&self) -> Report {
+    fn report(&self, readiness: &mut Readiness) -> Report {
         let (draining, connections) = (self.membership.borrow().is_draining(), self.workers.borrow().connections());
         Report {
             connections,
@@ -153,7 +154,7 @@ impl ClusterNode {
             draining,
             synced: self.knows_routes(),
             leads: self.replicas.all().iter().filter_map(|(group, led)| self.shard_report(*group, &**led)).collect(),
-            receives: self.replicas.snapshot_progress(),
+            receives: self.describe_catching_up(readiness),
             time: TimeReport {
                 cluster_ms: self.clock.estimated_cluster_ms(),
                 applied_ms: self.host().applied_ms(),

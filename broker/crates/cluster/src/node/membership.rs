@@ -47,6 +47,8 @@ struct IncarnationState {
     synced: BTreeSet<NodeId>,
     /// It has known all routes once; nodes that join later wait for it.
     knows_routes: bool,
+    /// The same, even if it has forgotten them since: it may have clients.
+    has_started: bool,
 }
 
 impl Membership {
@@ -62,8 +64,18 @@ impl Membership {
         self.overview.clone()
     }
 
+    /// The report of an incarnation that has ended says nothing about the next one.
+    pub(super) fn forget_report(&mut self, node: NodeId) {
+        Rc::make_mut(&mut self.overview).members.remove(&node);
+    }
+
     pub(super) fn serves(&self) -> bool {
         self.serving
+    }
+
+    /// Whether this incarnation has never been able to serve.
+    pub(super) fn is_starting(&self) -> bool {
+        !self.incarnation.has_started
     }
 
     pub(super) fn is_draining(&self) -> bool {
@@ -169,6 +181,7 @@ impl Membership {
     pub(super) fn knows_routes<W>(&mut self, me: NodeId, control: Option<&Control>, routes: &Routes<W>) -> bool {
         let knows = |control: &Control| self.knows_members(me, control) && routes.knows_all_shards(control.shards);
         self.incarnation.knows_routes = self.incarnation.knows_routes || control.is_some_and(knows);
+        self.incarnation.has_started |= self.incarnation.knows_routes;
         self.incarnation.knows_routes
     }
 

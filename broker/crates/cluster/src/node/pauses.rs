@@ -112,6 +112,10 @@ impl ClusterNode {
         let ping = Duration::from_millis(PING_MS);
         self.host().set_silent(silent.into_iter().map(|(node, since)| (node, since + ping)).collect());
         pauses.beat(Instant::now(), silent_since.map(|since| since + self.pause_max.wait_max()));
+        if self.routes.borrow_mut().take_progress() {
+            // Requests that wait for a long list of routes are slow, and have not failed.
+            pauses.held_until = pauses.held_until.max(Some(Instant::now() + RECOVERY));
+        }
         self.host().hold_deadlines(pauses.holds_deadlines());
 
         let was_late = pauses.late_at.is_some_and(|at| at.elapsed() < self.pause_max.wait_max());

@@ -283,7 +283,8 @@ impl ClusterNode {
         let is_full = |node| self.host().is_store_full(node);
         let overview = self.membership.borrow().overview();
         let stays = |node| usable(node) && !overview.is_draining(node);
-        let is_ready = |node| stays(node) && status.in_sync(node, IN_SYNC_ENTRIES);
+        let may_lead = |node| stays(node) && self.is_ready_to_lead(node);
+        let is_ready = |node| may_lead(node) && status.in_sync(node, IN_SYNC_ENTRIES);
         // An earlier placement of a shard may have a single replica.
         let control = if group.shard().is_some() { self.current_control() } else { self.control() };
         let target = control.map(|control| {
@@ -294,10 +295,20 @@ impl ClusterNode {
         let step = match (draining_since, target) {
             (Some(since), _) if group.shard().is_some() && since.elapsed() < DRAIN_NOTICE => Step::None,
             // When the whole cluster stops, no node stays.
-            (Some(_), _) => reconfiguration::successor(me, &status, &status.voters, stays)
+            (Some(_), _) => reconfiguration::successor(me, &status, &status.voters, may_lead)
+                .or_else(|| reconfiguration::successor(me, &status, &status.voters, stays))
                 .or_else(|| reconfiguration::successor(me, &status, &status.voters, usable))
                 .map_or(Step::None, Step::Transfer),
-            (None, Some(target)) if !target.voters.is_empty() => reconfiguration::step(me, &status, &target, usable),
+            (None, Some(target)) if !target.voters.is_empty() => {
+                match reconfiguration::step(me, &status, &target, usable) {
+                    // A leader that is to be removed stays until another voter is ready.
+                    Step::Transfer(to) if group.shard().is_some() && !may_lead(to) => {
+                        reconfiguration::successor(me, &status, &target.voters, may_lead)
+                            .map_or(Step::None, Step::Transfer)
+                    }
+                    step => step,
+                }
+            }
             _ => Step::None,
         };
         if step != Step::None

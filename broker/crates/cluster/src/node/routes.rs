@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use mqtt_model::filter_set::Digest;
 use mqtt_model::identity::{ConnectionId, NodeId, ShardId};
 use mqtt_shard::bus::ToWorker;
 use mqtt_shard::limits::ANSWER_WITHIN;
@@ -10,7 +11,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 use crate::host::ports::{LocalFuture, RouteAnnouncer};
-use crate::links::frames::{Frame, RouteFrame};
+use crate::links::frames::{Frame, Peer, RouteFrame, RouteSource};
 use crate::node::ClusterNode;
 use crate::routing::routes::RouteOut;
 
@@ -23,6 +24,15 @@ pub(super) enum Wait {
 }
 
 impl ClusterNode {
+    pub(super) fn link_routes(&self, peer: &Peer) {
+        let is_starting = self.membership.borrow().is_starting();
+        self.routes.borrow_mut().link_up(peer.node(), peer.link_version().has_route_digests());
+        if is_starting {
+            self.routes.borrow_mut().begin_exemption(peer.node());
+        }
+        self.ask_for_routes(peer.node());
+    }
+
     pub(super) fn receive_routes(&self, from: NodeId, frame: RouteFrame) {
         match frame {
             RouteFrame::Sync { .. } => {
@@ -44,6 +54,11 @@ impl ClusterNode {
         for action in actions {
             match action {
                 RouteOut::Peer(node, frame) => drop(self.links.send(node, &Frame::Route(frame))),
+                RouteOut::Transfer(node, frame) => drop(self.links.send(node, &Frame::Shard(frame.encode()))),
+                RouteOut::Fetched => {
+                    self.forget_routes();
+                    self.ask_all_for_routes();
+                }
                 RouteOut::Worker(worker, number, changes) => {
                     self.to_worker(worker, ToWorker::Routes { number, changes });
                 }
@@ -88,16 +103,21 @@ impl ClusterNode {
 
     /// Asks a peer for all its routes; the peer sends them once it counts this incarnation among the members that
     /// routes must reach.
-    pub(super) fn ask_for_routes(&self, node: NodeId) {
-        if let Some(version) = self.joined() {
+    fn ask_for_routes(&self, node: NodeId) {
+        if let Some(version) = self.joined().filter(|_| !self.routes.borrow().is_exempt()) {
             self.links.send(node, &Frame::Route(RouteFrame::Sync { version }));
         }
     }
 
     pub(super) fn ask_all_for_routes(&self) {
-        for node in self.links.nodes().into_iter().filter(|node| !self.membership.borrow().is_synced(*node)) {
-            self.ask_for_routes(node);
-        }
+        self.links.nodes().into_iter().for_each(|node| self.ask_for_routes(node));
+    }
+
+    /// Repeats the request to the peers that are not answering it.
+    pub(super) fn ask_again_for_routes(&self) {
+        let is_silent =
+            |node: &NodeId| !self.membership.borrow().is_synced(*node) && !self.routes.borrow().is_receiving(*node);
+        self.links.nodes().into_iter().filter(is_silent).for_each(|node| self.ask_for_routes(node));
     }
 
     /// Asks a member that has served all along for the routes of shards that have no leader to announce them: as long as they have
@@ -122,9 +142,9 @@ impl ClusterNode {
 }
 
 impl RouteAnnouncer for ClusterNode {
-    fn lead(&self, shard: ShardId, term: u64) {
-        self.routes.borrow_mut().lead(shard, term, self.myself().node);
+    fn lead(&self, shard: ShardId, term: u64, digest: Digest) -> bool {
         self.end_of_turn.ask();
+        self.routes.borrow_mut().lead(shard, term, self.myself().node, digest)
     }
 
     fn list(&self, shard: ShardId, term: u64, filters: &[Arc<str>], ends: bool) {
@@ -141,13 +161,13 @@ impl RouteAnnouncer for ClusterNode {
         self.routes.borrow_mut().resign(shard, term);
     }
 
-    fn settled(&self, _shard: ShardId, _term: u64) -> LocalFuture<()> {
+    fn settled(&self, shard: ShardId, term: u64) -> LocalFuture<()> {
         let this = self.me.upgrade();
         Box::pin(async move {
             while let Some(this) = &this {
                 let counted_since = this.counts_members_since();
                 let (done, settled) = oneshot::channel();
-                this.routes.borrow_mut().settle(Wait::Leader(done));
+                this.routes.borrow_mut().settle(RouteSource::Shard { shard, term }, Wait::Leader(done));
                 this.end_of_turn.ask();
                 let Ok(()) = settled.await else { break };
                 if counted_since.is_some() && this.counts_members_since() == counted_since {

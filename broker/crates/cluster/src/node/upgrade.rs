@@ -17,7 +17,7 @@ impl ClusterNode {
         self.volume.borrow().cluster_version().max(self.control.borrow().exact_version()).unwrap_or_default()
     }
 
-    /// The same for shards and workers, whose rules are those of version 5 in all later ones.
+    /// The same for the capabilities up to version 5.
     pub(super) fn cluster_version(&self) -> ClusterVersion {
         self.exact_version().exported()
     }

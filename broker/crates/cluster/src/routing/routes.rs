@@ -3,30 +3,37 @@
 //! There are three kinds of lists: the filters of this node's workers, of every other node, and of every shard. Each
 //! list has one owner and a copy on every node. The owner announces the whole list, then each change, with numbers; all
 //! workers of a node apply the announcement, and the node acknowledges it. A request to settle is complete when every
-//! member that may accept publishes has applied everything announced before it.
+//! member that may accept publishes has applied everything announced of its list before it.
 //!
-//! A list may have millions of filters. So each is read, announced and replaced part by part, and [`Routes::flush`] does as much as one
-//! turn may take.
+//! A list may have millions of filters. So its owner first offers a digest, and sends the list only to a node whose copy differs: page by
+//! page, as fast as that node applies them. [`Routes::flush`] does as much as one turn may take.
 //!
 //! Pure: [`Routes::flush`] returns frames and batches, and the caller reports links, workers and the control state.
 
 mod announcing;
 mod appliers;
+mod exemption;
+mod frames;
 mod learning;
 mod lists;
 mod peers;
+mod settling;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem;
 use std::sync::Arc;
 
+use mqtt_model::filter_set::Digest;
 use mqtt_model::identity::{NodeId, ShardId};
 use mqtt_shard::bus::{RouteChange, RouteOwner};
 use smallvec::SmallVec;
 
 use self::appliers::{Applier, tell};
+use self::exemption::Exemption;
+pub(crate) use self::frames::TransferFrame;
 use self::lists::RouteList;
-use self::peers::{Announcement, PeerRoutes};
+use self::peers::{PeerRoutes, Received, Stage};
+use self::settling::Settlement;
 use crate::links::frames::{RouteFrame, RouteSource};
 use crate::routing::interested_workers::Workers;
 
@@ -35,6 +42,7 @@ pub(crate) struct Routes<W> {
     workers: Vec<Applier>,
     /// This node's filters, each with the workers that want it.
     mine: BTreeMap<Arc<str>, Workers>,
+    my_digest: Digest,
     nodes: BTreeMap<NodeId, RouteList>,
     /// Nodes that are no longer members, whose filters are being removed.
     gone: BTreeSet<NodeId>,
@@ -46,7 +54,11 @@ pub(crate) struct Routes<W> {
     members: BTreeSet<NodeId>,
     /// Members that nothing waits for: they fetch all routes before they accept a publish again.
     suspended: BTreeSet<NodeId>,
-    settlements: VecDeque<Settlement<W>>,
+    /// See [`Routes::is_exempt`].
+    is_exempt: bool,
+    settlements: BTreeMap<RouteSource, VecDeque<Settlement<W>>>,
+    /// See [`Routes::take_progress`].
+    has_progress: bool,
     out: Vec<RouteOut<W>>,
     /// The last flush has left something that can be done now.
     has_more: bool,
@@ -57,6 +69,10 @@ pub(crate) struct Routes<W> {
 pub(crate) enum RouteOut<W> {
     /// Send to a peer, in order.
     Peer(NodeId, RouteFrame),
+    /// The same.
+    Transfer(NodeId, TransferFrame),
+    /// Peers wait for this node again. It has to doubt what it knows, and to ask each for [`RouteFrame::Synced`].
+    Fetched,
     /// Send to a worker, in order.
     Worker(u16, u64, Vec<RouteChange>),
     /// Every member knows everything that was announced before this request.
@@ -75,6 +91,8 @@ struct ShardList {
     list: RouteList,
     /// The whole list was announced since [`Routes::doubt_shards`].
     confirmed: bool,
+    /// This node leads the shard, and probably had the same copy as the others. So it announces how the shard differs from that.
+    announces_differences: bool,
 }
 
 impl ShardList {
@@ -85,19 +103,13 @@ impl ShardList {
     }
 }
 
-struct Settlement<W> {
-    waiter: W,
-    workers: Vec<u64>,
-    /// For each node, the announcement that it must have applied; `None` until it has a link again.
-    nodes: BTreeMap<NodeId, Option<u64>>,
-}
-
 impl<W> Routes<W> {
     /// Routes without any filters.
     pub(crate) fn new(workers: u16) -> Routes<W> {
         Routes {
             workers: (0..workers).map(|_| Applier::default()).collect(),
             mine: BTreeMap::new(),
+            my_digest: Digest::default(),
             nodes: BTreeMap::new(),
             gone: BTreeSet::new(),
             shards: BTreeMap::new(),
@@ -105,7 +117,9 @@ impl<W> Routes<W> {
             links: BTreeMap::new(),
             members: BTreeSet::new(),
             suspended: BTreeSet::new(),
-            settlements: VecDeque::new(),
+            is_exempt: false,
+            settlements: BTreeMap::new(),
+            has_progress: false,
             out: Vec::new(),
             has_more: false,
         }
@@ -124,39 +138,47 @@ impl<W> Routes<W> {
         }
         tell(&mut self.workers, RouteOwner::Worker(worker), &filter, wanted);
         if (wanted && one) || (!wanted && none) {
+            self.my_digest.change(&filter, wanted);
             self.announce(RouteSource::Node, &filter, wanted);
         }
     }
 
-    /// This node leads `shard` in `term`. [`Routes::led_list`] has to follow with all filters of the shard.
-    pub(crate) fn lead(&mut self, shard: ShardId, term: u64, me: NodeId) {
-        if !self.follow(shard, term, me) {
-            // It may lead again in the same term.
-            let again = |known: &&mut ShardList| (known.term, known.leader) == (term, me);
-            let Some(known) = self.shards.get_mut(&shard).filter(again) else { return };
-            known.begin(me);
-        }
+    /// This node leads `shard`, whose filters have this digest, in `term`. True if [`Routes::led_list`] has to follow with all of them.
+    pub(crate) fn lead(&mut self, shard: ShardId, term: u64, me: NodeId, digest: Digest) -> bool {
+        // It may lead again in the same term.
+        let was_known = self.shards.get(&shard).is_some_and(|known| known.confirmed || known.term == term);
+        self.follow(shard, term, me);
+        let Some(known) = self.shards.get_mut(&shard).filter(|known| (known.term, known.leader) == (term, me)) else {
+            return false;
+        };
+        (known.teller, known.announces_differences) = (me, was_known);
+        known.confirmed |= known.list.confirm(digest);
         self.led.insert(shard, term);
-        let source = RouteSource::Shard { shard, term };
-        for peer in self.links.values_mut() {
-            // This tells who leads the shard; the filters may take a while.
-            peer.waiting.push_back(Announcement::Frame(RouteFrame::Part { source, filters: Vec::new() }));
-            peer.announce_list(source);
-        }
+        self.links.values_mut().for_each(|peer| peer.announce_list(RouteSource::Shard { shard, term }));
+        !known.list.is_whole()
     }
 
     /// The next filters of a shard that this node leads, in order; `ends` if there are no more.
     pub(crate) fn led_list(&mut self, shard: ShardId, term: u64, filters: &[Arc<str>], ends: bool) {
         let Some(known) = self.shards.get_mut(&shard).filter(|_| self.led.get(&shard) == Some(&term)) else { return };
+        let source = RouteSource::Shard { shard, term };
         // What another leader has announced before is hardly anything else.
         while !known.list.replace(filters, ends, |filter, wanted| {
             tell(&mut self.workers, RouteOwner::Shard(shard), filter, wanted);
+            for peer in self.links.values_mut().filter(|_| known.announces_differences) {
+                peer.outgoing.announce_change(source, filter.clone(), wanted);
+            }
         }) {}
+        self.has_progress |= !ends && self.settlements.contains_key(&source);
         if ends {
             known.confirmed = true;
             // Who waits may wait for one of these filters.
             let upcoming: Vec<u64> = self.workers.iter().map(Applier::upcoming).collect();
-            self.settlements.iter_mut().for_each(|settlement| settlement.workers.clone_from(&upcoming));
+            self.settlements
+                .get_mut(&source)
+                .into_iter()
+                .flatten()
+                .for_each(|settlement| settlement.workers.clone_from(&upcoming));
         }
     }
 
@@ -176,14 +198,15 @@ impl<W> Routes<W> {
         }
     }
 
-    /// Handles a new link to a node.
-    pub(crate) fn link_up(&mut self, node: NodeId) {
-        let mut peer = PeerRoutes::default();
+    /// Handles a new link to a node, whose protocol may have [`TransferFrame`]s.
+    pub(crate) fn link_up(&mut self, node: NodeId, has_digests: bool) {
+        self.link_down(node);
+        let mut peer = PeerRoutes { has_digests, ..PeerRoutes::default() };
+        peer.incoming.lists.insert(RouteSource::Node);
         peer.announce_list(RouteSource::Node);
         for (&shard, &term) in &self.led {
             peer.announce_list(RouteSource::Shard { shard, term });
         }
-        self.settle_after(node, Some(peer.sent));
         self.links.insert(node, peer);
         // It announces everything from the beginning.
         self.gone.remove(&node);
@@ -202,13 +225,10 @@ impl<W> Routes<W> {
         for known in self.shards.values_mut().filter(|known| known.teller == node && !known.list.is_whole()) {
             known.begin(known.leader);
         }
-        self.settle_after(node, None);
-    }
-
-    /// Sets the announcement that a node must have applied for all requests that wait for it.
-    fn settle_after(&mut self, node: NodeId, announcement: Option<u64>) {
-        for settlement in &mut self.settlements {
-            settlement.nodes.entry(node).and_modify(|number| *number = announcement);
+        self.out.retain(|out| !matches!(out, RouteOut::Transfer(to, _) if *to == node));
+        // The next link numbers its announcements anew.
+        for settlement in self.settlements.values_mut().flatten() {
+            settlement.nodes.entry(node).and_modify(|number| *number = u64::MAX);
         }
     }
 
@@ -216,7 +236,7 @@ impl<W> Routes<W> {
     /// no longer members, and stops waiting for them.
     pub(crate) fn set_members(&mut self, members: BTreeSet<NodeId>) {
         self.gone.extend(self.members.difference(&members).filter(|node| self.nodes.contains_key(node)));
-        for settlement in &mut self.settlements {
+        for settlement in self.settlements.values_mut().flatten() {
             settlement.nodes.retain(|node, _| members.contains(node));
         }
         self.members = members;
@@ -231,45 +251,69 @@ impl<W> Routes<W> {
     pub(crate) fn frame(&mut self, from: NodeId, frame: RouteFrame) {
         let Some(peer) = self.links.get_mut(&from) else { return };
         match frame {
-            RouteFrame::Applied { number } => peer.applied = peer.applied.max(number),
-            RouteFrame::Sync { version } => peer.sync = Some(version),
-            frame => peer.received.push_back(frame),
+            RouteFrame::Applied { number } => peer.outgoing.applied = peer.outgoing.applied.max(number),
+            RouteFrame::Sync { version } => peer.outgoing.sync = Some(version),
+            frame => peer.incoming.received.push_back(Received::Frame(frame)),
         }
+    }
+
+    /// The same for the other kind of frames.
+    pub(crate) fn transfer_frame(&mut self, from: NodeId, frame: TransferFrame) {
+        let Some(peer) = self.links.get_mut(&from) else { return };
+        match frame {
+            TransferFrame::Offer { number, source, digest } => {
+                peer.incoming.received.push_back(Received::Offer { number, source, digest })
+            }
+            TransferFrame::Compared { source, differs: true } => peer.outgoing.set_stage(source, Stage::Sending(None)),
+            TransferFrame::Compared { source, differs: false } => self.end_transfer(from, source),
+            TransferFrame::BeginExemption => peer.is_exempt = true,
+            TransferFrame::EndExemption => {
+                peer.is_exempt = false;
+                self.out.push(RouteOut::Transfer(from, TransferFrame::ExemptionEnded));
+            }
+            TransferFrame::ExemptionEnded => peer.own_exemption = Exemption::None,
+        }
+    }
+
+    /// Whether a list is arriving from a node.
+    pub(crate) fn is_receiving(&self, node: NodeId) -> bool {
+        self.links.get(&node).is_some_and(|peer| !peer.incoming.lists.is_empty())
     }
 
     /// Answers the [`RouteFrame::Sync`] of each peer that is a member in this version of the control state: everything was announced to it.
     pub(crate) fn answer_syncs(&mut self, control_version: u64) {
         for peer in self.links.values_mut() {
-            let Some(version) = peer.sync.take_if(|version| *version <= control_version) else { continue };
-            for (&shard, &term) in &self.led {
-                let source = RouteSource::Shard { shard, term };
-                if !peer.is_announcing(source) {
-                    peer.announce_list(source);
-                }
+            let Some(version) = peer.outgoing.sync.take_if(|version| *version <= control_version) else { continue };
+            // A peer without digests repeats its request while it waits, and would get whole lists again.
+            if peer.outgoing.synced.replace(version) != Some(version) || peer.has_digests {
+                self.led.iter().for_each(|(&shard, &term)| peer.announce_list(RouteSource::Shard { shard, term }));
             }
-            peer.waiting.push_back(Announcement::Frame(RouteFrame::Synced { version }));
         }
     }
 
     /// The shards whose lists this node neither [knows](Routes::knows_all_shards) nor is being told.
     pub(crate) fn missing(&self, shards: u16) -> Vec<ShardId> {
-        let is_missing =
-            |shard: &ShardId| self.shards.get(shard).is_none_or(|known| !known.confirmed && !known.list.is_begun());
+        let is_arriving = |shard, known: &ShardList| {
+            let source = RouteSource::Shard { shard, term: known.term };
+            known.list.is_begun()
+                || self.links.get(&known.leader).is_some_and(|peer| peer.incoming.lists.contains(&source))
+        };
+        let is_missing = |shard: &ShardId| {
+            self.shards.get(shard).is_none_or(|known| !known.confirmed && !is_arriving(*shard, known))
+        };
         (0..shards).map(ShardId).filter(is_missing).collect()
     }
 
-    /// Announces to a node the filters of shards that others lead or have led. This node must be serving clients: then it knows
+    /// Announces to a node the filters of shards, whoever leads or has led them. This node must be serving clients: then it knows
     /// every filter whose subscriber has its SUBACK, even if the last leader has died while it announced its list.
     pub(crate) fn answer_recall(&mut self, node: NodeId, shards: &[ShardId]) {
         let Some(peer) = self.links.get_mut(&node) else { return };
         for &shard in shards {
             let Some(known) = self.shards.get(&shard) else { continue };
-            let source = RouteSource::Heard { shard, term: known.term, leader: known.leader };
-            if !self.led.contains_key(&shard) && !peer.is_announcing(source) {
-                // This tells that the list begins.
-                peer.waiting.push_back(Announcement::Frame(RouteFrame::Part { source, filters: Vec::new() }));
-                peer.announce_list(source);
-            }
+            peer.announce_list(match self.led.get(&shard) {
+                Some(&term) => RouteSource::Shard { shard, term },
+                None => RouteSource::Heard { shard, term: known.term, leader: known.leader },
+            });
         }
     }
 
@@ -280,26 +324,11 @@ impl<W> Routes<W> {
         }
     }
 
-    /// Returns `waiter` as [`RouteOut::Settled`] once every member knows everything announced until now.
-    pub(crate) fn settle(&mut self, waiter: W) {
-        let workers = self.workers.iter().map(Applier::upcoming).collect();
-        let nodes = self.members.iter().map(|node| (*node, self.links.get(node).map(|peer| peer.sent)));
-        self.settlements.push_back(Settlement { waiter, workers, nodes: nodes.collect() });
-    }
-
-    /// Removes and returns the waiters for which `gives_up` is true.
-    pub(crate) fn take_waiters(&mut self, mut gives_up: impl FnMut(&W) -> bool) -> Vec<W> {
-        let settlements = mem::take(&mut self.settlements);
-        let (over, waiting) = settlements.into_iter().partition::<Vec<_>, _>(|settlement| gives_up(&settlement.waiter));
-        self.settlements = waiting.into();
-        over.into_iter().map(|settlement| settlement.waiter).collect()
-    }
-
     /// Whether the leader of every shard has announced itself since this node last [doubted](Routes::doubt_shards) its
     /// knowledge, in a term that is not older than the one known before.
     pub(crate) fn knows_all_shards(&self, shards: u16) -> bool {
         let confirmed = |shard| self.shards.get(&shard).is_some_and(|known| known.confirmed);
-        (0..shards).map(ShardId).all(confirmed)
+        !self.is_exempt && (0..shards).map(ShardId).all(confirmed)
     }
 
     /// This node was away, so its knowledge of shards may be out of date until their leaders announce themselves again.
@@ -309,19 +338,14 @@ impl<W> Routes<W> {
         }
     }
 
-    /// The other members that may accept publishes.
-    pub(crate) fn members(&self) -> &BTreeSet<NodeId> {
-        &self.members
+    /// The other members that may have accepted publishes.
+    pub(crate) fn publishing_members(&self) -> BTreeSet<NodeId> {
+        self.members.iter().copied().filter(|node| !self.links.get(node).is_some_and(|peer| peer.is_exempt)).collect()
     }
 
     /// The last known leader of `shard`, and its term.
     pub(crate) fn leader(&self, shard: ShardId) -> Option<(NodeId, u64)> {
         self.shards.get(&shard).map(|known| (known.leader, known.term))
-    }
-
-    /// Number of requests that are not settled.
-    pub(crate) fn unsettled(&self) -> usize {
-        self.settlements.len()
     }
 
     /// Whether the last [`Routes::flush`] has left something for the next turn.
@@ -348,33 +372,10 @@ impl<W> Routes<W> {
             self.acknowledge(node);
             self.announce_waiting(node, &is_crowded);
         }
+        self.end_exemptions();
         self.settle_waiters();
         mem::take(&mut self.out)
     }
-
-    fn settle_waiters(&mut self) {
-        // A waiter may wait for a filter that was not read from its shard yet.
-        if self.led.keys().any(|shard| self.shards.get(shard).is_some_and(|known| !known.list.is_whole())) {
-            return;
-        }
-        let (links, workers) = (&self.links, &self.workers);
-        let settled = |settlement: &mut Settlement<W>| {
-            applied(workers, &settlement.workers)
-                && settlement.nodes.iter().all(|(node, number)| {
-                    let known = links.get(node).map(|peer| peer.applied);
-                    number.is_some_and(|number| known >= Some(number)) || self.suspended.contains(node)
-                })
-        };
-        // A later request waits for at least as much, so the first that is not settled ends the search.
-        while let Some(done) = self.settlements.pop_front_if(settled) {
-            self.out.push(RouteOut::Settled(done.waiter));
-        }
-    }
-}
-
-/// Whether all workers have applied their batches up to these numbers.
-fn applied(workers: &[Applier], numbers: &[u64]) -> bool {
-    workers.iter().zip(numbers).all(|(worker, number)| worker.applied >= *number)
 }
 
 #[cfg(test)]

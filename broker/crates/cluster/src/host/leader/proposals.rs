@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::flow::Window;
 use mqtt_model::identity::NodeIncarnation;
+use mqtt_model::state_machine::StateMachine as _;
 use mqtt_shard::{Command, Entry, Expected, Numbered, ProposedPages, Shard};
 
 use super::deliveries::Deliveries;
@@ -29,6 +30,8 @@ pub(crate) struct Proposals {
     /// There is a commit delay: no command is urgent before [`Proposals::hurry`].
     delays_all: bool,
     entries: Window<IN_FLIGHT_MAX>,
+    /// Some of an entry was applied since the last [`Proposals::take_waiting_origins`].
+    has_progress: bool,
 }
 
 /// The result of accepting commands.
@@ -113,6 +116,26 @@ impl Proposals {
         self.hurry();
         self.entries.acquire(1);
         Some(Entry { now_ms, commands })
+    }
+
+    /// An entry, or a step of one, was applied.
+    pub(crate) fn note_progress(&mut self) {
+        self.has_progress = true;
+    }
+
+    /// If the shard has made progress since the last call: the origins with commands that are not applied to their end, each with the
+    /// number of the first.
+    pub(crate) fn take_waiting_origins(&mut self, shard: &Shard) -> Vec<(NodeIncarnation, u64)> {
+        let first_waiting = |(&origin, &accepted): (&NodeIncarnation, &u64)| {
+            let Expected::Next(next) = shard.expected(origin) else { return None };
+            let first = next - u64::from(shard.is_applying());
+            (first <= accepted).then_some((origin, first))
+        };
+        if std::mem::take(&mut self.has_progress) {
+            self.accepted.iter().filter_map(first_waiting).collect()
+        } else {
+            Vec::new()
+        }
     }
 
     /// An entry was applied.

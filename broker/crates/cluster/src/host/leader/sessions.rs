@@ -1,6 +1,6 @@
 //! The way of messages from the queues of a shard to the nodes of connected clients. `deliveries` decides what to send.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use mqtt_model::identity::{ClientId, NodeId};
 use mqtt_shard::{Command, Outcome};
@@ -66,9 +66,10 @@ impl Leader {
         self.group.with(|state| self.deliveries.attached(state, client_id, epoch, sent_to));
     }
 
-    /// The link to a node has room again.
-    pub(crate) fn resume_deliveries(&mut self, node: NodeId) {
-        self.postponed.remove(&node).iter().flatten().for_each(|client_id| self.deliver(client_id));
+    /// Serves one of the sessions that wait for the link to a node. False if there is none, or no room.
+    pub(crate) fn resume_delivery(&mut self, node: NodeId) -> bool {
+        let waiting = self.postponed.get_mut(&node).filter(|_| !self.io.deps.mesh.is_crowded(node));
+        waiting.and_then(BTreeSet::pop_first).inspect(|client_id| self.deliver(client_id)).is_some()
     }
 
     /// Answers the CONNECT of a large session, or queues the answer behind the one in flight to its node.

@@ -146,6 +146,10 @@ fn publisher_of(command: &Command) -> Option<ClientId> {
 const FRAME_COMMANDS: usize = limits::COMMANDS_FRAME_BYTES_MAX / 128;
 /// Calls of [`CommandStream::tick`] until a client's command is overdue.
 const ANSWER_TICKS: u32 = ticks_of(ANSWER_WITHIN);
+/// Calls of [`CommandStream::tick`] for which a shard counts as only slow after it has made progress. A leader reports that up to a tick
+/// late, and a failure must still be known in time (K3).
+const PROGRESS_TICKS: u32 = ANSWER_TICKS - 1;
+
 /// Calls of [`CommandStream::tick`] until a shard without a leader counts as unserved.
 const UNSERVED_TICKS: u32 = ticks_of(limits::UNSERVED_AFTER);
 /// Calls of [`CommandStream::tick`] for which a node is remembered not to lead. Without a limit, a shard could stay
@@ -178,6 +182,8 @@ pub(crate) struct CommandStream {
     denied: Option<u32>,
     /// No command was answered since the last [`CommandStream::tick`].
     quiet: bool,
+    /// The first number that the shard had not reached when it last made progress, and the tick of that.
+    progress: Option<(u64, u32)>,
     /// Numbers in `queue` of commands that create retained messages, and the shard that will retain each.
     retaining: BTreeMap<u64, ShardId>,
     /// The node to send to, and its term.
@@ -307,12 +313,35 @@ impl CommandStream {
         self.retaining.remove(&seq);
         self.quiet = false;
         self.served();
+        self.progressed(seq + 1);
         while let Some(None) = self.queue.front() {
             self.queue.pop_front();
             self.answered += 1;
             self.sent = self.sent.saturating_sub(1);
         }
         Some((waiting.command, waiting.reply_to))
+    }
+
+    /// The shard has made progress, and has not reached the commands from this number on.
+    pub(crate) fn progressed(&mut self, next: u64) {
+        // A late answer to an earlier command says nothing about those behind it.
+        if self.progress.is_none_or(|(known, _)| known <= next + 1) {
+            self.progress = Some((self.progress.map_or(next, |(known, _)| known.max(next)), self.ticks));
+        }
+    }
+
+    /// The number from which on commands only wait in line at a shard that makes progress, and so are never overdue.
+    fn first_in_line(&self) -> u64 {
+        self.progress.filter(|(_, at)| self.ticks.wrapping_sub(*at) < PROGRESS_TICKS).map_or(u64::MAX, |(next, _)| next)
+    }
+
+    /// The keys of the publishes of those commands.
+    pub(crate) fn publishes_in_line(&self) -> impl Iterator<Item = u64> {
+        let before = usize::try_from(self.first_in_line().saturating_sub(self.answered + 1)).unwrap_or(usize::MAX);
+        self.queue.iter().skip(before).flatten().filter_map(|waiting| match waiting.reply_to {
+            ReplyTo::Publish(key) => Some(key),
+            _ => None,
+        })
     }
 
     /// Detaches the CONNECTs that are not answered, and returns their connections.
@@ -350,14 +379,14 @@ impl CommandStream {
     /// Returns the clients that have waited too long. A command that was never sent leaves the stream; one that was
     /// sent may still be stored, and stays.
     pub(crate) fn take_overdue(&mut self) -> Vec<ReplyTo> {
-        let mut overdue = Vec::new();
+        let (mut overdue, first_in_line) = (Vec::new(), self.first_in_line());
         // A publisher sends a refused message again: what it has published since would overtake that (K5), and leaves the stream, too.
         let mut refused: BTreeSet<ClientId> = BTreeSet::new();
         for (seq, place) in (self.answered + 1..).zip(&mut self.queue) {
             let Some(waiting) = place else { continue };
             let may_be_stored = seq <= self.sent_to;
             let publisher = || publisher_of(&waiting.command).filter(|_| !may_be_stored);
-            if self.ticks.wrapping_sub(waiting.since) < ANSWER_TICKS {
+            if self.ticks.wrapping_sub(waiting.since) < ANSWER_TICKS || seq >= first_in_line {
                 if refused.is_empty() {
                     break;
                 }
@@ -784,5 +813,25 @@ mod tests {
         assert!(!stream.is_behind() && stream.message_bytes() == 0);
         (1..=stream.last_number()).for_each(|seq| assert!(stream.answer(seq).is_some()));
         assert_eq!((stream.unanswered_bytes(), stream.message_bytes()), (0, 0));
+    }
+
+    #[test]
+    fn k3_a_request_waits_while_its_shard_makes_progress_towards_it() {
+        let mut stream = CommandStream::default();
+        (1..=3).for_each(|key| stream.push(ShardId(0), Command::Tick, 1, ReplyTo::Publish(key)));
+        stream.take_unsent();
+        stream.answer(2);
+        for _ in 0..3 * ANSWER_TICKS {
+            stream.tick(true);
+            stream.progressed(3);
+        }
+        assert_eq!(
+            stream.take_overdue(),
+            [ReplyTo::Publish(1)],
+            "the shard has passed it, so it waits for something else"
+        );
+        assert!(stream.publishes_in_line().eq([3]));
+        (0..PROGRESS_TICKS).for_each(|_| stream.tick(true));
+        assert_eq!(stream.take_overdue(), [ReplyTo::Publish(3)]);
     }
 }

@@ -203,7 +203,8 @@ impl Origin {
     }
 
     pub(super) fn refuse_overdue_publishes(&mut self) {
-        let (keys, receipts): (Vec<_>, Vec<_>) = self.publishes.take_overdue().into_iter().unzip();
+        let in_line = self.streams.values().flat_map(|stream| stream.publishes_in_line());
+        let (keys, receipts): (Vec<_>, Vec<_>) = self.publishes.take_overdue(in_line).into_iter().unzip();
         for receipt in receipts {
             self.answer_publisher(receipt, Outcome::Refused(Refusal::Unavailable));
         }

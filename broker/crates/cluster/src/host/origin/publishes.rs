@@ -1,5 +1,6 @@
 //! The publishes above QoS 0 that are in flight to shards and nodes. Each of these is one part of a publish.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -107,13 +108,19 @@ impl Publishes {
         self.pending.shrink();
     }
 
-    /// Removes the publishes that have waited too long, and returns them in order.
-    pub(super) fn take_overdue(&mut self) -> Vec<(u64, Receipt)> {
+    /// Removes the publishes that have waited too long, and returns them in order. `in_line` has a key for each part that waits at a
+    /// shard which makes progress.
+    pub(super) fn take_overdue(&mut self, in_line: impl Iterator<Item = u64>) -> Vec<(u64, Receipt)> {
         // Publishers wait for subscribers that take what they are sent, however slowly.
         let is_overdue = |pending: &Pending| self.ticks.wrapping_sub(pending.since) >= ticks_of(ANSWER_WITHIN);
-        let overdue: Vec<u64> =
-            self.in_flight().map_while(|(key, pending)| is_overdue(pending).then_some(key)).collect();
-        overdue.into_iter().filter_map(|key| Some((key, self.pending.remove(key)?.receipt))).collect()
+        let old = self.in_flight().take_while(|(_, pending)| is_overdue(pending));
+        let mut late_parts: BTreeMap<u64, u32> =
+            old.map(|(key, pending)| (key, pending.outstanding - pending.held)).collect();
+        for key in in_line {
+            late_parts.entry(key).and_modify(|parts| *parts = parts.saturating_sub(1));
+        }
+        late_parts.retain(|_, parts| *parts > 0);
+        late_parts.into_keys().filter_map(|key| Some((key, self.pending.remove(key)?.receipt))).collect()
     }
 
     /// The publishes that have not arrived everywhere, oldest first.

@@ -663,7 +663,9 @@ impl Forwarder for Wire {
 }
 
 impl RouteAnnouncer for Wire {
-    fn lead(&self, _shard: ShardId, _term: u64) {}
+    fn lead(&self, _shard: ShardId, _term: u64, _digest: mqtt_model::filter_set::Digest) -> bool {
+        true
+    }
 
     fn list(&self, _shard: ShardId, _term: u64, _filters: &[Arc<str>], _ends: bool) {}
 

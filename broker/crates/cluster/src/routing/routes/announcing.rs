@@ -3,65 +3,105 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
+use mqtt_model::filter_set::Digest;
 use mqtt_model::identity::NodeId;
-use mqtt_shard::limits::ROUTE_CHANGES_MAX;
 
-use super::lists::{filter_work, page};
-use super::peers::{Announced, Announcement, PeerRoutes};
-use super::{RouteOut, Routes, ShardList, applied};
+use super::lists::page;
+use super::peers::{Outgoing, Stage};
+use super::{RouteOut, Routes, ShardList, TransferFrame};
+use crate::limits::ROUTE_PAGES_PER_TURN;
 use crate::links::frames::{RouteFrame, RouteSource};
 
 impl<W> Routes<W> {
-    /// Acknowledges what all workers have applied.
-    pub(super) fn acknowledge(&mut self, node: NodeId) {
-        let Some(peer) = self.links.get_mut(&node) else { return };
-        let (workers, mut acknowledged) = (&self.workers, None);
-        while let Some((announced, _)) = peer.unapplied.pop_front_if(|(_, numbers)| applied(workers, numbers)) {
-            match announced {
-                Announced::Number(number) => acknowledged = Some(number),
-                Announced::Synced(version) => self.out.push(RouteOut::Synced(node, version)),
-            }
-        }
-        if let Some(number) = acknowledged {
-            self.out.push(RouteOut::Peer(node, RouteFrame::Applied { number }));
+    pub(super) fn announce(&mut self, source: RouteSource, filter: &Arc<str>, wanted: bool) {
+        for peer in self.links.values_mut() {
+            peer.outgoing.announce_change(source, filter.clone(), wanted);
         }
     }
 
     /// Sends a node what it has to be told; of lists, as much as one turn may take.
-    pub(super) fn announce_waiting(&mut self, node: NodeId, is_crowded: impl Fn(NodeId) -> bool) {
-        let mut work = 0;
-        while let Some(next) = self.links.get_mut(&node).and_then(PeerRoutes::next_announcement) {
-            let (number, source, mut after) = match next {
-                Announcement::Frame(frame) => {
-                    self.out.push(RouteOut::Peer(node, frame));
-                    continue;
-                }
-                Announcement::List { number, source, after } => (number, source, after),
-            };
-            if !self.may_announce(source) {
-                // The next leader announces them.
-                self.out.push(RouteOut::Peer(node, RouteFrame::Changes { number, source, changes: Vec::new() }));
-                continue;
-            }
-            let is_over = work >= ROUTE_CHANGES_MAX;
-            self.has_more |= is_over;
-            let page = if is_over || is_crowded(node) { None } else { self.page(source, after.as_ref()) };
-            // The list resumes in the next turn, when there is room, or when more of it was read.
-            if let Some((filters, ends)) = page {
-                work += filters.iter().map(|filter| filter_work(filter)).sum::<usize>();
-                if ends {
-                    self.out.push(RouteOut::Peer(node, RouteFrame::Whole { number, source, filters }));
-                    continue;
-                }
-                after = filters.last().cloned();
-                self.out.push(RouteOut::Peer(node, RouteFrame::Part { source, filters }));
-                self.has_more = true;
-            }
-            if let Some(peer) = self.links.get_mut(&node) {
-                peer.waiting.push_front(Announcement::List { number, source, after });
-            }
-            return;
+    pub(super) fn announce_waiting(&mut self, node: NodeId, is_crowded: impl Fn(NodeId) -> bool) -> Option<()> {
+        let outgoing = &mut self.links.get_mut(&node)?.outgoing;
+        self.out.extend(std::iter::from_fn(|| outgoing.next_changes()).map(|frame| RouteOut::Peer(node, frame)));
+        if outgoing.has_changes() {
+            return None;
         }
+        let transfers: Vec<_> =
+            outgoing.transfers.iter().map(|transfer| (transfer.source, transfer.stage.clone())).collect();
+        let mut pages = if transfers.is_empty() || is_crowded(node) { 0 } else { ROUTE_PAGES_PER_TURN };
+        for (source, stage) in transfers {
+            match (stage, self.digest(source)) {
+                (Stage::Offered, _) => None,
+                _ if !self.may_announce(source) => self.abandon(node, source),
+                (_, None) => None,
+                (Stage::New, Some(digest)) => self.offer(node, source, digest),
+                (Stage::Sending(after), Some(_)) => self.send_pages(node, source, after, &mut pages),
+            };
+        }
+        let version = self.outgoing(node).filter(|outgoing| outgoing.transfers.is_empty())?.synced.take()?;
+        self.out.push(RouteOut::Peer(node, RouteFrame::Synced { version }));
+        Some(())
+    }
+
+    /// The digest of a list that this node announces; `None` while it is being read from its shard.
+    pub(super) fn digest(&self, source: RouteSource) -> Option<Digest> {
+        match source {
+            RouteSource::Node => Some(self.my_digest),
+            RouteSource::Shard { shard, term } => self
+                .shards
+                .get(&shard)
+                .filter(|known| known.term == term && known.list.is_whole())
+                .map(|known| known.list.digest()),
+            RouteSource::Heard { shard, .. } => Some(self.shards.get(&shard)?.list.digest()),
+        }
+    }
+
+    fn outgoing(&mut self, node: NodeId) -> Option<&mut Outgoing> {
+        Some(&mut self.links.get_mut(&node)?.outgoing)
+    }
+
+    fn offer(&mut self, node: NodeId, source: RouteSource, digest: Digest) -> Option<()> {
+        let outgoing = self.outgoing(node)?;
+        outgoing.set_stage(source, Stage::Offered);
+        let number = outgoing.next_number();
+        self.out.push(RouteOut::Transfer(node, TransferFrame::Offer { number, source, digest }));
+        Some(())
+    }
+
+    /// Ends the transfer of a list that the next leader has to announce.
+    fn abandon(&mut self, node: NodeId, source: RouteSource) -> Option<()> {
+        let number = self.outgoing(node)?.next_number();
+        self.out.push(RouteOut::Peer(node, RouteFrame::Changes { number, source, changes: Vec::new() }));
+        self.end_transfer(node, source);
+        Some(())
+    }
+
+    /// Sends the filters after one of them, until the list, the peer's window or the `pages` of this turn end.
+    fn send_pages(
+        &mut self,
+        node: NodeId,
+        source: RouteSource,
+        mut after: Option<Arc<str>>,
+        pages: &mut usize,
+    ) -> Option<()> {
+        while *pages > 0 {
+            let (number, (filters, ends)) =
+                (self.outgoing(node)?.next_page_number()?, self.page(source, after.as_deref())?);
+            *pages -= 1;
+            self.has_more = true;
+            if ends {
+                self.out.push(RouteOut::Peer(node, RouteFrame::Whole { number, source, filters }));
+                self.end_transfer(node, source);
+                break;
+            }
+            after = filters.last().cloned();
+            self.outgoing(node)?.set_stage(source, Stage::Sending(after.clone()));
+            self.has_progress |= !self.settlements.is_empty() && !self.links.get(&node)?.is_exempt;
+            // A part has no number of its own that the peer could acknowledge.
+            let marker = RouteFrame::Changes { number, source: RouteSource::Node, changes: Vec::new() };
+            self.out.extend([RouteFrame::Part { source, filters }, marker].map(|frame| RouteOut::Peer(node, frame)));
+        }
+        Some(())
     }
 
     /// Whether the list of a source is this node's to announce: of a shard that it led, only if it knows all of it.
@@ -76,22 +116,16 @@ impl<W> Routes<W> {
         }
     }
 
-    /// The filters of a source that this node announces after one of them, and whether they are the last; `None` if they are not
-    /// known yet.
-    fn page(&self, source: RouteSource, after: Option<&Arc<str>>) -> Option<(Vec<Arc<str>>, bool)> {
+    /// The filters of a source after one of them, and whether they are the last.
+    fn page(&self, source: RouteSource, after: Option<&str>) -> Option<(Vec<Arc<str>>, bool)> {
         match source {
             RouteSource::Node => {
                 let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-                Some(page(self.mine.range::<Arc<str>, _>((from, Bound::Unbounded)).map(|(filter, _)| filter)))
+                Some(page(self.mine.range::<str, _>((from, Bound::Unbounded)).map(|(filter, _)| &**filter)))
             }
-            RouteSource::Shard { shard, .. } => self.shards.get(&shard)?.list.page(after),
-            RouteSource::Heard { shard, .. } => Some(self.shards.get(&shard)?.list.page_of_known(after)),
-        }
-    }
-
-    pub(super) fn announce(&mut self, source: RouteSource, filter: &Arc<str>, wanted: bool) {
-        for peer in self.links.values_mut() {
-            peer.announce_change(source, filter.clone(), wanted);
+            RouteSource::Shard { shard, .. } | RouteSource::Heard { shard, .. } => {
+                Some(self.shards.get(&shard)?.list.page(after))
+            }
         }
     }
 }

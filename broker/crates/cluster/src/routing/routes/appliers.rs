@@ -44,3 +44,8 @@ pub(super) fn tell(workers: &mut [Applier], owner: RouteOwner, filter: &Arc<str>
         }
     }
 }
+
+/// Whether all workers have applied their batches up to these numbers.
+pub(super) fn applied(workers: &[Applier], numbers: &[u64]) -> bool {
+    workers.iter().zip(numbers).all(|(worker, number)| worker.applied >= *number)
+}

@@ -6,88 +6,127 @@ use mqtt_model::identity::{NodeId, ShardId};
 use mqtt_shard::bus::RouteOwner;
 use mqtt_shard::limits::ROUTE_CHANGES_MAX;
 
-use super::appliers::{Applier, tell};
+use super::appliers::{Applier, applied, tell};
 use super::lists::{RouteList, filter_work};
-use super::peers::Announced;
-use super::{RouteOut, Routes, ShardList};
+use super::peers::{Announced, Received};
+use super::{RouteOut, Routes, ShardList, TransferFrame};
+use crate::limits::ROUTE_PAGES_PER_TURN;
 use crate::links::frames::{RouteFrame, RouteSource};
 
 impl<W> Routes<W> {
     /// Goes through what a node has announced, as far as one turn may take.
     pub(super) fn go_through_received(&mut self, node: NodeId) {
         let mut work = 0;
-        while let Some(frame) = self.links.get_mut(&node).and_then(|peer| peer.received.pop_front()) {
-            if work >= ROUTE_CHANGES_MAX {
-                return self.postpone(node, frame);
-            }
-            let announced = match &frame {
-                RouteFrame::Whole { source, filters, .. } | RouteFrame::Part { source, filters } => {
-                    work += filters.iter().map(|filter| filter_work(filter)).sum::<usize>();
-                    if !self.replace(node, *source, filters, matches!(frame, RouteFrame::Whole { .. })) {
-                        return self.postpone(node, frame);
-                    }
-                    let RouteFrame::Whole { number, .. } = frame else { continue };
-                    Announced::Number(number)
-                }
-                RouteFrame::Changes { number, source, changes } => {
-                    work += changes.iter().map(|(filter, _)| filter_work(filter)).sum::<usize>();
-                    self.change(node, *source, changes);
-                    Announced::Number(*number)
-                }
-                RouteFrame::Synced { version } => Announced::Synced(*version),
-                RouteFrame::Applied { .. } | RouteFrame::Sync { .. } | RouteFrame::Recall { .. } => continue,
-            };
-            // These are the numbers of the batches that this flush creates.
-            let upcoming = self.workers.iter().map(Applier::upcoming).collect();
-            if let Some(peer) = self.links.get_mut(&node) {
-                peer.unapplied.push_back((announced, upcoming));
+        while let Some(received) = self.links.get_mut(&node).and_then(|peer| peer.incoming.received.pop_front()) {
+            if work >= ROUTE_PAGES_PER_TURN * ROUTE_CHANGES_MAX || !self.learn(node, &received, &mut work) {
+                self.has_more = true;
+                self.links.entry(node).and_modify(|peer| peer.incoming.received.push_front(received));
+                return;
             }
         }
     }
 
-    /// Leaves a frame for the next turn.
-    fn postpone(&mut self, node: NodeId, frame: RouteFrame) {
-        self.has_more = true;
-        if let Some(peer) = self.links.get_mut(&node) {
-            peer.received.push_front(frame);
+    /// Acknowledges what all workers have applied.
+    pub(super) fn acknowledge(&mut self, node: NodeId) {
+        let Some(incoming) = self.links.get_mut(&node).map(|peer| &mut peer.incoming) else { return };
+        let (workers, mut acknowledged) = (&self.workers, None);
+        while let Some((announced, _)) = incoming.unapplied.pop_front_if(|(_, numbers)| applied(workers, numbers)) {
+            match announced {
+                Announced::Number(number) => acknowledged = Some(number),
+                Announced::End(number, source) => {
+                    incoming.lists.remove(&source);
+                    acknowledged = Some(number);
+                }
+                Announced::Synced(version) => self.out.push(RouteOut::Synced(node, version)),
+            }
         }
+        if let Some(number) = acknowledged {
+            self.out.push(RouteOut::Peer(node, RouteFrame::Applied { number }));
+        }
+    }
+
+    /// Applies an announcement, and adds to `work`. False if it has to be applied again in the next turn.
+    fn learn(&mut self, from: NodeId, received: &Received, work: &mut usize) -> bool {
+        let announced = match *received {
+            Received::Offer { number, source, digest } => {
+                let differs = self.update_list(from, source, false, |list, _| !list.confirm(digest)).unwrap_or(false);
+                self.out.push(RouteOut::Transfer(from, TransferFrame::Compared { source, differs }));
+                if differs { Announced::Number(number) } else { Announced::End(number, source) }
+            }
+            Received::Frame(RouteFrame::Part { source, ref filters }) => {
+                self.links.entry(from).and_modify(|peer| _ = peer.incoming.lists.insert(source));
+                return self.replace(from, source, filters, false, work);
+            }
+            Received::Frame(RouteFrame::Whole { number, source, ref filters }) => {
+                if !self.replace(from, source, filters, true, work) {
+                    return false;
+                }
+                Announced::End(number, source)
+            }
+            Received::Frame(RouteFrame::Changes { number, source, ref changes }) => {
+                *work += changes.iter().map(|(filter, _)| filter_work(filter)).sum::<usize>();
+                self.change(from, source, changes);
+                let is_abandoned = changes.is_empty() && source != RouteSource::Node;
+                if is_abandoned { Announced::End(number, source) } else { Announced::Number(number) }
+            }
+            Received::Frame(RouteFrame::Synced { version }) => Announced::Synced(version),
+            Received::Frame(RouteFrame::Applied { .. } | RouteFrame::Sync { .. } | RouteFrame::Recall { .. }) => {
+                return true;
+            }
+        };
+        // These are the numbers of the batches that this flush creates.
+        let upcoming = self.workers.iter().map(Applier::upcoming).collect();
+        self.links.entry(from).and_modify(|peer| peer.incoming.unapplied.push_back((announced, upcoming)));
+        true
     }
 
     /// Replaces a part of a list. False if it has to resume the same part in the next turn.
-    fn replace(&mut self, from: NodeId, source: RouteSource, filters: &[Arc<str>], ends: bool) -> bool {
-        let (list, owner) = match source {
-            RouteSource::Node => (self.nodes.entry(from).or_default(), RouteOwner::Node(from)),
-            RouteSource::Shard { shard, term } => {
-                self.follow(shard, term, from);
-                let announces = |known: &&mut ShardList| (known.term, known.leader) == (term, from);
-                let Some(known) = self.shards.get_mut(&shard).filter(announces) else { return true };
-                if known.teller != from {
-                    // The leader is back. This is the beginning of its list.
-                    known.begin(from);
-                }
-                (&mut known.list, RouteOwner::Shard(shard))
+    fn replace(
+        &mut self,
+        from: NodeId,
+        source: RouteSource,
+        filters: &[Arc<str>],
+        ends: bool,
+        work: &mut usize,
+    ) -> bool {
+        *work += filters.iter().map(|filter| filter_work(filter)).sum::<usize>();
+        let begins = filters.is_empty() && !ends;
+        self.update_list(from, source, begins, |list, tell| list.replace(filters, ends, tell)).unwrap_or(true)
+    }
+
+    /// Calls `update` with the list of a source and a way to tell the workers; `None` if another node announces that list.
+    fn update_list(
+        &mut self,
+        from: NodeId,
+        source: RouteSource,
+        begins: bool,
+        update: impl FnOnce(&mut RouteList, &mut dyn FnMut(&Arc<str>, bool)) -> bool,
+    ) -> Option<bool> {
+        let (shard, term, leader) = match source {
+            RouteSource::Node => {
+                let list = self.nodes.entry(from).or_default();
+                return Some(update(list, &mut |filter, wanted| {
+                    tell(&mut self.workers, RouteOwner::Node(from), filter, wanted)
+                }));
             }
-            RouteSource::Heard { shard, term, leader } => {
-                self.follow(shard, term, leader);
-                let is_wanted =
-                    |known: &&mut ShardList| (known.term, known.leader) == (term, leader) && !known.confirmed;
-                let Some(known) = self.shards.get_mut(&shard).filter(is_wanted) else { return true };
-                if filters.is_empty() && !ends && !known.list.is_begun() {
-                    known.begin(from);
-                }
-                if known.teller != from {
-                    return true;
-                }
-                (&mut known.list, RouteOwner::Shard(shard))
-            }
+            RouteSource::Shard { shard, term } => (shard, term, from),
+            RouteSource::Heard { shard, term, leader } => (shard, term, leader),
         };
-        let done = list.replace(filters, ends, |filter, wanted| tell(&mut self.workers, owner, filter, wanted));
-        if let (RouteOwner::Shard(shard), true, true) = (owner, done, ends)
-            && let Some(known) = self.shards.get_mut(&shard)
-        {
-            known.confirmed = true;
+        self.follow(shard, term, leader);
+        let known = self.shards.get_mut(&shard).filter(|known| (known.term, known.leader) == (term, leader))?;
+        match source {
+            RouteSource::Heard { .. } if known.confirmed => return None,
+            RouteSource::Heard { .. } if begins && !known.list.is_begun() => known.begin(from),
+            RouteSource::Heard { .. } if known.teller != from => return None,
+            // The leader is back. This is the beginning of its list.
+            _ if known.teller != from => known.begin(from),
+            _ => {}
         }
-        done
+        let result = update(&mut known.list, &mut |filter, wanted| {
+            tell(&mut self.workers, RouteOwner::Shard(shard), filter, wanted)
+        });
+        known.confirmed |= known.list.is_whole();
+        Some(result)
     }
 
     fn change(&mut self, from: NodeId, source: RouteSource, changes: &[(Arc<str>, bool)]) {
@@ -134,6 +173,7 @@ impl<W> Routes<W> {
             teller: leader,
             list: RouteList::default(),
             confirmed: false,
+            announces_differences: false,
         });
         if known.term >= term {
             return false;

@@ -6,6 +6,8 @@ use mqtt_shard::limits::{FILTER_BYTES_MAX, ROUTE_CHANGES_MAX};
 use super::*;
 use crate::limits::LIST_BYTES_MAX;
 
+mod transfers;
+
 /// The routes that a worker knows.
 type Table = BTreeSet<(RouteOwner, Arc<str>)>;
 
@@ -18,6 +20,10 @@ struct Cluster {
     /// Workers that do not answer at the moment.
     stuck: BTreeSet<(NodeId, u16)>,
     cut: bool,
+    /// Filters that were sent in lists.
+    listed: usize,
+    /// Nodes whose exemptions have ended.
+    fetched: Vec<NodeId>,
 }
 
 impl Cluster {
@@ -30,12 +36,14 @@ impl Cluster {
             synced: Vec::new(),
             stuck: BTreeSet::new(),
             cut: false,
+            listed: 0,
+            fetched: Vec::new(),
         };
         for node in &ids {
             let others: BTreeSet<NodeId> = ids.iter().filter(|id| *id != node).copied().collect();
             let routes = cluster.on(node.0);
             for other in &others {
-                routes.link_up(*other);
+                routes.link_up(*other, true);
             }
             routes.set_members(others);
         }
@@ -50,8 +58,9 @@ impl Cluster {
     /// A node leads a shard that wants these filters, in order.
     fn lead(&mut self, node: u64, shard: ShardId, term: u64, filters: &[&str]) {
         let filters: Vec<Arc<str>> = filters.iter().map(|filter| Arc::from(*filter)).collect();
-        self.on(node).lead(shard, term, NodeId(node));
-        self.on(node).led_list(shard, term, &filters, true);
+        if self.on(node).lead(shard, term, NodeId(node), digest(&filters)) {
+            self.on(node).led_list(shard, term, &filters, true);
+        }
     }
 
     /// Delivers frames until there are none left.
@@ -73,9 +82,16 @@ impl Cluster {
     }
 
     fn carry(&mut self, node: NodeId, out: RouteOut<&'static str>) {
+        if let RouteOut::Peer(_, RouteFrame::Whole { filters, .. } | RouteFrame::Part { filters, .. }) = &out {
+            self.listed += filters.len();
+        }
         match out {
             RouteOut::Peer(to, frame) if !self.cut => self.on(to.0).frame(node, frame),
-            RouteOut::Peer(..) | RouteOut::Leader(..) => {}
+            RouteOut::Transfer(to, frame) if !self.cut => {
+                self.on(to.0).transfer_frame(node, TransferFrame::decode(&frame.encode()).unwrap())
+            }
+            RouteOut::Fetched => self.fetched.push(node),
+            RouteOut::Peer(..) | RouteOut::Transfer(..) | RouteOut::Leader(..) => {}
             RouteOut::Worker(worker, number, changes) => {
                 let table = self.tables.entry((node, worker)).or_default();
                 for change in changes {
@@ -97,6 +113,12 @@ impl Cluster {
         let entries = table.into_iter().flatten();
         entries.map(|(owner, filter)| (*owner, filter.as_ref())).collect()
     }
+}
+
+fn digest(filters: &[Arc<str>]) -> Digest {
+    let mut digest = Digest::default();
+    filters.iter().for_each(|filter| digest.change(filter, true));
+    digest
 }
 
 #[test]
@@ -122,7 +144,7 @@ fn k6_a_waiter_is_settled_only_when_every_worker_of_every_member_has_applied() {
     let mut cluster = Cluster::new(3);
     cluster.stuck.insert((NodeId(3), 1));
     cluster.on(1).worker_wants(0, "a".into(), true);
-    cluster.on(1).settle("suback");
+    cluster.on(1).settle(RouteSource::Node, "suback");
     cluster.run();
     assert!(cluster.settled.is_empty());
     cluster.on(3).worker_applied(1, 1);
@@ -133,7 +155,7 @@ fn k6_a_waiter_is_settled_only_when_every_worker_of_every_member_has_applied() {
 #[test]
 fn a_waiter_with_nothing_new_before_it_is_settled_at_once() {
     let mut cluster = Cluster::new(2);
-    cluster.on(1).settle("again");
+    cluster.on(1).settle(RouteSource::Node, "again");
     assert_eq!(cluster.on(1).flush(|_| false), [RouteOut::Settled("again")]);
 }
 
@@ -142,7 +164,7 @@ fn k6_a_waiter_outlives_a_broken_link_and_a_dead_member() {
     let mut cluster = Cluster::new(3);
     cluster.cut = true;
     cluster.on(1).worker_wants(0, "a".into(), true);
-    cluster.on(1).settle("suback");
+    cluster.on(1).settle(RouteSource::Node, "suback");
     cluster.run();
     cluster.cut = false;
     for other in [2, 3] {
@@ -150,9 +172,9 @@ fn k6_a_waiter_outlives_a_broken_link_and_a_dead_member() {
     }
     cluster.run();
     assert!(cluster.settled.is_empty());
-    cluster.on(1).link_up(NodeId(2));
+    cluster.on(1).link_up(NodeId(2), true);
     cluster.on(2).link_down(NodeId(1));
-    cluster.on(2).link_up(NodeId(1));
+    cluster.on(2).link_up(NodeId(1), true);
     cluster.run();
     assert_eq!(cluster.table(2, 0), [(RouteOwner::Node(NodeId(1)), "a")]);
     assert!(cluster.settled.is_empty(), "node 3 may still accept publishes");
@@ -207,8 +229,8 @@ fn a_long_list_is_announced_in_parts_and_synced_after_all_of_them() {
         cluster.on(1).worker_wants(0, format!("{number:0>FILTER_BYTES_MAX$}").into(), true);
     }
     cluster.nodes.insert(NodeId(2), Routes::new(1));
-    cluster.on(1).link_up(NodeId(2));
-    cluster.on(2).link_up(NodeId(1));
+    cluster.on(1).link_up(NodeId(2), true);
+    cluster.on(2).link_up(NodeId(1), true);
     cluster.on(1).frame(NodeId(2), RouteFrame::Sync { version: 7 });
     cluster.on(1).answer_syncs(7);
     cluster.stuck.insert((NodeId(2), 0));
@@ -230,7 +252,7 @@ fn a_long_list_that_is_announced_again_withdraws_nothing_meanwhile() {
     cluster.run();
     for (node, other) in [(1, 2), (2, 1)] {
         cluster.on(node).link_down(NodeId(other));
-        cluster.on(node).link_up(NodeId(other));
+        cluster.on(node).link_up(NodeId(other), false);
     }
     let mut frames = 0;
     while frames == 0 || cluster.on(1).has_more() {
@@ -279,8 +301,8 @@ fn k13_lists_of_a_hundred_thousand_filters_are_told_and_forgotten_in_steps() {
     let shard = ShardId(4);
     let mut cluster = Cluster::new(3);
     let filters: Vec<Arc<str>> = (0..COUNT).map(|number| format!("{number:06}").into()).collect();
-    cluster.on(1).lead(shard, 2, NodeId(1));
-    cluster.on(1).settle("suback");
+    cluster.on(1).lead(shard, 2, NodeId(1), digest(&filters));
+    cluster.on(1).settle(RouteSource::Shard { shard, term: 2 }, "suback");
     for (at, some) in filters.chunks(ROUTE_CHANGES_MAX).enumerate() {
         cluster.on(1).led_list(shard, 2, some, (at + 1) * ROUTE_CHANGES_MAX >= COUNT);
         // What changes meanwhile is known in the end, whether its part has been sent or not.
@@ -296,7 +318,7 @@ fn k13_lists_of_a_hundred_thousand_filters_are_told_and_forgotten_in_steps() {
     // A link returns.
     for (node, other) in [(1, 2), (2, 1)] {
         cluster.on(node).link_down(NodeId(other));
-        cluster.on(node).link_up(NodeId(other));
+        cluster.on(node).link_up(NodeId(other), true);
     }
     assert!(greatest_turn(&mut cluster) <= STEP_MAX);
     assert_eq!(cluster.table(2, 0).len(), COUNT);
@@ -312,7 +334,7 @@ fn the_filters_of_a_leader_that_resigns_while_it_reads_them_stay_until_the_next_
     let mut cluster = Cluster::new(3);
     cluster.lead(1, shard, 2, &["a", "b", "c"]);
     cluster.run();
-    cluster.on(2).lead(shard, 3, NodeId(2));
+    cluster.on(2).lead(shard, 3, NodeId(2), digest(&["a".into(), "d".into()]));
     cluster.on(2).led_list(shard, 3, &["a".into()], false);
     cluster.run();
     cluster.on(2).resign(shard, 3);
@@ -334,7 +356,7 @@ fn a_list_waits_while_the_way_to_its_node_is_crowded() {
     cluster.on(1).worker_wants(0, "a".into(), true);
     cluster.run();
     cluster.on(1).link_down(NodeId(2));
-    cluster.on(1).link_up(NodeId(2));
+    cluster.on(1).link_up(NodeId(2), false);
     assert!(cluster.on(1).flush(|_| true).is_empty() && !cluster.on(1).has_more());
     assert_eq!(cluster.on(1).flush(|_| false).len(), 1);
 }
@@ -342,7 +364,7 @@ fn a_list_waits_while_the_way_to_its_node_is_crowded() {
 #[test]
 fn k6_a_node_that_comes_back_hears_of_a_shard_without_a_leader_from_others() {
     let (shard, owner) = (ShardId(4), RouteOwner::Shard(ShardId(4)));
-    let filters: Vec<String> = (0..3 * ROUTE_CHANGES_MAX).map(|number| format!("{number:06}")).collect();
+    let filters: Vec<String> = (0..6 * ROUTE_CHANGES_MAX).map(|number| format!("{number:06}")).collect();
     let filters: Vec<&str> = filters.iter().map(String::as_str).collect();
     let mut cluster = Cluster::new(4);
     cluster.lead(1, shard, 2, &filters);
@@ -357,8 +379,8 @@ fn k6_a_node_that_comes_back_hears_of_a_shard_without_a_leader_from_others() {
         cluster.tables.retain(|(node, _), _| *node != NodeId(4));
         for node in [2, 3] {
             cluster.on(node).link_down(NodeId(4));
-            cluster.on(node).link_up(NodeId(4));
-            cluster.on(4).link_up(NodeId(node));
+            cluster.on(node).link_up(NodeId(4), true);
+            cluster.on(4).link_up(NodeId(node), true);
         }
         cluster.run();
         assert_eq!(cluster.on(4).missing(5).last(), Some(&shard));
@@ -373,7 +395,7 @@ fn k6_a_node_that_comes_back_hears_of_a_shard_without_a_leader_from_others() {
     // The leader returns while another node tells its old list.
     come_back(&mut cluster);
     cluster.on(2).answer_recall(NodeId(4), &[shard]);
-    for node in [2, 4, 2] {
+    for node in [2, 4, 2, 4, 2] {
         for out in cluster.on(node).flush(|_| false) {
             cluster.carry(NodeId(node), out);
         }
@@ -381,8 +403,8 @@ fn k6_a_node_that_comes_back_hears_of_a_shard_without_a_leader_from_others() {
     assert!(cluster.on(4).shards[&shard].list.is_begun(), "a part has come");
     assert!(!cluster.on(4).missing(5).contains(&shard), "nobody else is asked meanwhile");
     for node in 2..=4 {
-        cluster.on(node).link_up(NodeId(1));
-        cluster.on(1).link_up(NodeId(node));
+        cluster.on(node).link_up(NodeId(1), true);
+        cluster.on(1).link_up(NodeId(node), true);
     }
     cluster.lead(1, shard, 3, &["000007", "new"]);
     cluster.run();
@@ -398,7 +420,7 @@ fn k13_many_changes_go_to_a_node_only_as_fast_as_it_applies_them() {
     for number in 0..FILTERS {
         cluster.on(1).worker_wants(0, format!("{number:0>FILTER_BYTES_MAX$}").into(), true);
     }
-    cluster.on(1).settle("all");
+    cluster.on(1).settle(RouteSource::Node, "all");
     let unanswered: Vec<_> = (0..3).flat_map(|_| cluster.on(1).flush(|_| false)).collect();
     assert_eq!(unanswered.iter().filter(|out| matches!(out, RouteOut::Peer(..))).count(), 1);
     for out in unanswered {

@@ -1,0 +1,58 @@
+//! Whether this node is ready to lead: it knows all routes, and its replicas have applied what their leaders have committed. Having the
+//! log is not enough, since a new leader answers nothing until it has applied that.
+//!
+//! The node says what it lacks in each report. Until then leaders hand it no shard, and the cluster is not `failover_ready`.
+
+use std::collections::BTreeSet;
+
+use mqtt_model::identity::{GroupId, NodeId, ShardId};
+
+use crate::control::leases::Contact;
+use crate::node::ClusterNode;
+
+/// A replica that has caught up counts as such until it is so many entries behind, so that readiness does not follow each burst.
+const LAG_ENTRIES_MAX: u64 = 4_000;
+
+/// The shards whose replicas on this node have caught up.
+#[derive(Default)]
+pub(super) struct Readiness(BTreeSet<ShardId>);
+
+impl Readiness {
+    /// Whether a replica has caught up. `applied` is `None` while it is empty or loads its snapshot.
+    fn check(&mut self, shard: ShardId, applied: Option<u64>, committed: u64) -> bool {
+        let lag_max = if self.0.remove(&shard) { LAG_ENTRIES_MAX } else { 0 };
+        applied.is_some_and(|applied| applied + lag_max >= committed) && self.0.insert(shard)
+    }
+}
+
+impl ClusterNode {
+    /// Whether the process that this node hears under an id is the member that has reported to be ready.
+    pub(super) fn is_ready_to_lead(&self, node: NodeId) -> bool {
+        let Some(control) = self.control() else { return false };
+        let is_present = |origin| self.contact(origin) == Contact::Heard && !control.suspensions.contains_key(&origin);
+        control.members.get(&node).is_some_and(|member| is_present(member.origin))
+            && self.membership.borrow().overview().is_ready(node)
+    }
+
+    /// What this node lacks before it may lead; empty if it is ready.
+    pub(super) fn describe_catching_up(&self, readiness: &mut Readiness) -> String {
+        let (control, overview) = (self.control().unwrap_or_default(), self.membership.borrow().overview());
+        let is_behind = |shard: &ShardId| {
+            let group = GroupId::of_shard(*shard);
+            // A shard without a leader, or a damaged replica, is reported as such, and must not keep the node from leading others.
+            let Some((_, report)) = overview.shards.get(shard).filter(|_| self.log.group(group).damage().is_none())
+            else {
+                return false;
+            };
+            let committed = report.promised.values().max().copied().unwrap_or(0);
+            !readiness.check(*shard, self.replicas.status(group).applied_index, committed)
+        };
+        let behind = control.placed_on(self.myself().node).filter(is_behind).count();
+        match self.replicas.snapshot_progress() {
+            progress if !progress.is_empty() => progress,
+            _ if behind > 0 => format!("loads or replays {behind} shards"),
+            _ if !self.knows_routes() || overview.members.is_empty() => "fetches the routes".into(),
+            _ => String::new(),
+        }
+    }
+}
