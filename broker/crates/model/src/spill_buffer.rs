@@ -10,6 +10,7 @@ use std::fmt;
 use std::rc::{Rc, Weak};
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
 use crate::identity::Map;
@@ -18,10 +19,22 @@ use crate::identity::Map;
 pub struct Blob {
     bytes: RefCell<Bytes>,
     in_memory: Cell<bool>,
-
     /// How many queues it stands in.
     queues: Cell<u32>,
     spill_buffer: SpillBuffer,
+    /// It always stays in memory.
+    pub header: Header,
+}
+
+/// What a queue has to know of a message without reading its bytes. The shard gives the fields their meaning.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Header {
+    /// The size that counts for limits.
+    pub size: u32,
+    /// When and for whom it was stored.
+    pub marks: u32,
+    /// When it expires.
+    pub expires_at_ms: u64,
 }
 
 impl Blob {
@@ -119,23 +132,23 @@ impl SpillBuffer {
     }
 
     /// Adds bytes that are in memory.
-    pub fn keep(&self, bytes: Bytes) -> Rc<Blob> {
-        self.put(bytes, true)
+    pub fn keep(&self, header: Header, bytes: Bytes) -> Rc<Blob> {
+        self.put(header, bytes, true)
     }
 
     /// Adds bytes that are already in a file.
-    pub fn add_stored(&self, bytes: Bytes) -> Rc<Blob> {
-        self.put(bytes, false)
+    pub fn add_stored(&self, header: Header, bytes: Bytes) -> Rc<Blob> {
+        self.put(header, bytes, false)
     }
 
-    fn put(&self, bytes: Bytes, in_memory: bool) -> Rc<Blob> {
+    fn put(&self, header: Header, bytes: Bytes, in_memory: bool) -> Rc<Blob> {
         let length = bytes.len();
         let kept = Rc::new(Blob {
             bytes: RefCell::new(bytes),
             in_memory: Cell::new(in_memory),
-
             queues: Cell::new(0),
             spill_buffer: self.clone(),
+            header,
         });
         if in_memory {
             let account = &self.account;
@@ -234,7 +247,8 @@ mod tests {
 
     fn shelf_of(bytes_max: usize, count: usize) -> (SpillBuffer, Vec<Rc<Blob>>) {
         let spill_buffer = SpillBuffer::bounded(bytes_max);
-        let kept = (0..count).map(|number| spill_buffer.keep(encoded(&[number as u8; 10]))).collect();
+        let kept =
+            (0..count).map(|number| spill_buffer.keep(Header::default(), encoded(&[number as u8; 10]))).collect();
         (spill_buffer, kept)
     }
 
@@ -269,9 +283,9 @@ mod tests {
     #[test]
     fn the_dead_are_forgotten() {
         let spill_buffer = SpillBuffer::bounded(usize::MAX);
-        let lasting = spill_buffer.keep(encoded(&1));
+        let lasting = spill_buffer.keep(Header::default(), encoded(&1));
         for number in 0..100_000_u32 {
-            spill_buffer.keep(encoded(&number));
+            spill_buffer.keep(Header::default(), encoded(&number));
         }
         assert!(spill_buffer.account.oldest.borrow().len() <= DEAD_MAX + 4);
         drop(lasting);
@@ -282,7 +296,7 @@ mod tests {
     fn those_that_a_snapshot_has_moved_are_forgotten_too() {
         let (spill_buffer, kept) = shelf_of(usize::MAX, 4 * DEAD_MAX);
         kept.iter().for_each(|kept| kept.move_to(kept.bytes()));
-        let more: Vec<_> = (0..10).map(|number| spill_buffer.keep(encoded(&number))).collect();
+        let more: Vec<_> = (0..10).map(|number| spill_buffer.keep(Header::default(), encoded(&number))).collect();
         assert_eq!(
             spill_buffer.account.oldest.borrow().len(),
             more.len(),

@@ -39,7 +39,7 @@ impl StateMachine for History {
         if entry == UNREADABLE {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "an entry of a later version"));
         }
-        self.entries.push(self.spill_buffer.keep(encoded(&Bytes::copy_from_slice(entry))));
+        self.entries.push(self.spill_buffer.keep(Default::default(), encoded(&Bytes::copy_from_slice(entry))));
         effects.push(entry.to_vec());
         Ok(())
     }
@@ -52,7 +52,10 @@ impl StateMachine for History {
     fn restore(&mut self, bytes: &Bytes) -> io::Result<()> {
         let (lengths, rest) = postcard::take_from_bytes::<Vec<usize>>(bytes).map_err(io::Error::other)?;
         let mut rest = bytes.slice_ref(rest);
-        self.entries = lengths.iter().map(|length| self.spill_buffer.add_stored(rest.split_to(*length))).collect();
+        self.entries = lengths
+            .iter()
+            .map(|length| self.spill_buffer.add_stored(Default::default(), rest.split_to(*length)))
+            .collect();
         assert!(rest.is_empty());
         Ok(())
     }

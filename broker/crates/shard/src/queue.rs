@@ -44,6 +44,9 @@ pub(crate) struct Queued {
     pub identifiers: Identifiers,
 }
 
+// A broadcast adds one to the queue of every device, and a queue for those that have none.
+const _: () = assert!(size_of::<Option<Queued>>() <= 24 && size_of::<Queue>() <= 128);
+
 /// A queued message in a snapshot; `message` is an index into the snapshot's messages.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct QueuedRecord {
@@ -111,19 +114,19 @@ pub(crate) struct Queue {
     /// `None` for a message that was acknowledged before an earlier one.
     items: BlockDeque<Option<Queued>>,
     /// Number and size of the messages in `items`.
-    count: usize,
+    count: u32,
     bytes: usize,
     /// The highest number that the client has acknowledged.
     acknowledged_to: u64,
     /// Items up to that number that are over, behind an older one that is not.
-    over_behind: u64,
+    over_behind: u32,
     /// When expired messages were last removed.
     swept_ms: u64,
     searched: Cached<Searched>,
     /// No message expires before this time.
     earliest_expiry_ms: Cached<u64>,
     /// Number of messages of shared subscriptions.
-    shared: usize,
+    shared: u32,
     /// The messages after those in `items`; from cluster version 4 on.
     pub backlog: Sparse<Backlog>,
 }
@@ -192,14 +195,14 @@ impl Queue {
 
     /// How many messages are over though an older one is in flight: they do not count towards what may be in flight.
     pub(crate) fn over_behind(&self) -> u64 {
-        self.over_behind
+        self.over_behind.into()
     }
 
     /// Items from number `from` on and below `to` that are over.
-    fn over_between(&self, from: u64, to: u64) -> u64 {
+    fn over_between(&self, from: u64, to: u64) -> u32 {
         let (skip, end) = (self.places_below(from), self.places_below(to));
         let items = self.items.iter_from(skip).take(end.saturating_sub(skip));
-        items.filter(|(_, item)| item.is_none()).count() as u64
+        items.filter(|(_, item)| item.is_none()).count() as u32
     }
 
     /// Number of messages, with those of the backlog.
@@ -217,7 +220,7 @@ impl Queue {
         // Tens of thousands may be over behind one that is not. They are counted already, and `number` is near their end.
         let counted_to = self.acknowledged_to + 1;
         let over = self.over_behind + self.over_between(counted_to, number) - self.over_between(number, counted_to);
-        (number.min(self.next()).saturating_sub(self.first) - over) as usize
+        (number.min(self.next()).saturating_sub(self.first) - u64::from(over)) as usize
     }
 
     /// Whether its head has a message of a shared subscription.
@@ -268,12 +271,12 @@ impl Queue {
 
     pub(crate) fn amount(&self) -> Amount {
         let backlog = self.backlog.amount();
-        Amount { items: self.count + backlog.items, bytes: self.bytes + backlog.bytes }
+        Amount { items: self.count as usize + backlog.items, bytes: self.bytes + backlog.bytes }
     }
 
     /// The messages that have numbers.
     pub(crate) fn head(&self) -> Amount {
-        Amount { items: self.count, bytes: self.bytes }
+        Amount { items: self.count as usize, bytes: self.bytes }
     }
 
     /// Takes out the oldest message, with its number.
@@ -291,7 +294,7 @@ impl Queue {
     pub(crate) fn push(&mut self, queued: Queued) {
         self.bytes += queued.size();
         self.count += 1;
-        self.shared += usize::from(queued.message.is_for_one());
+        self.shared += u32::from(queued.message.is_for_one());
         self.earliest_expiry_ms.0 = self.earliest_expiry_ms.0.min(queued.message.expires_at_ms());
         self.items.push_back(Some(queued));
     }
@@ -309,8 +312,7 @@ impl Queue {
     pub(crate) fn replace(&mut self, number: u64, queued: Queued) {
         if let Some(Some(old)) = self.place(number).and_then(|place| self.items.get_mut(place)) {
             self.bytes = self.bytes - old.size() + queued.size();
-            self.shared =
-                self.shared + usize::from(queued.message.is_for_one()) - usize::from(old.message.is_for_one());
+            self.shared = self.shared + u32::from(queued.message.is_for_one()) - u32::from(old.message.is_for_one());
             self.earliest_expiry_ms.0 = self.earliest_expiry_ms.0.min(queued.message.expires_at_ms());
             *old = queued;
         }
@@ -356,12 +358,12 @@ impl Queue {
     fn remove(&mut self, number: u64) -> Option<Queued> {
         let taken = self.items.get_mut(self.place(number)?)?.take()?;
         self.count -= 1;
-        self.shared -= usize::from(taken.message.is_for_one());
+        self.shared -= u32::from(taken.message.is_for_one());
         self.bytes -= taken.size();
-        self.over_behind += u64::from(number <= self.acknowledged_to);
+        self.over_behind += u32::from(number <= self.acknowledged_to);
         while let Some(None) = self.items.get(0) {
             self.items.pop_front();
-            self.over_behind -= u64::from(self.first <= self.acknowledged_to);
+            self.over_behind -= u32::from(self.first <= self.acknowledged_to);
             self.first += 1;
         }
         Some(taken)

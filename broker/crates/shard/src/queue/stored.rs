@@ -5,26 +5,16 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use mqtt_model::message::{EncodedMessage, Message, MessageView};
-use mqtt_model::spill_buffer::{Blob, SpillBuffer};
+use mqtt_model::spill_buffer::{Blob, Header, SpillBuffer};
 use serde::{Deserialize, Serialize};
 
-/// An encoded message in the spill buffer. Cloning copies no data.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Stored {
-    kept: Rc<Blob>,
-    size: u32,
-    marks: Marks,
-    /// When the message expires, in milliseconds of the shard's clock; `u64::MAX` for never.
-    expires_at_ms: u64,
-}
+/// An encoded message in the spill buffer. It is one pointer, since a broadcast puts one into the queue of every device.
+#[derive(Clone, Debug)]
+pub(crate) struct Stored(Rc<Blob>);
 
-// There is one for every message in every queue.
-const _: () = assert!(size_of::<Stored>() <= 24);
-
-/// When the shard stored a message, in seconds of its clock. Of these only even ones count: the lowest bit says that the message is
-/// for one member of a shared subscription. A field of its own would cost each queued message 8 bytes.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-struct Marks(u32);
+/// The lowest bit of [`Header::marks`]: the message is for one member of a shared subscription. The other bits are the second of the
+/// shard's clock at which it was stored.
+const FOR_ONE: u32 = 1;
 
 /// The fields that [`Stored`] keeps beside the encoded message.
 #[derive(Clone, Copy)]
@@ -45,9 +35,13 @@ impl Outline {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct StoredRecord {
     pub length: u32,
-    size: u32,
-    marks: Marks,
-    expires_at_ms: u64,
+    header: Header,
+}
+
+impl PartialEq for Stored {
+    fn eq(&self, other: &Stored) -> bool {
+        self.0.header == other.0.header && self.0 == other.0
+    }
 }
 
 impl Stored {
@@ -66,48 +60,46 @@ impl Stored {
         now_ms: u64,
     ) -> Stored {
         let Outline { size, for_one, expires_at_ms } = outline;
-        let marks = Marks((now_ms / 1000) as u32 & !1 | u32::from(for_one));
-        Stored { kept: spill_buffer.keep(message.into_bytes()), size, marks, expires_at_ms }
+        let marks = (now_ms / 1000) as u32 & !FOR_ONE | u32::from(for_one);
+        Stored(spill_buffer.keep(Header { size, marks, expires_at_ms }, message.into_bytes()))
     }
 
     /// Restores a message from a snapshot; `bytes` is its data.
     pub(crate) fn restored(spill_buffer: &SpillBuffer, record: &StoredRecord, bytes: Bytes) -> Stored {
-        let StoredRecord { size, marks, expires_at_ms, .. } = *record;
-        Stored { kept: spill_buffer.add_stored(bytes), size, marks, expires_at_ms }
+        Stored(spill_buffer.add_stored(record.header, bytes))
     }
 
     pub(crate) fn record(&self) -> StoredRecord {
-        let Stored { size, marks, expires_at_ms, .. } = *self;
-        StoredRecord { length: self.kept.len() as u32, size, marks, expires_at_ms }
+        StoredRecord { length: self.0.len() as u32, header: self.0.header }
     }
 
     pub(crate) fn kept(&self) -> &Rc<Blob> {
-        &self.kept
+        &self.0
     }
 
     /// The size that counts for the limits of queues.
     pub(crate) fn size(&self) -> usize {
-        self.size as usize
+        self.0.header.size as usize
     }
 
     /// When the message expires, in milliseconds of the shard's clock; `u64::MAX` for never.
     pub(crate) fn expires_at_ms(&self) -> u64 {
-        self.expires_at_ms
+        self.0.header.expires_at_ms
     }
 
     /// Whether the message is for one member of a shared subscription.
     pub(crate) fn is_for_one(&self) -> bool {
-        self.marks.0 & 1 == 1
+        self.0.header.marks & FOR_ONE != 0
     }
 
     /// When the shard stored the message, by its clock, to two seconds.
     pub(crate) fn stored_at_ms(&self) -> u64 {
-        u64::from(self.marks.0 & !1) * 1000
+        u64::from(self.0.header.marks & !FOR_ONE) * 1000
     }
 
     /// The message as it is kept. Reading it may wait for the disk.
     pub(crate) fn encoded(&self) -> EncodedMessage {
-        EncodedMessage::from_bytes(self.kept.bytes())
+        EncodedMessage::from_bytes(self.0.bytes())
     }
 
     /// Decodes the message without copying payload and properties. May wait for the disk.
@@ -153,7 +145,7 @@ mod tests {
 
     #[test]
     fn bytes_that_are_no_message_are_an_empty_one() {
-        let record = StoredRecord { length: 3, size: 3, marks: Marks(0), expires_at_ms: u64::MAX };
+        let record = StoredRecord { length: 3, header: Header { size: 3, marks: 0, expires_at_ms: u64::MAX } };
         let stored = Stored::restored(&SpillBuffer::default(), &record, Bytes::from_static(&[255, 255, 255]));
         assert_eq!(stored.message(), Message::default());
     }

@@ -23,7 +23,7 @@ fn content(number: usize) -> Vec<u8> {
 }
 
 fn keep(spill_buffer: &SpillBuffer, count: usize) -> Vec<Rc<Blob>> {
-    (0..count).map(|number| spill_buffer.keep(encoded(&Bytes::from(content(number))))).collect()
+    (0..count).map(|number| spill_buffer.keep(Default::default(), encoded(&Bytes::from(content(number))))).collect()
 }
 
 fn assert_whole(kept: &[Rc<Blob>]) {
