@@ -113,6 +113,11 @@ impl Block {
 
     fn insert(&mut self, index: usize, filter: &str) {
         let start = self.start(index);
+        // Doubling would leave a third of a large set unused.
+        if self.text.len() + filter.len() > self.text.capacity() || self.ends.len() == self.ends.capacity() {
+            self.text.reserve_exact(filter.len() + BLOCK_BYTES_MAX / 16);
+            self.ends.reserve_exact(1 + self.ends.len() / 8);
+        }
         self.text.insert_str(start, filter);
         self.ends.insert(index, start as u32);
         self.ends[index..].iter_mut().for_each(|end| *end += filter.len() as u32);

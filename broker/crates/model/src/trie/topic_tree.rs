@@ -10,6 +10,7 @@ mod blocks;
 use std::cell::LazyCell;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
@@ -59,13 +60,19 @@ impl<T> LevelMap<T> {
     /// Sets the value of `topic`; returns the previous one.
     pub fn insert(&mut self, topic: Arc<str>, value: T) -> Option<T> {
         let topic = Topic(topic);
-        // The key is replaced too, since the new value may share its memory.
-        let previous = self.topics.remove(&topic);
-        self.topics.insert(topic.clone(), value);
-        if previous.is_none() {
-            self.blocks.insert(&topic, &self.topics);
+        match self.topics.entry(topic.clone()) {
+            Entry::Vacant(vacant) => {
+                vacant.insert(value);
+                self.blocks.insert(&topic, &self.topics);
+                None
+            }
+            // The key is replaced too, since the new value may share its memory.
+            Entry::Occupied(occupied) => {
+                let previous = occupied.remove();
+                self.topics.insert(topic, value);
+                Some(previous)
+            }
         }
-        previous
     }
 
     /// Removes `topic`; returns its value.
@@ -221,9 +228,9 @@ fn literal_levels(filter: &str) -> &str {
 impl Ord for Topic {
     fn cmp(&self, other: &Self) -> Ordering {
         let (left, right) = (self.0.as_bytes(), other.0.as_bytes());
-        // Topics may agree in tens of thousands of bytes.
-        let chunks = left.as_chunks::<32>().0.iter().zip(right.as_chunks::<32>().0);
-        let same = 32 * chunks.take_while(|(left, right)| left == right).count();
+        // Topics may agree in tens of thousands of bytes, and those of a fleet agree in most of theirs.
+        let same = equal_chunks_bytes::<32>(left, right);
+        let same = same + equal_chunks_bytes::<8>(&left[same..], &right[same..]);
         match left[same..].iter().zip(&right[same..]).find(|(left, right)| left != right) {
             None => left.len().cmp(&right.len()),
             Some((b'/', _)) => Ordering::Less,
@@ -231,6 +238,12 @@ impl Ord for Topic {
             Some((left, right)) => left.cmp(right),
         }
     }
+}
+
+/// The length of a common prefix, in whole chunks of `N` bytes.
+fn equal_chunks_bytes<const N: usize>(left: &[u8], right: &[u8]) -> usize {
+    let chunks = left.as_chunks::<N>().0.iter().zip(right.as_chunks::<N>().0);
+    N * chunks.take_while(|(left, right)| left == right).count()
 }
 
 impl PartialOrd for Topic {
