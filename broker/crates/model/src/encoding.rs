@@ -2,9 +2,6 @@
 //!
 //! Lists are cut by this size before it is proposed or sent, never by an estimate or by a count of items.
 
-use std::collections::BTreeMap;
-use std::ops::Bound;
-
 use bytes::Bytes;
 use postcard::ser_flavors::{Flavor, Size};
 use serde::Serialize;
@@ -34,13 +31,12 @@ impl Chunks {
 
     /// Appends a value, and returns its size in bytes.
     pub fn push(&mut self, value: &impl Serialize) -> usize {
-        let before = self.last.len();
-        append(&mut self.last, value);
-        let bytes = self.last.len() - before;
-        if self.last.len() >= Self::FULL_BYTES {
-            self.end_chunk();
-        }
-        bytes
+        self.push_with(|bytes| append(bytes, value))
+    }
+
+    /// The same for a value that is encoded already.
+    pub fn push_encoded(&mut self, value: &[u8]) -> usize {
+        self.push_with(|bytes| bytes.extend_from_slice(value))
     }
 
     /// Appends other values without copying them.
@@ -56,38 +52,18 @@ impl Chunks {
         self.full
     }
 
+    fn push_with(&mut self, write: impl FnOnce(&mut Vec<u8>)) -> usize {
+        let before = self.last.len();
+        write(&mut self.last);
+        let bytes = self.last.len() - before;
+        if self.last.len() >= Self::FULL_BYTES {
+            self.end_chunk();
+        }
+        bytes
+    }
+
     fn end_chunk(&mut self) {
         self.full.push(std::mem::take(&mut self.last).into());
-    }
-}
-
-/// An ordered map that is encoded one entry at a time. The map must not change meanwhile.
-pub struct MapChunks<K> {
-    entries: Chunks,
-    count: usize,
-    last: Option<K>,
-}
-
-impl<K: Clone + Ord + Serialize> MapChunks<K> {
-    /// Appends the next entry of the map, and returns its size in bytes; `None` after the last.
-    pub fn push_next(&mut self, map: &BTreeMap<K, impl Serialize>) -> Option<usize> {
-        let from = self.last.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
-        let entry = map.range((from, Bound::Unbounded)).next()?;
-        self.last = Some(entry.0.clone());
-        self.count += 1;
-        Some(self.entries.push(&entry))
-    }
-
-    /// Appends the encoded map to other values.
-    pub fn finish(self, chunks: &mut Chunks) {
-        chunks.push(&self.count);
-        chunks.extend(self.entries);
-    }
-}
-
-impl<K> Default for MapChunks<K> {
-    fn default() -> Self {
-        MapChunks { entries: Chunks::default(), count: 0, last: None }
     }
 }
 

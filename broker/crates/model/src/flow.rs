@@ -253,6 +253,16 @@ impl<K: Ord> FairShare<K> {
         }
     }
 
+    /// The same, with a key that is copied only if it is new.
+    pub fn add_borrowed<'k, Q: Ord + ?Sized>(&mut self, key: &'k Q, amount: Amount)
+    where
+        K: Borrow<Q> + From<&'k Q>,
+    {
+        let Some(used) = self.by_key.get_mut(key) else { return self.add(key.into(), amount) };
+        *used += amount;
+        self.total += amount;
+    }
+
     /// Counts less usage.
     pub fn subtract<Q: Ord + ?Sized>(&mut self, key: &Q, amount: Amount)
     where

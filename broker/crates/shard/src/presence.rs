@@ -12,7 +12,7 @@ use std::io;
 use std::sync::Arc;
 
 use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
-use mqtt_model::encoding::{Chunks, MapChunks};
+use mqtt_model::encoding::Chunks;
 use mqtt_model::identity::{ClientId, ConnectionId, NodeIncarnation};
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +23,7 @@ use crate::command::{Close, Command, Effect, Holder, Open, Outcome, Refusal};
 use crate::limits;
 use crate::outbox::Requester;
 use crate::snapshot::Reader;
+use crate::snapshot::cow_map::{CowMap, MapDraft};
 use crate::state_machine::Shard;
 
 /// The commands of presence. From cluster version 5 on.
@@ -93,14 +94,14 @@ pub struct Event {
     pub reason: Reason,
 }
 
-/// The presence of a shard's clients. Encoded by [`Presence::write_next`] and [`Presence::finish`].
+/// The presence of a shard's clients. Encoded by way of a [`PresenceDraft`].
 #[derive(Debug, Default)]
 pub(crate) struct Presence {
-    online: BTreeMap<ClientId, Online>,
+    online: CowMap<ClientId, Online>,
     /// Clients whose CONNECT is not answered yet.
-    connecting: BTreeMap<ClientId, Peer>,
+    connecting: CowMap<ClientId, Peer>,
     /// The events that are not published yet, by sequence number.
-    due: BTreeMap<u64, Event>,
+    due: CowMap<u64, Event>,
     /// The last sequence number.
     sequence: u64,
     due_bytes: usize,
@@ -108,7 +109,7 @@ pub(crate) struct Presence {
     delays: BTreeSet<(u64, ClientId)>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Online {
     peer: Peer,
     since_ms: u64,
@@ -117,11 +118,21 @@ struct Online {
 }
 
 /// The part of [`Presence`] that is written to a snapshot so far.
-#[derive(Default)]
 pub(crate) struct PresenceDraft {
-    online: MapChunks<ClientId>,
-    connecting: MapChunks<ClientId>,
-    due: MapChunks<u64>,
+    online: MapDraft<ClientId, Online>,
+    connecting: MapDraft<ClientId, Peer>,
+    due: MapDraft<u64, Event>,
+    sequence: u64,
+}
+
+impl PresenceDraft {
+    /// Appends the presence to a snapshot, once all entries are written.
+    pub(crate) fn append_to(self, snapshot: &mut Chunks) {
+        self.online.append_to(snapshot);
+        self.connecting.append_to(snapshot);
+        self.due.append_to(snapshot);
+        snapshot.push(&self.sequence);
+    }
 }
 
 impl From<PresenceCommand> for Command {
@@ -236,19 +247,17 @@ impl Presence {
         self.online.is_empty()
     }
 
-    /// Writes one more entry to a snapshot, and returns its size in bytes; `None` after the last.
-    pub(crate) fn write_next(&self, draft: &mut PresenceDraft) -> Option<usize> {
-        (draft.online.push_next(&self.online))
-            .or_else(|| draft.connecting.push_next(&self.connecting))
-            .or_else(|| draft.due.push_next(&self.due))
+    /// Begins a snapshot of the presence as it is now.
+    pub(crate) fn draft(&self) -> PresenceDraft {
+        let (online, connecting, due) = (self.online.draft(), self.connecting.draft(), self.due.draft());
+        PresenceDraft { online, connecting, due, sequence: self.sequence }
     }
 
-    /// Appends the presence to a snapshot, once all entries are written.
-    pub(crate) fn finish(&self, draft: PresenceDraft, snapshot: &mut Chunks) {
-        draft.online.finish(snapshot);
-        draft.connecting.finish(snapshot);
-        draft.due.finish(snapshot);
-        snapshot.push(&self.sequence);
+    /// Writes some entries, and returns the work; `None` if none was left.
+    pub(crate) fn write_some(&self, draft: &mut PresenceDraft) -> Option<usize> {
+        (self.online.write_some(&mut draft.online))
+            .or_else(|| self.connecting.write_some(&mut draft.connecting))
+            .or_else(|| self.due.write_some(&mut draft.due))
     }
 
     /// Restores the presence of a snapshot.
@@ -259,8 +268,8 @@ impl Presence {
             presence.online.insert(client_id, online);
         };
         reader.each(add_online).await?;
-        presence.connecting = reader.collect().await?;
-        presence.due = reader.collect().await?;
+        presence.connecting = reader.collect::<BTreeMap<_, _>>().await?.into();
+        presence.due = reader.collect::<BTreeMap<_, _>>().await?.into();
         presence.sequence = reader.value().await?;
         presence.due_bytes = presence.due().map(Event::size).sum();
         Ok(presence)

@@ -2,6 +2,7 @@
 
 mod admission;
 pub(crate) mod backlog;
+pub(crate) mod entry;
 pub(crate) mod inspection;
 pub(crate) mod newer_topics;
 pub(crate) mod publisher_epochs;
@@ -12,10 +13,11 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use mqtt_model::flow::Amount;
-use mqtt_model::message::Message;
+use mqtt_model::message::{Message, MessageView};
 use mqtt_model::presence;
 use mqtt_model::trie::{self, LevelMap, Topic};
 
+use self::entry::{RetainedEntry, RetainedView};
 use crate::command::{Outcome, Refusal, Sender};
 use crate::limits;
 use crate::shares::{Full, Shares};
@@ -34,15 +36,6 @@ pub(crate) struct Retained {
     pub snapshots: OpenSnapshots<Topic, RetainedEntry>,
 }
 
-#[derive(Clone, Debug)]
-pub(crate) struct RetainedEntry {
-    pub message: Message,
-    /// Epoch of the publisher's connection; 0 if unknown.
-    pub epoch: u64,
-    /// When the message was stored; 0 for a will, and before cluster version 5.
-    pub stored_ms: u64,
-}
-
 pub(crate) fn amount(message: &Message) -> Amount {
     Amount::item(message.size())
 }
@@ -58,34 +51,38 @@ pub struct Page {
 
 impl Retained {
     /// Replaces the message of its topic; an empty payload deletes it ([MQTT-3.3.1-6]).
-    pub(crate) fn put(&mut self, message: Message, epoch: u64, stored_ms: u64, most: Amount) -> Result<(), Full> {
-        let topic = message.topic.clone();
+    pub(crate) fn put(&mut self, message: &Message, epoch: u64, stored_ms: u64, most: Amount) -> Result<(), Full> {
         if message.payload.is_empty() {
-            self.remove(&topic);
+            self.remove(&message.topic);
             return Ok(());
         }
-        let present = self.messages.get(&topic).map(|kept| (kept.message.author.as_ref(), amount(&kept.message)));
-        self.shares.admit(message.author.as_ref(), amount(&message), present, most)?;
-        self.add(message, epoch, stored_ms);
+        let present = self.get(&message.topic).map(|kept| (kept.message.author, Amount::item(kept.message.size())));
+        self.shares.admit(message.author.as_deref(), amount(message), present, most)?;
+        self.add(RetainedEntry::new(message, epoch, stored_ms));
         Ok(())
     }
 
     /// Replaces the message of its topic, whatever the limits.
-    pub(crate) fn replace(&mut self, message: Message, epoch: u64) {
-        self.add(message, epoch, 0);
+    pub(crate) fn replace(&mut self, message: &Message, epoch: u64) {
+        self.add(RetainedEntry::new(message, epoch, 0));
     }
 
-    pub(crate) fn add(&mut self, message: Message, epoch: u64, stored_ms: u64) {
-        self.snapshots.save(|| Topic(message.topic.clone()), || self.messages.get(&message.topic).cloned());
-        let entry = RetainedEntry { message: message.clone(), epoch, stored_ms };
-        if let Some(replaced) = self.messages.insert(message.topic.clone(), entry) {
-            self.subtract(&replaced.message);
+    pub(crate) fn add(&mut self, entry: RetainedEntry) {
+        let message = entry.view().message;
+        let topic = Arc::<str>::from(message.topic);
+        self.snapshots.save(|| Topic(topic.clone()), || self.messages.get(&topic).cloned());
+        if let Some(replaced) = self.messages.insert(topic.clone(), entry.clone()) {
+            self.subtract(&replaced.view().message);
         }
-        self.shares.add(message.author.as_ref(), amount(&message));
-        self.quotas.resize(&message.topic, message.size() as isize);
+        self.shares.add(message.author, Amount::item(message.size()));
+        self.quotas.resize(&topic, message.size() as isize);
         if let Some(at_ms) = message.expires_at_ms {
-            self.expiries_of(&message).insert((at_ms, message.topic.clone()));
+            self.expiries_of(&topic).insert((at_ms, topic));
         }
+    }
+
+    fn get(&self, topic: &str) -> Option<RetainedView<'_>> {
+        self.messages.get(topic).map(RetainedEntry::view)
     }
 
     pub(crate) fn contains(&self, topic: &str) -> bool {
@@ -98,28 +95,28 @@ impl Retained {
         filter: &str,
         after: Option<&str>,
         steps_max: usize,
-        mut visit: impl FnMut(&Message) -> ControlFlow<()>,
+        mut visit: impl FnMut(MessageView<'_>) -> ControlFlow<()>,
     ) -> Option<Arc<str>> {
-        self.messages.search(filter, after, steps_max, |entry| visit(&entry.message))
+        self.messages.search(filter, after, steps_max, |entry| visit(entry.view().message))
     }
 
     pub(crate) fn remove(&mut self, topic: &str) {
         if let Some(removed) = self.messages.remove(topic) {
-            self.snapshots.save(|| Topic(removed.message.topic.clone()), || Some(removed.clone()));
-            self.subtract(&removed.message);
+            self.snapshots.save(|| Topic(topic.into()), || Some(removed.clone()));
+            self.subtract(&removed.view().message);
         }
     }
 
-    fn subtract(&mut self, message: &Message) {
-        self.shares.subtract(message.author.as_ref(), amount(message));
-        self.quotas.resize(&message.topic, -(message.size() as isize));
+    fn subtract(&mut self, message: &MessageView<'_>) {
+        self.shares.subtract(message.author, Amount::item(message.size()));
+        self.quotas.resize(message.topic, -(message.size() as isize));
         if let Some(at_ms) = message.expires_at_ms {
-            self.expiries_of(message).remove(&(at_ms, message.topic.clone()));
+            self.expiries_of(message.topic).remove(&(at_ms, message.topic.into()));
         }
     }
 
-    fn expiries_of(&mut self, message: &Message) -> &mut BTreeSet<(u64, Arc<str>)> {
-        &mut self.expiries[usize::from(message.topic.starts_with(presence::TOPIC_PREFIX))]
+    fn expiries_of(&mut self, topic: &str) -> &mut BTreeSet<(u64, Arc<str>)> {
+        &mut self.expiries[usize::from(topic.starts_with(presence::TOPIC_PREFIX))]
     }
 
     fn first_expiry(&self) -> Option<&(u64, Arc<str>)> {
@@ -139,7 +136,7 @@ impl Retained {
 
     /// Whether a message would take more than the one that it replaces.
     pub(crate) fn grows_by(&self, message: &Message) -> bool {
-        let present = self.messages.get(&message.topic).map_or(0, |kept| kept.message.size());
+        let present = self.get(&message.topic).map_or(0, |kept| kept.message.size());
         !message.payload.is_empty() && message.size() > present
     }
 
@@ -147,11 +144,11 @@ impl Retained {
     pub(crate) fn count_some(&mut self, after: Option<&str>) -> Option<Arc<str>> {
         let count = if self.quotas.is_empty() { 0 } else { limits::APPLY_WORK_MAX / 2 };
         let mut last = None;
-        for RetainedEntry { message, .. } in self.messages.after(after).take(count) {
-            self.quotas.resize(&message.topic, message.size() as isize);
-            last = Some(&message.topic);
+        for RetainedView { message, .. } in self.messages.after(after).take(count).map(RetainedEntry::view) {
+            self.quotas.resize(message.topic, message.size() as isize);
+            last = Some(message.topic);
         }
-        last.cloned()
+        last.map(Into::into)
     }
 
     /// Removes a message that has expired. False if there is none.
@@ -171,9 +168,10 @@ impl Retained {
     pub(crate) fn page(&self, filter: &str, after: Option<&str>) -> Page {
         let mut page = Page::default();
         let mut bytes = 0;
-        page.next = self.search(filter, after, limits::RETAINED_PAGE_STEPS_MAX, |message| {
+        page.next = self.messages.search(filter, after, limits::RETAINED_PAGE_STEPS_MAX, |entry| {
+            let message = entry.message();
             bytes += message.size();
-            page.messages.push(message.clone());
+            page.messages.push(message);
             let full =
                 page.messages.len() >= limits::RETAINED_PAGE_ITEMS_MAX || bytes >= limits::RETAINED_PAGE_BYTES_MAX;
             if full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
@@ -182,13 +180,8 @@ impl Retained {
     }
 
     /// The messages after a topic, in order.
-    pub(crate) fn after(&self, topic: Option<&str>) -> impl Iterator<Item = &Message> {
-        self.messages.after(topic).map(|kept| &kept.message)
-    }
-
-    /// The same with all that a snapshot has of each.
-    pub(crate) fn entries_after(&self, topic: Option<&str>) -> impl Iterator<Item = (Topic, &RetainedEntry)> {
-        self.messages.after(topic).map(|kept| (Topic(kept.message.topic.clone()), kept))
+    pub(crate) fn after(&self, topic: Option<&str>) -> impl Iterator<Item = &RetainedEntry> {
+        self.messages.after(topic)
     }
 
     /// Takes all entries out of a shard that is about to be dropped.
@@ -223,7 +216,7 @@ impl Shard {
         self.space.publishes += u64::from(!message.topic.starts_with("$SYS/"));
         let stored = match self.exceeds_quota(&message) {
             true => Err(Full::Everything),
-            false => self.retained.put(message, epoch, stored_ms, self.queue_policy.per_shard.retained()),
+            false => self.retained.put(&message, epoch, stored_ms, self.queue_policy.per_shard.retained()),
         };
         match stored {
             Ok(()) => Outcome::Stored(0),
@@ -256,8 +249,8 @@ impl Shard {
                 self.retain(message, epoch)
             }
             Sender::Over(epoch) | Sender::Lost { epoch, .. } => {
-                let late = match self.retained.messages.get(&message.topic) {
-                    Some(kept) if kept.message.publisher == message.publisher => kept.epoch > epoch,
+                let late = match self.retained.get(&message.topic) {
+                    Some(kept) if *kept.message.publisher == *message.publisher => kept.epoch > epoch,
                     Some(kept) => matches!(sender, Sender::Lost { at_ms, .. } if kept.stored_ms > at_ms),
                     // A newer connection may have deleted the message that was here. Even if there never was one, the
                     // client has reconnected.

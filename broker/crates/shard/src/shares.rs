@@ -25,24 +25,24 @@ impl Shares {
         self.0.total()
     }
 
-    pub(crate) fn of(&self, user: Option<&Arc<str>>) -> Amount {
-        self.0.of(user.map_or("", |user| &**user))
+    pub(crate) fn of<U: AsRef<str> + ?Sized>(&self, user: Option<&U>) -> Amount {
+        self.0.of(user.map_or("", U::as_ref))
     }
 
-    pub(crate) fn add(&mut self, user: Option<&Arc<str>>, amount: Amount) {
-        self.0.add(user.cloned().unwrap_or_default(), amount);
+    pub(crate) fn add<U: AsRef<str> + ?Sized>(&mut self, user: Option<&U>, amount: Amount) {
+        self.0.add_borrowed(user.map_or("", U::as_ref), amount);
     }
 
-    pub(crate) fn subtract(&mut self, user: Option<&Arc<str>>, amount: Amount) {
-        self.0.subtract(user.map_or("", |user| &**user), amount);
+    pub(crate) fn subtract<U: AsRef<str> + ?Sized>(&mut self, user: Option<&U>, amount: Amount) {
+        self.0.subtract(user.map_or("", U::as_ref), amount);
     }
 
     /// Whether a user may have `new` in place of `old`, which may be another user's, of `most` in all.
-    pub(crate) fn admit(
+    pub(crate) fn admit<U: AsRef<str> + PartialEq + ?Sized>(
         &self,
-        user: Option<&Arc<str>>,
+        user: Option<&U>,
         new: Amount,
-        old: Option<(Option<&Arc<str>>, Amount)>,
+        old: Option<(Option<&U>, Amount)>,
         most: Amount,
     ) -> Result<(), Full> {
         let before = self.of(user);
@@ -73,7 +73,7 @@ mod tests {
     const MOST: Amount = Amount { items: 100, bytes: 1000 };
 
     fn fill(shares: &mut Shares, user: &str, bytes: usize) -> (usize, Full) {
-        let (user, amount) = (Some(Arc::from(user)), Amount { items: 1, bytes });
+        let (user, amount) = (Some(Arc::<str>::from(user)), Amount { items: 1, bytes });
         let mut taken = 0;
         loop {
             match shares.admit(user.as_ref(), amount, None, MOST) {
@@ -103,7 +103,7 @@ mod tests {
         let smaller = Amount { items: 1, bytes: 400 };
         assert_eq!(shares.admit(ann.as_ref(), all, None, MOST), Err(Full::Share));
         assert_eq!(shares.admit(ann.as_ref(), all, Some((ann.as_ref(), all)), MOST), Ok(()));
-        assert_eq!(shares.admit(None, Amount { items: 1, bytes: 600 }, None, MOST), Err(Full::Everything));
+        assert_eq!(shares.admit::<str>(None, Amount { items: 1, bytes: 600 }, None, MOST), Err(Full::Everything));
         assert_eq!(shares.admit(None, smaller, Some((ann.as_ref(), all)), MOST), Ok(()));
         shares.subtract(ann.as_ref(), all);
         assert!(shares.0.by_key().is_empty() && shares.all() == Amount::default());

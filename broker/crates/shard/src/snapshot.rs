@@ -11,11 +11,13 @@
 //! `writing` encodes these while the shard goes on applying entries, and `loading` decodes them. Both work in steps.
 
 mod backlogs;
+pub(crate) mod cow_map;
 mod frozen;
 mod loading;
 pub(crate) mod originals;
 mod reader;
 mod records;
+mod sequence;
 mod space;
 mod writing;
 

@@ -18,6 +18,7 @@ use crate::backlog::{Backlog, Part};
 use crate::command::{Command, Entry, Numbered};
 use crate::message_queue::Catalog;
 use crate::presence::PresenceCommand;
+use crate::retained::entry::RetainedEntry;
 use crate::session::Session;
 use crate::state_machine::Shard;
 
@@ -112,15 +113,14 @@ impl Shard {
             .filter(|session| session.expiry_seconds > 0 && !session.has_expired(self.now_ms))
             .collect();
         sessions.sort_unstable_by_key(|session| &session.client_id);
-        let retained = self.retained.after(None);
+        let retained = self.retained.after(None).map(RetainedEntry::message);
         // The state of a client with a due event is out of date.
         let changed: BTreeSet<&str> = self.presence.due().map(|event| &*event.client_id).collect();
-        let is_wanted = move |message: &&Message| match presence::client_id(&message.topic) {
+        let is_wanted = move |message: &Message| match presence::client_id(&message.topic) {
             Some(client_id) => !changed.contains(&*client_id),
             None => !message.topic.starts_with(OWN_TOPICS),
         };
-        let retained = retained.filter(is_wanted).filter(|message| !self.has_expired(message));
-        let retained = retained.map(|message| Record::Retained(message.clone()));
+        let retained = retained.filter(is_wanted).filter(|message| !self.has_expired(message)).map(Record::Retained);
         let events = self.presence.due().cloned().map(Record::Presence);
         let unassigned = self.unassigned.messages().filter_map(|message| Record::unassigned(message.clone()));
         let orphans = self.backlogs.orphans.iter().flat_map(|backlog| {

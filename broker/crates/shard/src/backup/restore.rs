@@ -133,7 +133,7 @@ impl Shard {
                 self.work += receivers.len();
                 self.restore_broadcast(&message, receivers, messages);
             }
-            Record::Retained(message) => self.retained.replace(message, 0),
+            Record::Retained(message) => self.retained.replace(&message, 0),
             Record::Unassigned { shared, message } => self.unassigned.put(message.with_recipient(member(&shared, ""))),
             Record::Partition(partition) => self.message_queues.restore_partition(partition),
             Record::Stored(stored) => self.restore_stored(stored),

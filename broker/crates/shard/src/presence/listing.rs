@@ -52,14 +52,14 @@ impl Shard {
     pub fn list_presence(&self, wanted: &Wanted, after: Option<&str>, found: &mut Listing) -> Option<Arc<str>> {
         let is_full = |found: &Listing| wanted.limit > 0 && found.states.len() >= wanted.limit;
         let next = self.retained.search(&format!("{TOPIC_PREFIX}+"), after, RETAINED_PAGE_STEPS_MAX, |message| {
-            let state = State::of(&message.payload);
-            let has_text = || client_id(&message.topic).is_some_and(|id| id.contains(&wanted.search));
+            let state = State::of(message.payload);
+            let has_text = || client_id(message.topic).is_some_and(|id| id.contains(&wanted.search));
             if wanted.state.is_none_or(|wanted| wanted == state) && has_text() {
                 *(if state == State::Online { &mut found.online } else { &mut found.offline }) += 1;
                 if wanted.limit > 0
-                    && let Ok(payload) = serde_json::from_slice(&message.payload)
+                    && let Ok(payload) = serde_json::from_slice(message.payload)
                 {
-                    found.states.insert(message.topic.clone(), payload);
+                    found.states.insert(message.topic.into(), payload);
                 }
             }
             if is_full(found) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }

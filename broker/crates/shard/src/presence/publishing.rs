@@ -53,8 +53,8 @@ impl Shard {
     ) -> Option<Outcome> {
         let Some(Routed { sequence, message, fanout }) = events.next() else { return Some(Outcome::Done) };
         self.defer(Rest::PublishPresence(requester, events));
-        let first = self.presence.due.first_entry().filter(|first| *first.key() == sequence);
-        let event = first?.remove();
+        self.presence.due.keys().next().filter(|first| **first == sequence)?;
+        let event = self.presence.due.remove(&sequence)?;
         self.presence.due_bytes -= event.size();
         if faults::has(Bug::LosePresence) && event.reason == Reason::NodeLost {
             return None;
@@ -83,13 +83,13 @@ impl Shard {
         if is_new && !displaces {
             self.retain(state, 0);
         } else {
-            self.retained.replace(state, 0);
+            self.retained.replace(&state, 0);
         }
     }
 
     /// Whether states must not grow. Clients with ever new ids would otherwise take the memory and the disk from messages.
     fn lacks_room_for(&self, state: &Message) -> bool {
-        let (shares, author) = (self.retained.shares(), state.author.as_ref());
+        let (shares, author) = (self.retained.shares(), state.author.as_deref());
         let is_store_short = self.space.limits().is_some_and(|of_store| of_store.share_bytes.is_some());
         let is_short = self.is_memory_scarce() || is_store_short;
         (is_short && shares.of(author).bytes >= limits::PRESENCE_STATES_BYTES_MIN)

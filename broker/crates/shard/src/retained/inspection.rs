@@ -25,8 +25,8 @@ impl Shard {
     /// The figures of the shard without the retained messages of the probe, of which each node has one in it.
     pub fn totals_of_clients(&self) -> Totals {
         let mut totals = self.totals();
-        let following = self.retained.after(Some(PROBE_TOPIC));
-        for message in following.take_while(|message| is_of_probe(&message.topic)) {
+        let following = self.retained.after(Some(PROBE_TOPIC)).map(|entry| entry.view().message);
+        for message in following.take_while(|message| is_of_probe(message.topic)) {
             totals.retained_items -= 1;
             totals.retained_bytes -= message.size();
         }
@@ -39,7 +39,7 @@ impl Shard {
             let Some(level) = page.entry(name) else { return };
             level.has_children |= has_children;
             if let Some(kept) = kept {
-                level.message = Some(kept.message.clone());
+                level.message = Some(kept.message());
             }
         }
     }
@@ -51,9 +51,9 @@ impl Shard {
         after: Option<&str>,
         mut visit: impl FnMut(&Arc<str>) -> ControlFlow<()>,
     ) -> Option<Arc<str>> {
-        self.retained.messages.search(filter, after, RETAINED_PAGE_STEPS_MAX, |kept| {
-            let topic = &kept.message.topic;
-            if is_of_probe(topic) { ControlFlow::Continue(()) } else { visit(topic) }
+        self.retained.search(filter, after, RETAINED_PAGE_STEPS_MAX, |message| match is_of_probe(message.topic) {
+            true => ControlFlow::Continue(()),
+            false => visit(&message.topic.into()),
         })
     }
 }

@@ -11,7 +11,7 @@ use std::io;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use mqtt_model::encoding::{Chunks, MapChunks};
+use mqtt_model::encoding::Chunks;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::{Message, QoS};
 use mqtt_model::shared_subscription::{Kind, Member, shared_filter};
@@ -26,14 +26,31 @@ use crate::queue_policy::Overflow;
 use crate::session::Session;
 use crate::session::subscriptions::filter_work;
 use crate::snapshot::Reader;
+use crate::snapshot::cow_map::{CowMap, MapDraft};
 use crate::state_machine::Shard;
 
-/// Messages without a member, numbered from 1. Encoded by [`Strays::write_next`] and [`Strays::finish`].
-#[derive(Clone, Debug, Default, PartialEq)]
+/// Messages without a member, numbered from 1. Encoded by way of a [`StraysDraft`].
+#[derive(Debug, Default, PartialEq)]
 pub(crate) struct Strays {
     last: u64,
-    messages: BTreeMap<u64, Message>,
+    messages: CowMap<u64, Message>,
     bytes: usize,
+}
+
+/// The part of [`Strays`] that is written to a snapshot so far.
+pub(crate) struct StraysDraft {
+    last: u64,
+    messages: MapDraft<u64, Message>,
+    bytes: usize,
+}
+
+impl StraysDraft {
+    /// Appends the messages to a snapshot, once all are written.
+    pub(crate) fn append_to(self, snapshot: &mut Chunks) {
+        snapshot.push(&self.last);
+        self.messages.append_to(snapshot);
+        snapshot.push(&self.bytes);
+    }
 }
 
 impl Strays {
@@ -45,21 +62,20 @@ impl Strays {
         self.messages.values()
     }
 
-    /// Writes one more message to a snapshot, and returns its size in bytes; `None` after the last.
-    pub(crate) fn write_next(&self, draft: &mut MapChunks<u64>) -> Option<usize> {
-        draft.push_next(&self.messages)
+    /// Begins a snapshot of the messages as they are now.
+    pub(crate) fn draft(&self) -> StraysDraft {
+        StraysDraft { last: self.last, messages: self.messages.draft(), bytes: self.bytes }
     }
 
-    /// Appends the messages to a snapshot, once all are written.
-    pub(crate) fn finish(&self, draft: MapChunks<u64>, snapshot: &mut Chunks) {
-        snapshot.push(&self.last);
-        draft.finish(snapshot);
-        snapshot.push(&self.bytes);
+    /// Writes some of them, and returns the work; `None` if none was left.
+    pub(crate) fn write_some(&self, draft: &mut StraysDraft) -> Option<usize> {
+        self.messages.write_some(&mut draft.messages)
     }
 
     /// Restores the messages of a snapshot.
     pub(crate) async fn read(reader: &mut Reader<'_>) -> io::Result<Strays> {
-        Ok(Strays { last: reader.value().await?, messages: reader.collect().await?, bytes: reader.value().await? })
+        let (last, messages): (_, BTreeMap<_, _>) = (reader.value().await?, reader.collect().await?);
+        Ok(Strays { last, messages: messages.into(), bytes: reader.value().await? })
     }
 
     /// A message counts for as much as in a queue.

@@ -5,7 +5,7 @@ use std::io;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use mqtt_model::encoding::{Chunks, MapChunks};
+use mqtt_model::encoding::Chunks;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::flow::Amount;
 use mqtt_model::identity::{ClientId, NodeIncarnation, Principal};
@@ -17,15 +17,16 @@ use crate::limits;
 use crate::session::will_index::WillIndex;
 use crate::shares::Shares;
 use crate::snapshot::Reader;
+use crate::snapshot::cow_map::{CowMap, MapDraft};
 
-/// Encoded by [`Wills::write_next`] and [`Wills::finish`].
-#[derive(Clone, Debug, Default, PartialEq)]
+/// Encoded by way of a [`WillsDraft`].
+#[derive(Debug, Default, PartialEq)]
 pub(crate) struct Wills {
-    waiting: BTreeMap<ClientEpoch, Waiting>,
+    waiting: CowMap<ClientEpoch, Waiting>,
     /// Wills that wait for their delay, by time.
     by_time: BTreeSet<(u64, ClientEpoch)>,
     /// Wills that are due: their receivers are not known yet.
-    due: BTreeMap<ClientEpoch, Due>,
+    due: CowMap<ClientEpoch, Due>,
     /// Number of copies of wills in outboxes, by client id; never 0.
     leaving: BTreeMap<ClientId, u32>,
     /// The usage of each user: these wills, and those of connected clients.
@@ -34,10 +35,10 @@ pub(crate) struct Wills {
 }
 
 /// The wills that are written to a snapshot so far.
-#[derive(Default)]
 pub(crate) struct WillsDraft {
-    waiting: MapChunks<ClientEpoch>,
-    due: MapChunks<ClientEpoch>,
+    waiting: MapDraft<ClientEpoch, Waiting>,
+    due: MapDraft<ClientEpoch, Due>,
+    leaving: BTreeMap<ClientId, u32>,
 }
 
 /// The limit of all wills of a shard.
@@ -85,16 +86,14 @@ impl Wills {
         self.shares.subtract(will.author.user.as_ref(), amount(&will.message));
     }
 
-    /// Writes one more will to a snapshot, and returns its size in bytes; `None` after the last.
-    pub(crate) fn write_next(&self, draft: &mut WillsDraft) -> Option<usize> {
-        draft.waiting.push_next(&self.waiting).or_else(|| draft.due.push_next(&self.due))
+    /// Begins a snapshot of the wills as they are now.
+    pub(crate) fn draft(&self) -> WillsDraft {
+        WillsDraft { waiting: self.waiting.draft(), due: self.due.draft(), leaving: self.leaving.clone() }
     }
 
-    /// Appends the wills to a snapshot, once all are written.
-    pub(crate) fn finish(&self, draft: WillsDraft, snapshot: &mut Chunks) {
-        draft.waiting.finish(snapshot);
-        draft.due.finish(snapshot);
-        snapshot.push(&self.leaving);
+    /// Writes some of them, and returns the work; `None` if none was left.
+    pub(crate) fn write_some(&self, draft: &mut WillsDraft) -> Option<usize> {
+        self.waiting.write_some(&mut draft.waiting).or_else(|| self.due.write_some(&mut draft.due))
     }
 
     /// Restores the wills of a snapshot. Those of connected clients are [held](Wills::hold) again afterwards.
@@ -241,6 +240,15 @@ impl Wills {
     fn waiting_of(&self, client_id: &ClientId) -> Vec<ClientEpoch> {
         let range = (client_id.clone(), 0)..=(client_id.clone(), u64::MAX);
         self.waiting.range(range).map(|(key, _)| key.clone()).collect()
+    }
+}
+
+impl WillsDraft {
+    /// Appends the wills to a snapshot, once all are written.
+    pub(crate) fn append_to(self, snapshot: &mut Chunks) {
+        self.waiting.append_to(snapshot);
+        self.due.append_to(snapshot);
+        snapshot.push(&self.leaving);
     }
 }
 

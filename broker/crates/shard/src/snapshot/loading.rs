@@ -5,18 +5,19 @@ use std::{io, mem};
 use bytes::Bytes;
 use mqtt_model::cluster_version::ExactVersion;
 use mqtt_model::identity::ClientId;
-use mqtt_model::message::{Message, QoS};
+use mqtt_model::message::QoS;
 use mqtt_model::shared_subscription::shared_filter;
 use mqtt_model::steps::{StepBudget, Steps};
 
 use super::reader::{Reader, invalid};
 use super::records::{Header, OutboxesRecord, SessionRecord};
-use super::{STEP_WORK_MAX, format};
+use super::{STEP_WORK_MAX, WORK_BYTES, format};
 use crate::broadcasts::Broadcasts;
 use crate::outbox::leases::MessageLeases;
 use crate::presence::Presence;
 use crate::queue::stored::{Stored, StoredRecord};
 use crate::queue::{Account, Queued, QueuedRecord};
+use crate::retained::entry::{RetainedEntry, RetainedRecord};
 use crate::retained::publisher_epochs::PublisherEpochs;
 use crate::session::shared_subscriptions::Strays;
 use crate::session::subscriptions::filter_work;
@@ -44,7 +45,8 @@ pub(super) fn dismantle(shard: &mut Shard) -> Steps<()> {
         for session in sessions {
             budget.spend(1 + session.durable.subscriptions.len() + session.durable.queue.items().len()).await;
         }
-        budget.drop_all(subscribers.chain(publishers)).await;
+        budget.drop_all(subscribers).await;
+        budget.drop_all(publishers).await;
         budget.drop_all(retained).await;
         budget.drop_all(expiries).await;
     })
@@ -64,7 +66,10 @@ impl Shard {
         let messages = self.load_messages(reader).await?;
         let client_ids = self.load_sessions(reader, &messages).await?;
         self.traffic = reader.value::<OutboxesRecord>().await?.restore(&messages).ok_or_else(missing)?;
-        let retained: Vec<(Message, u64)> = reader.collect().await?;
+        let mut retained = Vec::new();
+        for _ in 0..reader.value::<usize>().await? {
+            retained.push(reader.encoded::<RetainedRecord<'_>>().await?);
+        }
         self.unassigned = Strays::read(reader).await?;
         self.publisher_epochs = PublisherEpochs::read(reader).await?;
         self.leases = MessageLeases::restored(reader.collect().await?, &messages).ok_or_else(missing)?;
@@ -81,9 +86,9 @@ impl Shard {
             retained_ms = reader.collect().await?;
         }
         // They count for the quotas, which are known by now.
-        for (index, (message, epoch)) in retained.into_iter().enumerate() {
-            reader.budget.spend(filter_work(&message.topic)).await;
-            self.retained.add(message, epoch, retained_ms.get(index).copied().unwrap_or(0));
+        for (index, record) in retained.into_iter().enumerate() {
+            reader.budget.spend(1 + record.len() / WORK_BYTES).await;
+            self.retained.add(RetainedEntry::restored(record, retained_ms.get(index).copied().unwrap_or(0)));
         }
         if self.version.has_presence() {
             self.presence = Presence::read(reader).await?;

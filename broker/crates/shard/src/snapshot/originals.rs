@@ -5,6 +5,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
 
+use super::STEP_WORK_MAX;
+
 /// The entries of a map that have changed since a snapshot began, and that it has not written yet. It writes them in order.
 #[derive(Debug)]
 pub(crate) struct Originals<K, V> {
@@ -62,6 +64,33 @@ impl<K: Ord, V> Originals<K, V> {
     /// The first changed entry that is not written.
     pub(crate) fn first(&self) -> Option<(&K, Option<&V>)> {
         self.saved.first_key_value().map(|(key, value)| (key, value.as_ref()))
+    }
+
+    /// Writes as many entries as a step may take, as they were when the snapshot began. `present` has those of the map after the last
+    /// written one. Returns the work, which `write` tells for each entry; `None` if none was left.
+    pub(super) fn write_some<'v>(
+        &mut self,
+        present: impl Iterator<Item = (K, &'v V)>,
+        mut write: impl FnMut(&K, &V) -> usize,
+    ) -> Option<usize>
+    where
+        K: Clone,
+        V: 'v,
+    {
+        let (mut present, mut work) = (present.peekable(), 0);
+        while work < STEP_WORK_MAX {
+            let (key, value) = match (self.first(), present.peek()) {
+                (Some((changed, original)), next) if next.is_none_or(|(next, _)| changed <= next) => {
+                    (changed.clone(), original)
+                }
+                (_, Some((next, value))) => (next.clone(), Some(*value)),
+                (_, None) => break,
+            };
+            work += value.map_or(1, |value| write(&key, value));
+            present.next_if(|(next, _)| *next == key);
+            self.set_written(key);
+        }
+        (work > 0).then_some(work)
     }
 
     /// The snapshot needs no entry up to this one any more.

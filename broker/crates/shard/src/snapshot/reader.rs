@@ -5,7 +5,7 @@ use std::io;
 
 use bytes::Bytes;
 use mqtt_model::steps::StepBudget;
-use serde::de::DeserializeOwned;
+use serde::Deserialize;
 
 use super::WORK_BYTES;
 
@@ -21,15 +21,22 @@ impl<'b> Reader<'b> {
     }
 
     /// Decodes the next value at once.
-    pub(crate) async fn value<T: DeserializeOwned>(&mut self) -> io::Result<T> {
+    pub(crate) async fn value<T: Deserialize<'b>>(&mut self) -> io::Result<T> {
         let (value, rest) = postcard::take_from_bytes(self.rest).map_err(invalid)?;
         let bytes = std::mem::replace(&mut self.rest, rest).len() - rest.len();
         self.budget.spend(1 + bytes / WORK_BYTES).await;
         Ok(value)
     }
 
+    /// Checks that the next value is a `T`, and returns its bytes.
+    pub(super) async fn encoded<T: Deserialize<'b>>(&mut self) -> io::Result<&'b [u8]> {
+        let before = self.rest;
+        self.value::<T>().await?;
+        Ok(&before[..before.len() - self.rest.len()])
+    }
+
     /// Decodes a sequence, or a map as a sequence of pairs, item by item.
-    pub(crate) async fn each<T: DeserializeOwned>(&mut self, mut visit: impl FnMut(T)) -> io::Result<()> {
+    pub(crate) async fn each<T: Deserialize<'b>>(&mut self, mut visit: impl FnMut(T)) -> io::Result<()> {
         for _ in 0..self.value::<usize>().await? {
             visit(self.value().await?);
         }
@@ -39,7 +46,7 @@ impl<'b> Reader<'b> {
     /// The same into a collection.
     pub(crate) async fn collect<C>(&mut self) -> io::Result<C>
     where
-        C: Default + IntoIterator<Item: DeserializeOwned> + Extend<<C as IntoIterator>::Item>,
+        C: Default + IntoIterator<Item: Deserialize<'b>> + Extend<<C as IntoIterator>::Item>,
     {
         let mut items = C::default();
         self.each(|item| items.extend([item])).await?;

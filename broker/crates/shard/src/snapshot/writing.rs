@@ -1,25 +1,28 @@
-//! Writes a snapshot in steps. The shard applies no entry until the small parts are [`Frozen`]. Sessions and retained messages are written
-//! while they change, from their [`Originals`].
+//! Writes a snapshot in steps. The shard applies no entry until the small parts are [`Frozen`]. All others are written while they
+//! change, from their [`Originals`].
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::mem;
 use std::rc::Rc;
 
-use mqtt_model::encoding::Chunks;
 use mqtt_model::identity::ClientId;
 use mqtt_model::spill_buffer::BlobIndex;
 use mqtt_model::state_machine::Image;
 use mqtt_model::trie::Topic;
-use serde::Serialize;
 
 use super::frozen::{Freezing, Frozen};
 use super::originals::Originals;
 use super::records::SessionRecord;
+use super::sequence::Sequence;
 use super::{STEP_WORK_MAX, WORK_BYTES};
+use crate::presence::PresenceDraft;
 use crate::queue::stored::Stored;
-use crate::retained::{Retained, RetainedEntry};
+use crate::retained::Retained;
+use crate::retained::entry::RetainedEntry;
+use crate::session::shared_subscriptions::StraysDraft;
 use crate::session::subscriptions::SESSION_WORK;
+use crate::session::wills::WillsDraft;
 use crate::session::{Session, SessionPlace, Sessions};
 use crate::state_machine::Shard;
 
@@ -34,6 +37,9 @@ struct Writer {
     frozen: Frozen,
     sessions: Rc<RefCell<Originals<ClientId, Session>>>,
     retained: Rc<RefCell<Originals<Topic, RetainedEntry>>>,
+    wills: WillsDraft,
+    unassigned: StraysDraft,
+    presence: PresenceDraft,
     /// Where the search for client ids resumes; `None` once it has found all.
     search: Option<SessionPlace>,
     /// The sessions that are not written to their end.
@@ -62,13 +68,6 @@ struct Messages {
     records: Sequence,
 }
 
-/// Encoded items, and their number.
-#[derive(Default)]
-struct Sequence {
-    count: usize,
-    items: Chunks,
-}
-
 impl Draft {
     pub(super) fn is_frozen(&self) -> bool {
         self.writer.is_some()
@@ -85,7 +84,7 @@ impl Draft {
             if let Some(done) = done {
                 work += done;
             } else if let Some(writer) = self.writer.take() {
-                return Some(writer.out.image(writer.frozen));
+                return Some(writer.into_image());
             } else {
                 self.writer = Some(Box::new(Writer::new(shard, mem::take(&mut self.freezing).finish(shard))));
             }
@@ -100,6 +99,9 @@ impl Writer {
             frozen,
             sessions: shard.sessions.snapshots.begin(),
             retained: shard.retained.snapshots.begin(),
+            wills: shard.wills.draft(),
+            unassigned: shard.unassigned.draft(),
+            presence: shard.presence.draft(),
             search: Some(SessionPlace::default()),
             client_ids: BTreeSet::new(),
             next_item: None,
@@ -113,6 +115,9 @@ impl Writer {
             .or_else(|| self.write_session(&shard.sessions))
             .or_else(|| self.write_partition())
             .or_else(|| self.write_retained(&shard.retained))
+            .or_else(|| shard.wills.write_some(&mut self.wills))
+            .or_else(|| shard.unassigned.write_some(&mut self.unassigned))
+            .or_else(|| shard.presence.write_some(&mut self.presence))
     }
 
     fn find_client_ids(&mut self, sessions: &Sessions) -> Option<usize> {
@@ -148,22 +153,47 @@ impl Writer {
     }
 
     fn write_retained(&mut self, retained: &Retained) -> Option<usize> {
-        let (mut originals, mut work) = (self.retained.borrow_mut(), 0);
+        let mut originals = self.retained.borrow_mut();
         let last = originals.last_written().cloned();
-        let mut present = retained.entries_after(last.as_ref().map(|last| &*last.0)).peekable();
-        while work < STEP_WORK_MAX {
-            let (topic, entry) = match (originals.first(), present.peek()) {
-                (Some((changed, original)), next) if next.is_none_or(|(next, _)| changed <= next) => {
-                    (changed.clone(), original)
-                }
-                (_, Some((next, entry))) => (next.clone(), Some(*entry)),
-                (_, None) => break,
-            };
-            work += entry.map_or(1, |entry| self.out.write_retained(entry));
-            present.next_if(|(next, _)| *next == topic);
-            originals.set_written(topic);
+        let present = retained.after(last.as_ref().map(|last| &*last.0));
+        let present = present.map(|entry| (Topic(entry.view().message.topic.into()), entry));
+        originals.write_some(present, |_, entry| self.out.write_retained(entry))
+    }
+
+    /// Joins all parts in the order of the format.
+    fn into_image(self) -> Image {
+        let Writer { mut frozen, wills, unassigned, presence, mut out, .. } = self;
+        frozen.renumber(|message| out.messages.place(message));
+        let (version, mut head) = (frozen.version.exported(), frozen.header);
+        wills.append_to(&mut head);
+        head.extend(frozen.evictions);
+        out.messages.records.append_to(&mut head);
+        out.sessions.append_to(&mut head);
+        head.push(&frozen.outboxes);
+        out.retained.append_to(&mut head);
+        unassigned.append_to(&mut head);
+        head.extend(frozen.publisher_epochs);
+        head.push(&frozen.leases);
+        if version.has_exchange_digests() {
+            out.digests.append_to(&mut head);
         }
-        (work > 0).then_some(work)
+        if version.has_long_queues() {
+            head.push(&frozen.backlogs);
+            out.backlogs.append_to(&mut head);
+            out.partitions.append_to(&mut head);
+        }
+        if let Some(space) = &frozen.space {
+            head.push(space);
+            out.departures_ms.append_to(&mut head);
+            out.retained_ms.append_to(&mut head);
+        }
+        if version.has_presence() {
+            presence.append_to(&mut head);
+        }
+        if frozen.version.has_pending_broadcasts() {
+            head.push(&frozen.broadcasts);
+        }
+        Image { head: head.finish(), kept: out.messages.places.all }
     }
 }
 
@@ -200,40 +230,9 @@ impl Sections {
     }
 
     fn write_retained(&mut self, entry: &RetainedEntry) -> usize {
-        self.retained_ms.push(&entry.stored_ms);
-        self.retained.push(&(&entry.message, entry.epoch))
-    }
-
-    /// Joins all parts in the order of the format.
-    fn image(mut self, mut frozen: Frozen) -> Image {
-        frozen.renumber(|message| self.messages.place(message));
-        let (version, mut head) = (frozen.version.exported(), frozen.front);
-        self.messages.records.append_to(&mut head);
-        self.sessions.append_to(&mut head);
-        head.push(&frozen.outboxes);
-        self.retained.append_to(&mut head);
-        head.extend(frozen.middle);
-        head.push(&frozen.leases);
-        if version.has_exchange_digests() {
-            self.digests.append_to(&mut head);
-        }
-        if version.has_long_queues() {
-            head.push(&frozen.backlogs);
-            self.backlogs.append_to(&mut head);
-            self.partitions.append_to(&mut head);
-        }
-        if let Some(space) = &frozen.space {
-            head.push(space);
-            self.departures_ms.append_to(&mut head);
-            self.retained_ms.append_to(&mut head);
-        }
-        if version.has_presence() {
-            head.extend(frozen.presence);
-        }
-        if frozen.version.has_pending_broadcasts() {
-            head.push(&frozen.broadcasts);
-        }
-        Image { head: head.finish(), kept: self.messages.places.all }
+        let (record, stored_ms) = entry.record();
+        self.retained_ms.push(&stored_ms);
+        self.retained.push_encoded(record)
     }
 }
 
@@ -244,18 +243,5 @@ impl Messages {
             self.records.push(&message.record());
         }
         place
-    }
-}
-
-impl Sequence {
-    /// Returns the work.
-    fn push(&mut self, item: &impl Serialize) -> usize {
-        self.count += 1;
-        1 + self.items.push(item) / WORK_BYTES
-    }
-
-    fn append_to(self, chunks: &mut Chunks) {
-        chunks.push(&self.count);
-        chunks.extend(self.items);
     }
 }

@@ -4,6 +4,7 @@ use mqtt_model::steps::Steps;
 
 use super::*;
 use crate::STEPWISE;
+use crate::presence::{Peer, PresenceCommand, Routed};
 
 const DEVICES: usize = 3_000;
 
@@ -48,6 +49,48 @@ fn a_snapshot_has_the_state_of_its_beginning_whatever_is_applied_meanwhile() {
         }
     };
     assert!(changes.start > 600, "{changes:?}");
+    assert!(image.to_bytes() == expected);
+}
+
+/// Connects a client with presence and a will, in place of its last connection, and returns the epoch.
+fn arrive(given: &mut Given, number: usize) -> u64 {
+    let (message, author) = (message("will", "gone"), Principal::default());
+    let will = Some(Box::new(Will { message, delay_seconds: number as u32 % 2 * 30, expiry_seconds: None, author }));
+    let open = PresenceCommand::Open(Open { will, ..durable(&device(number), 1) }, Peer::default());
+    let Expected::Next(seq) = given.shard.expected(NODE_A) else { panic!("expected no more") };
+    given.say_numbered(NODE_A, seq, open.into());
+    given.shard.sessions.get(&device(number)).unwrap().epoch
+}
+
+#[test]
+fn presence_and_wills_keep_no_entry_waiting_and_are_those_of_the_beginning() {
+    let mut given = Given::fleet(0);
+    let epochs: Vec<u64> = (0..DEVICES).map(|number| arrive(&mut given, number)).collect();
+    let lose = |given: &mut Given, number: usize| {
+        given.say(NODE_A, close(&device(number), epochs[number], CloseCause::WithWill));
+    };
+    (0..DEVICES / 2).for_each(|number| lose(&mut given, number));
+    let (expected, mut draft, mut changes) = (given.shard.snapshot().to_bytes(), Default::default(), 0..);
+    let image = loop {
+        if let Some(image) = given.shard.write_some(&mut draft) {
+            break image;
+        }
+        assert!((STEPWISE.is_frozen)(&draft));
+        for number in changes.by_ref().take(30).map(|change| change * 997 % (DEVICES / 2)) {
+            lose(&mut given, DEVICES / 2 + number);
+            let (client_id, epoch) = (device(number).into(), epochs[number]);
+            given.say(NODE_A, Command::FireWill { client_id, epoch, fanout: Fanout::default() });
+            if number % 3 == 0 {
+                given.say(NODE_A, Command::DeleteSession { client_id: device(number).into() });
+            } else {
+                arrive(&mut given, number);
+            }
+            let first = given.shard.due_presence(|| 0).into_iter().take(3);
+            let first = first.map(|(sequence, message)| Routed { sequence, message, fanout: Fanout::default() });
+            given.say(NODE_A, PresenceCommand::Publish(first.collect()).into());
+        }
+    };
+    assert!(changes.start > 300, "{changes:?}");
     assert!(image.to_bytes() == expected);
 }
 
