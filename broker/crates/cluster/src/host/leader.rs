@@ -28,7 +28,7 @@ use std::rc::{Rc, Weak};
 use std::sync::Arc;
 
 use mqtt_model::faults::{self, Bug};
-use mqtt_model::identity::{ClientId, NodeId, NodeIncarnation, ShardId};
+use mqtt_model::identity::{NodeId, NodeIncarnation, ShardId};
 use mqtt_replication::{Group, Position};
 use mqtt_runtime::latency::Latencies;
 use mqtt_shard::limits::UNFINISHED_PAGE_ITEMS;
@@ -47,7 +47,7 @@ use self::queries::Queries;
 use self::redistribution::Redistribution;
 use self::search_throttle::SearchThrottle;
 pub(super) use self::session_reader::SessionReader;
-use self::sessions::OverflowLog;
+use self::sessions::{OverflowLog, Postponed};
 use self::space::Reporting;
 use self::wills::Wills;
 use crate::control::status::Overflows;
@@ -68,9 +68,8 @@ pub(super) struct Leader {
     group: Group<Shard>,
     proposals: Proposals,
     deliveries: Deliveries,
-    /// Sessions that have something to receive while the link to their client's node is crowded.
-    postponed: BTreeMap<NodeId, BTreeSet<ClientId>>,
-    /// Set while the shard has slow readers, or just had.
+    postponed: BTreeMap<NodeId, Postponed>,
+    /// Set while the shard has slow readers or many pending broadcasts, or just had.
     slow_readers: Option<SlowReaders>,
     overflows: OverflowLog,
     relays: Relays,

@@ -1,6 +1,7 @@
 //! The way of messages from the queues of a shard to the nodes of connected clients. `deliveries` decides what to send.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 
 use mqtt_model::identity::{ClientId, NodeId};
 use mqtt_shard::{Command, Outcome};
@@ -20,6 +21,21 @@ pub(super) struct OverflowLog {
     logged_ms: BTreeMap<ClientId, u64>,
 }
 
+/// Sessions that have something to receive while the link to their clients' node is crowded. They are served in turn.
+#[derive(Default)]
+pub(super) struct Postponed {
+    client_ids: BTreeSet<ClientId>,
+    last_served: ClientId,
+}
+
+impl Postponed {
+    fn take_next(&mut self) -> Option<ClientId> {
+        let mut following = self.client_ids.range::<str, _>((Bound::Excluded(&*self.last_served), Bound::Unbounded));
+        self.last_served = following.next().or(self.client_ids.first())?.clone();
+        self.client_ids.take(&self.last_served)
+    }
+}
+
 impl OverflowLog {
     pub(super) fn after(counted: u64) -> OverflowLog {
         OverflowLog { counted, logged_ms: BTreeMap::new() }
@@ -34,7 +50,7 @@ impl Leader {
         }
         self.watch_queue(client_id);
         if let Some(node) = self.deliveries.node_of(client_id).filter(|node| self.io.deps.mesh.is_crowded(*node)) {
-            self.postponed.entry(node).or_default().insert(client_id.clone());
+            self.postponed.entry(node).or_default().client_ids.insert(client_id.clone());
             return;
         }
         let now_ms = self.io.deps.clock.cluster_ms();
@@ -69,7 +85,7 @@ impl Leader {
     /// Serves one of the sessions that wait for the link to a node. False if there is none, or no room.
     pub(crate) fn resume_delivery(&mut self, node: NodeId) -> bool {
         let waiting = self.postponed.get_mut(&node).filter(|_| !self.io.deps.mesh.is_crowded(node));
-        waiting.and_then(BTreeSet::pop_first).inspect(|client_id| self.deliver(client_id)).is_some()
+        waiting.and_then(Postponed::take_next).inspect(|client_id| self.deliver(client_id)).is_some()
     }
 
     /// Answers the CONNECT of a large session, or queues the answer behind the one in flight to its node.
@@ -116,5 +132,22 @@ impl Leader {
             "the queue of a session is full and loses messages; let its client connect, end the session, or change queues; \
              if the queue is within its own limits, enlarge the store or the quota",
         );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_session_that_is_postponed_again_and_again_does_not_starve_the_others() {
+        let mut postponed =
+            Postponed { client_ids: ["a", "b", "c"].map(ClientId::from).into(), ..Postponed::default() };
+        let served = [(); 4].map(|()| {
+            postponed.client_ids.insert("a".into());
+            postponed.take_next().unwrap()
+        });
+        assert_eq!(served.join(" "), "a b c a");
+        assert_eq!(postponed.take_next(), None);
     }
 }
