@@ -45,7 +45,7 @@ use mqtt_shard::space::Outlook;
 use mqtt_shard::space::quota::QuotaOutlook;
 use mqtt_shard::{
     Command, Destination, Fanout, Outcome, Page, PublishOnce, SessionList, SharedGroups, StoredSession, Subscribed,
-    Subscribers, Subscriptions, Totals,
+    Subscriptions, Totals,
 };
 use tokio::sync::oneshot;
 
@@ -497,14 +497,12 @@ impl Shards for ShardHost {
         self.serve_session_request(request);
     }
 
-    fn absent_subscribers(&self, wanted: &Subscriptions) -> Vec<Subscribed> {
-        let mut found = Subscribers::new(wanted);
-        self.leaders.each(|leader| leader.read(|state| state.absent_subscribers(wanted, &mut found)));
-        found.into_list()
+    fn absent_subscribers(&self, wanted: Subscriptions, answer: oneshot::Sender<Vec<Subscribed>>) {
+        self.list_absent_subscribers(wanted, answer);
     }
 
-    fn shared_groups(&self, groups: &mut SharedGroups) {
-        self.leaders.each(|leader| leader.read(|state| state.shared_groups(groups)));
+    fn shared_groups(&self, groups: SharedGroups, answer: oneshot::Sender<SharedGroups>) {
+        self.list_shared_groups(groups, answer);
     }
 
     fn end_session(&self, client_id: ClientId, answer: oneshot::Sender<bool>) {

@@ -1,6 +1,7 @@
 //! The administrators' view of a shard's sessions and of their subscriptions.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::sync::Arc;
 
 use mqtt_model::identity::{ClientId, ShardId};
@@ -9,7 +10,7 @@ use mqtt_model::shared_subscription::shared_filter;
 use serde::{Deserialize, Serialize};
 
 use crate::command::{Effect, Evicted, Outcome};
-use crate::limits::ADMIN_GROUP_MEMBERS_MAX;
+use crate::limits::{ADMIN_GROUP_MEMBERS_MAX, LISTING_STEP_ITEMS};
 use crate::queue_policy::QueuePolicy;
 use crate::session::{Session, SessionPlace};
 use crate::small_map::SmallMap;
@@ -270,56 +271,32 @@ impl Shard {
 
     /// Finds the subscriptions of sessions whose clients are away; by filter and by topic, only those above QoS 0.
     pub fn absent_subscribers(&self, wanted: &Subscriptions, found: &mut Subscribers<'_>) {
-        let away = |client_id: &str| self.sessions.get(client_id).filter(|session| session.holder.is_none());
-        let subscribed = |client_id: &ClientId, filter: Option<&Arc<str>>, options: &SubscriptionOptions| Subscribed {
-            client_id: client_id.clone(),
-            filter: filter.cloned(),
-            qos: options.qos as u8,
-            connected: false,
-        };
-        let mut add_all = |filter: Option<&Arc<str>>, subscribers: &SmallMap<SubscriptionOptions>| {
-            for (client_id, options) in subscribers.after(Some(&wanted.after)) {
-                if !found.takes(client_id) {
-                    break;
-                }
-                if away(client_id).is_some() {
-                    found.add(subscribed(client_id, filter, options));
-                }
-            }
-        };
-        match &wanted.of {
-            SubscriptionsOf::Filter(filter) if shared_filter(filter).is_none() => {
-                if let Some(subscribers) = self.matching.get(filter) {
-                    add_all(Some(filter), subscribers);
-                }
-            }
-            SubscriptionsOf::Topic(topic) => {
-                self.matching.for_each_match(topic, |_, subscribers| add_all(None, subscribers));
-            }
-            SubscriptionsOf::Filter(filter) => {
-                for session in self.sharing.iter().filter_map(|client_id| away(client_id)) {
-                    if let Some(options) = session.durable.subscriptions.get(filter) {
-                        found.add(subscribed(&session.client_id, Some(filter), options));
-                    }
-                }
-            }
-            SubscriptionsOf::Client(client_id) => {
-                for (filter, options) in
-                    away(client_id).into_iter().flat_map(|session| session.durable.subscriptions.iter())
-                {
-                    found.add(subscribed(client_id, Some(filter), options));
-                }
-            }
+        let mut after = None;
+        while let Some(last) = find_absent_subscribers(self, wanted, after.as_deref(), found) {
+            after = Some(last);
         }
     }
 
     /// Finds the shared subscriptions of persistent sessions that are served here: those above QoS 0.
     pub fn shared_groups(&self, groups: &mut SharedGroups) {
-        for session in self.sharing.iter().filter_map(|client_id| self.sessions.get(client_id)) {
-            for filter in session.memberships() {
-                groups.add(filter, &session.client_id, session.holder.is_some(), session.durable.queue.waiting().items);
+        let mut after = None;
+        while let Some(last) = find_shared_groups(self, after.as_deref(), groups) {
+            after = Some(last);
+        }
+    }
+
+    /// Visits some of the sessions with shared subscriptions after a client id. Returns the last one, if more may follow.
+    fn visit_sharing(&self, after: Option<&str>, mut visit: impl FnMut(&Session)) -> Option<ClientId> {
+        let from = after.map_or(Bound::Unbounded, Bound::Excluded);
+        let mut work = 0;
+        for client_id in self.sharing.range::<str, _>((from, Bound::Unbounded)) {
+            let session = self.sessions.get(client_id).inspect(|session| visit(session));
+            work += 1 + session.map_or(0, |session| session.durable.subscriptions.len());
+            if work >= LISTING_STEP_ITEMS {
+                return Some(client_id.clone());
             }
         }
+        None
     }
 
     /// Deletes a session and closes the connection that holds it (0x98).
@@ -332,4 +309,66 @@ impl Shard {
         self.wills.fall_due(client_id, self.now_ms, effects);
         Outcome::Done
     }
+}
+
+/// One step of [`Shard::absent_subscribers`], after a client id. Returns the one after which to continue; `None` at the end.
+pub fn find_absent_subscribers(
+    shard: &Shard,
+    wanted: &Subscriptions,
+    after: Option<&str>,
+    found: &mut Subscribers<'_>,
+) -> Option<ClientId> {
+    let away = |client_id: &str| shard.sessions.get(client_id).filter(|session| session.holder.is_none());
+    let subscribed = |client_id: &ClientId, filter: Option<&Arc<str>>, options: &SubscriptionOptions| Subscribed {
+        client_id: client_id.clone(),
+        filter: filter.cloned(),
+        qos: options.qos as u8,
+        connected: false,
+    };
+    let after = after.unwrap_or(&wanted.after);
+    let mut add_some = |filter: Option<&Arc<str>>, subscribers: &SmallMap<SubscriptionOptions>| {
+        for ((client_id, options), count) in subscribers.after(Some(after)).zip(1..) {
+            if !found.takes(client_id) {
+                break;
+            }
+            if away(client_id).is_some() {
+                found.add(subscribed(client_id, filter, options));
+            }
+            if count == LISTING_STEP_ITEMS {
+                return Some(client_id.clone());
+            }
+        }
+        None
+    };
+    match &wanted.of {
+        SubscriptionsOf::Filter(filter) if shared_filter(filter).is_none() => {
+            add_some(Some(filter), shard.matching.get(filter)?)
+        }
+        SubscriptionsOf::Topic(topic) => {
+            // The next step continues with the filter that is furthest behind. A subscriber that is added twice counts once.
+            let mut unfinished = Vec::new();
+            shard.matching.for_each_match(topic, |_, subscribers| unfinished.extend(add_some(None, subscribers)));
+            unfinished.into_iter().min()
+        }
+        SubscriptionsOf::Filter(filter) => shard.visit_sharing(Some(after), |session| {
+            if let Some(options) = session.durable.subscriptions.get(filter).filter(|_| session.holder.is_none()) {
+                found.add(subscribed(&session.client_id, Some(filter), options));
+            }
+        }),
+        SubscriptionsOf::Client(client_id) => {
+            for (filter, options) in away(client_id)?.durable.subscriptions.iter() {
+                found.add(subscribed(client_id, Some(filter), options));
+            }
+            None
+        }
+    }
+}
+
+/// One step of [`Shard::shared_groups`], in the same way.
+pub fn find_shared_groups(shard: &Shard, after: Option<&str>, groups: &mut SharedGroups) -> Option<ClientId> {
+    shard.visit_sharing(after, |session| {
+        for filter in session.memberships() {
+            groups.add(filter, &session.client_id, session.holder.is_some(), session.durable.queue.waiting().items);
+        }
+    })
 }

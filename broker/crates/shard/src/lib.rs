@@ -51,6 +51,7 @@ pub use command::{
 };
 pub use inspection::{
     SessionList, SharedGroup, SharedGroups, StoredSession, Subscribed, Subscribers, Subscriptions, SubscriptionsOf,
+    find_absent_subscribers, find_shared_groups,
 };
 pub use legacy::disk_budget::QueueUsage;
 pub use queue::long_queues::LongQueue;

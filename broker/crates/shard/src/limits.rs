@@ -146,6 +146,8 @@ pub const SHARD_LEASES_BYTES_MAX: usize = 64 << 20;
 /// wait in their queues.
 pub const SHARING_SESSIONS_PER_LOOK_MAX: usize = 4096;
 
+/// Subscriptions that a listing reads before other work of the node continues.
+pub(crate) const LISTING_STEP_ITEMS: usize = 2048;
 /// Client ids that are named for each shared subscription.
 pub const ADMIN_GROUP_MEMBERS_MAX: usize = 20;
 

@@ -177,10 +177,10 @@ pub(crate) trait Shards {
     fn session_request(&self, request: SessionRequest);
 
     /// The subscriptions of sessions whose clients are away, in the shards that this node leads.
-    fn absent_subscribers(&self, wanted: &Subscriptions) -> Vec<Subscribed>;
+    fn absent_subscribers(&self, wanted: Subscriptions, answer: oneshot::Sender<Vec<Subscribed>>);
 
     /// Adds the shared subscriptions of persistent sessions in the shards that this node leads.
-    fn shared_groups(&self, groups: &mut SharedGroups);
+    fn shared_groups(&self, groups: SharedGroups, answer: oneshot::Sender<SharedGroups>);
 
     /// Deletes a session and returns whether it existed. Not answered if this incarnation ends before.
     fn end_session(&self, client_id: ClientId, answer: oneshot::Sender<bool>);

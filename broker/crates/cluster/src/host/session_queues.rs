@@ -5,7 +5,8 @@ use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{ClientId, ShardId};
 use mqtt_shard::{
     AbsentSessions, AbsentWanted, ClientEpoch, Command, ListedSession, Outcome, PeekedMessage, QueuePlace, Removal,
-    SessionRanking, SessionsWanted,
+    SessionRanking, SessionsWanted, SharedGroups, Subscribed, Subscribers, Subscriptions, find_absent_subscribers,
+    find_shared_groups,
 };
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
@@ -62,13 +63,10 @@ pub enum Peek {
 impl ShardHost {
     /// Every requester may have gone before its answer.
     pub(super) fn serve_session_request(&self, request: SessionRequest) {
-        let reader = |shard| self.leaders.with(shard, |leader| leader.session_reader());
-        let shards = (0..self.io.deps.directory.shards()).map(ShardId);
-        let led = shards.filter_map(|shard| Some((shard, reader(shard)?)));
         match request {
-            SessionRequest::List(wanted, answer) => self.io.deps.tasks.spawn(list(led.collect(), wanted, answer)),
+            SessionRequest::List(wanted, answer) => self.io.deps.tasks.spawn(list(self.readers(), wanted, answer)),
             SessionRequest::FindAbsent(wanted, answer) => {
-                self.io.deps.tasks.spawn(find_absent(led.collect(), wanted, answer))
+                self.io.deps.tasks.spawn(find_absent(self.readers(), wanted, answer))
             }
             SessionRequest::DeleteAbsent(sessions, answer) => self.delete_absent(sessions, answer),
             SessionRequest::Describe(client_id, answer) => {
@@ -77,7 +75,7 @@ impl ShardHost {
                 let _ = answer.send(self.io.shard_of_client(&client_id).and_then(read).flatten());
             }
             SessionRequest::Peek(client_id, from, count, answer) => {
-                let reader = self.io.shard_of_client(&client_id).and_then(reader);
+                let reader = self.io.shard_of_client(&client_id).and_then(|shard| self.reader(shard));
                 self.io.deps.tasks.spawn(async move {
                     let peek = match reader {
                         Some(reader) if reader.confirm().await => reader.peek(&client_id, from, count).await,
@@ -94,6 +92,39 @@ impl ShardHost {
                 }
             },
         }
+    }
+
+    /// Lists the subscriptions of absent sessions in the shards that this node leads.
+    pub(super) fn list_absent_subscribers(&self, wanted: Subscriptions, answer: oneshot::Sender<Vec<Subscribed>>) {
+        let readers = self.readers();
+        self.io.deps.tasks.spawn(async move {
+            let mut found = Subscribers::new(&wanted);
+            for (_, reader) in readers {
+                reader.search(|state, after| find_absent_subscribers(state, &wanted, after, &mut found)).await;
+            }
+            let _ = answer.send(found.into_list());
+        });
+    }
+
+    /// Adds the shared subscriptions of persistent sessions in those shards.
+    pub(super) fn list_shared_groups(&self, mut groups: SharedGroups, answer: oneshot::Sender<SharedGroups>) {
+        let readers = self.readers();
+        self.io.deps.tasks.spawn(async move {
+            for (_, reader) in readers {
+                reader.search(|state, after| find_shared_groups(state, after, &mut groups)).await;
+            }
+            let _ = answer.send(groups);
+        });
+    }
+
+    fn reader(&self, shard: ShardId) -> Option<SessionReader> {
+        self.leaders.with(shard, |leader| leader.session_reader())
+    }
+
+    /// The readers of the shards that this node leads.
+    fn readers(&self) -> Vec<(ShardId, SessionReader)> {
+        let shards = (0..self.io.deps.directory.shards()).map(ShardId);
+        shards.filter_map(|shard| Some((shard, self.reader(shard)?))).collect()
     }
 
     fn delete_absent(&self, sessions: Vec<ClientEpoch>, answer: oneshot::Sender<usize>) {

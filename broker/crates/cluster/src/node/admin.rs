@@ -75,12 +75,10 @@ impl ClusterNode {
             ClusterRequest::AskMembers { question, answer } => send(answer, self.ask_members(question).await),
             ClusterRequest::AskMember { name, question, answer } => send(answer, self.inquire(&name, question).await),
             ClusterRequest::AnswerMembers(inquiries) => drop(self.admin.inquiries.replace(Some(inquiries))),
-            ClusterRequest::AbsentSubscribers { wanted, answer } => send(answer, host.absent_subscribers(&wanted)),
+            ClusterRequest::AbsentSubscribers { wanted, answer } => host.absent_subscribers(wanted, answer),
             ClusterRequest::StoredSession { client_id, answer } => send(answer, host.stored_session(&client_id)),
             ClusterRequest::SharedGroups { after, count, answer } => {
-                let mut groups = SharedGroups::new(&after, count);
-                host.shared_groups(&mut groups);
-                send(answer, groups);
+                host.shared_groups(SharedGroups::new(&after, count), answer);
             }
             ClusterRequest::Sessions { after, count, answer } => host.inspect(after.into(), count, answer),
             ClusterRequest::SessionQueues(request) => host.session_request(request),

@@ -91,3 +91,36 @@ fn a_session_that_an_administrator_ends_is_gone_and_its_connection_is_told() {
     let (_, present) = given.open(NODE_A, durable("c", 2));
     assert!(!present);
 }
+
+/// Runs a listing to its end, and returns the number of its steps.
+fn steps_of(mut step: impl FnMut(Option<&str>) -> Option<ClientId>) -> usize {
+    1 + std::iter::successors(step(None), |last| step(Some(last))).count()
+}
+
+#[test]
+fn k13_subscribers_and_shared_groups_are_listed_in_steps() {
+    const DEVICES: usize = 5_000;
+    let mut given = Given::default();
+    let is_away = |number: &usize| number % 1_000 == 999;
+    for number in 0..DEVICES {
+        let (epoch, _) = given.open(NODE_A, durable(&device(number), 1));
+        for filter in ["t", "$share/g/t"].into_iter().chain(is_away(&number).then_some("+")) {
+            given.subscribe(&device(number), epoch, filter, QoS::AtLeastOnce);
+        }
+        if is_away(&number) {
+            given.say(NODE_A, close(&device(number), epoch, CloseCause::Normal));
+        }
+    }
+    use SubscriptionsOf::{Filter, Topic};
+    for of in [Filter("t".into()), Topic("t".into()), Filter("$share/g/t".into())] {
+        let wanted = Subscriptions { of, after: device(999), count: 3 };
+        let mut found = Subscribers::new(&wanted);
+        let steps = steps_of(|after| find_absent_subscribers(&given.shard, &wanted, after, &mut found));
+        let client_ids: Vec<String> = found.into_list().iter().map(|found| found.client_id.to_string()).collect();
+        assert_eq!((client_ids, steps > 1), ([1_999, 2_999, 3_999].map(device).to_vec(), true), "{wanted:?}");
+    }
+    let mut groups = SharedGroups::new("", 10);
+    assert!(steps_of(|after| find_shared_groups(&given.shard, after, &mut groups)) > 2);
+    let members: Vec<_> = groups.into_list().iter().map(|group| (group.connected, group.away)).collect();
+    assert_eq!(members, [(DEVICES - 5, 5)]);
+}

@@ -1,6 +1,7 @@
 //! The reads of a shard's sessions for administrators. They take steps, between which other tasks run.
 
-use mqtt_shard::{AbsentSessions, AbsentWanted, PeekedMessage, QueuePlace, SessionPlace, SessionRanking};
+use mqtt_model::identity::ClientId;
+use mqtt_shard::{AbsentSessions, AbsentWanted, PeekedMessage, QueuePlace, SessionPlace, SessionRanking, Shard};
 
 use super::{Handle, Leader};
 use crate::host::session_queues::Peek;
@@ -41,6 +42,14 @@ impl SessionReader {
             *found = before;
         }
         knows()
+    }
+
+    /// Runs a search in the order of client ids. A step returns the one after which the next continues.
+    pub(crate) async fn search(&self, mut step: impl FnMut(&Shard, Option<&str>) -> Option<ClientId>) {
+        let step =
+            |leader: &mut Leader, after: Option<ClientId>| leader.read(|state| step(state, after.as_deref())).map(Some);
+        self.0.in_steps(None, step).await;
+        tokio::task::yield_now().await;
     }
 
     /// Reads up to `count` messages of a queue. `None` if the leadership has ended, or a queue segment cannot be read.
