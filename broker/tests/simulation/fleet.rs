@@ -5,6 +5,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use futures_util::future::try_join_all;
+use mqtt_broker::cluster::node::api::ClusterRequest;
 use mqtt_broker::message::QoS;
 use mqtt_broker::shard::bus::ToWorker;
 use mqtt_broker::shard::limits::{ANSWER_WITHIN, ROUTE_CHANGES_MAX};
@@ -74,9 +76,9 @@ async fn add_device(brokers: &Rc<Brokers>, number: usize) -> Result<()> {
     device.subscribe(&filters.iter().map(String::as_str).collect::<Vec<_>>()).await
 }
 
-fn slow_down_all(brokers: &Brokers) {
+fn slow_down_all(brokers: &Brokers, step: Duration) {
     let members = brokers.status(HOSTS[0]).expect("it runs").members;
-    members.iter().for_each(|member| mqtt_replication::slow_down(member.origin.node, SLOW));
+    members.iter().for_each(|member| mqtt_replication::slow_down(member.origin.node, step));
 }
 
 /// A new client subscribes on `host`, and gets a message from one that stays connected.
@@ -128,7 +130,7 @@ async fn slow_restarts(world: Rc<World>) -> Result<()> {
 
 async fn slow_snapshots(world: Rc<World>) -> Result<()> {
     let brokers = start_with_fleet(&world, 1).await?;
-    slow_down_all(&brokers);
+    slow_down_all(&brokers, SLOW);
     let mut resident = Device::connect(&brokers.dial(HOSTS[1]), "resident", true).await?;
     // A snapshot is due at the latest when the state has doubled.
     for number in DEVICES..2 * DEVICES + 20 {
@@ -141,7 +143,7 @@ async fn slow_snapshots(world: Rc<World>) -> Result<()> {
 
 async fn slow_entries(world: Rc<World>) -> Result<()> {
     let brokers = start_with_fleet(&world, 1).await?;
-    slow_down_all(&brokers);
+    slow_down_all(&brokers, SLOW);
     let mut publisher = Device::connect(&brokers.dial(HOSTS[0]), "publisher", false).await?;
     for host in HOSTS {
         let mut resident = Device::connect(&brokers.dial(host), host, true).await?;
@@ -153,6 +155,55 @@ async fn slow_entries(world: Rc<World>) -> Result<()> {
         publisher.expect_receipt().await?;
         ensure!(begun.elapsed() > ANSWER_WITHIN * 3 / 2, "the shard was busy for only {:?}", begun.elapsed());
     }
+    Ok(())
+}
+
+/// Publishers send commands to the whole fleet faster than the shard can queue them.
+async fn many_broadcasts(world: Rc<World>) -> Result<()> {
+    const PUBLISHERS: usize = 50;
+    const ROUNDS: usize = 3;
+    let brokers = start_with_fleet(&world, 1).await?;
+    // Only with these does a command match enough subscriptions to be pending.
+    for number in DEVICES..DEVICES * 3 / 2 {
+        add_device(&brokers, number).await?;
+    }
+    let mut resident = Device::connect(&brokers.dial(HOSTS[1]), "resident", true).await?;
+    let mut publishers = Vec::new();
+    for number in 0..PUBLISHERS {
+        publishers
+            .push(Device::connect(&brokers.dial(HOSTS[number % 3]), &format!("publisher-{number}"), false).await?);
+    }
+    slow_down_all(&brokers, SLOW / 120);
+    let publish = async |publisher: &mut Device| {
+        for _ in 0..ROUNDS {
+            publisher.publish(QoS::AtLeastOnce, BROADCAST_TOPIC).await?;
+            publisher.expect_receipt().await?;
+        }
+        anyhow::Ok(())
+    };
+    let visits = async {
+        loop {
+            if let Err(error) = visit(&world, &brokers, HOSTS[2], &mut resident).await {
+                return error;
+            }
+            sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::select! {
+        published = try_join_all(publishers.iter_mut().map(publish)) => published?,
+        error = visits => return Err(error),
+    };
+    let mut queued = None;
+    for host in HOSTS {
+        // This one is the last in the order of client ids.
+        let ask = |answer| ClusterRequest::StoredSession { client_id: "device-99".into(), answer };
+        queued = queued.or(brokers.ask_host(host, ask).await.flatten().map(|session| session.queued_messages));
+    }
+    // Each publisher has one command in flight, and four more may be pending.
+    ensure!(
+        queued >= Some(PUBLISHERS * (ROUNDS - 1) - 4),
+        "publishers were not paced: a device has {queued:?} commands"
+    );
     Ok(())
 }
 
@@ -179,4 +230,10 @@ fn a_shard_answers_while_its_snapshot_is_taken() {
 #[ignore = "e2e/test simulation"]
 fn a_request_to_a_slow_shard_waits_and_ends_no_connection() {
     run(slow_entries);
+}
+
+#[test]
+#[ignore = "e2e/test simulation"]
+fn a_burst_of_broadcasts_delays_only_its_publishers() {
+    run(many_broadcasts);
 }

@@ -87,6 +87,9 @@ pub(crate) const WILL_BARRIER_SILENCE_MAX: Duration = Duration::from_secs(3);
 /// Connections in one question about such wills. Further ones go into the next.
 pub(crate) const WILL_QUESTION_ITEMS_MAX: usize = 1024;
 
+/// Pending broadcasts of a shard from which their publishers wait. Each still adds to the memory of every session that it matches.
+pub(crate) const BROADCASTS_UNPACED_MAX: usize = 4;
+
 /// Connected clients of one shard with a long queue for which publishers wait. For further ones, `queues.overflow` decides.
 pub const SLOW_READERS_MAX: usize = 1024;
 /// Messages that wait for these clients together. At the limit, the client with most of them is not waited for.

@@ -155,7 +155,14 @@ impl Shard {
     }
 }
 
-/// Whether a shard has pending broadcasts, for which its leader has to propose ticks.
-pub fn is_broadcasting(shard: &Shard) -> bool {
-    !shard.broadcasts.is_empty()
+/// The number of a shard's pending broadcasts, for which its leader has to propose ticks.
+pub fn pending_broadcasts(shard: &Shard) -> usize {
+    shard.broadcasts.pending.len()
+}
+
+/// Whether a message with this topic matches so many subscriptions of a shard that it would be pending.
+pub fn is_broadcast(shard: &Shard, topic: &str) -> bool {
+    let mut matches = 0;
+    shard.matching.for_each_match(topic, |_, subscribers| matches += subscribers.len());
+    matches > BROADCAST_BATCH
 }

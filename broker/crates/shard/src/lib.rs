@@ -43,7 +43,7 @@ pub mod window;
 mod tests;
 
 pub use apply::encode_entry;
-pub use broadcasts::is_broadcasting;
+pub use broadcasts::{is_broadcast, pending_broadcasts};
 pub use command::{
     Ack, ClientEpoch, Close, CloseCause, Command, Delivery, Destination, Effect, Entry, Evicted, Fanout, Holder,
     NewOwner, Numbered, Open, Outcome, Owner, PublishOnce, Redistribute, Refusal, Relayed, RetainedPosition, Sender,

@@ -32,8 +32,9 @@ pub const TICK_DUE_MAX: usize = 128;
 /// A message with more matching subscriptions in a shard is queued in batches of this size, between other commands. This and the next
 /// change only with the cluster version.
 pub(crate) const BROADCAST_BATCH: usize = 4096;
-/// Such messages that are not in all their queues yet. At the limit, other commands wait until the oldest one is.
-pub(crate) const BROADCASTS_PENDING_MAX: usize = 32;
+/// Such messages that are not in all their queues yet. At the limit, other commands wait until the oldest one is. Publishers are paced
+/// long before, so only the messages that they have in flight can reach it.
+pub(crate) const BROADCASTS_PENDING_MAX: usize = 1024;
 /// Absent sessions that one node finds for deletion at a time.
 pub(crate) const ABSENT_BATCH_ITEMS_MAX: usize = 512;
 /// Bytes of their client ids, not counting the last one.

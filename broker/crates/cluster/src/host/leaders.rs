@@ -57,7 +57,7 @@ impl Leaders {
     fn applied(&self, shard: ShardId, position: Position, effects: Vec<Effect>) {
         let is_broadcasting = self.with(shard, |leader| {
             leader.applied(position, effects);
-            leader.read(mqtt_shard::is_broadcasting)
+            leader.watch_broadcasts()
         });
         if is_broadcasting == Some(true) {
             self.expire(shard);

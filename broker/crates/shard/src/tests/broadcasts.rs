@@ -1,14 +1,13 @@
 //! A message for a whole fleet reaches its queues between other commands, and no client can tell.
 
 use super::*;
-use crate::is_broadcasting;
 use crate::limits::{BROADCAST_BATCH, BROADCASTS_PENDING_MAX};
 
 const DEVICES: usize = BROADCAST_BATCH + 500;
 
 impl Given {
     fn tick_through_broadcasts(&mut self) {
-        while is_broadcasting(&self.shard) {
+        while pending_broadcasts(&self.shard) > 0 {
             assert!(self.shard.next_due_ms().is_some_and(|at_ms| at_ms <= self.now_ms));
             let before = self.shard.totals().queued_items;
             self.say(NODE_A, Command::Tick);

@@ -27,6 +27,8 @@ pub(super) type Asker = (NodeIncarnation, u64);
 #[derive(Debug, Default)]
 pub(super) struct SlowReaders {
     readers: BTreeMap<ClientId, Reader>,
+    /// Set while the shard has too many pending broadcasts: the questions about further ones.
+    broadcasts: Option<Vec<Asker>>,
     /// Number of questions, including those in `answers`.
     questions: usize,
     answers: Vec<Asker>,
@@ -137,6 +139,26 @@ impl SlowReaders {
         !reader.has_stopped && !std::mem::replace(&mut self.is_announced, true)
     }
 
+    /// Records whether the shard has too many pending broadcasts. True if the nodes must be told.
+    pub(super) fn watch_broadcasts(&mut self, is_behind: bool) -> bool {
+        if !is_behind {
+            self.answers.extend(self.broadcasts.take().into_iter().flatten());
+            return false;
+        }
+        self.broadcasts.get_or_insert_default();
+        !std::mem::replace(&mut self.is_announced, true)
+    }
+
+    pub(super) fn paces_broadcasts(&self) -> bool {
+        self.broadcasts.is_some()
+    }
+
+    /// Has the question about a broadcast wait until few are pending. Each of these is a broadcast, so their limit bounds the questions.
+    pub(super) fn hold_broadcast(&mut self, asker: Asker) {
+        self.questions += 1;
+        self.broadcasts.as_mut().unwrap_or(&mut self.answers).push(asker);
+    }
+
     /// Charges a message of so many bytes to the slow ones of its receivers. Its question waits for the one that owes most,
     /// of those in whose queues the publisher has a real share.
     pub(super) fn charge(&mut self, asker: Asker, publisher: &str, receivers: &[ClientId], bytes: usize) {
@@ -192,7 +214,7 @@ impl SlowReaders {
             }
             is_slow
         });
-        self.is_announced = self.readers.values().any(|reader| !reader.has_stopped);
+        self.is_announced = self.paces_broadcasts() || self.readers.values().any(|reader| !reader.has_stopped);
         self.is_announced
     }
 
@@ -214,6 +236,7 @@ impl SlowReaders {
 
     /// All questions, whether they wait or not.
     pub(super) fn into_askers(mut self) -> Vec<Asker> {
+        self.watch_broadcasts(false);
         for reader in self.readers.values_mut() {
             reader.release_all(&mut self.answers);
         }
@@ -251,6 +274,21 @@ mod tests {
 
     fn answers(slow: &mut SlowReaders) -> Vec<u64> {
         slow.take_answers().into_iter().map(|(_, number)| number).collect()
+    }
+
+    #[test]
+    fn broadcasts_wait_until_few_are_pending_and_other_messages_do_not() {
+        let mut slow = SlowReaders::default();
+        assert_eq!([slow.watch_broadcasts(true), slow.watch_broadcasts(true)], [true, false], "it is announced once");
+        slow.hold_broadcast((NODE, 1));
+        ask(&mut slow, 2, &[], 10);
+        assert!(slow.tick(1, |_| None), "and repeated");
+        assert_eq!(answers(&mut slow), [2]);
+        slow.watch_broadcasts(false);
+        assert_eq!((answers(&mut slow), slow.tick(1, |_| None)), (vec![1], false));
+        slow.watch_broadcasts(true);
+        slow.hold_broadcast((NODE, 3));
+        assert_eq!(slow.into_askers(), [(NODE, 3)], "a leader that resigns answers it");
     }
 
     #[test]

@@ -6,6 +6,8 @@
 //! message adds. So publishers continue at the reader's pace, and do not wait until a long queue is empty. A publisher that adds
 //! little is answered at once, and those that wait make room for its messages too.
 //!
+//! A shard with many pending broadcasts paces their publishers by the same questions, which it answers when few are left.
+//!
 //! Nothing of this is stored. When a leader or a link is lost, or a reader takes nothing for `limits.stall_ms`, publishers
 //! resume, and `queues.overflow` decides as for an absent client.
 
@@ -19,7 +21,7 @@ use super::pacing::Asker;
 use crate::host::frames::ShardFrame;
 use crate::host::origin::slow_shards::Question;
 use crate::host::ticks_of;
-use crate::limits::LIST_BYTES_MAX;
+use crate::limits::{BROADCASTS_UNPACED_MAX, LIST_BYTES_MAX};
 
 impl Leader {
     /// The queue of a connected client has changed.
@@ -34,11 +36,28 @@ impl Leader {
         self.io.end_of_turn.ask();
     }
 
+    /// An entry was applied. Returns whether the shard has pending broadcasts.
+    pub(crate) fn watch_broadcasts(&mut self) -> bool {
+        let pending = self.read(mqtt_shard::pending_broadcasts);
+        let is_behind = pending >= BROADCASTS_UNPACED_MAX;
+        if is_behind || self.slow_readers.is_some() {
+            if self.slow_readers.get_or_insert_default().watch_broadcasts(is_behind) {
+                self.io.broadcast(&ShardFrame::HasSlowReaders { shard: self.shard });
+            }
+            self.io.end_of_turn.ask();
+        }
+        pending > 0
+    }
+
     /// Handles a node's question about a message. False if there are no slow readers.
     pub(crate) fn charge_readers(&mut self, from: NodeIncarnation, question: Question) -> bool {
         let Question { number, topic, mut members, publisher, bytes, .. } = question;
         let Some(readers) = &mut self.slow_readers else { return false };
         if let Some(topic) = topic {
+            if readers.paces_broadcasts() && self.group.with(|state| mqtt_shard::is_broadcast(state, &topic)) {
+                readers.hold_broadcast((from, number));
+                return true;
+            }
             members.extend(self.group.with(|state| state.subscribers_among(readers.all(), &topic, &publisher)));
         }
         readers.charge((from, number), &publisher, &members, bytes as usize);
@@ -60,7 +79,7 @@ impl Leader {
                 "publishers wait for a client whose queue is more than half full; let it read faster, or change queues",
             );
         }
-        if readers.all().is_empty() {
+        if readers.all().is_empty() && !readers.paces_broadcasts() {
             self.forget_readers();
         }
     }
