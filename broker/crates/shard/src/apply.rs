@@ -299,7 +299,7 @@ impl Shard {
                 Outcome::Done
             }
             Command::SetMemoryScarce(scarce) => {
-                self.session_shares.memory_is_scarce = scarce;
+                self.session_shares.set_memory_scarce(scarce, self.exact_version);
                 Outcome::Done
             }
             Command::Recovered(recoveries) => {

@@ -4,3 +4,4 @@
 
 pub(crate) mod disk_budget;
 pub(crate) mod short_queues;
+pub(crate) mod sweep;

@@ -76,8 +76,12 @@ pub const EXCHANGES_KEPT_BYTES: usize = 8 << 10;
 pub const RELIEF_PAUSE_MS: u64 = 1_000;
 /// Milliseconds between two searches for expired messages in a full queue.
 pub const QUEUE_SWEEP_MS: u64 = 1_000;
-/// Between two such searches in all queues of a shard, a millisecond more passes for so many of its sessions and messages.
+/// Between two sweeps, a millisecond more passes for so many messages that a sweep reads.
 pub const SWEPT_ITEMS_PER_MS: u64 = 10;
+/// Queues and their messages that one tick sweeps. This and the next change only with the cluster version.
+pub(crate) const SWEEP_BATCH_ITEMS: usize = 4096;
+/// Runs from which one tick removes expired messages.
+pub(crate) const SWEPT_RUNS_MAX: usize = 64;
 /// What a message takes in a queue beside its own bytes, however small it is, and in the shard once more.
 pub const QUEUE_ENTRY_BYTES: usize = 64;
 /// Bytes in all queues of one shard, a message that stands in several counted once. At the limit the largest queues lose their
@@ -99,8 +103,10 @@ pub const SHARD_SESSIONS_BYTES_MAX: usize = 4 << 30;
 pub const SESSION_BYTES: usize = 1024;
 /// The bytes that a subscription counts for beside its topic filter.
 pub const SUBSCRIPTION_BYTES: usize = 1024;
-/// Bytes of sessions that every user may have in a shard, however scarce memory is.
+/// Bytes of sessions that a user may have in a shard while memory is scarce, even if that is most of them.
 pub const SESSIONS_SHARE_BYTES_MIN: usize = 1 << 20;
+/// Once memory is scarce, the sessions of all users together may grow by that much, or by one of so many parts if that is more.
+pub(crate) const SESSIONS_SCARCE_GROWTH_PARTS: usize = 64;
 /// Bytes of all wills in one shard, also of connected clients. At the limit, a CONNECT with a will is refused: 0x97 Quota exceeded.
 /// From half of it on, so is that of a user who would then have more than is left to others.
 pub const SHARD_WILLS_BYTES_MAX: usize = 64 << 20;

@@ -127,6 +127,8 @@ pub(crate) struct Queue {
     earliest_expiry_ms: Cached<u64>,
     /// Number of messages of shared subscriptions.
     shared: u32,
+    /// The second at which a sweep of this queue is due; 0 if none is. From cluster version 6 on.
+    pub sweep_at_seconds: u32,
     /// The messages after those in `items`; from cluster version 4 on.
     pub backlog: Sparse<Backlog>,
 }
@@ -171,6 +173,7 @@ impl Queue {
             searched: Cached(Searched { from: 0, to: 0 }),
             earliest_expiry_ms: Cached(u64::MAX),
             shared: 0,
+            sweep_at_seconds: 0,
             backlog: Sparse::NONE,
         }
     }

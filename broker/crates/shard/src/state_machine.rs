@@ -21,6 +21,7 @@ use crate::outbox::leases::MessageLeases;
 use crate::presence::Presence;
 use crate::queue::QueueTotals;
 use crate::queue::refill::SessionBacklogs;
+use crate::queue::sweep::Sweeps;
 use crate::queue_policy::QueuePolicy;
 use crate::retained::publisher_epochs::PublisherEpochs;
 use crate::retained::recent_pages::RecentPages;
@@ -53,7 +54,8 @@ pub struct Shard {
     pub(crate) queue_policy: QueuePolicy,
     /// Before this time, the shard does not try again to make room for messages.
     pub(crate) next_relief_ms: u64,
-    /// From this time on, a sweep may find expired messages.
+    pub(crate) sweeps: Sweeps,
+    /// Before cluster version 6: when the next full sweep is due.
     pub(crate) next_sweep_ms: Option<u64>,
     pub(crate) dropped_queue_full: u64,
     /// Counted since this replica started.
@@ -159,6 +161,9 @@ impl Shard {
     pub(crate) fn set_version(&mut self, version: ExactVersion) {
         if version.exported().has_absences() && !self.version.has_absences() {
             self.absences_from_ms = self.now_ms;
+        }
+        if let Some(at_ms) = self.next_sweep_ms.take_if(|_| version.has_planned_sweeps()) {
+            self.defer(Rest::PlanSweeps(SessionPlace::default(), at_ms));
         }
         self.exact_version = self.exact_version.max(version);
         self.version = self.exact_version.exported();

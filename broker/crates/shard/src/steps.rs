@@ -13,6 +13,7 @@ use std::vec;
 use mqtt_model::message::{EncodedMessage, Subscription};
 
 use crate::command::{Effect, Numbered};
+use crate::legacy::sweep::FullSweep;
 use crate::limits;
 use crate::message_queue::pages::Committing;
 use crate::message_queue::{Change, PartitionId};
@@ -21,7 +22,6 @@ use crate::presence::Routed;
 use crate::publish::{Broadcast, Publisher};
 use crate::queue::relief::{Relief, Shrink, Survey};
 use crate::queue::removal::Removing;
-use crate::queue::sweep::{RunSweep, Sweep};
 use crate::session::SessionPlace;
 use crate::session::ended_incarnations::EndedIncarnation;
 use crate::session::subscriptions::{LeftBehind, Request};
@@ -40,8 +40,11 @@ pub(crate) enum Rest {
     /// The sessions from this place on need their classes under a new policy.
     Classify(SessionPlace),
     EndIncarnation(EndedIncarnation),
-    Sweep(Sweep),
-    SweepRuns(RunSweep),
+    /// Due sweeps, up to so many queues and messages.
+    Sweep(usize),
+    /// The queues from this place on need a sweep at this time.
+    PlanSweeps(SessionPlace, u64),
+    FullSweep(FullSweep),
     Reclaim(Reclaim),
     Survey(Survey),
     Relieve(Relief),
@@ -98,8 +101,9 @@ impl Shard {
             Rest::Classify(place) => return self.classify_some(place),
             Rest::BeginExpiry(place) => return self.begin_expiry(place),
             Rest::EndIncarnation(ended) => return self.resume_ending(ended, effects),
-            Rest::Sweep(sweep) => return self.sweep_next(sweep),
-            Rest::SweepRuns(sweep) => return self.sweep_next_run(sweep),
+            Rest::Sweep(items_left) => return self.sweep_next(items_left),
+            Rest::PlanSweeps(place, at_ms) => return self.plan_all_sweeps(place, at_ms),
+            Rest::FullSweep(sweep) => return self.resume_full_sweep(sweep),
             Rest::Reclaim(reclaim) => return self.reclaim(reclaim),
             Rest::Survey(survey) => return self.survey(survey),
             Rest::Relieve(relief) => return self.relieve(relief),

@@ -23,6 +23,7 @@ mod shares;
 mod snapshots;
 mod space;
 mod steps;
+mod sweeps;
 mod versions;
 mod wills;
 
@@ -125,9 +126,7 @@ impl Given {
     fn fleet(devices: usize) -> Given {
         let mut given = Given::default();
         given.say(NODE_A, Command::SetVersion(mqtt_model::cluster_version::ClusterVersion::NEWEST));
-        let entry = Entry { now_ms: 0, commands: Vec::new() };
-        let entry = crate::encode_entry(&given.shard, &entry, mqtt_model::cluster_version::ExactVersion::NEWEST);
-        given.shard.apply(1, &entry, &mut Vec::new()).unwrap();
+        upgrade(&mut given.shard);
         (0..devices).for_each(|number| given.add_device(&device(number)));
         given
     }
@@ -163,6 +162,16 @@ impl Given {
 
     fn wills(&self) -> usize {
         self.effects.iter().filter(|effect| matches!(effect, Effect::Will { .. })).count()
+    }
+}
+
+/// Brings a shard from cluster version 5 to the newest.
+fn upgrade(shard: &mut Shard) {
+    let entry = Entry { now_ms: 0, commands: Vec::new() };
+    let entry = crate::encode_entry(shard, &entry, mqtt_model::cluster_version::ExactVersion::NEWEST);
+    shard.apply(1, &entry, &mut Vec::new()).unwrap();
+    while shard.is_applying() {
+        shard.go_on(&mut Vec::new());
     }
 }
 

@@ -89,6 +89,10 @@ capabilities! {
     has_route_digests: V6..;
     /// A message for very many sessions reaches their queues over several entries: `docs/internals/fleets.md`.
     has_pending_broadcasts: V6..;
+    /// Each queue has its own time to be swept of expired messages, and a tick sweeps only some: `docs/internals/fleets.md`.
+    has_planned_sweeps: V6..;
+    /// While memory is scarce, the sessions of all users together grow only a little.
+    has_scarce_sessions_bound: V6..;
     /// Leaders tell the nodes whose commands wait that the shard makes progress.
     has_progress_reports: V6..;
 }

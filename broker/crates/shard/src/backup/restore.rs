@@ -127,7 +127,7 @@ impl Shard {
             }
             Record::Queued(queued) => {
                 let (message, receiver) = queued.split();
-                self.restore_broadcast(&message, [receiver], messages);
+                self.restore_broadcast(&message, vec![receiver], messages);
             }
             Record::Broadcast(BroadcastRecord { message, receivers }) => {
                 self.work += receivers.len();
@@ -193,13 +193,9 @@ impl Shard {
         effects.extend((options.qos > QoS::AtMostOnce).then(|| Effect::RouteAdded(member(&filter, client_id))));
     }
 
-    fn restore_broadcast(
-        &mut self,
-        message: &Message,
-        receivers: impl IntoIterator<Item = Receiver>,
-        messages: &mut Messages,
-    ) {
-        self.plan_sweep(message.expires_at_ms.unwrap_or(u64::MAX));
+    fn restore_broadcast(&mut self, message: &Message, receivers: Vec<Receiver>, messages: &mut Messages) {
+        let client_ids = receivers.iter().map(|receiver| &*receiver.client_id);
+        self.plan_sweep(client_ids, message.expires_at_ms.unwrap_or(u64::MAX));
         let mut common = None;
         for receiver in receivers {
             let Some(session) = self.sessions.get(&receiver.client_id) else { continue };

@@ -156,7 +156,7 @@ impl Shard {
         queued: Queued,
         effects: &mut Vec<Effect>,
     ) -> Result<(), Overflow> {
-        self.plan_sweep(queued.message.expires_at_ms());
+        self.plan_sweep([&**client_id], queued.message.expires_at_ms());
         let (room, head_bytes_max) = (self.room(), self.head_bytes_max());
         let Some(session) = self.sessions.get_mut(client_id) else { return Err(self.queue_policy.overflow) };
         let (policy, bytes) = (self.queue_policy.limits(session.class), queued.size());

@@ -1,129 +1,178 @@
-//! Removes expired messages from all queues of a shard that is filling up, so that they take no room from other sessions. A queue that
+//! Removes expired messages from the queues of a shard that is filling up, so that they take no room from other sessions. A queue that
 //! gets no further message would keep them until its client returns.
+//!
+//! A queue with messages that expire has a time for its next sweep. Each [`Command::Tick`](crate::Command::Tick) sweeps a batch of those
+//! that are due, so other commands come in between when a command to a whole fleet expires.
 
 use std::collections::BTreeSet;
+use std::mem;
 
 use mqtt_model::identity::ClientId;
 
 use crate::backlog::Part;
 use crate::backlog::run::Run;
 use crate::limits;
-use crate::queue::Account;
 use crate::queue::overflow::remove_expired;
-use crate::session::SessionPlace;
+use crate::queue::{Account, Queue};
+use crate::session::{Session, SessionPlace};
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 
-/// Runs from which one sweep removes messages. If there are more, the next sweep is due at once.
-const SWEPT_RUNS_MAX: usize = 64;
+/// The sessions whose queues have a [`Queue::sweep_at_seconds`], by that time.
+#[derive(Default)]
+pub(crate) struct Sweeps(BTreeSet<(u32, ClientId)>);
 
-/// A walk through all queues.
-pub(crate) struct Sweep {
-    place: SessionPlace,
-    /// The earliest time of the next one.
-    rests_until_ms: u64,
-    runs: RunSweep,
+/// The result of an attempt to sweep a run of a backlog.
+#[derive(PartialEq)]
+pub(crate) enum RunSweep {
+    Swept,
+    /// The run has to be read first.
+    Awaited,
+    NoneDue,
 }
 
-/// The end of a sweep, for expired messages that were sealed among or behind others.
-#[derive(Default)]
-pub(crate) struct RunSweep {
-    sessions: BTreeSet<ClientId>,
-    swept_runs: usize,
+impl Sweeps {
+    /// Has the queue of a session swept at this second, unless an earlier sweep is planned.
+    pub(crate) fn plan_at(&mut self, session: &mut Session, at_seconds: u32) {
+        if !(1..=at_seconds).contains(&session.durable.queue.sweep_at_seconds) {
+            self.cancel(session);
+            session.durable.queue.sweep_at_seconds = at_seconds;
+            self.0.insert((at_seconds, session.client_id.clone()));
+        }
+    }
+
+    pub(crate) fn cancel(&mut self, session: &mut Session) {
+        if session.durable.queue.sweep_at_seconds > 0 {
+            self.0.remove(&(mem::take(&mut session.durable.queue.sweep_at_seconds), session.client_id.clone()));
+        }
+    }
+
+    pub(crate) fn into_client_ids(self) -> impl Iterator<Item = ClientId> {
+        self.0.into_iter().map(|(_, client_id)| client_id)
+    }
+
+    /// A queue has a message that expires then. The longer it is, the rarer are its sweeps.
+    fn plan(&mut self, session: &mut Session, expires_at_ms: u64) {
+        let queue = &session.durable.queue;
+        let rest_ms = limits::QUEUE_SWEEP_MS + queue.swept_items() as u64 / limits::SWEPT_ITEMS_PER_MS;
+        if let Ok(at_seconds) = expires_at_ms.max(queue.swept_ms().saturating_add(rest_ms)).div_ceil(1000).try_into() {
+            self.plan_at(session, at_seconds);
+        }
+    }
+
+    fn first(&self) -> Option<(u64, &ClientId)> {
+        self.0.first().map(|(at_seconds, client_id)| (u64::from(*at_seconds) * 1000, client_id))
+    }
+}
+
+impl Queue {
+    /// When a sweep will find something to remove; `u64::MAX` for never. It reads the whole head.
+    pub(crate) fn next_expiry_ms(&self, with_runs: bool) -> u64 {
+        let of_head = self.items().iter().flatten().map(|queued| queued.message.expires_at_ms());
+        let of_runs = self.backlog.runs().iter().filter(|_| with_runs).map(Run::sweep_due_ms);
+        of_head.chain(of_runs).fold(self.backlog.next_expiry_ms(), u64::min)
+    }
+
+    /// The cost of a sweep, without the runs that it reads.
+    fn swept_items(&self) -> usize {
+        self.items().len() + self.backlog.work()
+    }
 }
 
 impl Shard {
+    /// From this time on, a sweep may find expired messages.
+    pub(crate) fn first_sweep_ms(&self) -> Option<u64> {
+        self.sweeps.first().map(|(at_ms, _)| at_ms).or(self.next_sweep_ms)
+    }
+
     /// When the next sweep is due; never while the shard and its quotas have plenty of room.
     pub(crate) fn sweep_due_ms(&self) -> Option<u64> {
         let is_filling =
             self.space.limits().is_some_and(|limits| limits.is_filling) || self.space.quotas.is_any_filling();
-        self.next_sweep_ms.filter(|_| is_filling || self.stored_bytes() > self.room().bytes_max / 4)
+        self.first_sweep_ms().filter(|_| is_filling || self.stored_bytes() > self.room().bytes_max / 4)
     }
 
-    /// A queue has got a message that expires then; `u64::MAX` for never.
-    pub(crate) fn plan_sweep(&mut self, expires_at_ms: u64) {
-        self.sweep_by(expires_at_ms.max(self.rests_until_ms()));
-    }
-
-    /// Begins a sweep if one is due. The next command waits for its end.
-    pub(crate) fn begin_sweep(&mut self) {
-        if self.sweep_due_ms().is_some_and(|at_ms| at_ms <= self.now_ms) {
-            self.next_sweep_ms = None;
-            self.defer(Rest::Sweep(Sweep {
-                place: SessionPlace::default(),
-                rests_until_ms: self.rests_until_ms(),
-                runs: RunSweep::default(),
-            }));
+    /// The queues of these sessions get a message that expires then; `u64::MAX` for never.
+    #[inline]
+    pub(crate) fn plan_sweep<'c>(&mut self, client_ids: impl IntoIterator<Item = &'c str>, expires_at_ms: u64) {
+        if expires_at_ms == u64::MAX {
+            return;
+        }
+        if !self.exact_version.has_planned_sweeps() {
+            return self.plan_full_sweep(expires_at_ms);
+        }
+        for client_id in client_ids {
+            if let Some(session) = self.sessions.get_mut(client_id) {
+                self.sweeps.plan(session, expires_at_ms);
+            }
         }
     }
 
-    /// Sweeps the next queue. The order differs between replicas; the result does not.
-    pub(crate) fn sweep_next(&mut self, mut sweep: Sweep) {
-        let mut earliest_ms = u64::MAX;
-        let next = self.sessions.change_some(sweep.place, 1, |session| {
+    /// Plans a sweep for the queues from a place on, in place of the full sweep that an earlier cluster version has planned.
+    pub(crate) fn plan_all_sweeps(&mut self, place: SessionPlace, at_ms: u64) {
+        self.work += SessionPlace::STEP;
+        let next = self.sessions.change_some(place, SessionPlace::STEP, |session| {
             if session.durable.queue.len() > 0 {
-                self.work += session.durable.queue.items().len();
-                self.dropped_queue_expired += remove_expired(session, &mut self.queued, self.now_ms, &mut self.work);
-                let left = session.durable.queue.items().iter().flatten();
-                earliest_ms = left.map(|queued| queued.message.expires_at_ms()).fold(earliest_ms, u64::min);
-                earliest_ms = earliest_ms.min(session.durable.queue.backlog.next_expiry_ms());
-                self.backlogs.check(session);
-                let of_runs = session.durable.queue.backlog.runs().iter().map(Run::sweep_due_ms).min();
-                if let Some(due_ms) = of_runs.filter(|_| self.version.has_backlog_gaps()) {
-                    earliest_ms = earliest_ms.min(due_ms);
-                    sweep.runs.sessions.extend((due_ms <= self.now_ms).then(|| session.client_id.clone()));
-                }
+                self.sweeps.plan(session, at_ms);
             }
         });
-        self.sweep_by(earliest_ms.max(sweep.rests_until_ms));
-        if let Some(place) = next {
-            self.defer(Rest::Sweep(Sweep { place, ..sweep }));
-        } else if !sweep.runs.sessions.is_empty() {
-            self.defer(Rest::SweepRuns(sweep.runs));
+        self.rest.extend(next.map(|next| Rest::PlanSweeps(next, at_ms)));
+    }
+
+    /// Sweeps a batch of queues before the next command, if any are due.
+    pub(crate) fn begin_sweep(&mut self) {
+        match self.sweep_due_ms().is_some_and(|at_ms| at_ms <= self.now_ms) {
+            true if self.exact_version.has_planned_sweeps() => self.defer(Rest::Sweep(limits::SWEEP_BATCH_ITEMS)),
+            true => self.begin_full_sweep(),
+            false => {}
         }
     }
 
-    /// Removes the expired messages from the next run that has many.
-    pub(crate) fn sweep_next_run(&mut self, mut sweep: RunSweep) {
-        if sweep.swept_runs == SWEPT_RUNS_MAX {
-            return self.sweep_by(self.now_ms);
-        }
-        let Some(session) = sweep.sessions.first().and_then(|client_id| self.sessions.get_mut(client_id)) else {
-            return;
+    /// Sweeps the first due queue, or one of its runs. `items_left` is the rest of the batch, which must be the same on all replicas.
+    pub(crate) fn sweep_next(&mut self, items_left: usize) {
+        let due = self.sweeps.first().filter(|(at_ms, _)| *at_ms <= self.now_ms);
+        let Some(client_id) = due.map(|(_, client_id)| client_id.clone()) else { return };
+        let Some(session) = self.sessions.get_mut(&client_id) else { return };
+        // A step that is repeated for a run finds the head swept.
+        let expired = remove_expired(session, &mut self.queued, self.now_ms, &mut self.work);
+        self.dropped_queue_expired += expired;
+        self.backlogs.check(session);
+        let items = match self.sweep_run(&client_id) {
+            RunSweep::Swept => limits::SWEEP_BATCH_ITEMS / limits::SWEPT_RUNS_MAX,
+            RunSweep::Awaited => 0,
+            RunSweep::NoneDue => 1 + expired as usize + self.plan_next_sweep(&client_id),
         };
+        self.work += items;
+        self.rest.extend(items_left.checked_sub(items).map(Rest::Sweep));
+    }
+
+    /// Removes the expired messages from the first run of a session that has many.
+    pub(crate) fn sweep_run(&mut self, client_id: &str) -> RunSweep {
+        let with_backlog = |session: &&mut Session| !session.durable.queue.backlog.is_empty();
+        let Some(session) = self.sessions.get_mut(client_id).filter(with_backlog) else { return RunSweep::NoneDue };
         let account = Account::new(&session.client_id, session.owner.as_ref(), session.class);
         let backlog = &mut *session.durable.queue.backlog;
         self.work += backlog.work();
-        let Some((index, run)) = backlog.runs().iter().enumerate().find(|(_, run)| run.sweep_due_ms() <= self.now_ms)
-        else {
-            sweep.sessions.pop_first();
-            return self.defer(Rest::SweepRuns(sweep));
-        };
+        let due = backlog.runs().iter().enumerate().find(|(_, run)| run.sweep_due_ms() <= self.now_ms);
+        let Some((index, run)) = due else { return RunSweep::NoneDue };
         let items = match run.expires_at_ms <= self.now_ms {
             true => Some(Vec::new()),
             false => self.segment_io.read(Part::Run(run), self.queued.segments()),
         };
-        if let Some(mut items) = items {
-            self.work += items.len();
-            items.retain(|item| item.expires_at_ms() > self.now_ms);
-            self.dropped_queue_expired += backlog.keep_in_run(index, &items, &mut self.queued, account);
-            sweep.swept_runs += 1;
-        }
-        self.defer(Rest::SweepRuns(sweep));
+        let Some(mut items) = items else { return RunSweep::Awaited };
+        self.work += items.len();
+        items.retain(|item| item.expires_at_ms() > self.now_ms);
+        self.dropped_queue_expired += backlog.keep_in_run(index, &items, &mut self.queued, account);
+        RunSweep::Swept
     }
 
-    /// The more a sweep has to go through, the rarer it is.
-    fn rests_until_ms(&self) -> u64 {
-        let (resident, sealed) = (self.queued.resident_bytes(), self.queued.segments().bytes());
-        // Without segments, this is the number of the messages.
-        let queued = self.queued.items.min(resident / limits::QUEUE_ENTRY_BYTES + sealed / limits::RUN_BYTES_MIN);
-        let items = (queued + self.sessions.len()) as u64;
-        self.now_ms.saturating_add(limits::QUEUE_SWEEP_MS + items / limits::SWEPT_ITEMS_PER_MS)
-    }
-
-    fn sweep_by(&mut self, at_ms: u64) {
-        if at_ms < self.next_sweep_ms.unwrap_or(u64::MAX) {
-            self.next_sweep_ms = Some(at_ms);
-        }
+    /// Replaces the sweep that a queue has just had. Returns its [`Queue::swept_items`].
+    fn plan_next_sweep(&mut self, client_id: &str) -> usize {
+        let Some(session) = self.sessions.get_mut(client_id) else { return 0 };
+        self.sweeps.cancel(session);
+        let expires_at_ms = session.durable.queue.next_expiry_ms(true);
+        self.sweeps.plan(session, expires_at_ms);
+        session.durable.queue.shrink();
+        session.durable.queue.swept_items()
     }
 }

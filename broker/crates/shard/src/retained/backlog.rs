@@ -150,7 +150,7 @@ impl Shard {
         } else {
             self.backlogs.push(session, queued, self.now_ms, head_bytes_max);
         }
-        self.plan_sweep(copy.expires_at_ms());
+        self.plan_sweep([client_id], copy.expires_at_ms());
         Some(copy)
     }
 }

@@ -231,6 +231,7 @@ impl Shard {
             self.expiries.remove(&(at, client_id.clone()));
         }
         self.session_shares.subtract(&session);
+        self.sweeps.cancel(&mut session);
         if let Some(durable) = session.durable.if_any() {
             self.work += SESSION_WORK;
             let filters = durable.subscriptions.take().into_keys();

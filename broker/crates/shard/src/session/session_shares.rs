@@ -1,6 +1,7 @@
 //! Per-user shares of a shard's persistent sessions. A session stays when its client has gone, so a single program could leave behind
 //! as many as it has time for.
 
+use mqtt_model::cluster_version::ExactVersion;
 use mqtt_model::flow::Amount;
 
 use crate::command::Owner;
@@ -14,6 +15,8 @@ pub(crate) struct SessionShares {
     shares: Shares,
     /// Memory is so scarce that no user may grow beyond half of the total.
     pub memory_is_scarce: bool,
+    /// Nor may all users together grow beyond this size then. From cluster version 6 on.
+    pub scarce_bytes_max: Option<usize>,
 }
 
 /// The size of a topic filter, for the limits.
@@ -38,7 +41,17 @@ impl SessionShares {
         self.shares.admit(user, more, None, most)?;
         let (own, all) = (self.shares.of(user).bytes + more.bytes, self.shares.all().bytes + more.bytes);
         let takes_most = own > limits::SESSIONS_SHARE_BYTES_MIN && own > all / 2;
-        if self.memory_is_scarce && takes_most { Err(Full::Share) } else { Ok(()) }
+        let is_refused = (self.memory_is_scarce && takes_most) || self.scarce_bytes_max.is_some_and(|most| all > most);
+        if is_refused { Err(Full::Share) } else { Ok(()) }
+    }
+
+    /// Records whether memory is scarce. Without a bound on all users, a fleet with a user for each device would fill the memory that
+    /// messages need.
+    pub(crate) fn set_memory_scarce(&mut self, is_scarce: bool, version: ExactVersion) {
+        let growth_bytes = (self.bytes() / limits::SESSIONS_SCARCE_GROWTH_PARTS).max(limits::SESSIONS_SHARE_BYTES_MIN);
+        let bytes_max = self.scarce_bytes_max.unwrap_or(self.bytes() + growth_bytes);
+        self.scarce_bytes_max = (is_scarce && version.has_scarce_sessions_bound()).then_some(bytes_max);
+        self.memory_is_scarce = is_scarce;
     }
 
     /// Counts a session from now on.

@@ -38,6 +38,7 @@ pub(super) struct Frozen {
     pub backlogs: BacklogsRecord,
     pub space: Option<SpaceRecord>,
     pub broadcasts: Broadcasts<usize>,
+    pub scarce_bytes_max: Option<usize>,
 }
 
 impl Freezing {
@@ -74,6 +75,7 @@ impl Freezing {
             backlogs,
             space,
             broadcasts,
+            scarce_bytes_max: shard.session_shares.scarce_bytes_max,
         }
     }
 }

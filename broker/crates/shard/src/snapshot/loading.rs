@@ -39,13 +39,14 @@ pub(crate) fn load(replaced: &Shard, bytes: Bytes) -> Steps<io::Result<Shard>> {
 pub(super) fn dismantle(shard: &mut Shard) -> Steps<()> {
     let sessions = mem::take(&mut shard.sessions).into_values();
     let subscribers = mem::take(&mut shard.matching).into_subscribers();
+    let swept = mem::take(&mut shard.sweeps).into_client_ids();
     let publishers = mem::take(&mut shard.publisher_epochs).into_client_ids();
     let (retained, expiries) = (shard.retained.take_entries(), mem::take(&mut shard.expiries));
     Steps::new(STEP_WORK_MAX, async move |mut budget| {
         for session in sessions {
             budget.spend(1 + session.durable.subscriptions.len() + session.durable.queue.items().len()).await;
         }
-        budget.drop_all(subscribers).await;
+        budget.drop_all(subscribers.chain(swept)).await;
         budget.drop_all(publishers).await;
         budget.drop_all(retained).await;
         budget.drop_all(expiries).await;
@@ -95,6 +96,12 @@ impl Shard {
         }
         if self.exact_version.has_pending_broadcasts() {
             self.broadcasts = reader.value::<Broadcasts<usize>>().await?.restore(&messages).ok_or_else(missing)?;
+        }
+        if self.exact_version.has_planned_sweeps() {
+            self.load_sweeps(reader, &client_ids).await?;
+        }
+        if self.exact_version.has_scarce_sessions_bound() {
+            self.session_shares.scarce_bytes_max = reader.value().await?;
         }
         reader.budget.drop_all(messages).await;
         Ok(client_ids)
@@ -149,6 +156,17 @@ impl Shard {
             reader.budget.spend(1).await;
         }
         Ok(())
+    }
+
+    async fn load_sweeps(&mut self, reader: &mut Reader<'_>, client_ids: &[ClientId]) -> io::Result<()> {
+        let mut client_ids = client_ids.iter();
+        let plan = |at_seconds: u32| {
+            let planned = client_ids.next().filter(|_| at_seconds > 0);
+            if let Some(session) = planned.and_then(|client_id| self.sessions.get_mut(client_id)) {
+                self.sweeps.plan_at(session, at_seconds);
+            }
+        };
+        reader.each(plan).await
     }
 
     /// Computes the indexes and totals, which no snapshot has.

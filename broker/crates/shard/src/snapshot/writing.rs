@@ -56,6 +56,7 @@ struct Sections {
     digests: Sequence,
     backlogs: Sequence,
     departures_ms: Sequence,
+    sweeps_seconds: Sequence,
     partitions: Sequence,
     retained: Sequence,
     retained_ms: Sequence,
@@ -193,6 +194,12 @@ impl Writer {
         if frozen.version.has_pending_broadcasts() {
             head.push(&frozen.broadcasts);
         }
+        if frozen.version.has_planned_sweeps() {
+            out.sweeps_seconds.append_to(&mut head);
+        }
+        if frozen.version.has_scarce_sessions_bound() {
+            head.push(&frozen.scarce_bytes_max);
+        }
         Image { head: head.finish(), kept: out.messages.places.all }
     }
 }
@@ -222,6 +229,7 @@ impl Sections {
         if session.is_absent_without_expiry() {
             self.departures_ms.push(&durable.left_at_ms);
         }
+        self.sweeps_seconds.push(&durable.queue.sweep_at_seconds);
         let backlog = &durable.queue.backlog;
         if !backlog.is_empty() || backlog.first() > 0 {
             work += self.backlogs.push(&(client_id, backlog.record(&mut |message| self.messages.place(message))));

@@ -176,7 +176,7 @@ impl Shard {
             garbage_bytes: self.garbage_bytes(),
             publishes: self.space.publishes,
             partitions: self.message_queues.usage(),
-            has_expired: self.next_sweep_ms.is_some_and(|at_ms| at_ms <= now_ms)
+            has_expired: self.first_sweep_ms().is_some_and(|at_ms| at_ms <= now_ms)
                 || self.message_queues.has_garbage(now_ms),
             is_restoring: self.restore.is_open,
             is_exempt: !self.space.applies,

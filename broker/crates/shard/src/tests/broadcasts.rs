@@ -6,7 +6,7 @@ use crate::limits::{BROADCAST_BATCH, BROADCASTS_PENDING_MAX};
 const DEVICES: usize = BROADCAST_BATCH + 500;
 
 impl Given {
-    fn tick_through_broadcasts(&mut self) {
+    pub(super) fn tick_through_broadcasts(&mut self) {
         while pending_broadcasts(&self.shard) > 0 {
             assert!(self.shard.next_due_ms().is_some_and(|at_ms| at_ms <= self.now_ms));
             let before = self.shard.totals().queued_items;
@@ -61,6 +61,7 @@ fn k9_beyond_the_limit_the_oldest_broadcast_ends_at_once() {
     let mut given = Given::fleet(DEVICES);
     (0..BROADCASTS_PENDING_MAX).for_each(|number| _ = given.publish("all", &number.to_string()));
     assert_eq!(given.joined_payloads(&device(DEVICES - 1)), "");
+    assert!(is_broadcast(&given.shard, "all") && !is_broadcast(&given.shard, &device(1)));
     given.publish("all", "one more");
     assert_eq!(given.joined_payloads(&device(DEVICES - 1)), "0");
 }

@@ -31,6 +31,11 @@ impl Replicas {
         replicas
     }
 
+    /// Brings both from cluster version 5 to the newest.
+    pub(super) fn upgrade(&mut self) {
+        [&mut self.leader, &mut self.follower].into_iter().for_each(upgrade);
+    }
+
     pub(super) fn say(&mut self, origin: NodeIncarnation, command: Command) -> Outcome {
         self.say_all(origin, vec![command]).pop().expect("answered")
     }

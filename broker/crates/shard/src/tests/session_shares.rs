@@ -58,3 +58,22 @@ fn k13_while_memory_is_scarce_whoever_has_most_sessions_gets_no_more_and_others_
     given.say(NODE_A, Command::SetMemoryScarce(true));
     assert_eq!(given.leave_sessions("ann", false, 10), 10, "the others have expired");
 }
+
+#[test]
+fn k13_while_memory_is_scarce_a_fleet_with_a_user_for_each_device_stops_growing() {
+    let mut given = Given::fleet(0);
+    let enrol = |given: &mut Given, numbers: std::ops::Range<usize>| {
+        numbers.map(device).filter(|id| given.visit(id, durable(id, 1)).is_none()).count()
+    };
+    assert_eq!(enrol(&mut given, 0..3_000), 3_000);
+    given.say(NODE_A, Command::SetMemoryScarce(true));
+    assert_eq!(enrol(&mut given, 3_000..3_500), 500, "there is some room for others");
+    let bytes = given.shard.snapshot().to_bytes();
+    given.shard.restore(&bytes).unwrap();
+    // A new leader may say so again.
+    given.say(NODE_A, Command::SetMemoryScarce(true));
+    assert!((500..524).contains(&enrol(&mut given, 3_500..6_000)));
+    assert_eq!(enrol(&mut given, 0..3_000), 3_000, "known devices still connect");
+    given.say(NODE_A, Command::SetMemoryScarce(false));
+    assert_eq!(enrol(&mut given, 5_000..6_000), 1_000);
+}

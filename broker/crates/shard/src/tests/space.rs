@@ -90,7 +90,18 @@ fn k14_a_broadcast_between_private_messages_outlives_their_compaction() {
 
 #[test]
 fn k14_expired_messages_leave_from_among_and_behind_others() {
-    let (mut replicas, stays) = (replicas(), |number: &usize| number.is_multiple_of(10) && *number < 700);
+    expire_among_others(replicas());
+}
+
+#[test]
+fn k14_they_do_so_too_when_each_queue_has_its_own_sweep() {
+    let mut replicas = replicas();
+    replicas.upgrade();
+    expire_among_others(replicas);
+}
+
+fn expire_among_others(mut replicas: Replicas) {
+    let stays = |number: &usize| number.is_multiple_of(10) && *number < 700;
     replicas.leave_subscribed("c", "t");
     replicas.publish_with(0..1_200, |number| {
         let mut message = numbered("t", number);

@@ -85,7 +85,7 @@ impl Shard {
         let partitions: Vec<_> = self.partitions_of(number).filter_map(|id| self.message_queues.usage_of(id)).collect();
         let is_filling = standing.limits.as_ref().is_some_and(|limits| limits.queues.is_filling);
         let has_expired = is_filling
-            && ((session_bytes > 0 && self.next_sweep_ms.is_some_and(|at_ms| at_ms <= now_ms))
+            && ((session_bytes > 0 && self.first_sweep_ms().is_some_and(|at_ms| at_ms <= now_ms))
                 || (!partitions.is_empty() && self.message_queues.has_garbage(now_ms)));
         Some(QuotaUsage {
             name: quota.name.as_str().into(),
