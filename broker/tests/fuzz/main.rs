@@ -11,9 +11,13 @@ mod backups;
 #[cfg(fuzzing)]
 mod coverage;
 mod files;
-mod memory;
 mod mutation;
 mod packets;
 mod peers;
 mod queue_segments;
 mod streams;
+
+use mqtt_test_support::memory::Counting;
+
+#[global_allocator]
+static ALLOCATOR: Counting = Counting;

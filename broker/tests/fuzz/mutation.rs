@@ -5,11 +5,10 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use mqtt_test_support::memory::within;
 use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::test_runner::{Config, TestCaseError, TestError, TestRunner};
-
-use crate::memory::within;
 
 /// The most memory that one input may take.
 pub(crate) const MEMORY_BYTES_MAX: usize = 16 << 20;

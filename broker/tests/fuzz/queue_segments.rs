@@ -14,10 +14,10 @@ use mqtt_shard::message_queue::Catalog;
 use mqtt_shard::{Command, Shard};
 use mqtt_storage::disk::FileName;
 use mqtt_storage::{Faults, SimulatedDisk};
+use mqtt_test_support::memory::within;
 
 use crate::backups::shard_after;
 use crate::files::{open, simulate};
-use crate::memory::within;
 use crate::mutation::{fuzz, joined, parts};
 
 const GROUP: GroupId = GroupId(1);

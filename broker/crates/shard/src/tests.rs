@@ -8,6 +8,7 @@ mod exactly_once;
 mod golden;
 mod inspection;
 mod leases;
+mod memory;
 mod message_queues;
 mod model;
 mod overflow;

@@ -5,9 +5,9 @@ use mqtt_model::encoding::encoded;
 use mqtt_model::identity::ShardId;
 use mqtt_model::message::{Message, MessageFields};
 use mqtt_shard::backup::{Record, RestoreBatch, RestoreRequest};
+use mqtt_test_support::memory::within;
 
 use super::{BLOCK_BYTES_MAX, FRAME_BLOCK_BYTES, LINES, file_of_frames, file_of_lines, frame_of, requests_of};
-use crate::memory::within;
 
 /// The bound on the lists and texts of a line or a request.
 const DECODED_BYTES_MAX: usize = 24 << 20;

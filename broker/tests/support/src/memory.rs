@@ -1,13 +1,12 @@
 //! Measures the memory that a piece of work allocates on its thread. What libraries in C allocate is not seen.
+//!
+//! A test program makes [`Counting`] its global allocator.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 
 /// Beyond this an allocation fails, which ends the tests before a runaway decoder takes the machine.
 const THREAD_BYTES_MAX: isize = 1 << 30;
-
-#[global_allocator]
-static ALLOCATOR: Counting = Counting;
 
 thread_local! {
     static IN_USE: Cell<isize> = const { Cell::new(0) };
@@ -16,7 +15,7 @@ thread_local! {
 
 /// Does some work, and fails if it ever has more than so many bytes allocated.
 #[track_caller]
-pub(crate) fn within<T>(bytes_max: usize, work: impl FnOnce() -> T) -> T {
+pub fn within<T>(bytes_max: usize, work: impl FnOnce() -> T) -> T {
     let before = IN_USE.get();
     PEAK.set(before);
     let result = work();
@@ -25,7 +24,13 @@ pub(crate) fn within<T>(bytes_max: usize, work: impl FnOnce() -> T) -> T {
     result
 }
 
-struct Counting;
+/// Does some work, and returns its result with the bytes that stay allocated.
+pub fn retained_by<T>(work: impl FnOnce() -> T) -> (T, isize) {
+    let before = IN_USE.get();
+    (work(), IN_USE.get() - before)
+}
+
+pub struct Counting;
 
 /// Counts a change of the bytes in use, if there is room for it.
 fn admits(change: isize) -> bool {
