@@ -6,7 +6,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use mqtt_model::flow::Amount;
 use mqtt_model::identity::ClientId;
+use mqtt_model::message::MessageView;
 use serde::{Deserialize, Serialize};
 
 use crate::command::{Command, Effect};
@@ -64,13 +66,15 @@ impl Broadcasts<usize> {
 }
 
 impl Shard {
-    /// Whether a message with so many matching subscriptions becomes pending once one queue has it. Where space is short, any queue may
-    /// refuse it, so the publisher's answer has to wait for all.
-    pub(crate) fn may_leave_pending(&self, matches: u32) -> bool {
-        matches as usize > BROADCAST_BATCH
-            && self.exact_version.has_pending_broadcasts()
-            && !self.may_store_refuse_below_share()
-            && !self.space.quotas.is_any_filling()
+    /// Whether a message with so many matching subscriptions becomes pending once one queue has it. Where its quota is short of space, a
+    /// queue may refuse it, so the publisher's answer has to wait for all.
+    pub(crate) fn may_leave_pending(&self, message: &MessageView<'_>, matches: usize) -> bool {
+        if matches <= BROADCAST_BATCH || !self.exact_version.has_pending_broadcasts() {
+            return false;
+        }
+        let mut amount = Amount::item(message.size());
+        self.broadcasts.pending.iter().for_each(|(pending, _)| amount += Amount::item(pending.size()));
+        !self.may_quota_refuse(message.topic, matches, amount)
     }
 
     /// Leaves a message pending for the sessions after `last`. At the limit, the next command waits for the end of the oldest one.

@@ -66,6 +66,18 @@ impl Matching {
         })
     }
 
+    /// The number of subscriptions that match `topic` and whose client ids begin with one of `prefixes`. It is exact below `count_max`.
+    pub(crate) fn count_matches(&self, topic: &str, prefixes: &[String], count_max: usize) -> usize {
+        let mut count = 0;
+        self.for_each_match(topic, |_, subscribers| {
+            for prefix in prefixes {
+                let longer = subscribers.after(Some(prefix)).take_while(|(client_id, _)| client_id.starts_with(prefix));
+                count += usize::from(subscribers.get(prefix).is_some()) + longer.take(count_max).count();
+            }
+        });
+        count
+    }
+
     /// The client id of each subscription, which is freed as it is taken.
     pub(crate) fn into_subscribers(self) -> impl Iterator<Item = ClientId> {
         self.0.into_entries().flat_map(|(_, mut subscribers)| subscribers.take().into_keys())

@@ -35,6 +35,8 @@ pub(crate) struct Broadcast {
     receivers: Receivers,
     /// Number of subscriptions that match.
     matches: u32,
+    /// See [`Shard::may_leave_pending`].
+    may_be_pending: bool,
     /// `None` once it has the outcome.
     publisher: Option<Publisher>,
     fate: Fate,
@@ -95,11 +97,12 @@ impl Shard {
         if receivers.is_empty() {
             return self.published(publisher, Outcome::Stored(0), effects);
         }
+        let may_be_pending = self.may_leave_pending(&message, matches);
         let (outline, retained_topic) = (Outline::of(&message), message.retain.then(|| message.topic.into()));
         let message = Stored::of_encoded(&self.spill_buffer, encoded, outline, self.now_ms);
         let (matches, publisher) = (matches as u32, Some(publisher));
         self.broadcast(
-            Broadcast { message, retained_topic, receivers, matches, publisher, fate: Fate::Dropped },
+            Broadcast { message, retained_topic, receivers, matches, may_be_pending, publisher, fate: Fate::Dropped },
             effects,
         );
     }
@@ -108,7 +111,9 @@ impl Shard {
     pub(crate) fn broadcast(&mut self, mut broadcast: Broadcast, effects: &mut Vec<Effect>) {
         while let Some(receiver) = broadcast.receivers.next(&self.matching, &mut self.work) {
             self.catch_up(&receiver.client_id, effects);
-            let last = self.may_leave_pending(broadcast.matches).then(|| receiver.client_id.clone());
+            // Any queue may refuse the message while the store is short of space.
+            let may_be_pending = broadcast.may_be_pending && !self.may_store_refuse_below_share();
+            let last = may_be_pending.then(|| receiver.client_id.clone());
             let retained_topic = broadcast.retained_topic.as_deref();
             let queued = self.queue_for(receiver, &broadcast.message, retained_topic, Shard::check_space, effects);
             broadcast.fate = broadcast.fate.max(Fate::of(queued));

@@ -7,6 +7,7 @@ mod orders;
 mod settings;
 mod usage;
 
+use mqtt_model::flow::Amount;
 use mqtt_model::message::Message;
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +17,7 @@ pub use self::settings::{Quota, Quotas};
 pub use self::usage::{QuotaOutlook, QuotaUsage};
 use super::{Limits, NoRoom};
 use crate::command::Effect;
+use crate::limits;
 use crate::message_queue::PartitionId;
 use crate::queue_policy::Overflow;
 use crate::state_machine::Shard;
@@ -107,6 +109,24 @@ impl Shard {
         let fate = if let NoRoom::Overflow(overflow) = no_room { overflow } else { Overflow::Refuse };
         self.space.quotas.count(number, fate, 1);
         self.turn_away(client_id, no_room, effects)
+    }
+
+    /// Whether a quota could refuse a message with so many matching subscriptions, once the pending broadcasts and the message itself,
+    /// which have `amount` together, are in all queues. A quota without a subscriber of the topic cannot.
+    pub(crate) fn may_quota_refuse(&self, topic: &str, matches: usize, amount: Amount) -> bool {
+        self.space.quotas.record.quotas.iter().enumerate().any(|(number, quota)| {
+            let Some(of_quota) = self.space.quotas.limits(number) else { return false };
+            let receivers = match self.matching.count_matches(topic, &quota.client_id_prefixes, limits::BROADCAST_BATCH)
+            {
+                0 => return false,
+                limits::BROADCAST_BATCH.. => matches,
+                count => count,
+            };
+            let growth_bytes = amount.bytes + amount.items * receivers * limits::QUEUE_ENTRY_BYTES;
+            let ceiling_bytes = of_quota.droppable_ceiling_bytes.min(of_quota.protected_ceiling_bytes);
+            of_quota.queues.share_bytes.or(of_quota.queues.droppable_bytes_max).is_some()
+                || self.quota_bytes(number) + growth_bytes as u64 >= ceiling_bytes
+        })
     }
 
     /// The size up to which the quota of a session lets its queue keep all messages for now.

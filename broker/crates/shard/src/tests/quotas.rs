@@ -220,3 +220,27 @@ fn an_older_cluster_version_has_no_quotas() {
     replicas.set_quotas(&["a"]);
     assert!(replicas.leader.quotas().is_empty());
 }
+
+#[test]
+fn k13_a_broadcast_holds_up_its_shard_only_for_a_quota_that_may_refuse_it() {
+    let mut replicas = replicas(&["d", "full"]);
+    replicas.upgrade();
+    let mut given = Given { shard: replicas.leader, ..Given::default() };
+    (0..limits::BROADCAST_BATCH + 1).for_each(|number| given.add_device(&device(number)));
+    let is_pending = |given: &mut Given, name: &str, limits: QuotaLimits| {
+        let order = QuotaCommand::Order(name.into(), QuotaOrder::SetLimits(limits.into()));
+        given.say(NODE_A, Command::Space(SpaceCommand::Quota(order)));
+        let outcome = given.publish("all", "x");
+        let is_pending = pending_broadcasts(&given.shard) == 1;
+        given.tick_through_broadcasts();
+        (is_pending, outcome == REFUSED)
+    };
+    let filling = QuotaLimits { queues: Limits { is_filling: true, ..roomy().queues }, ..roomy() };
+    let full = QuotaLimits { droppable_ceiling_bytes: 0, ..filling.clone() };
+    let near_ceiling = QuotaLimits { protected_ceiling_bytes: 300_000, ..filling.clone() };
+    assert_eq!(is_pending(&mut given, "d", near_ceiling), (false, false));
+    assert_eq!(is_pending(&mut given, "d", filling), (true, false));
+    assert_eq!(is_pending(&mut given, "full", full.clone()), (true, false), "none of its sessions gets the message");
+    given.add_device("full");
+    assert_eq!(is_pending(&mut given, "full", full), (false, true));
+}
