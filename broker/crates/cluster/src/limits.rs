@@ -45,6 +45,8 @@ pub(crate) const REVOKED_CONNECTIONS_MAX: usize = 16_384;
 pub(crate) const ROUTE_PAGES_IN_FLIGHT_MAX: usize = 16;
 /// Pages of route lists that a node sends to a peer, takes from it, or reads from a shard in one turn.
 pub(crate) const ROUTE_PAGES_PER_TURN: usize = 2;
+/// Those that a starting node takes from a peer in one turn. It has no clients yet, and its turns are long while it replays its logs.
+pub(crate) const STARTING_ROUTE_PAGES_PER_TURN: usize = 8;
 
 /// Bytes in flight to another node. At the limit, frames wait at the sender; heartbeats, votes and lease renewals never do.
 pub const LINK_WINDOW_BYTES: usize = 2 << 20;

@@ -381,7 +381,7 @@ impl Shard {
             Command::Enqueue { client_id, epoch, filter, .. }
             | Command::EnqueueAgain { client_id, epoch, filter, .. } => {
                 let Some(session) = in_epoch(client_id, epoch) else { return Some(Outcome::Stale) };
-                Outcome::Pending(session.durable.retained_backlog.place(filter).cloned())
+                Outcome::Pending(session.durable.unpacked_retained_backlog().place(filter).cloned())
             }
             Command::Acknowledge { client_id, epoch, .. } | Command::EndExchange { client_id, epoch, .. }
                 if in_epoch(client_id, epoch).is_none() =>

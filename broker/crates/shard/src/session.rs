@@ -63,19 +63,23 @@ pub(crate) struct Durable {
     pub left_at_ms: u64,
     pub subscriptions: SmallMap<SubscriptionOptions>,
     /// The size of their filters, for the limits.
-    pub filters_bytes: usize,
+    pub filters_bytes: u32,
     pub queue: Sparse<Queue>,
     /// The highest queue number that an earlier connection may have sent.
     pub sent_to: u64,
     /// The client's open QoS 2 exchanges, by packet id.
     pub exchanges: Sparse<OpenExchanges>,
-    /// Retained messages that are not in the queue yet.
+    /// Retained messages that are not in the queue yet, unless they are packed: see [`Durable::pack_retained_backlog`].
     pub retained_backlog: Sparse<RetainedBacklog>,
+    /// The packed form: a bit for each subscription, in order, whose retained messages are all still to be read.
+    pub unread_subscriptions: u32,
     /// Messages lost because the queue was full, or dropped by an administrator.
     pub dropped: u64,
     /// The user of the latest connection, if the session has no owner.
     pub user: Option<Arc<str>>,
 }
+
+const _: () = assert!(size_of::<Durable>() <= 128, "there is one for every device, and this is a size class");
 
 impl EmptyValue for Durable {
     const EMPTY: &'static Self = &Durable {
@@ -88,6 +92,7 @@ impl EmptyValue for Durable {
         sent_to: 0,
         exchanges: Sparse::NONE,
         retained_backlog: Sparse::NONE,
+        unread_subscriptions: 0,
         dropped: 0,
         user: None,
     };
@@ -96,7 +101,7 @@ impl EmptyValue for Durable {
 impl Durable {
     /// The parts of a session with these subscriptions, and nothing else.
     pub(crate) fn subscribed(subscriptions: SmallMap<SubscriptionOptions>) -> Durable {
-        let filters_bytes = subscriptions.iter().map(|(filter, _)| filter_amount(filter).bytes).sum();
+        let filters_bytes = subscriptions.iter().map(|(filter, _)| filter_amount(filter).bytes as u32).sum();
         Durable { subscriptions, filters_bytes, ..Durable::default() }
     }
 }
@@ -270,7 +275,7 @@ impl Session {
 
     /// The size of the session with its topic filters, for the limits.
     pub(crate) fn amount(&self) -> Amount {
-        session_amount(&self.client_id, self.durable.filters_bytes)
+        session_amount(&self.client_id, self.durable.filters_bytes as usize)
     }
 
     /// Records the owner and the user of a new connection.
@@ -302,7 +307,9 @@ impl Session {
 
     /// The retained messages that are not in the queue yet; `None` if there are none.
     pub(crate) fn retained_backlog_if_any(&mut self) -> Option<&mut RetainedBacklog> {
-        self.durable.if_any()?.retained_backlog.if_any()
+        let durable = self.durable.if_any()?;
+        durable.unpack_retained_backlog();
+        durable.retained_backlog.if_any()
     }
 
     /// Whether messages may ever wait here: the worker alone serves an ephemeral session that began with its

@@ -150,10 +150,11 @@ impl Shard {
             user: durable.user.clone(),
             first_number: durable.queue.first(),
         })];
+        let retained_backlog = durable.unpacked_retained_backlog();
         records.extend(durable.subscriptions.iter().map(|(filter, &options)| Record::Subscription {
             client_id: client_id.clone(),
             subscription: Subscription { filter: filter.clone(), options },
-            awaits_retained: durable.retained_backlog.place(filter).is_some(),
+            awaits_retained: retained_backlog.place(filter).is_some(),
         }));
         Piece::of(records)
     }

@@ -178,12 +178,14 @@ impl Shard {
         let Some(session) = self.sessions.get_mut(client_id).filter(is_new) else { return };
         self.work += filter_work(&filter);
         self.session_shares.subtract(session);
-        session.durable.filters_bytes += filter_amount(&filter).bytes;
+        session.durable.filters_bytes += filter_amount(&filter).bytes as u32;
         self.session_shares.add(session);
+        session.durable.unpack_retained_backlog();
         session.durable.subscriptions.insert(filter.clone(), options);
         if awaits_retained {
             session.durable.retained_backlog.begin(filter.clone());
         }
+        session.durable.pack_retained_backlog();
         let client_id: &ClientId = &session.client_id;
         if shared_filter(&filter).is_none() {
             self.matching.subscribe(filter, client_id, options, effects);

@@ -4,11 +4,13 @@
 //! changes meanwhile, the session gets the new message when it is published, and must not get the older retained one
 //! after it.
 
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::QoS;
-use mqtt_model::sparse::EmptyValue;
+use mqtt_model::sparse::{EmptyValue, Sparse};
 use serde::{Deserialize, Serialize};
 
 use crate::backlog::Backlog;
@@ -18,6 +20,7 @@ use crate::queue::stored::Stored;
 use crate::retained::admission::Placement;
 use crate::retained::newer_topics::NewerTopics;
 use crate::retained::recent_pages::StoredPage;
+use crate::session::Durable;
 use crate::session::connections::held;
 use crate::small_map::SmallMap;
 use crate::state_machine::Shard;
@@ -74,6 +77,40 @@ impl RetainedBacklog {
 
     pub(crate) fn all(&self) -> Vec<(Arc<str>, RetainedPosition)> {
         self.places.iter().map(|(filter, place)| (filter.clone(), place.clone())).collect()
+    }
+}
+
+impl Durable {
+    /// Replaces the retained backlog of an absent client by bits, if none of its reads has made progress. A device that subscribes and
+    /// leaves at once has such a backlog, which would be a sixth of its memory. Subscriptions must not change while it is packed.
+    pub(crate) fn pack_retained_backlog(&mut self) {
+        let RetainedBacklog { places, newer } = &*self.retained_backlog;
+        if places.is_empty() || *newer != NewerTopics::NONE {
+            return;
+        }
+        let unread = self.subscriptions.iter().zip(0..u32::BITS);
+        let unread = unread.filter(|((filter, _), _)| places.get(filter) == Some(&RetainedPosition::default()));
+        let bits = unread.fold(0_u32, |bits, (_, index)| bits | 1 << index);
+        if bits.count_ones() as usize == places.len() {
+            (self.unread_subscriptions, self.retained_backlog) = (bits, Sparse::NONE);
+        }
+    }
+
+    pub(crate) fn unpack_retained_backlog(&mut self) {
+        if let Cow::Owned(unpacked) = self.unpacked_retained_backlog() {
+            (self.unread_subscriptions, self.retained_backlog) = (0, unpacked.into());
+        }
+    }
+
+    /// The retained backlog, whether it is packed or not.
+    pub(crate) fn unpacked_retained_backlog(&self) -> Cow<'_, RetainedBacklog> {
+        if self.unread_subscriptions == 0 {
+            return Cow::Borrowed(&self.retained_backlog);
+        }
+        let all = self.subscriptions.iter().zip(0..u32::BITS);
+        let unread = all.filter(|(_, index)| self.unread_subscriptions >> index & 1 == 1);
+        let places: BTreeMap<_, _> = unread.map(|((filter, _), _)| (filter.clone(), Default::default())).collect();
+        Cow::Owned(RetainedBacklog { places: places.into(), newer: NewerTopics::NONE })
     }
 }
 

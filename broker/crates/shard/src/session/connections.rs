@@ -7,6 +7,7 @@ use mqtt_model::message::Subscription;
 use crate::command::{Close, CloseCause, Effect, Evicted, Holder, Open, Outcome, Refusal};
 use crate::outbox::relay::abandon;
 use crate::presence::{Peer, Reason};
+use crate::queue::Queue;
 use crate::session::subscriptions::{LeftBehind, SESSION_WORK};
 use crate::session::{Session, Sessions, session_amount};
 use crate::state_machine::Shard;
@@ -41,7 +42,7 @@ impl Shard {
         // A session that is already there counts already.
         let is_new = known.is_none_or(|session| session.expiry_seconds == 0);
         if is_new && open.session_expiry_seconds > 0 {
-            let has = known.map_or(0, |session| session.durable.filters_bytes);
+            let has = known.map_or(0, |session| session.durable.filters_bytes as usize);
             if self.session_shares.admit(open.owner.as_ref(), session_amount(&client_id, has), most).is_err() {
                 return Some(Outcome::Refused(Refusal::Share));
             }
@@ -61,6 +62,7 @@ impl Shard {
         let session = self.sessions.get_or_create(&client_id);
         if let Some(durable) = session.durable.if_any() {
             durable.left_at_ms = 0;
+            durable.unpack_retained_backlog();
             if let Some(at) = durable.expires_at_ms.take() {
                 self.expiries.remove(&(at, client_id.clone()));
             }
@@ -194,8 +196,9 @@ impl Shard {
         if sent_to > session.durable.sent_to {
             session.durable.sent_to = sent_to;
         }
-        if let Some(queue) = session.durable.if_any().and_then(|durable| durable.queue.if_any()) {
-            queue.shrink();
+        if let Some(durable) = session.durable.if_any() {
+            durable.queue.if_any().into_iter().for_each(Queue::shrink);
+            durable.pack_retained_backlog();
         }
         self.backlogs.check(session);
         session.tell_members(false, effects);
@@ -253,7 +256,7 @@ pub(crate) fn opened(session: &Session) -> Outcome {
         epoch: session.epoch,
         session_present: session.was_present,
         subscriptions: stored.map(|(filter, &options)| Subscription { filter: filter.clone(), options }).collect(),
-        retained_backlog: session.durable.retained_backlog.all(),
+        retained_backlog: session.durable.unpacked_retained_backlog().all(),
     }
 }
 

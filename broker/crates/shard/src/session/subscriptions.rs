@@ -85,7 +85,7 @@ impl Shard {
                     continue;
                 }
                 self.session_shares.subtract(session);
-                session.durable.filters_bytes += more.bytes;
+                session.durable.filters_bytes += more.bytes as u32;
                 self.session_shares.add(session);
             }
             request.codes.push(subscription.options.qos as u8);
@@ -128,7 +128,7 @@ impl Shard {
             let existed = session.durable.subscriptions.remove(&filter).is_some();
             if existed {
                 self.session_shares.subtract(session);
-                session.durable.filters_bytes -= filter_amount(&filter).bytes;
+                session.durable.filters_bytes -= filter_amount(&filter).bytes as u32;
                 self.session_shares.add(session);
             }
             if let Some(retained_backlog) = session.retained_backlog_if_any() {

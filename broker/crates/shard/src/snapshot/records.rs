@@ -120,12 +120,12 @@ impl SessionRecord {
             dropped: session.durable.dropped,
             sent_to: session.durable.sent_to,
             exchanges: (*session.durable.exchanges).clone(),
-            retained_backlog: (*session.durable.retained_backlog).clone(),
+            retained_backlog: session.durable.unpacked_retained_backlog().into_owned(),
         }
     }
 
     pub(super) fn restore(self, items: Vec<Option<Queued>>) -> Session {
-        let durable = Durable {
+        let mut durable = Durable {
             will: self.will.map(Box::new),
             expires_at_ms: self.expires_at_ms,
             queue: Queue::restored(self.first, items, self.acknowledged_to, self.swept_ms).into(),
@@ -136,6 +136,9 @@ impl SessionRecord {
             retained_backlog: self.retained_backlog.into(),
             ..Durable::subscribed(self.subscriptions)
         };
+        if self.holder.is_none() {
+            durable.pack_retained_backlog();
+        }
         Session {
             client_id: self.client_id,
             epoch: self.epoch,

@@ -11,13 +11,11 @@ const DEVICES: usize = 8_000;
 
 fn fleet() -> Given {
     let mut given = Given::fleet(0);
-    // Devices arrive in no order, and a snapshot has them sorted.
+    // Devices arrive in no order, and a snapshot has them sorted. Each leaves before its retained messages are read.
     for id in (0..DEVICES).map(|number| format!("device-{:07}", number * 4_999 % DEVICES)) {
         let (epoch, _) = given.open(NODE_A, Open { session_expiry_seconds: u32::MAX, ..durable(&id, 1) });
         for filter in [format!("cmd/{id}/#"), format!("cfg/{id}"), "all/cmd".to_owned()] {
             given.subscribe(&id, epoch, &filter, QoS::AtLeastOnce);
-            let (client_id, filter) = (id.as_str().into(), filter.into());
-            given.say(NODE_A, Command::Enqueue { client_id, epoch, filter, messages: Vec::new(), next: None });
         }
         let state = message(&format!("state/{id}"), &"x".repeat(100)).into_fields();
         let message = Message::new(MessageFields { retain: true, publisher: id.as_str().into(), ..state });
@@ -34,7 +32,7 @@ fn a_device_takes_little_and_hardly_more_after_a_restart() {
     let mut restarted = Shard::default();
     let ((), loaded) = retained_by(|| restarted.restore(&snapshot).unwrap());
     let [running, loaded] = [running, loaded].map(|bytes| bytes / DEVICES as isize);
-    assert!((500..1_150).contains(&running), "{running} bytes for a device");
+    assert!((500..1_000).contains(&running), "{running} bytes for a device");
     // Sessions may fill 70 % of the memory, and messages are refused from 75 % on.
     assert!(loaded * 100 < running * 104, "{running} bytes for a device, and {loaded} after a restart");
 }

@@ -237,7 +237,7 @@ fn k13_a_broadcast_holds_up_its_shard_only_for_a_quota_that_may_refuse_it() {
     };
     let filling = QuotaLimits { queues: Limits { is_filling: true, ..roomy().queues }, ..roomy() };
     let full = QuotaLimits { droppable_ceiling_bytes: 0, ..filling.clone() };
-    let near_ceiling = QuotaLimits { protected_ceiling_bytes: 300_000, ..filling.clone() };
+    let near_ceiling = QuotaLimits { protected_ceiling_bytes: 200_000, ..filling.clone() };
     assert_eq!(is_pending(&mut given, "d", near_ceiling), (false, false));
     assert_eq!(is_pending(&mut given, "d", filling), (true, false));
     assert_eq!(is_pending(&mut given, "full", full.clone()), (true, false), "none of its sessions gets the message");

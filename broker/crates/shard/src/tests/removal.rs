@@ -150,5 +150,5 @@ fn a_removal_needs_version_4_and_takes_effect_once_and_a_long_one_takes_steps() 
     given.publish("t", "later");
     assert_eq!(given.say_numbered(NODE_A, seq + 1, removing(Removal::All)), Some(Outcome::Done));
     assert_eq!(given.shard.stored_session("c").unwrap().queued_messages, 1);
-    assert!(given.shard.sessions.get("c").unwrap().durable.retained_backlog.place("t").is_some());
+    assert!(given.shard.sessions.get("c").unwrap().durable.unpacked_retained_backlog().place("t").is_some());
 }

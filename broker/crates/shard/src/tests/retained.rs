@@ -438,3 +438,29 @@ fn a_snapshot_of_an_unknown_version_is_refused_with_its_number() {
     let error = Shard::default().restore(&snapshot.into()).unwrap_err();
     assert!(error.to_string().contains(&words), "{error}");
 }
+
+#[test]
+fn the_unread_filters_of_an_absent_client_are_kept_whether_they_are_packed_or_not() {
+    for (count, is_packed) in [(3, true), (32, true), (33, false)] {
+        let mut given = Given::default();
+        let (epoch, _) = given.open(NODE_A, durable("c", 1));
+        let filters: Vec<String> = (0..count).map(device).collect();
+        filters.iter().for_each(|filter| _ = given.subscribe("c", epoch, filter, QoS::AtLeastOnce));
+        let (client_id, filter) = ("c".into(), device(1).into());
+        given.say(NODE_A, Command::Enqueue { client_id, epoch, filter, messages: Vec::new(), next: None });
+        given.say(NODE_A, close("c", epoch, CloseCause::Normal));
+        let snapshot = given.shard.snapshot().to_bytes();
+        given.shard.restore(&snapshot).unwrap();
+        assert_eq!(given.shard.sessions.get("c").unwrap().durable.unread_subscriptions != 0, is_packed);
+
+        // A new first subscription moves all others.
+        let (epoch, _) = given.open(NODE_A, durable("c", 2));
+        given.subscribe("c", epoch, "a", QoS::AtMostOnce);
+        given.say(NODE_A, close("c", epoch, CloseCause::Normal));
+        let Outcome::Opened { retained_backlog, .. } = given.say(NODE_B, Command::Open(durable("c", 3))) else {
+            panic!("not opened")
+        };
+        let unread = filters.iter().filter(|filter| **filter != device(1));
+        assert!(retained_backlog.iter().map(|(filter, _)| &**filter).eq(unread), "{count}: {retained_backlog:?}");
+    }
+}

@@ -10,15 +10,16 @@ use super::appliers::{Applier, applied, tell};
 use super::lists::{RouteList, filter_work};
 use super::peers::{Announced, Received};
 use super::{RouteOut, Routes, ShardList, TransferFrame};
-use crate::limits::ROUTE_PAGES_PER_TURN;
+use crate::limits::{ROUTE_PAGES_PER_TURN, STARTING_ROUTE_PAGES_PER_TURN};
 use crate::links::frames::{RouteFrame, RouteSource};
 
 impl<W> Routes<W> {
     /// Goes through what a node has announced, as far as one turn may take.
     pub(super) fn go_through_received(&mut self, node: NodeId) {
         let mut work = 0;
+        let pages = if self.is_exempt { STARTING_ROUTE_PAGES_PER_TURN } else { ROUTE_PAGES_PER_TURN };
         while let Some(received) = self.links.get_mut(&node).and_then(|peer| peer.incoming.received.pop_front()) {
-            if work >= ROUTE_PAGES_PER_TURN * ROUTE_CHANGES_MAX || !self.learn(node, &received, &mut work) {
+            if work >= pages * ROUTE_CHANGES_MAX || !self.learn(node, &received, &mut work) {
                 self.has_more = true;
                 self.links.entry(node).and_modify(|peer| peer.incoming.received.push_front(received));
                 return;

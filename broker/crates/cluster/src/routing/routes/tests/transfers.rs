@@ -1,7 +1,7 @@
 //! Long lists are sent once, at the receiver's pace, and hold up only the requests that need them.
 
 use super::*;
-use crate::limits::ROUTE_PAGES_IN_FLIGHT_MAX;
+use crate::limits::{ROUTE_PAGES_IN_FLIGHT_MAX, ROUTE_PAGES_PER_TURN, STARTING_ROUTE_PAGES_PER_TURN};
 
 const SHARD: ShardId = ShardId(0);
 const SOURCE: RouteSource = RouteSource::Shard { shard: SHARD, term: 1 };
@@ -75,6 +75,22 @@ fn a_list_is_sent_once_and_as_fast_as_the_workers_of_the_receiver_apply_it() {
         assert_eq!((cluster.listed, cluster.synced.len()), (ROUTE_PAGES_IN_FLIGHT_MAX * ROUTE_CHANGES_MAX, 0));
         cluster.resume_node_3();
         assert_eq!((cluster.listed, cluster.table(3, 0).len(), cluster.synced.len()), (COUNT, COUNT, 1));
+    }
+}
+
+#[test]
+fn a_starting_node_takes_more_pages_in_a_turn_than_one_that_serves() {
+    for (is_starting, pages) in [(false, ROUTE_PAGES_PER_TURN), (true, STARTING_ROUTE_PAGES_PER_TURN)] {
+        let mut cluster = Cluster::with_long_list();
+        cluster.restart_node_3(true);
+        if is_starting {
+            cluster.on(3).begin_exemption(NodeId(1));
+        }
+        // Node 3 answers the offer, and then has one turn after many of the sender.
+        for node in [1, 3].into_iter().chain([1; ROUTE_PAGES_IN_FLIGHT_MAX]).chain([3]) {
+            cluster.on(node).flush(|_| false).into_iter().for_each(|out| cluster.carry(NodeId(node), out));
+        }
+        assert_eq!(cluster.table(3, 0).len(), pages * ROUTE_CHANGES_MAX);
     }
 }
 
