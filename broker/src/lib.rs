@@ -18,6 +18,7 @@ pub mod log_target;
 pub mod node;
 pub mod reload;
 
+mod allocator;
 mod exports;
 
 pub use exports::{

@@ -112,7 +112,16 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let memory = Arc::new(MemoryUse::default());
     tokio::spawn({
         let (memory, policy) = (memory.clone(), auth.clone());
-        async move { memory.follow(|| policy.limits().memory_bytes).await }
+        async move {
+            let limit_bytes = || {
+                // This precedes each measurement. What a restart or a snapshot has freed must not make memory scarce.
+                if memory.is_shared_out() {
+                    crate::allocator::purge();
+                }
+                policy.limits().memory_bytes
+            };
+            memory.follow(limit_bytes).await
+        }
     });
     let (mut cluster_channels, cluster) = api::channels();
     let quotas = cluster_channels.follow_quotas(config.quotas.clone());

@@ -105,8 +105,10 @@ pub const SESSION_BYTES: usize = 1024;
 pub const SUBSCRIPTION_BYTES: usize = 1024;
 /// Bytes of sessions that a user may have in a shard while memory is scarce, even if that is most of them.
 pub const SESSIONS_SHARE_BYTES_MIN: usize = 1 << 20;
-/// Once memory is scarce, the sessions of all users together may grow by that much, or by one of so many parts if that is more.
+/// Once memory is scarce, the sessions of all users together may grow by one of so many parts.
 pub(crate) const SESSIONS_SCARCE_GROWTH_PARTS: usize = 64;
+/// They may always grow by so many bytes. The sum for all shards has to fit into a twentieth of a small memory limit.
+pub(crate) const SESSIONS_SCARCE_GROWTH_BYTES_MIN: usize = 128 << 10;
 /// Bytes of all wills in one shard, also of connected clients. At the limit, a CONNECT with a will is refused: 0x97 Quota exceeded.
 /// From half of it on, so is that of a user who would then have more than is left to others.
 pub const SHARD_WILLS_BYTES_MAX: usize = 64 << 20;

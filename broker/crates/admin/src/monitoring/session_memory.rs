@@ -8,7 +8,7 @@ use mqtt_runtime::progress::size;
 use super::journal::Happening;
 use super::limits::{FILL_WARNING_PERCENT, MEMORY_LEVEL_SHOWN_MS};
 
-const REFUSED: &str = "new persistent sessions and subscriptions of the user who has most";
+const REFUSED: &str = "new persistent sessions and their subscriptions, first those of the user who has most";
 const NEXT_STEP: &str = "Give it more memory (`limits.memory_bytes`; on Kubernetes, `resources.limits.memory`), or delete sessions \
                          (`mqtt-broker ctl session prune`) or retained messages.";
 

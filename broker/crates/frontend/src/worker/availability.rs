@@ -11,8 +11,8 @@ use super::{Connections, Core, ticks};
 use crate::connection::ConnectionKey;
 use crate::limits::{CUT_OFF_MS, TICK_MS};
 
-/// Reason String for clients of a node without a majority.
-const CUT_OFF: &str = "this node does not reach a majority of the cluster";
+/// Reason String for clients of a node without a lease, or without all routes.
+const CUT_OFF: &str = "this node does not reach a majority of the cluster, or is still starting or resuming";
 /// Reason String for clients of a node that is about to stop.
 pub(crate) const DRAINED: &str = "this node is being drained";
 

@@ -48,7 +48,8 @@ impl SessionShares {
     /// Records whether memory is scarce. Without a bound on all users, a fleet with a user for each device would fill the memory that
     /// messages need.
     pub(crate) fn set_memory_scarce(&mut self, is_scarce: bool, version: ExactVersion) {
-        let growth_bytes = (self.bytes() / limits::SESSIONS_SCARCE_GROWTH_PARTS).max(limits::SESSIONS_SHARE_BYTES_MIN);
+        let growth_bytes =
+            (self.bytes() / limits::SESSIONS_SCARCE_GROWTH_PARTS).max(limits::SESSIONS_SCARCE_GROWTH_BYTES_MIN);
         let bytes_max = self.scarce_bytes_max.unwrap_or(self.bytes() + growth_bytes);
         self.scarce_bytes_max = (is_scarce && version.has_scarce_sessions_bound()).then_some(bytes_max);
         self.memory_is_scarce = is_scarce;

@@ -67,12 +67,12 @@ fn k13_while_memory_is_scarce_a_fleet_with_a_user_for_each_device_stops_growing(
     };
     assert_eq!(enrol(&mut given, 0..3_000), 3_000);
     given.say(NODE_A, Command::SetMemoryScarce(true));
-    assert_eq!(enrol(&mut given, 3_000..3_500), 500, "there is some room for others");
+    assert_eq!(enrol(&mut given, 3_000..3_100), 100, "there is some room for others");
     let bytes = given.shard.snapshot().to_bytes();
     given.shard.restore(&bytes).unwrap();
     // A new leader may say so again.
     given.say(NODE_A, Command::SetMemoryScarce(true));
-    assert!((500..524).contains(&enrol(&mut given, 3_500..6_000)));
+    assert_eq!(enrol(&mut given, 3_100..6_000), 27);
     assert_eq!(enrol(&mut given, 0..3_000), 3_000, "known devices still connect");
     given.say(NODE_A, Command::SetMemoryScarce(false));
     assert_eq!(enrol(&mut given, 5_000..6_000), 1_000);
