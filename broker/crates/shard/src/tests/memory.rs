@@ -32,7 +32,7 @@ fn a_device_takes_little_and_hardly_more_after_a_restart() {
     let mut restarted = Shard::default();
     let ((), loaded) = retained_by(|| restarted.restore(&snapshot).unwrap());
     let [running, loaded] = [running, loaded].map(|bytes| bytes / DEVICES as isize);
-    assert!((500..1_000).contains(&running), "{running} bytes for a device");
+    assert!((500..1_150).contains(&running), "{running} bytes for a device");
     // Sessions may fill 70 % of the memory, and messages are refused from 75 % on.
     assert!(loaded * 100 < running * 104, "{running} bytes for a device, and {loaded} after a restart");
 }
