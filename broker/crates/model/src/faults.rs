@@ -6,21 +6,21 @@
 use std::cell::Cell;
 
 macro_rules! bugs {
-    ($(#[doc = $doc:literal] $bug:ident = $name:literal,)*) => {
-        /// A bug that can be planted.
+    (#[doc = $about:literal] $type:ident; $(#[doc = $doc:literal] $bug:ident = $name:literal,)*) => {
+        #[doc = $about]
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum Bug {
+        pub enum $type {
             $(#[doc = $doc] $bug,)*
         }
 
-        impl Bug {
+        impl $type {
             /// Every bug.
-            pub const ALL: &[Bug] = &[$(Bug::$bug,)*];
+            pub const ALL: &[$type] = &[$($type::$bug,)*];
 
             /// The name that `MQTT_BROKER_BREAK` takes.
             pub fn name(self) -> &'static str {
                 match self {
-                    $(Bug::$bug => $name,)*
+                    $($type::$bug => $name,)*
                 }
             }
         }
@@ -28,6 +28,9 @@ macro_rules! bugs {
 }
 
 bugs! {
+    /// A bug that can be planted.
+    Bug;
+
     /// PUBACK leaves before the message is committed (K1).
     AcknowledgeBeforeCommit = "acknowledge-before-commit",
     /// The log is written and never synced (K1).
@@ -102,24 +105,50 @@ bugs! {
     LosePresence = "lose-presence",
 }
 
+bugs! {
+    /// The bugs that continue [`Bug`], which is exported.
+    AddedBug;
+
+    /// A replica whose link to its leader closes campaigns without a pre-vote (K2).
+    SkipPreVote = "skip-pre-vote",
+    /// A node that has failed leads and serves again as soon as it is heard (K2).
+    SkipProbation = "skip-probation",
+}
+
 thread_local! {
-    static PLANTED: Cell<Option<Bug>> = Cell::new(from_environment());
+    static PLANTED: Cell<Option<&'static str>> = Cell::new(from_environment());
 }
 
 /// Whether a bug is planted in this thread: a constant `false` in release builds.
 #[inline(always)]
 pub fn has(bug: Bug) -> bool {
-    cfg!(debug_assertions) && PLANTED.get() == Some(bug)
+    cfg!(debug_assertions) && PLANTED.get().is_some_and(|planted| planted == bug.name())
+}
+
+/// The same for the other bugs.
+#[inline(always)]
+pub fn has_added(bug: AddedBug) -> bool {
+    cfg!(debug_assertions) && PLANTED.get().is_some_and(|planted| planted == bug.name())
 }
 
 /// Plants a bug in this thread, or removes it.
 pub fn plant(bug: Option<Bug>) {
-    PLANTED.set(bug);
+    plant_named(bug.map(Bug::name));
 }
 
-fn from_environment() -> Option<Bug> {
+/// The same for a bug of either type.
+pub fn plant_named(name: Option<&'static str>) {
+    PLANTED.set(name);
+}
+
+/// The names of all bugs.
+pub fn names() -> impl Iterator<Item = &'static str> {
+    Bug::ALL.iter().map(|bug| bug.name()).chain(AddedBug::ALL.iter().map(|bug| bug.name()))
+}
+
+fn from_environment() -> Option<&'static str> {
     let name = std::env::var("MQTT_BROKER_BREAK").ok()?;
-    let bug = Bug::ALL.iter().copied().find(|bug| bug.name() == name);
+    let bug = names().find(|known| *known == name);
     assert!(
         bug.is_some(),
         "MQTT_BROKER_BREAK={name}: there is no such bug; broker/crates/model/src/faults.rs lists them"

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use mqtt_model::faults::{self, AddedBug};
 use mqtt_model::identity::NodeId;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::raft::TransferLeaderRequest;
@@ -222,7 +223,8 @@ impl<S: StateMachine> Replica<S> {
         // Every survivor makes the same choice, and the groups of one leader get different ones.
         let place = usize::from(self.parts.id.0).checked_rem(candidates.len());
         if place.is_some_and(|place| candidates[place] == me) {
-            let _ = raft.handle_transfer_leader(TransferLeaderRequest::new(vote, me.0, None)).await;
+            // Only this node's link may have failed. The members that still hear the leader refuse the pre-vote, and no term is raised.
+            let _ = raft.trigger().elect(!faults::has_added(AddedBug::SkipPreVote)).await;
         }
     }
 

@@ -34,8 +34,10 @@ use super::tombstone::{Removal, was_erased};
 use super::wire::{decode, encode};
 use crate::StateMachine;
 
-/// A snapshot whose next piece takes longer does not arrive any more.
+/// A snapshot whose next piece takes longer does not arrive any more, unless it is still needed and its leader is alive.
 pub(super) const ARRIVING_FOR: Duration = Duration::from_secs(10);
+/// Then the piece may wait this long behind those of other groups, on a narrow link.
+const ARRIVING_SLOWLY_FOR: Duration = Duration::from_secs(120);
 
 /// Why an entry may not be committed. Except after `NotLeader`, it may be committed all the same.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -325,8 +327,8 @@ impl<S: StateMachine> Group<S> {
         self.inner.replica.transfer_leader(to).await
     }
 
-    /// Reports that the stream to a member has closed. If that member led the group, the other one with the latest log asks for votes
-    /// at once instead of after the election timeout. This is an ordinary election and therefore safe; leader leases would not be.
+    /// Reports that the stream to a member has closed. If that member led the group, the other one with the latest log asks for
+    /// pre-votes at once instead of after the election timeout. This is an ordinary election and therefore safe; leader leases would not be.
     pub async fn peer_closed(&self, node: NodeId) {
         self.inner.replica.replace_leader(node).await;
     }
@@ -341,12 +343,19 @@ impl<S: StateMachine> Group<S> {
     pub fn watch_leader(&self, round: u64, alive: &dyn Fn(NodeId) -> bool) {
         self.inner.replica.watch_leader(round, alive);
         self.inner.replica.replace_lost_successor(alive);
-        // A snapshot whose sender has gone must not keep its room.
-        if self.inner.heard.get().is_some_and(|heard| heard.elapsed() >= ARRIVING_FOR)
-            && let Ok(mut incoming) = self.inner.incoming.try_lock()
-        {
-            *incoming = None;
-        }
+        self.drop_abandoned_snapshot(alive);
+    }
+
+    /// A snapshot whose sender has gone must not keep its room.
+    fn drop_abandoned_snapshot(&self, alive: &dyn Fn(NodeId) -> bool) {
+        let Some(silence) = self.inner.heard.get().map(|heard| heard.elapsed()) else { return };
+        let Ok(mut incoming) = self.inner.incoming.try_lock() else { return };
+        let is_awaited = |incoming: &Incoming| {
+            self.leadership().borrow().leader.is_some_and(alive)
+                && incoming.meta.last_log_id.is_some_and(|last| last.index() >= self.next_to_apply())
+        };
+        incoming
+            .take_if(|incoming| silence >= ARRIVING_SLOWLY_FOR || (silence >= ARRIVING_FOR && !is_awaited(incoming)));
     }
 
     /// Answers a call from [`Transport::call`] of another node. Calls of one node must be started in the order in which

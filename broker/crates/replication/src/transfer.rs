@@ -17,8 +17,9 @@ use crate::StateMachine;
 /// A transfer of leadership has failed if it takes longer.
 const TRANSFER_TIMEOUT: Duration = Duration::from_millis(2_400);
 
-/// How long the next leader has to store the entries that it lacks, before the transfer begins.
-const SUCCESSOR_TIMEOUT: Duration = Duration::from_millis(200);
+/// How long the next leader has to store the entries that it lacks, before the transfer begins. A leader that resigns because it is far
+/// away needs a long round trip for that.
+const SUCCESSOR_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A transfer is in progress as long as the replica leads in its term.
 #[derive(Clone, Copy)]

@@ -95,6 +95,10 @@ capabilities! {
     has_scarce_sessions_bound: V6..;
     /// Leaders tell the nodes whose commands wait that the shard makes progress.
     has_progress_reports: V6..;
+    /// Members probe their links, and the control leader decides who is fit: `docs/internals/links.md`.
+    has_fitness: V6..;
+    /// A node soon reports all bytes that it has processed, however few. Ask the version of the link.
+    has_exact_link_progress: V6..;
 }
 
 impl ClusterVersion {
