@@ -74,9 +74,9 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let additions = Additions {
         pause_max: Duration::from_millis(config.pause_max_ms),
         initial_version: config.exact_initial_version(&run),
-        version: watch::Sender::default(),
+        ..Additions::default()
     };
-    let cluster_version = additions.version.subscribe();
+    let (cluster_version, network) = (additions.version.subscribe(), additions.network.subscribe());
     let store = open_store(&config).await?;
     let origin = started(&store);
     identity::seed_hashes(rand::random::<u64>());
@@ -203,6 +203,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         clock,
         cluster: cluster.clone(),
         cluster_version,
+        network,
         workers: handles,
         engine,
         memory,

@@ -19,6 +19,8 @@ use mqtt_broker::replication::Settings;
 use mqtt_broker::shard::QueuePolicy;
 use mqtt_broker::storage::{Crash, Disk, Log, Options, SizeLimit};
 use mqtt_broker::worker::{self, WorkerConfig};
+use mqtt_cluster::node::api::Additions;
+use mqtt_cluster::node::network::NetworkStatus;
 use mqtt_shard::message_queue::{Declaration, Query, QueryAnswer};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::spawn_local;
@@ -69,6 +71,7 @@ struct Running {
     accepted: Vec<mpsc::Sender<Accepted>>,
     next: usize,
     cluster: ClusterHandle,
+    network: watch::Receiver<NetworkStatus>,
 }
 
 impl Brokers {
@@ -149,6 +152,11 @@ impl Brokers {
     /// What a host says of itself, if it runs.
     pub(crate) fn status(&self, host: &str) -> Option<Status> {
         self.running.borrow().get(host).map(|running| running.cluster.status.borrow().clone())
+    }
+
+    /// What a host says of its links, if it runs.
+    pub(crate) fn network(&self, host: &str) -> Option<NetworkStatus> {
+        self.running.borrow().get(host).map(|running| running.network.borrow().clone())
     }
 
     fn statuses(&self) -> Vec<Status> {
@@ -312,7 +320,9 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
     }
     drop(to_cluster);
     let (channels, cluster) = api::channels();
-    brokers.running.borrow_mut().insert(place.host.clone(), Running { accepted, next: 0, cluster });
+    let additions = Additions::default();
+    let running = Running { accepted, next: 0, cluster, network: additions.network.subscribe() };
+    brokers.running.borrow_mut().insert(place.host.clone(), running);
 
     let (may_found, has_founded, starts) = (brokers.clone(), brokers.clone(), place.starts.clone());
     let founding = match place.host == HOSTS[0] {
@@ -355,5 +365,5 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
         seed: place.seed,
     };
     let around = ClusterWorld { origin, net: place.net, log, from_workers, to_workers, clock };
-    mqtt_cluster::node::api::run_with(config, Default::default(), around, channels).await
+    mqtt_cluster::node::api::run_with(config, additions, around, channels).await
 }

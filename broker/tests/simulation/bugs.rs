@@ -7,9 +7,9 @@
 use std::panic::catch_unwind;
 use std::sync::Mutex;
 
-use mqtt_broker::faults::{self, Bug};
+use mqtt_model::faults::{self, AddedBug, Bug};
 
-use crate::{chaos, clocks, groups, k1, k3, k6, k10, k14, k16, k19, pauses, space};
+use crate::{chaos, clocks, groups, k1, k3, k6, k10, k14, k16, k19, links, pauses, space};
 
 /// Each bug is found within so many seeds.
 const SEEDS: u64 = 200;
@@ -36,27 +36,32 @@ const STAGED: [(Bug, fn(u64)); 18] = [
     (Bug::KeepHistory, space::everything_in_one_store),
 ];
 
+const STAGED_ADDED: [(AddedBug, fn(u64)); 2] =
+    [(AddedBug::SkipPreVote, links::a_node_that_flaps), (AddedBug::SkipProbation, links::a_node_that_flaps)];
+
 fn chaos(seed: u64) {
     assert_eq!(chaos::run(seed).0.violations(), []);
 }
 
 /// Whether a history shows that something is wrong.
-fn shows(history: fn(u64), bug: Option<Bug>, seed: u64) -> bool {
-    faults::plant(bug);
+fn shows(history: fn(u64), bug: Option<&'static str>, seed: u64) -> bool {
+    faults::plant_named(bug);
     let wrong = catch_unwind(|| history(seed)).is_err();
-    faults::plant(None);
+    faults::plant_named(None);
     wrong
 }
 
 /// The seed that found each bug last.
-fn found_by(bug: Bug) -> Option<u64> {
+fn found_by(bug: &str) -> Option<u64> {
     let lines = include_str!("bugs.txt").lines().filter_map(|line| line.split_once(' '));
-    lines.into_iter().find(|(name, _)| *name == bug.name())?.1.trim().parse().ok()
+    lines.into_iter().find(|(name, _)| *name == bug)?.1.trim().parse().ok()
 }
 
 /// The first seed that finds a bug, and finds nothing without it.
-fn search(bug: Bug) -> Option<u64> {
-    let history = STAGED.iter().find(|(of, _)| *of == bug).map_or(chaos as fn(u64), |(_, history)| *history);
+fn search(bug: &'static str) -> Option<u64> {
+    let staged = STAGED.map(|(bug, history)| (bug.name(), history));
+    let mut staged = staged.into_iter().chain(STAGED_ADDED.map(|(bug, history)| (bug.name(), history)));
+    let history = staged.find(|(name, _)| *name == bug).map_or(chaos as fn(u64), |(_, history)| history);
     let mut seeds = found_by(bug).into_iter().chain(1..=SEEDS);
     seeds.find(|seed| shows(history, Some(bug), *seed) && !shows(history, None, *seed))
 }
@@ -65,11 +70,11 @@ fn search(bug: Bug) -> Option<u64> {
 #[ignore = "e2e/soak bugs"]
 fn planted_bugs_are_found() {
     let asked = std::env::var("BUGS").ok();
-    let is_asked = |bug: &Bug| match asked.as_deref() {
-        None => found_by(*bug).is_some(),
-        Some(names) => names == "all" || names.split(',').any(|name| name == bug.name()),
+    let is_asked = |bug: &&str| match asked.as_deref() {
+        None => found_by(bug).is_some(),
+        Some(names) => names == "all" || names.split(',').any(|name| name == *bug),
     };
-    let left = Mutex::new(Bug::ALL.iter().copied().filter(is_asked).collect::<Vec<_>>());
+    let left = Mutex::new(faults::names().filter(is_asked).collect::<Vec<_>>());
     let results = Mutex::new(Vec::new());
     let threads = std::thread::available_parallelism().map_or(1, |threads| threads.get());
     std::thread::scope(|scope| {
@@ -78,8 +83,8 @@ fn planted_bugs_are_found() {
                 loop {
                     let Some(bug) = left.lock().expect("nobody panics with it").pop() else { return };
                     let seed = search(bug);
-                    println!("{}: {seed:?}", bug.name());
-                    results.lock().expect("nobody panics with it").push((bug.name(), seed));
+                    println!("{bug}: {seed:?}");
+                    results.lock().expect("nobody panics with it").push((bug, seed));
                 }
             });
         }
@@ -94,10 +99,10 @@ fn planted_bugs_are_found() {
 
 fn write(results: &[(&str, Option<u64>)]) {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/simulation/bugs.txt");
-    let seed = |bug: &Bug| match results.iter().find(|(name, _)| *name == bug.name()) {
+    let seed = |bug: &str| match results.iter().find(|(name, _)| *name == bug) {
         Some((_, seed)) => *seed,
-        None => found_by(*bug),
+        None => found_by(bug),
     };
-    let lines = Bug::ALL.iter().filter_map(|bug| Some(format!("{} {}\n", bug.name(), seed(bug)?)));
+    let lines = faults::names().filter_map(|bug| Some(format!("{bug} {}\n", seed(bug)?)));
     std::fs::write(path, lines.collect::<String>()).expect("tests/simulation/bugs.txt is written");
 }

@@ -4,6 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use mqtt_broker::storage::Crash;
+use mqtt_cluster::links::net::memory::Shape;
 use mqtt_test_support::ledger::pauses::Device;
 use tokio::task::JoinSet;
 
@@ -48,6 +49,8 @@ pub(crate) enum Fault {
     SlowNetwork,
     /// The network loses packets.
     Loss,
+    /// One or both links of a host are slow or narrow, or drop large packets.
+    BadLinks,
     /// The wall clock of one host jumps, and is set right again later.
     ClockJump,
     /// A host comes back with an empty volume.
@@ -64,7 +67,7 @@ pub(crate) enum Fault {
 
 impl Fault {
     /// Every kind, and how often it is drawn: what takes many seconds, less.
-    pub(crate) const ALL: [(Fault, u64); 21] = [
+    pub(crate) const ALL: [(Fault, u64); 22] = [
         (Fault::Kill, 4),
         (Fault::PowerCut, 4),
         (Fault::Blackout, 4),
@@ -80,6 +83,7 @@ impl Fault {
         (Fault::FullDisk, 4),
         (Fault::SlowNetwork, 2),
         (Fault::Loss, 2),
+        (Fault::BadLinks, 4),
         (Fault::ClockJump, 4),
         (Fault::WipedVolume, 3),
         (Fault::OldVolume, 3),
@@ -179,6 +183,17 @@ pub(crate) async fn inflict(world: &World, brokers: &Rc<Brokers>, fault: Fault) 
             world.set_loss_percent(world.draw(1..20) as u8);
             world.wait_ms(500..3_000).await;
             world.set_loss_percent(0);
+        }
+        Fault::BadLinks => {
+            let shape = match world.draw(0..3) {
+                0 => Shape { delay: Duration::from_millis(world.draw(30..500)), ..Shape::default() },
+                1 => Shape { bytes_per_second: Some(world.draw(5_000..200_000)), ..Shape::default() },
+                _ => Shape { write_bytes_max: Some(world.draw(200..1_400) as usize), ..Shape::default() },
+            };
+            let peers = &[other, third][..world.draw(1..3) as usize];
+            peers.iter().for_each(|peer| world.shape(host, peer, shape));
+            world.wait_ms(500..8_000).await;
+            peers.iter().for_each(|peer| world.shape(host, peer, Shape::default()));
         }
         Fault::ClockJump => {
             let jump_ms = world.draw(0..2 * CLOCK_JUMP_MS) as i64 - CLOCK_JUMP_MS as i64;

@@ -18,6 +18,7 @@ use mqtt_broker::cluster::transport::net::memory::MemoryNet;
 use mqtt_broker::replication;
 use mqtt_broker::storage::disk::FileName;
 use mqtt_broker::storage::{Crash, Faults, SimulatedDisk};
+use mqtt_cluster::links::net::memory::Shape;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use tokio::runtime::{Builder, RngSeed};
@@ -359,6 +360,13 @@ impl World {
     pub(crate) fn set_loss_percent(&self, percent: u8) {
         self.net.set_loss_percent(percent);
         self.note(format_args!("{percent} % of the packets are lost"));
+    }
+
+    /// Sets what is wrong with the link between two hosts, in both directions.
+    pub(crate) fn shape(&self, one: &str, other: &str, shape: Shape) {
+        shape.apply(&self.net, one, other);
+        shape.apply(&self.net, other, one);
+        self.note(format_args!("between {one} and {other}: {shape:?}"));
     }
 
     /// Nothing passes from one host to another, though it does the other way, or all passes again.

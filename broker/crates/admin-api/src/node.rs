@@ -242,7 +242,7 @@ pub struct Overflow {
     pub at_ms: u64,
 }
 
-/// A finding of a node about itself. Its words have no running figures, since the operator writes them into a status.
+/// A finding of a node about itself, or about a member that is unfit. Its words have no running figures, since the operator writes them into a status.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Fault {
@@ -266,10 +266,13 @@ impl Fault {
 }
 
 /// The kinds of [`Fault`] that this release has.
-pub const FAULT_KINDS: [&str; 5] = [
+pub const FAULT_KINDS: [&str; 8] = [
     "certificate_expired",
     "certificate_not_yet_valid",
     "certificate_expiring",
     "connections_refused",
     "probe_unanswered",
+    "link_down",
+    "link_slow",
+    "node_unstable",
 ];

@@ -55,6 +55,7 @@ use mqtt_auth::AuthHandle;
 use mqtt_auth::limits::ClientLimits;
 use mqtt_cluster::links::net::tls::TlsFiles;
 use mqtt_cluster::node::api::{ClusterHandle, ClusterRequest};
+use mqtt_cluster::node::network::NetworkStatus;
 use mqtt_frontend::client_log::ClientLog;
 use mqtt_frontend::listener::ListenerState;
 use mqtt_frontend::worker::WorkerHandle;
@@ -79,6 +80,8 @@ pub struct AdminState {
     pub cluster: ClusterHandle,
     /// The cluster version, which the status has only up to 5.
     pub cluster_version: watch::Receiver<ExactVersion>,
+    /// The links to other nodes, and the members that are unfit.
+    pub network: watch::Receiver<NetworkStatus>,
     /// The counters of the workers, and access to them.
     pub workers: Vec<WorkerHandle>,
     /// Where the node stores its state.

@@ -3,6 +3,7 @@
 
 mod faults;
 mod message_queues;
+mod network;
 mod outlook;
 mod process;
 mod quotas;
@@ -42,6 +43,7 @@ pub(super) async fn scrape(State(shared): State<Arc<Shared>>) -> Response {
     registry.register_collector(Box::new(outlook::Metrics::of(&shared)));
     registry.register_collector(Box::new(quotas::Metrics::of(&shared)));
     registry.register_collector(Box::new(faults::Metrics::of(&shared)));
+    registry.register_collector(Box::new(network::Metrics::of(&shared)));
     let mut out = String::new();
     let encoded = text::encode_registry(&mut out, &registry)
         .and_then(|()| text::encode_registry(&mut out, &of_queues))

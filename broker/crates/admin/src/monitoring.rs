@@ -15,6 +15,7 @@ mod outlook;
 mod service;
 mod session_memory;
 mod trends;
+mod unfit;
 mod verdict;
 mod watch;
 
@@ -24,6 +25,7 @@ use axum::Router;
 use axum::response::Response;
 use axum::routing::get;
 use mqtt_admin_api::monitoring::{EventKind, Severity};
+use mqtt_admin_api::node::Fault;
 use mqtt_admin_api::node::Outlook;
 use mqtt_admin_api::settings::Report;
 use mqtt_cluster::control::status::Status;
@@ -39,11 +41,17 @@ use self::history::{Held, Period, Samples};
 use self::journal::{Happening, Journal};
 pub(super) use self::limits::FILL_WARNING_PERCENT;
 pub(super) use self::outlook::queue_words;
-pub(super) use self::service::faults;
 use self::trends::Trends;
 pub(super) use self::watch::watch;
 use super::Shared;
 use super::members::{Answered, List, Part, Question, gather};
+
+/// The faults of this node, and those of the members that are unfit.
+pub(super) fn faults(shared: &Shared) -> Vec<Fault> {
+    let mut faults = service::faults(shared);
+    faults.extend(shared.node.network.borrow().unfit.iter().map(unfit::fault));
+    faults
+}
 
 pub(super) fn routes() -> Router<Arc<Shared>> {
     Router::new()

@@ -53,6 +53,14 @@ pub const LINK_WINDOW_BYTES: usize = 2 << 20;
 /// Bytes that wait at the sender. At the limit commands, deliveries and relayed messages for that node wait where they are
 /// stored; forwarded messages have a window of their own.
 pub const LINK_QUEUE_BYTES_MAX: usize = 4 << 20;
+/// While a link takes no more and so many bytes wait for it, no further piece is queued for a member that catches up.
+pub(crate) const LINK_BACKLOG_BYTES_MIN: usize = 32 << 10;
+/// The longest that a piece waits for that.
+pub(crate) const LINK_BACKLOG_WAIT_MAX: Duration = Duration::from_secs(10);
+/// While so many bytes wait at the sender, large entries and pieces of snapshots among them time out.
+pub(crate) const BULK_QUEUE_BYTES_MAX: usize = 32 << 20;
+/// Unsent bytes in the socket of a link. Heartbeats wait behind these, and overtake those that wait at the sender.
+pub(crate) const LINK_UNSENT_BYTES_MAX: u32 = 64 << 10;
 
 /// Bytes of forwarded messages in flight to the workers of another node, at QoS 0 and again above it. At the limit, further ones wait at
 /// the sender, and so do their publishers.

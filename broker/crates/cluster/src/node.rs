@@ -22,6 +22,10 @@ mod membership;
 mod pauses;
 mod readiness;
 
+mod fitness;
+pub mod network;
+mod probes;
+
 mod control_leader;
 mod control_replica;
 mod rpc;
@@ -96,6 +100,8 @@ struct ClusterNode {
     volume: RefCell<identity::Volume>,
     bootstrap: RefCell<bootstrap::Bootstrap>,
     membership: RefCell<membership::Membership>,
+    probes: RefCell<probes::Probes>,
+    fitness: RefCell<fitness::Fitness>,
     control: RefCell<control_replica::ControlReplica>,
     leader: RefCell<control_leader::ControlLeader>,
     replicas: replicas::Replicas,
@@ -107,7 +113,7 @@ impl ClusterNode {
     /// Builds a node. Nothing runs before [`ClusterNode::start`].
     fn new(
         config: ClusterConfig,
-        Additions { pause_max, initial_version, version }: Additions,
+        Additions { pause_max, initial_version, version, network }: Additions,
         world: &ClusterWorld,
         status: watch::Sender<Status>,
         quotas: watch::Receiver<Quotas>,
@@ -142,11 +148,13 @@ impl ClusterNode {
             volume: RefCell::default(),
             bootstrap: RefCell::default(),
             membership: RefCell::default(),
+            probes: RefCell::default(),
+            fitness: RefCell::default(),
             control: RefCell::default(),
             leader: RefCell::default(),
             replicas: replicas::Replicas::new(),
             rebuilds: RefCell::default(),
-            admin: admin::Admin::new(status, version),
+            admin: admin::Admin::new(status, version, network),
         })
     }
 
@@ -204,12 +212,14 @@ impl ClusterNode {
         let mut beats = interval_at(first_beat, BEAT);
         beats.set_missed_tick_behavior(MissedTickBehavior::Skip);
         for beat in 0_u64.. {
-            beats.tick().await;
+            let due = beats.tick().await;
             mqtt_runtime::steps::tick();
             // A pause may begin in the middle of this beat, and only the next one notices it.
             let began = Instant::now();
             self.update_serving();
             self.watch_pauses(&mut pauses);
+            self.probe_links(beat, due);
+            self.judge_members();
             self.follow_placement();
             self.lead_control_group(&mut adoption);
             for (group, replica) in self.replicas.all() {
@@ -221,7 +231,7 @@ impl ClusterNode {
                 self.check_damage();
                 self.replicas.update_snapshot_progress();
             }
-            self.admin.publish(self.status(disk.check(&self.log)), self.exact_version());
+            self.admin.publish(self.status(disk.check(&self.log)), self.exact_version(), self.network_status());
             if !pauses.holds_deadlines() {
                 self.expire_settlements(began);
             }
@@ -334,7 +344,11 @@ impl LinkEvents for ClusterNode {
     fn down(&self, peer: &Peer) {
         let node = peer.node();
         self.volume.borrow_mut().link_down(node);
+        self.probes.borrow_mut().link_down(node);
         self.routes.borrow_mut().link_down(node);
+        if let Some(control) = self.current_control().filter(|control| !control.is_reachable(node)) {
+            self.route_to_members(&control);
+        }
         self.forwards.borrow_mut().link_down(node);
         self.host().link_down(peer.origin);
         for (_, replica) in self.replicas.all() {
@@ -375,7 +389,11 @@ impl LinkEvents for ClusterNode {
 
 /// Sleeps until the next multiple of `period` after the first beat, together with other periodic work.
 async fn next_beat(first_beat: Instant, period: Duration) {
+    sleep_until(next_multiple(first_beat, period)).await;
+}
+
+fn next_multiple(first_beat: Instant, period: Duration) -> Instant {
     let now = Instant::now();
     let passed = (now - first_beat).as_nanos() % period.as_nanos();
-    sleep_until(now + period - Duration::from_nanos(passed as u64)).await;
+    now + period - Duration::from_nanos(passed as u64)
 }

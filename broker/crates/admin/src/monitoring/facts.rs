@@ -8,6 +8,7 @@ use axum::extract::State;
 use mqtt_admin_api::monitoring;
 use mqtt_admin_api::node::{Fault, Outlook};
 use mqtt_cluster::control::status::{Stage, Status};
+use mqtt_cluster::node::network::UnfitMember;
 use mqtt_frontend::client_log::EmqxPrefix;
 use mqtt_shard::space::quota::QuotaOutlook;
 use mqtt_storage::{Fill, Health};
@@ -110,6 +111,8 @@ pub(super) struct MemberFacts {
     pub catching_up: String,
     pub shards_led: usize,
     pub connections: u64,
+    /// Why it is unfit, if it is.
+    pub unfit: Option<Fault>,
 }
 
 pub(super) async fn health(State(shared): State<Arc<Shared>>) -> Json<monitoring::Health> {
@@ -132,7 +135,7 @@ impl NodeFacts {
         let (status, steady_ms) = (node.cluster.status.borrow().clone(), node.clock.steady_ms());
         let overflow = status.overflows.last.as_ref();
         let overflow = overflow.filter(|last| node.clock.wall_ms() < last.at_ms + QUEUE_FULL_SHOWN_MS);
-        let mut faults = super::faults(shared);
+        let mut faults = super::service::faults(shared);
         // Links read their files when they are made, not with the other settings.
         let of_peers = node
             .peer_files
@@ -144,7 +147,9 @@ impl NodeFacts {
         faults.extend(trends.session_memory.fault(&node.monitor.name));
         let leaderless_ms = trends.leaderless_since_ms.map_or(0, |since_ms| steady_ms.saturating_sub(since_ms));
         NodeFacts {
-            cluster: not_ready.is_none().then(|| ClusterFacts::of(&status, leaderless_ms)),
+            cluster: not_ready
+                .is_none()
+                .then(|| ClusterFacts::of(&status, &node.network.borrow().unfit, leaderless_ms)),
             not_ready: not_ready.unwrap_or_default(),
             draining: status.draining,
             restoring: status.restoring,
@@ -185,13 +190,14 @@ impl NodeFacts {
 }
 
 impl ClusterFacts {
-    fn of(status: &Status, leaderless_ms: u64) -> ClusterFacts {
+    fn of(status: &Status, unfit: &[UnfitMember], leaderless_ms: u64) -> ClusterFacts {
         let members = status.members.iter().map(|member| MemberFacts {
             name: member.name.clone(),
             state: member.state.name().to_owned(),
             catching_up: member.catching_up.clone(),
             shards_led: member.shards_led,
             connections: member.connections.into(),
+            unfit: unfit.iter().find(|unfit| unfit.name == member.name).map(super::unfit::fault),
         });
         ClusterFacts {
             members: members.collect(),

@@ -12,6 +12,7 @@ use mqtt_admin_api::monitoring::{Finding, Health, HealthStatus, NodeHealth, Node
 use super::facts::{ClusterFacts, Facts, MemberFacts, NodeFacts};
 use super::limits::{CLIENTS_WAITING_MIN, LEADERLESS_CRITICAL_MS};
 use super::trends::recent_growth;
+use super::unfit::NODE_UNSTABLE;
 
 pub(super) fn judge(facts: &Facts) -> Health {
     // A node that drains or starts has an old view, but may reach one that has not.
@@ -121,7 +122,11 @@ fn with_majority(facts: &Facts, cluster: &ClusterFacts) -> (Vec<NodeHealth>, Vec
     for member in &cluster.members {
         let answer = facts.nodes.get(&member.name);
         let state = state(member, answer);
-        findings.extend(of_member(cluster, member, state, answer.map_or("", |answer| &answer.not_ready)));
+        findings.extend(member.unfit.iter().map(|fault| of_node::finding(fault).on(&member.name)));
+        // A bad link explains the state of the member, and has another remedy. One that is unstable may have gone down for good.
+        if member.unfit.as_ref().is_none_or(|fault| fault.kind == NODE_UNSTABLE) {
+            findings.extend(of_member(cluster, member, state, answer.map_or("", |answer| &answer.not_ready)));
+        }
         nodes.push(NodeHealth { name: member.name.clone(), state });
     }
     let ClusterFacts { shards, without_leader, under_replicated, .. } = *cluster;

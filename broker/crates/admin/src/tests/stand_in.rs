@@ -211,6 +211,7 @@ pub(super) fn state(cluster: ClusterHandle, workers: Vec<WorkerHandle>, token: O
     let version = mqtt_model::cluster_version::ExactVersion::of(cluster.status.borrow().cluster_version);
     AdminState {
         cluster_version: tokio::sync::watch::channel(version).1,
+        network: tokio::sync::watch::channel(Default::default()).1,
         engine: "files",
         memory: Arc::default(),
         client_log: Arc::default(),

@@ -12,6 +12,7 @@ use mqtt_shard::message_queue::{Declaration, QueueId};
 use mqtt_shard::{QueuePolicy, policy_record};
 use serde::{Deserialize, Serialize};
 
+use crate::control::fitness::{LinkReports, Standings};
 use crate::control::recovery::Survivor;
 use crate::control::restore::RestoreStep;
 use crate::control::state::{ControlAnswer, Joiner};
@@ -26,6 +27,17 @@ pub(crate) struct ReplicaEnd {
     pub position: Position,
     /// The members of the group whose majority decides, as far as this replica knows; none if it does not run.
     pub voters: BTreeSet<NodeId>,
+}
+
+/// The answer to a probe of a link.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ProbeAnswer {
+    /// How late the timers of the node's cluster thread are, on average.
+    pub lag_ms: u32,
+    /// The node serves, and would take over shards.
+    pub is_fit: bool,
+    /// That of the probe.
+    pub padding: Bytes,
 }
 
 /// A question: to the control leader, if nothing else is said.
@@ -135,6 +147,19 @@ pub(crate) enum ControlRequest {
     AwaitBans(u64),
     /// Change the suspension of a member. Sent only from cluster version 5 on.
     Suspension(NodeIncarnation, SuspensionStep),
+    /// To one node: it answers at once. This needs link protocol 8.
+    Probe {
+        /// Makes the packets as large as the network should carry.
+        padding: Bytes,
+    },
+    /// Takes the place of [`ControlRequest::Renew`] from cluster version 6 on.
+    RenewWithLinks {
+        origin: NodeIncarnation,
+        report: Report,
+        links: LinkReports,
+        /// The digest of the last overview that the sender got.
+        known_overview: Option<u64>,
+    },
 }
 
 /// The leader's answer.
@@ -179,4 +204,16 @@ pub(crate) enum ControlResponse {
     Capture(Result<CaptureAnswer, Failure>),
     /// The sender gets no lease until it has ended this suspension.
     Suspended(Suspension),
+    /// The answer to [`ControlRequest::Probe`].
+    Probed(ProbeAnswer),
+    /// [`ControlResponse::Renewed`] for [`ControlRequest::RenewWithLinks`].
+    RenewedWithStandings {
+        /// With its digest; `None` if the sender knows it.
+        overview: Option<(u64, Overview)>,
+        time: ClusterTime,
+        version: u64,
+        standings: Standings,
+    },
+    /// The sender gets no lease and may not join, for the reason in its standing.
+    Withdrawn(Standings),
 }

@@ -20,12 +20,14 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::links::frames::{Frame, Hello, Peer};
 use crate::links::incompatible::IncompatiblePeers;
-use crate::links::link::{self, Lane, LinkError, LinkUser, Outbound, Silence};
+use crate::links::link::{self, Lane, LinkError, LinkUser, Outbound, Silence, Traffic, Transit};
 use crate::links::net::{BoxStream, Net};
 use crate::links::tasks::Tasks;
 
-/// How long to wait for a connection.
-const DIAL_MS: u64 = 1_000;
+/// How long to wait for a connection, which takes two round trips with TLS.
+const DIAL_MS: u64 = 2_000;
+/// Interval at which an unanswered transfer is checked for progress.
+const TRANSIT_CHECK: Duration = Duration::from_millis(500);
 /// First wait before an address is dialled again. It doubles with each failure.
 const BACKOFF_MS_MIN: u64 = 50;
 /// Longest wait before an address is dialled again. Each wait is shortened at random by up to half.
@@ -304,6 +306,16 @@ impl Links {
         self.inner.live.borrow().get(&node)?.outbound.silence()
     }
 
+    /// What the present link to `node` has carried.
+    pub(crate) fn traffic(&self, node: NodeId) -> Option<Traffic> {
+        Some(self.inner.live.borrow().get(&node)?.outbound.traffic())
+    }
+
+    /// See [`Outbound::has_backlog`].
+    pub(crate) fn has_backlog(&self, to: NodeId) -> bool {
+        self.inner.live.borrow().get(&to).is_some_and(|live| live.outbound.has_backlog())
+    }
+
     /// Sets the silence after which new links are closed.
     pub(crate) fn set_timeout(&self, timeout: Duration) {
         self.inner.timeout_ms.set(timeout.as_millis() as u64);
@@ -334,6 +346,28 @@ impl Links {
         wait: Duration,
         frame: impl FnOnce(u64) -> Frame,
     ) -> LocalFuture<Result<Bytes, CallError>> {
+        self.begin_call(to, lane, wait, false, frame)
+    }
+
+    /// The same for a call or an answer that may be large: `wait` does not run while its bytes flow.
+    pub(crate) fn transfer(
+        &self,
+        to: NodeId,
+        lane: Lane,
+        wait: Duration,
+        frame: impl FnOnce(u64) -> Frame,
+    ) -> LocalFuture<Result<Bytes, CallError>> {
+        self.begin_call(to, lane, wait, lane != Lane::Control, frame)
+    }
+
+    fn begin_call(
+        &self,
+        to: NodeId,
+        lane: Lane,
+        wait: Duration,
+        is_transfer: bool,
+        frame: impl FnOnce(u64) -> Frame,
+    ) -> LocalFuture<Result<Bytes, CallError>> {
         let (sender, receiver) = oneshot::channel();
         let number = self.next_serial();
         let mut links = self.inner.live.borrow_mut();
@@ -341,14 +375,11 @@ impl Links {
         live.calls.insert(number, sender);
         live.outbound.send(&frame(number), lane, Some(number));
         let forget = Forget { links: self.clone(), to, number };
+        let transit = (is_transfer && live.peer.link_version().has_exact_link_progress())
+            .then(|| (Transit::new(&live.outbound, lane, number), live.outbound.clone()));
         Box::pin(async move {
             let _forget = forget;
-            match timeout(wait, receiver).await {
-                Err(_) => Err(CallError::Late),
-                Ok(Err(_)) => Err(CallError::NotLinked),
-                Ok(Ok(None)) => Err(CallError::Refused),
-                Ok(Ok(Some(answer))) => Ok(answer),
-            }
+            await_answer(receiver, wait, transit).await
         })
     }
 
@@ -633,6 +664,25 @@ impl LinkUser for LinkEnd {
     fn has_room(&self) {
         if let Some(events) = self.links.inner.events.upgrade() {
             events.has_room(&self.peer);
+        }
+    }
+}
+
+async fn await_answer(
+    mut answer: oneshot::Receiver<Option<Bytes>>,
+    wait: Duration,
+    mut transit: Option<(Transit, Rc<Outbound>)>,
+) -> Result<Bytes, CallError> {
+    let mut left = wait;
+    loop {
+        let step = if transit.is_some() { left.min(TRANSIT_CHECK) } else { left };
+        if let Ok(answer) = timeout(step, &mut answer).await {
+            return answer.map_err(|_| CallError::NotLinked)?.ok_or(CallError::Refused);
+        }
+        let is_moving = transit.as_mut().is_some_and(|(transit, outbound)| transit.is_moving(outbound));
+        left = if is_moving { wait } else { left - step };
+        if left.is_zero() {
+            return Err(CallError::Late);
         }
     }
 }

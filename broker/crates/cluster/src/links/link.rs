@@ -7,6 +7,8 @@
 //!
 //! Whether a stream is wanted, and what a frame means, is decided elsewhere (`links`).
 
+mod transit;
+
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::io;
@@ -19,7 +21,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::limits::{FRAME_BYTES_MAX, LINK_QUEUE_BYTES_MAX, LINK_WINDOW_BYTES};
+pub(crate) use self::transit::Transit;
+use crate::limits::{FRAME_BYTES_MAX, LINK_BACKLOG_BYTES_MIN, LINK_QUEUE_BYTES_MAX, LINK_WINDOW_BYTES};
 use crate::links::frames::{FirstHello, Frame, Hello};
 use crate::links::net::BoxStream;
 
@@ -53,7 +56,7 @@ const PROCESSED: u32 = 3;
 const CHUNK_BYTES_MAX: usize = 64 << 10;
 /// Room that a queued frame begins with: enough for an answer, a heartbeat, or an entry with one small message.
 const SMALL_FRAME_BYTES: usize = 512;
-/// Bytes that are processed before the sender is told.
+/// Bytes that are processed before the sender is told at once. Of fewer, it is told at intervals of [`PING_MS`].
 const PROCESSED_BYTES: usize = 64 << 10;
 /// Bytes of frames that are processed before the reader yields.
 const READ_BUDGET_BYTES: usize = 256 << 10;
@@ -117,6 +120,11 @@ pub struct Outbound {
     window: RefCell<Window<LINK_WINDOW_BYTES>>,
     /// What was processed of the peer's, and it has not been told.
     processed_bytes: Cell<usize>,
+    /// The peer is told that with the next write, however little it is.
+    is_report_due: Cell<bool>,
+    /// The stream has not taken all of the last write.
+    is_writing: Cell<bool>,
+    traffic: Cell<Traffic>,
     /// Writes of usual frames since the last of a bulk frame.
     usual_writes: Cell<u32>,
     /// Somebody was told that there is no room.
@@ -127,6 +135,17 @@ pub struct Outbound {
     silence: Cell<Option<Silence>>,
     /// Replaces [`LINK_TIMEOUT_MS`].
     timeout_ms: Option<u64>,
+}
+
+/// What a link has carried.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Traffic {
+    pub sent_bytes: u64,
+    pub received_bytes: u64,
+    /// The part of `sent_bytes` that counts towards the window.
+    data_bytes: u64,
+    /// Reads that have brought a part of a bulk frame.
+    bulk_reads: u64,
 }
 
 /// The time since a peer last sent something.
@@ -144,6 +163,7 @@ struct Queued {
     bytes: BytesMut,
     /// Its caller may give it up while nothing of it is written.
     call: Option<u64>,
+    is_begun: bool,
 }
 
 impl Outbound {
@@ -155,7 +175,7 @@ impl Outbound {
     pub fn send(&self, frame: &Frame, lane: Lane, call: Option<u64>) {
         let mut queue = self.queues[lane as usize].borrow_mut();
         if call.is_some() || queue.back().is_none_or(|last| last.call.is_some()) {
-            queue.push_back(Queued { bytes: BytesMut::with_capacity(SMALL_FRAME_BYTES), call });
+            queue.push_back(Queued { bytes: BytesMut::with_capacity(SMALL_FRAME_BYTES), call, is_begun: false });
         }
         let Some(last) = queue.back_mut() else { return };
         let before = last.bytes.len();
@@ -170,7 +190,9 @@ impl Outbound {
     pub fn give_up(&self, call: u64) {
         for lane in Lane::ALL {
             let mut queue = self.queues[lane as usize].borrow_mut();
-            let Some(at) = queue.iter().position(|queued| queued.call == Some(call)) else { continue };
+            let Some(at) = queue.iter().position(|queued| queued.call == Some(call) && !queued.is_begun) else {
+                continue;
+            };
             let Some(given_up) = queue.remove(at) else { continue };
             if lane != Lane::Control {
                 self.waiting_bytes.set(self.waiting_bytes.get() - given_up.bytes.len());
@@ -184,6 +206,22 @@ impl Outbound {
         let crowded = self.waiting_bytes.get() >= LINK_QUEUE_BYTES_MAX;
         self.is_awaited.set(self.is_awaited.get() || crowded);
         crowded
+    }
+
+    /// Whether frames wait because the network or the peer takes no more, and not just for the end of this turn.
+    pub(crate) fn has_backlog(&self) -> bool {
+        let is_blocked = self.is_writing.get() || self.window.borrow().is_full();
+        self.waiting_bytes.get() >= if is_blocked { LINK_BACKLOG_BYTES_MIN } else { LINK_WINDOW_BYTES }
+    }
+
+    pub(crate) fn traffic(&self) -> Traffic {
+        self.traffic.get()
+    }
+
+    fn count(&self, add: impl FnOnce(&mut Traffic)) {
+        let mut traffic = self.traffic.get();
+        add(&mut traffic);
+        self.traffic.set(traffic);
     }
 
     /// Closes the link; waiting frames are not written.
@@ -205,7 +243,7 @@ impl Outbound {
     fn next(&self) -> BytesMut {
         let mut bytes = self.take(Lane::Control, usize::MAX);
         let processed = self.processed_bytes.get().min(CONTINUES as usize - 1);
-        if processed >= PROCESSED_BYTES {
+        if processed >= PROCESSED_BYTES || (processed > 0 && self.is_report_due.take()) {
             self.processed_bytes.set(self.processed_bytes.get() - processed);
             bytes.put_u32(PROCESSED << LANE_SHIFT | processed as u32);
         }
@@ -222,6 +260,7 @@ impl Outbound {
         self.usual_writes.set(if lane == Lane::Usual { self.usual_writes.get() + 1 } else { 0 });
         self.waiting_bytes.set(self.waiting_bytes.get() - data.len());
         self.window.borrow_mut().acquire(data.len());
+        self.count(|traffic| traffic.data_bytes += data.len() as u64);
         if bytes.is_empty() {
             return data;
         }
@@ -247,7 +286,7 @@ impl Outbound {
                 queue.pop_front();
             } else {
                 // Its beginning is on its way: it must be written to its end.
-                first.call = None;
+                first.is_begun = true;
             }
             if taken.is_empty() { taken = chunks } else { taken.extend_from_slice(&chunks) }
         }
@@ -437,7 +476,7 @@ async fn read(mut reader: impl AsyncRead + Unpin, outbound: &Outbound, user: &im
             None => return LinkError::Silent,
             Some(Err(error)) => return error.into(),
             Some(Ok(0)) => return LinkError::Closed,
-            Some(Ok(_)) => {}
+            Some(Ok(bytes)) => outbound.count(|traffic| traffic.received_bytes += bytes as u64),
         }
     }
 }
@@ -486,6 +525,9 @@ impl Begun {
         if length > CHUNK_BYTES_MAX || begun.len() + length > FRAME_BYTES_MAX {
             return Err(LinkError::TooLarge(begun.len() + length));
         }
+        if header >> LANE_SHIFT == Lane::Bulk as u32 {
+            outbound.count(|traffic| traffic.bulk_reads += 1);
+        }
         if buffer.len() < HEADER_BYTES + length {
             return Ok(Decoded::TooShort);
         }
@@ -508,7 +550,7 @@ impl Begun {
 }
 
 async fn write(mut writer: impl AsyncWrite + Unpin, outbound: &Outbound, user: &impl LinkUser) -> LinkError {
-    let mut next_ping = Instant::now();
+    let (mut next_ping, mut next_report) = (Instant::now(), Instant::now());
     loop {
         if let Some(why) = outbound.closed.get() {
             return LinkError::Dropped(why);
@@ -527,11 +569,19 @@ async fn write(mut writer: impl AsyncWrite + Unpin, outbound: &Outbound, user: &
             writer.write_all(&bytes).await?;
             writer.flush().await
         };
+        outbound.is_writing.set(true);
         tokio::select! {
             written = written => if let Err(error) = written { return error.into() },
             () = until_closed(outbound) => {}
         }
-        next_ping = Instant::now() + Duration::from_millis(PING_MS);
+        outbound.is_writing.set(false);
+        outbound.count(|traffic| traffic.sent_bytes += bytes.len() as u64);
+        let now = Instant::now();
+        next_ping = now + Duration::from_millis(PING_MS);
+        if now >= next_report {
+            next_report = next_ping;
+            outbound.is_report_due.set(true);
+        }
     }
 }
 

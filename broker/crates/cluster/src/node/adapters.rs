@@ -13,12 +13,17 @@ use mqtt_shard::QueuePolicy;
 use mqtt_shard::bus::ToWorker;
 use mqtt_shard::message_queue::{Catalog, LeaseAddress};
 use mqtt_shard::space::quota::Quotas;
+use tokio::time::{Instant, sleep};
 
 use crate::host::ports::{Directory, LocalFuture, Mesh, NotLinked, Workers};
+use crate::limits::LINK_BACKLOG_WAIT_MAX;
 use crate::links::dialer::CallError;
 use crate::links::frames::Frame;
 use crate::links::link::Lane;
 use crate::node::ClusterNode;
+
+/// Interval at which a piece for a member that catches up checks whether its link still has a backlog.
+const BACKLOG_CHECK: Duration = Duration::from_millis(5);
 
 impl Mesh for ClusterNode {
     fn me(&self) -> NodeIncarnation {
@@ -48,7 +53,9 @@ impl Directory for ClusterNode {
     }
 
     fn members(&self) -> BTreeSet<NodeId> {
-        self.routes.borrow().publishing_members()
+        let (mut members, control) = (self.routes.borrow().publishing_members(), self.control());
+        members.retain(|node| control.as_ref().is_none_or(|control| control.is_reachable(*node)));
+        members
     }
 
     fn queues(&self) -> Option<QueuePolicy> {
@@ -124,7 +131,15 @@ impl Transport for ClusterNode {
             // Clients wait for this very member.
             return Box::pin(std::future::ready(()));
         }
-        Box::pin(self.replicas.pace().wait_for(bytes, self.log.appended_bytes()))
+        let (turn, links) = (self.replicas.pace().wait_for(bytes, self.log.appended_bytes()), self.links.clone());
+        Box::pin(async move {
+            turn.await;
+            // On a narrow link, the frames that clients wait for would otherwise queue behind all that the member lacks.
+            let deadline = Instant::now() + LINK_BACKLOG_WAIT_MAX;
+            while links.has_backlog(to) && Instant::now() < deadline {
+                sleep(BACKLOG_CHECK).await;
+            }
+        })
     }
 
     fn log_went_back(&self, member: NodeId, group: GroupId, index: u64) {
@@ -152,7 +167,8 @@ impl Transport for ClusterNode {
             Urgency::Entries => Lane::Usual,
             Urgency::Bulk => Lane::Bulk,
         };
-        let call = self.links.call(to, lane, deadline, |call| Frame::Raft { call, group, request });
+        let deadline = deadline + self.probes.borrow().round_trip(to).unwrap_or_default();
+        let call = self.links.transfer(to, lane, deadline, |call| Frame::Raft { call, group, request });
         Box::pin(async move {
             call.await.map_err(|error| match error {
                 CallError::NotLinked => TransportError::Unreachable(to),

@@ -20,24 +20,31 @@ use crate::control::status::Status;
 use crate::limits::MEMBER_ANSWER_WAIT;
 use crate::node::ClusterNode;
 use crate::node::api::{ClusterRequest, FactorError, Inquiry, LeaveError, MemberAnswer};
+use crate::node::network::NetworkStatus;
 
 /// The node's end of its administration.
 pub(super) struct Admin {
     status: watch::Sender<Status>,
     version: watch::Sender<ExactVersion>,
+    network: watch::Sender<NetworkStatus>,
     /// Takes the questions of other members.
     inquiries: RefCell<Option<mpsc::Sender<Inquiry>>>,
     recovering: Cell<bool>,
 }
 
 impl Admin {
-    pub(super) fn new(status: watch::Sender<Status>, version: watch::Sender<ExactVersion>) -> Admin {
-        Admin { status, version, inquiries: RefCell::default(), recovering: Cell::default() }
+    pub(super) fn new(
+        status: watch::Sender<Status>,
+        version: watch::Sender<ExactVersion>,
+        network: watch::Sender<NetworkStatus>,
+    ) -> Admin {
+        Admin { status, version, network, inquiries: RefCell::default(), recovering: Cell::default() }
     }
 
-    pub(super) fn publish(&self, status: Status, version: ExactVersion) {
+    pub(super) fn publish(&self, status: Status, version: ExactVersion, network: NetworkStatus) {
         // The version goes first, so whoever reads it after the status does not get an older one.
         self.version.send_replace(version);
+        self.network.send_replace(network);
         self.status.send_if_modified(|known| std::mem::replace(known, status) != *known);
     }
 

@@ -32,6 +32,7 @@ use crate::limits::PAUSE_MAX_DEFAULT;
 use crate::links::net::Net;
 use crate::node::ClusterNode;
 use crate::node::bans::BanRequest;
+use crate::node::network::NetworkStatus;
 use crate::node::recovery::RecoveryPlan;
 use crate::node::retained::RetainedRequest;
 
@@ -109,6 +110,8 @@ pub struct Additions {
     pub initial_version: ExactVersion,
     /// Receives the cluster version with each [`Status`].
     pub version: watch::Sender<ExactVersion>,
+    /// Receives the state of the links with each [`Status`].
+    pub network: watch::Sender<NetworkStatus>,
 }
 
 impl Default for Additions {
@@ -117,6 +120,7 @@ impl Default for Additions {
             pause_max: PAUSE_MAX_DEFAULT,
             initial_version: ExactVersion::NEWEST,
             version: watch::Sender::default(),
+            network: watch::Sender::default(),
         }
     }
 }

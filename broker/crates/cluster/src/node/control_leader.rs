@@ -1,14 +1,17 @@
 //! The duties of the control group's leader: it grants leases, agrees on the time, adds and removes members, and places shards.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::mem;
 use std::time::Duration;
 
+use mqtt_model::encoding::encoded;
 use mqtt_model::identity::{GroupId, NodeId, NodeIncarnation};
 use mqtt_replication::Group;
 use mqtt_runtime::clock::Clock;
 use tokio::time::Instant;
 
+use crate::control::fitness::LinkReports;
 use crate::control::leases::{Contact, MemberView, member_step};
 use crate::control::placement;
 use crate::control::rpc::ControlResponse;
@@ -263,6 +266,27 @@ impl ClusterNode {
         Ok(ControlResponse::Renewed { overview, time: ClusterTime { cluster_ms, wall_ms }, version })
     }
 
+    /// The same for a member that reports its links, and knows the overview with a digest.
+    pub(super) async fn grant_lease_with_standings(
+        &self,
+        to: NodeIncarnation,
+        report: Report,
+        links: LinkReports,
+        known_overview: Option<u64>,
+    ) -> Result<ControlResponse, Option<NodeId>> {
+        if let Some(refusal) = self.check_renewal(to.node, links) {
+            return Ok(refusal);
+        }
+        Ok(match self.grant_lease(to, report).await? {
+            ControlResponse::Renewed { overview, time, version } => {
+                let digest = BuildHasherDefault::<DefaultHasher>::new().hash_one(encoded(&overview));
+                let overview = (known_overview != Some(digest)).then_some((digest, overview));
+                ControlResponse::RenewedWithStandings { overview, time, version, standings: self.standings() }
+            }
+            refusal => refusal,
+        })
+    }
+
     /// Proposes the next changes of the control state, one at a time, if this node leads the control group.
     pub(super) fn lead_control_group(&self, adoption: &mut Adoption) {
         let (Some(replica), Some(control)) = (self.replicas.get(GroupId::CONTROL), self.control()) else { return };
@@ -271,7 +295,8 @@ impl ClusterNode {
         if replica.led_term() != Some(leader.term) || leader.has_stood_still(now) {
             return;
         }
-        let contact = |origin| match self.contact(origin) {
+        let contact = |origin: NodeIncarnation| match self.contact(origin) {
+            _ if self.is_withdrawn(origin.node) => Contact::Lost,
             // Without suspensions, only an eviction frees the member's client ids in time (K2).
             Contact::Silent if !control.cluster_version.has_suspensions() => Contact::Lost,
             contact => contact,

@@ -12,7 +12,7 @@ use mqtt_replication::{Group, LocalFuture, Position};
 use tokio::sync::oneshot;
 
 use crate::control::replica::replica_of;
-use crate::control::state::{Answered, AnyCommand, Control, ControlAnswer, ControlMachine, Entry, Member};
+use crate::control::state::{Answered, AnyCommand, Control, ControlAnswer, ControlMachine, Entry};
 use crate::control::view::ControlView;
 use crate::node::ClusterNode;
 
@@ -162,13 +162,7 @@ impl ClusterNode {
         }
         // A node that is no longer the only member needs a lease that ends.
         self.publish_lease();
-        // This replica may learn late that an incarnation has ended whose successor has already announced its routes.
-        let may_publish = |member: &&Member| {
-            !member.unreachable || self.links.peer(member.origin.node) > Some(member.origin.incarnation)
-        };
-        let members = control.members.values().filter(may_publish).map(|member| member.origin.node);
-        self.routes.borrow_mut().set_members(members.filter(|node| *node != me.node).collect());
-        self.routes.borrow_mut().set_suspended(control.suspended().map(|origin| origin.node).collect());
+        self.route_to_members(&control);
         self.links.remember(control.members.values().map(|member| (member.origin.node, member.address.clone())));
         for origin in &ended {
             self.membership.borrow_mut().forget_report(origin.node);

@@ -53,6 +53,7 @@ impl ClusterNode {
         }
         match self.ask(ControlRequest::Join(self.joiner())).await {
             Some(ControlResponse::Joined { version, cluster }) => self.accepted(version, cluster).await,
+            Some(ControlResponse::Withdrawn(standings)) => self.follow_standings(standings),
             Some(ControlResponse::Control(answer)) => match answer {
                 ControlAnswer::Over => self.evicted(),
                 ControlAnswer::Left => self.leave(),
@@ -111,7 +112,7 @@ impl ClusterNode {
         }
     }
 
-    /// The cluster declared this incarnation ended while the process was still running: other nodes may hold its client
+    /// The cluster declared this incarnation ended while the process was still running, or is about to: other nodes may hold its client
     /// ids now.
     pub(super) fn evicted(&self) {
         let Incarnation(run) = self.myself().incarnation;

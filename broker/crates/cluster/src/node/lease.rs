@@ -4,85 +4,180 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use mqtt_model::identity::{GroupId, NodeId};
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesOrdered;
+use mqtt_model::identity::{GroupId, NodeId, NodeIncarnation};
 use mqtt_replication::ReplicationStatus;
 use mqtt_shard::bus::ToWorker;
 use mqtt_storage::GroupLog;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep_until};
 
 use crate::control::leases::LEASE;
 use crate::control::replica::Replica;
 use crate::control::rpc::{ControlRequest, ControlResponse};
 use crate::control::state::ControlAnswer;
-use crate::control::status::{Lag, Report, ShardReport};
+use crate::control::status::{Lag, Overview, Report, ShardReport};
 use crate::control::time::{self, ClusterTime, TimeReport};
 use crate::node::readiness::Readiness;
-use crate::node::{BEAT, ClusterNode, next_beat};
+use crate::node::{BEAT, ClusterNode, next_multiple};
 
 /// Interval of the renewals. All members renew at the same moments of the cluster's time, so that the leader confirms its leadership
 /// once for all.
 pub(super) const RENEWAL_MS: u64 = 200;
 /// Interval at which peers are asked again for their routes.
 const ROUTES_RETRY: Duration = Duration::from_millis(500);
+/// Renewals that wait for their answers. Each is sent on time, since one after the other would leave gaps between leases on a slow link.
+const RENEWALS_IN_FLIGHT_MAX: usize = 5;
+/// How soon a renewal is repeated that no leader has answered: the lease is running out.
+const RETRY: Duration = Duration::from_millis(50);
+
+/// The state of [`ClusterNode::lease_loop`] between renewals.
+struct Renewals {
+    readiness: Readiness,
+    /// The last overview that the leader sent, and its digest.
+    overview: (Option<u64>, Rc<Overview>),
+    wall_differs: bool,
+    routes_asked: Instant,
+}
+
+/// A renewal that was sent.
+struct Renewal {
+    origin: NodeIncarnation,
+    /// Steady time.
+    sent_ms: u64,
+    /// The leader leaves the overview out if it is this one.
+    overview: (Option<u64>, Rc<Overview>),
+}
+
+/// When the next renewal is due.
+enum Next {
+    OnSchedule,
+    Soon,
+    /// And the answers to those in flight no longer count.
+    Anew {
+        at_once: bool,
+    },
+}
 
 impl ClusterNode {
     pub(super) async fn lease_loop(self: Rc<Self>, first_beat: Instant) {
-        let (mut wall_differs, mut routes_asked, mut readiness) = (false, first_beat, Readiness::default());
+        let (readiness, overview) = Default::default();
+        let mut renewals = Renewals { readiness, overview, wall_differs: false, routes_asked: first_beat };
+        // Answers are taken in the order of their renewals, so none from before a suspension can seem to end it.
+        let (mut in_flight, mut due) = (FuturesOrdered::new(), first_beat);
         loop {
-            if self.joined().is_some() && !self.membership.borrow().is_drained() {
-                let (sent_ms, me) = (self.clock.steady_ms(), self.myself());
-                let reply = self.ask_current_leader(ControlRequest::Renew(me, self.report(&mut readiness))).await;
-                if self.membership.borrow().is_drained() || self.myself() != me {
-                    // The request has become unnecessary.
-                    continue;
-                }
-                match reply {
-                    Some(ControlResponse::Renewed { overview, time, version }) => {
-                        if self.membership.borrow_mut().take_suspended() {
-                            // Subscriptions have not waited for this node (K6).
-                            self.belongs_from(version);
-                            routes_asked = Instant::now();
-                        }
-                        self.control.borrow_mut().leader_has(version);
-                        self.volume.borrow_mut().note_promises(&overview);
-                        self.membership.borrow_mut().renewed(sent_ms, overview);
-                        self.follow_time(sent_ms, time, &mut wall_differs);
-                        self.publish_lease();
-                        if !self.knows_routes() {
-                            if routes_asked.elapsed() >= ROUTES_RETRY {
-                                routes_asked = Instant::now();
-                                self.ask_again_for_routes();
-                            }
-                            self.recall_routes();
-                        }
+            tokio::select! {
+                biased;
+                Some((renewal, reply)) = in_flight.next() => {
+                    let next = self.take_answer(&mut renewals, renewal, reply).await;
+                    if let Next::Anew { .. } = next {
+                        in_flight = FuturesOrdered::new();
                     }
-                    Some(ControlResponse::Suspended(suspension)) => {
-                        if self.end_suspension(suspension).await {
-                            continue;
-                        }
-                    }
-                    Some(ControlResponse::Control(ControlAnswer::Over)) => self.evicted(),
-                    Some(ControlResponse::Control(ControlAnswer::Left)) => self.leave(),
-                    // The leader does not know this incarnation.
-                    Some(ControlResponse::Control(_)) => self.membership.borrow_mut().rejoin(),
-                    Some(_) | None => {
-                        // There is no leader at the moment. Ask again soon: the lease is running out.
-                        sleep(Duration::from_millis(50)).await;
-                        continue;
+                    if in_flight.is_empty() {
+                        due = match next {
+                            Next::Anew { at_once: true } => Instant::now(),
+                            Next::Soon => Instant::now() + RETRY,
+                            Next::OnSchedule | Next::Anew { .. } => self.next_renewal(first_beat),
+                        };
                     }
                 }
-                self.update_serving();
-                if self.clock.steady_ms().saturating_sub(sent_ms) >= RENEWAL_MS {
-                    // The next renewal is overdue.
-                    continue;
+                () = sleep_until(due), if in_flight.len() < RENEWALS_IN_FLIGHT_MAX => {
+                    due = if self.joined().is_some() && !self.membership.borrow().is_drained() {
+                        in_flight.push_back(self.renew(&mut renewals));
+                        Instant::now() + Duration::from_millis(RENEWAL_MS)
+                    } else {
+                        self.next_renewal(first_beat)
+                    };
                 }
-            }
-            let serves = self.membership.borrow().serves();
-            match self.clock.estimated_cluster_ms().filter(|_| serves) {
-                Some(cluster_ms) => sleep(Duration::from_millis(RENEWAL_MS - cluster_ms % RENEWAL_MS)).await,
-                None => next_beat(first_beat, BEAT / 2).await,
             }
         }
+    }
+
+    fn next_renewal(&self, first_beat: Instant) -> Instant {
+        match self.clock.estimated_cluster_ms().filter(|_| self.membership.borrow().serves()) {
+            Some(cluster_ms) => Instant::now() + Duration::from_millis(RENEWAL_MS - cluster_ms % RENEWAL_MS),
+            None => next_multiple(first_beat, BEAT / 2),
+        }
+    }
+
+    fn renew<'n>(
+        &'n self,
+        renewals: &mut Renewals,
+    ) -> impl Future<Output = (Renewal, Option<ControlResponse>)> + use<'n> {
+        let (origin, report) = (self.myself(), self.report(&mut renewals.readiness));
+        let renewal = Renewal { origin, sent_ms: self.clock.steady_ms(), overview: renewals.overview.clone() };
+        let request = match self.exact_version().has_fitness() {
+            true => ControlRequest::RenewWithLinks {
+                origin,
+                report,
+                links: self.link_reports(),
+                known_overview: renewal.overview.0,
+            },
+            false => ControlRequest::Renew(origin, report),
+        };
+        async move { (renewal, self.ask_current_leader(request).await) }
+    }
+
+    async fn take_answer(&self, renewals: &mut Renewals, renewal: Renewal, reply: Option<ControlResponse>) -> Next {
+        if self.membership.borrow().is_drained() || self.myself() != renewal.origin {
+            return Next::Anew { at_once: true };
+        }
+        match reply {
+            Some(ControlResponse::Renewed { overview, time, version }) => {
+                renewals.overview = (None, Rc::new(overview));
+                return self.take_lease(renewals, renewal.sent_ms, time, version);
+            }
+            Some(ControlResponse::RenewedWithStandings { overview, time, version, standings }) => {
+                renewals.overview =
+                    overview.map_or(renewal.overview, |(digest, overview)| (Some(digest), Rc::new(overview)));
+                // The leader's own are newer.
+                if self.led_control().is_err() {
+                    self.follow_standings(standings);
+                }
+                return self.take_lease(renewals, renewal.sent_ms, time, version);
+            }
+            Some(ControlResponse::Suspended(suspension)) => {
+                if self.end_suspension(suspension).await {
+                    return Next::Anew { at_once: true };
+                }
+            }
+            Some(ControlResponse::Withdrawn(standings)) => {
+                self.follow_standings(standings);
+                self.evicted();
+            }
+            Some(ControlResponse::Control(ControlAnswer::Over)) => self.evicted(),
+            Some(ControlResponse::Control(ControlAnswer::Left)) => self.leave(),
+            // The leader does not know this incarnation.
+            Some(ControlResponse::Control(_)) => self.membership.borrow_mut().rejoin(),
+            // There is no leader at the moment.
+            Some(_) | None => return Next::Soon,
+        }
+        self.update_serving();
+        Next::Anew { at_once: false }
+    }
+
+    /// The renewal that was sent at `sent_ms` of steady time is granted, by a leader with this version of the control state.
+    fn take_lease(&self, renewals: &mut Renewals, sent_ms: u64, time: ClusterTime, version: u64) -> Next {
+        if self.membership.borrow_mut().take_suspended() {
+            // Subscriptions have not waited for this node (K6).
+            self.belongs_from(version);
+            renewals.routes_asked = Instant::now();
+        }
+        let overview = renewals.overview.1.clone();
+        self.control.borrow_mut().leader_has(version);
+        self.volume.borrow_mut().note_promises(&overview);
+        self.membership.borrow_mut().renewed(sent_ms, overview);
+        self.follow_time(sent_ms, time, &mut renewals.wall_differs);
+        self.publish_lease();
+        if !self.knows_routes() {
+            if renewals.routes_asked.elapsed() >= ROUTES_RETRY {
+                renewals.routes_asked = Instant::now();
+                self.ask_again_for_routes();
+            }
+            self.recall_routes();
+        }
+        self.update_serving();
+        Next::OnSchedule
     }
 
     /// Sets the clock by the answer to a renewal that was sent at `sent_ms` of steady time. Logs once that this node's wall clock

@@ -115,9 +115,9 @@ impl Membership {
     }
 
     /// The renewal that was requested at `sent_ms` of steady time is granted.
-    pub(super) fn renewed(&mut self, sent_ms: u64, overview: Overview) {
+    pub(super) fn renewed(&mut self, sent_ms: u64, overview: Rc<Overview>) {
         self.incarnation.lease_until_ms = Some(sent_ms.saturating_add(LEASE.as_millis() as u64));
-        self.overview = Rc::new(overview);
+        self.overview = overview;
     }
 
     pub(super) fn suspended(&mut self) {
@@ -206,7 +206,7 @@ mod tests {
         let ends = |membership: &Membership| [false, true].map(|is_alone| membership.lease_end_ms(is_alone));
         let mut membership = Membership::default();
         assert_eq!(ends(&membership), [0, 0]);
-        membership.renewed(5, Overview::default());
+        membership.renewed(5, Rc::default());
         assert_eq!(ends(&membership), [1_005, u64::MAX]);
     }
 
@@ -214,7 +214,7 @@ mod tests {
     fn k6_a_new_incarnation_has_no_lease_and_knows_no_routes() {
         let mut membership = Membership::default();
         membership.join(3, Instant::now());
-        membership.renewed(5, Overview::default());
+        membership.renewed(5, Rc::default());
         membership.synced(NodeId(1), 2);
         membership.synced(NodeId(2), 3);
         assert!(

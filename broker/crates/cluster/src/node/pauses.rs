@@ -14,7 +14,7 @@ use crate::control::rpc::{ControlRequest, ControlResponse};
 use crate::control::state::ControlAnswer;
 use crate::control::suspension::{Suspension, SuspensionStep};
 use crate::limits::REVOKED_CONNECTIONS_MAX;
-use crate::links::link::{PEER_SUSPECT_MS, PING_MS};
+use crate::links::link::{LINK_TIMEOUT_MS, PEER_SUSPECT_MS, PING_MS};
 use crate::node::ClusterNode;
 
 /// The control group elects another leader after this silence of its leader's node, early enough for most leases to be renewed.
@@ -51,6 +51,11 @@ impl PauseMax {
     /// A pause may begin just before a ping is due, and the first one after it takes time, too.
     pub(super) fn link_timeout(self) -> Duration {
         self.0 + Duration::from_millis(2 * PING_MS)
+    }
+
+    /// For how long a link may be reported down before one of its ends withdraws. The first report comes after [`PEER_SUSPECT_MS`].
+    pub(super) fn cut_max(self) -> Duration {
+        self.link_timeout().max(Duration::from_millis(LINK_TIMEOUT_MS)) - Duration::from_millis(PEER_SUSPECT_MS)
     }
 
     /// For how long a member that is heard may fail to renew its lease.

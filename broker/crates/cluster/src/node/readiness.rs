@@ -26,12 +26,13 @@ impl Readiness {
 }
 
 impl ClusterNode {
-    /// Whether the process that this node hears under an id is the member that has reported to be ready.
+    /// Whether the process that this node hears under an id is the member that has reported to be ready, and is not on probation.
     pub(super) fn is_ready_to_lead(&self, node: NodeId) -> bool {
         let Some(control) = self.control() else { return false };
         let is_present = |origin| self.contact(origin) == Contact::Heard && !control.suspensions.contains_key(&origin);
         control.members.get(&node).is_some_and(|member| is_present(member.origin))
             && self.membership.borrow().overview().is_ready(node)
+            && !self.is_on_probation(node)
     }
 
     /// What this node lacks before it may lead; empty if it is ready.

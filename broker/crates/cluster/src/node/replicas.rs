@@ -299,6 +299,7 @@ impl ClusterNode {
                 .or_else(|| reconfiguration::successor(me, &status, &status.voters, stays))
                 .or_else(|| reconfiguration::successor(me, &status, &status.voters, usable))
                 .map_or(Step::None, Step::Transfer),
+            _ if let Some(successor) = self.fit_successor(group, &status) => Step::Transfer(successor),
             (None, Some(target)) if !target.voters.is_empty() => {
                 match reconfiguration::step(me, &status, &target, usable) {
                     // A leader that is to be removed stays until another voter is ready.

@@ -10,6 +10,7 @@ use mqtt_shard::limits::ANSWER_WITHIN;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
+use crate::control::state::{Control, Member};
 use crate::host::ports::{LocalFuture, RouteAnnouncer};
 use crate::links::frames::{Frame, Peer, RouteFrame, RouteSource};
 use crate::node::ClusterNode;
@@ -31,6 +32,19 @@ impl ClusterNode {
             self.routes.borrow_mut().begin_exemption(peer.node());
         }
         self.ask_for_routes(peer.node());
+    }
+
+    /// Tells the routes whose filters count, and whom requests wait for.
+    pub(super) fn route_to_members(&self, control: &Control) {
+        // This replica may learn late that an incarnation has ended whose successor has already announced its routes.
+        let may_subscribe = |member: &&Member| {
+            !member.unreachable || self.links.peer(member.origin.node) > Some(member.origin.incarnation)
+        };
+        let members = control.members.values().filter(may_subscribe).map(|member| member.origin.node);
+        self.routes.borrow_mut().set_members(members.filter(|node| *node != self.myself().node).collect());
+        // Such a successor may be withdrawn for long. It fetches all routes after it has joined.
+        let evicted = control.members.values().filter(|member| member.unreachable).map(|member| member.origin);
+        self.routes.borrow_mut().set_suspended(control.suspended().chain(evicted).map(|origin| origin.node).collect());
     }
 
     pub(super) fn receive_routes(&self, from: NodeId, frame: RouteFrame) {

@@ -72,8 +72,12 @@ impl ClusterNode {
         // An administrator's question may be long, and leases wait for no administrator.
         let lane = if is_for_administrator(ask) { Lane::Usual } else { Lane::Control };
         let request = Bytes::from(postcard::to_stdvec(ask).ok()?);
-        let answer = self.links.call(node, lane, wait, |call| Frame::Ask { call, request }).await.ok()?;
-        postcard::from_bytes(&answer).ok()
+        let frame = |call| Frame::Ask { call, request };
+        let answer = match ask {
+            ControlRequest::Capture(..) => self.links.transfer(node, lane, wait, frame),
+            _ => self.links.call(node, lane, wait, frame),
+        };
+        postcard::from_bytes(&answer.await.ok()?).ok()
     }
 
     pub(super) fn receive_request(&self, from: NodeId, call: u64, request: &[u8]) {
@@ -102,6 +106,11 @@ impl ClusterNode {
             ControlRequest::Renew(origin, report) => {
                 return self.grant_lease(origin, report).await.unwrap_or_else(ControlResponse::NotLeader);
             }
+            ControlRequest::RenewWithLinks { origin, report, links, known_overview } => {
+                let granted = self.grant_lease_with_standings(origin, report, links, known_overview).await;
+                return granted.unwrap_or_else(ControlResponse::NotLeader);
+            }
+            ControlRequest::Probe { padding } => return ControlResponse::Probed(self.answer_probe(padding)),
             ControlRequest::GiveWay(origin) => return ControlResponse::GivesWay(self.give_way(origin.node)),
             ControlRequest::Inquire(question) => return ControlResponse::Inquired(self.admin.answer(question).await),
             ControlRequest::HasHandedOver { group, configuration } => {
@@ -123,7 +132,10 @@ impl ClusterNode {
             }
             ControlRequest::Recover { number, at_ms, given_up } => ControlCommand::Recover { number, at_ms, given_up },
             ControlRequest::GoOnFrom { number, survivors } => ControlCommand::GoOnFrom { number, survivors },
-            ControlRequest::Join(joiner) => ControlCommand::Join(joiner),
+            ControlRequest::Join(joiner) => match self.check_joiner(&joiner).await {
+                Some(refusal) => return refusal,
+                None => ControlCommand::Join(joiner),
+            },
             ControlRequest::IncarnationEnded(origin) => ControlCommand::Unreachable(origin),
             ControlRequest::SetQueues(queues) => ControlCommand::SetQueues(queues),
             ControlRequest::Leave { name, leaving } => ControlCommand::Leave { name, leaving },

@@ -92,10 +92,16 @@ impl ClusterNode {
             replica.describe(*group)
         } else if let Health::Failed(reason) = &status.storage {
             format!("its disk has failed ({reason}): it takes nothing until the process is started again")
+        } else if let Some(withdrawal) = self.describe_withdrawal().filter(|_| !status.serving) {
+            withdrawal
         } else if status.cluster == 0 || self.joined().is_none() {
             self.describe_outside()
         } else if !self.has_lease() {
-            "has no contact with a majority of the cluster".into()
+            let others_serve = self.links.nodes().into_iter().any(|node| self.probes.borrow().is_fit(node));
+            match self.describe_missing_link().filter(|_| others_serve) {
+                Some(missing) => format!("has no contact with the leader of the control group: {missing}"),
+                None => "has no contact with a majority of the cluster".into(),
+            }
         } else if let Some(restore) = self.open_restore() {
             describe_restore(&restore)
         } else if status.serving {

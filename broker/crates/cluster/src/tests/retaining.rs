@@ -80,8 +80,10 @@ pub(super) fn found(node: &Node, token: u32) -> Option<Vec<String>> {
 
 const TOPICS: u64 = 8;
 
-/// Three nodes; `b` and `c` do not reach each other, but both keep their leases.
+/// Three nodes; `b` and `c` do not reach each other, but both keep their leases. From cluster version 6 on, that lasts only until one of
+/// them withdraws.
 async fn with_a_link_that_is_cut(cluster: &mut Cluster) {
+    cluster.initial_version = ExactVersion::V5;
     cluster.start(&["a", "b", "c"]).await;
     cluster.until_whole().await;
     // Neither leads the control group, because every member must reach its leader.

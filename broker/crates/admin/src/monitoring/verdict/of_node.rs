@@ -2,6 +2,7 @@
 
 use mqtt_admin_api::monitoring::Finding;
 use mqtt_admin_api::monitoring::Severity::{Critical, Warning};
+use mqtt_admin_api::node::Fault;
 
 use super::of_store;
 use crate::monitoring::facts::NodeFacts;
@@ -10,10 +11,13 @@ use crate::monitoring::journal::shortened;
 pub(super) fn findings(name: &str, node: &NodeFacts) -> Vec<Finding> {
     let own =
         [of_store::state(name, node), damage(name, node), probe(name, node), reload(name, node), memory(name, node)];
-    let faults =
-        node.faults.iter().map(|fault| Finding::new(&fault.kind, fault.severity, fault.what.clone(), &fault.next_step));
+    let faults = node.faults.iter().map(finding);
     let own = own.into_iter().flatten().chain(faults).map(|finding| finding.on(name));
     own.chain(queues(node)).chain(fights(node)).chain(emqx_topics(node)).chain(of_store::unknown_size(node)).collect()
+}
+
+pub(super) fn finding(fault: &Fault) -> Finding {
+    Finding::new(&fault.kind, fault.severity, fault.what.clone(), &fault.next_step)
 }
 
 fn damage(name: &str, node: &NodeFacts) -> Option<Finding> {

@@ -1,5 +1,7 @@
 //! The verdict on a healthy cluster in which one thing is changed.
 
+use mqtt_cluster::control::fitness::Defect;
+use mqtt_cluster::node::network::UnfitMember;
 use mqtt_shard::space::quota::QuotaOutlook;
 
 use super::*;
@@ -168,4 +170,23 @@ fn it_is_critical_if_most_stores_accept_no_writes() {
     let mut facts = healthy("abc", |_| ());
     facts.nodes.values_mut().skip(1).for_each(|node| node.store = Store::Short("away".into()));
     assert_eq!(kinds(&judge(&facts)), (HealthStatus::Critical, vec!["storage_unavailable"; 2]));
+}
+
+#[test]
+fn k12_a_bad_link_is_named_in_place_of_the_advice_to_start_a_node_that_runs() {
+    for (defect, expected) in [
+        (Defect::Cut, &["link_down"][..]),
+        (Defect::Slow, &["link_slow"]),
+        (Defect::Unstable, &["node_unstable", "node_unreachable"]),
+    ] {
+        let member = UnfitMember { name: "c".into(), defect, peers: vec!["a".into()], is_withdrawn: true };
+        let withdraw = |cluster: &mut ClusterFacts| {
+            evict(cluster, 2);
+            cluster.members[2].unfit = Some(crate::monitoring::unfit::fault(&member));
+        };
+        let verdict = judge(&silence(healthy("abc", withdraw), "c"));
+        assert_eq!(kinds(&verdict), (HealthStatus::Warning, expected.to_vec()));
+        assert_eq!(verdict.findings[0].node.as_deref(), Some("c"));
+        assert!(verdict.summary.starts_with("c has withdrawn"), "{}", verdict.summary);
+    }
 }

@@ -1,4 +1,4 @@
-//! A network in memory: hosts, streams with latency, partitions, and crashes that reset streams.
+//! A network in memory: hosts, streams with latency and bandwidth, partitions, and crashes that reset streams.
 //!
 //! It runs on one thread and on tokio's clock, so a simulation with a paused clock and a seed repeats itself. Like TCP,
 //! a stream never loses or reorders bytes: a partition delays them, and an end that has waited too long closes the
@@ -19,6 +19,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Sleep};
 
+use crate::limits::LINK_UNSENT_BYTES_MAX;
 use crate::links::net::{Accept, BoxStream, Listener, Net, Stream};
 
 /// Bytes that may be in transit in one direction, like a socket's buffers.
@@ -26,6 +27,43 @@ const WINDOW_BYTES: usize = 1 << 20;
 
 /// After which TCP sends a lost packet again, at least (`TCP_RTO_MIN` of Linux).
 const RETRANSMISSION: Duration = Duration::from_millis(200);
+
+/// After which TCP repeats a SYN.
+const SYN_RETRANSMISSION: Duration = Duration::from_secs(1);
+
+/// On a narrow link, bytes arrive in pieces of this size.
+const SEGMENT_BYTES: usize = 1_400;
+
+/// What is wrong with the way from one host to another. The default is nothing.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Shape {
+    /// It is added to the latency.
+    pub delay: Duration,
+    /// The bandwidth.
+    pub bytes_per_second: Option<u64>,
+    /// A larger write is lost again and again, and holds up its stream: a black hole of the path MTU.
+    pub write_bytes_max: Option<usize>,
+}
+
+impl Shape {
+    /// Applies to the streams from one host to another, also to those that are open.
+    pub fn apply(self, net: &MemoryNet, from: &str, to: &str) {
+        let mut state = net.state.borrow_mut();
+        state.shapes.insert(pair(from, to), self);
+        state.each_pipe(|pipe| {
+            if pipe.from == from && pipe.to == to {
+                pipe.shape = self;
+                pipe.wake();
+            }
+        });
+    }
+
+    /// The bytes that a stream takes before its writer has to wait.
+    fn window_bytes(self) -> usize {
+        let on_the_wire = |rate: u64| (rate as f64 * self.delay.as_secs_f64()) as usize;
+        self.bytes_per_second.map_or(WINDOW_BYTES, |rate| LINK_UNSENT_BYTES_MAX as usize + on_the_wire(rate))
+    }
+}
 
 /// The network between the hosts of a test.
 #[derive(Clone)]
@@ -39,6 +77,7 @@ struct State {
     loss_percent: u8,
     listeners: BTreeMap<String, mpsc::UnboundedSender<BoxStream>>,
     cuts: BTreeSet<(String, String)>,
+    shapes: BTreeMap<(String, String), Shape>,
     pipes: Vec<std::rc::Weak<RefCell<Pipe>>>,
     writes: u64,
 }
@@ -54,6 +93,9 @@ struct Pipe {
     /// One end has crashed: reads and writes fail at once.
     reset: bool,
     cut: bool,
+    shape: Shape,
+    /// When the last chunk has left the writer's host.
+    sent_at: Instant,
     reader: Option<Waker>,
     writer: Option<Waker>,
 }
@@ -76,6 +118,7 @@ impl MemoryNet {
                 loss_percent: 0,
                 listeners: BTreeMap::new(),
                 cuts: BTreeSet::new(),
+                shapes: BTreeMap::new(),
                 pipes: Vec::new(),
                 writes: 0,
             })),
@@ -161,6 +204,10 @@ impl State {
         });
     }
 
+    fn shape(&self, from: &str, to: &str) -> Shape {
+        self.shapes.get(&pair(from, to)).copied().unwrap_or_default()
+    }
+
     fn pipe(&mut self, from: &str, to: &str) -> Rc<RefCell<Pipe>> {
         let pipe = Rc::new(RefCell::new(Pipe {
             from: from.to_string(),
@@ -170,6 +217,8 @@ impl State {
             finished: false,
             reset: false,
             cut: false,
+            shape: self.shape(from, to),
+            sent_at: Instant::now(),
             reader: None,
             writer: None,
         }));
@@ -206,13 +255,14 @@ impl Net for Host {
         let address = address.to_string();
         Box::pin(async move {
             let to = host_of(&address).to_string();
-            let latency = net.latency();
-            tokio::time::sleep(latency * 2).await;
+            // The handshakes of TCP and TLS each take a round trip.
+            let delay = net.state.borrow().shape(&from, &to).delay;
+            tokio::time::sleep(net.latency() * 2 + delay * 4).await;
             // Establishing a connection needs packets in both directions.
             let is_cut =
                 |state: &State| state.cuts.contains(&pair(&from, &to)) || state.cuts.contains(&pair(&to, &from));
-            if is_cut(&net.state.borrow()) {
-                return std::future::pending().await;
+            while is_cut(&net.state.borrow()) {
+                tokio::time::sleep(SYN_RETRANSMISSION).await;
             }
             let mut state = net.state.borrow_mut();
             let Some(listener) = state.listeners.get(&address).cloned() else {
@@ -298,6 +348,7 @@ impl AsyncRead for End {
                 return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
             }
             match pipe.chunks.front_mut() {
+                Some((_, chunk)) if pipe.shape.write_bytes_max.is_some_and(|most| chunk.len() > most) => {}
                 Some((at, chunk)) if *at <= Instant::now() => {
                     let taken = chunk.len().min(buffer.remaining());
                     buffer.put_slice(&chunk[..taken]);
@@ -332,13 +383,20 @@ impl AsyncWrite for End {
         if pipe.reset && !pipe.cut {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
-        if pipe.bytes >= WINDOW_BYTES {
+        let (shape, now) = (pipe.shape, Instant::now());
+        let mut taken = bytes.len().min(shape.window_bytes().saturating_sub(pipe.bytes));
+        if pipe.bytes >= shape.window_bytes() {
             pipe.writer = Some(context.waker().clone());
             return Poll::Pending;
         }
-        let taken = bytes.len().min(WINDOW_BYTES - pipe.bytes);
-        let after = pipe.chunks.back().map(|(at, _)| *at);
-        let at = (Instant::now() + latency).max(after.unwrap_or_else(Instant::now));
+        pipe.sent_at = match shape.bytes_per_second {
+            Some(rate) => {
+                taken = taken.min(SEGMENT_BYTES);
+                pipe.sent_at.max(now) + Duration::from_secs_f64(taken as f64 / rate as f64)
+            }
+            None => now,
+        };
+        let at = (pipe.sent_at + latency + shape.delay).max(pipe.chunks.back().map_or(now, |(at, _)| *at));
         pipe.chunks.push_back((at, bytes[..taken].to_vec()));
         pipe.bytes += taken;
         self.net.state.borrow_mut().writes += 1;

@@ -75,13 +75,20 @@ impl Handshakes {
         let identity = self.identity.clone();
         let connect = async move {
             let stream = TcpStream::connect(&address).await?;
-            stream.set_nodelay(true)?;
+            limit_delays(&stream)?;
             let name = ServerName::IpAddress(stream.peer_addr()?.ip().into());
             let stream = TlsConnector::from(identity.current().client).connect(name, Socket::Present(stream)).await?;
             leaving(stream.into())
         };
         self.runtime.spawn(in_time(connect)).await?
     }
+}
+
+/// Keeps the kernel from holding back what is written, and from taking more than it can send soon.
+fn limit_delays(stream: &TcpStream) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    socket2::SockRef::from(stream).set_tcp_notsent_lowat(crate::limits::LINK_UNSENT_BYTES_MAX)?;
+    stream.set_nodelay(true)
 }
 
 /// A stream that is ready for another thread.
@@ -123,7 +130,7 @@ async fn accept(listener: TcpListener, identity: Arc<Identity>, ready: mpsc::Sen
         places.make_room(address);
         let (identity, ready) = (identity.clone(), ready.clone());
         let handshake = async move {
-            stream.set_nodelay(true)?;
+            limit_delays(&stream)?;
             let stream = TlsAcceptor::from(identity.current().server).accept(Socket::Present(stream)).await?;
             leaving(stream.into())
         };

@@ -1,0 +1,180 @@
+//! Measures this node's links to the other members: whether each is steady, and its round trip.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use bytes::Bytes;
+use mqtt_model::identity::NodeId;
+use tokio::time::Instant;
+
+use crate::control::fitness::{LinkReport, LinkReports, LinkState};
+use crate::control::rpc::{ControlRequest, ControlResponse, ProbeAnswer};
+use crate::node::ClusterNode;
+
+/// Each link is probed at every so many beats.
+const PROBE_BEATS: u64 = 5;
+/// The round trip of a link is the shortest of this time. A probe also times out after it.
+const WINDOW: Duration = Duration::from_secs(3);
+/// A link is steady when its peer has been heard for this long.
+const STEADY_AFTER: Duration = Duration::from_secs(1);
+/// Without an answer for this long, a link may have lost a large packet.
+const OVERDUE_AFTER: Duration = Duration::from_millis(600);
+/// A link that drops large packets seems good until one is sent. So suspect links get a probe that fills a jumbo frame.
+static PADDING: [u8; 9_000] = [0; _];
+const PADDING_INTERVAL: Duration = Duration::from_secs(2);
+/// A probe may wait for so many turns of each end's cluster thread, which say nothing about the link.
+const TURNS_PER_PROBE: u32 = 8;
+/// If either thread lags more, the round trip of the link is unknown.
+const LAG_MAX: Duration = Duration::from_millis(25);
+/// The lag is an average over about so many beats.
+const LAG_BEATS: u32 = 8;
+
+#[derive(Default)]
+pub(super) struct Probes {
+    links: BTreeMap<NodeId, ProbedLink>,
+    /// How late the beats of this node are.
+    lag: Duration,
+}
+
+#[derive(Default)]
+struct ProbedLink {
+    heard_since: Option<Instant>,
+    /// When each recent answer came, and its round trip.
+    samples: VecDeque<(Instant, Duration)>,
+    /// When the first probe after the last answer was sent.
+    unanswered_since: Option<Instant>,
+    padded_at: Option<Instant>,
+    last_answer: ProbeAnswer,
+}
+
+impl Probes {
+    pub(super) fn link_down(&mut self, node: NodeId) {
+        self.links.remove(&node);
+    }
+
+    /// The round trip to a node, with the time that both ends take.
+    pub(super) fn round_trip(&self, node: NodeId) -> Option<Duration> {
+        let link = self.links.get(&node)?;
+        let shortest = link.samples.iter().map(|(_, round_trip)| *round_trip).min();
+        shortest.or_else(|| link.overdue_for().map(|time| time.min(WINDOW)))
+    }
+
+    /// Whether a node has lately answered that it would take over shards.
+    pub(super) fn is_fit(&self, node: NodeId) -> bool {
+        self.links.get(&node).is_some_and(|link| link.last_answer.is_fit && !link.samples.is_empty())
+    }
+
+    /// The part of the round trip that is certainly due to the network.
+    fn network_delay(&self, node: NodeId) -> Option<Duration> {
+        let peer_lag = Duration::from_millis(self.links.get(&node)?.last_answer.lag_ms.into());
+        let round_trip = self.round_trip(node).filter(|_| self.lag.max(peer_lag) <= LAG_MAX)?;
+        Some(round_trip.saturating_sub((self.lag + peer_lag) * TURNS_PER_PROBE))
+    }
+
+    /// Notes that a probe is sent now, and returns its padding.
+    fn send(&mut self, node: NodeId, is_suspect: bool, now: Instant) -> Bytes {
+        // Then the other links tell whether that link is at fault, or all links of one of its ends.
+        let is_suspect = is_suspect || self.links.values().any(|link| link.overdue_for().is_some());
+        let link = self.links.entry(node).or_default();
+        link.unanswered_since.get_or_insert(now);
+        if !is_suspect || link.padded_at.is_some_and(|at| now < at + PADDING_INTERVAL) {
+            return Bytes::new();
+        }
+        link.padded_at = Some(now);
+        Bytes::from_static(&PADDING)
+    }
+
+    fn answered(&mut self, node: NodeId, sent: Instant, answer: ProbeAnswer) {
+        let Some(link) = self.links.get_mut(&node) else { return };
+        link.samples.push_back((Instant::now(), sent.elapsed()));
+        link.unanswered_since = None;
+        link.last_answer = ProbeAnswer { padding: Bytes::new(), ..answer };
+    }
+}
+
+impl ProbedLink {
+    fn overdue_for(&self) -> Option<Duration> {
+        Some(self.unanswered_since?.elapsed()).filter(|time| *time >= OVERDUE_AFTER)
+    }
+}
+
+impl ClusterNode {
+    /// Called at each beat, which was due at `due`.
+    pub(super) fn probe_links(&self, beat: u64, due: Instant) {
+        let (mut probes, now) = (self.probes.borrow_mut(), Instant::now());
+        probes.lag = (probes.lag * (LAG_BEATS - 1) + now.duration_since(due)) / LAG_BEATS;
+        for node in self.links.nodes() {
+            let link = probes.links.entry(node).or_default();
+            link.heard_since = self.links.hears(node).then(|| link.heard_since.unwrap_or(now));
+            link.samples.retain(|(at, _)| now < *at + WINDOW);
+        }
+        if !beat.is_multiple_of(PROBE_BEATS) {
+            return;
+        }
+        let is_own_suspect = !self.has_lease() || self.is_suspect(self.myself().node);
+        for peer in self.links.peers().into_iter().filter(|peer| peer.link_version().has_fitness()) {
+            let node = peer.node();
+            let padding = probes.send(node, is_own_suspect || self.is_suspect(node), now);
+            self.spawn(|this| async move {
+                let sent = Instant::now();
+                let reply = this.ask_node(node, &ControlRequest::Probe { padding }, WINDOW).await;
+                if let Some(ControlResponse::Probed(answer)) = reply {
+                    this.probes.borrow_mut().answered(node, sent, answer);
+                }
+            });
+        }
+    }
+
+    pub(super) fn answer_probe(&self, padding: Bytes) -> ProbeAnswer {
+        ProbeAnswer { lag_ms: self.probes.borrow().lag.as_millis() as u32, is_fit: self.is_fit(), padding }
+    }
+
+    /// This node's links to all other members.
+    pub(super) fn link_reports(&self) -> LinkReports {
+        let (probes, me, control) = (self.probes.borrow(), self.myself().node, self.control().unwrap_or_default());
+        let report = |node: NodeId| {
+            let heard_since = probes.links.get(&node).and_then(|link| link.heard_since);
+            let is_prompt = self.links.silence(node).is_some_and(|silence| silence.observed_ms == 0);
+            let state = match heard_since {
+                _ if !self.links.hears(node) => LinkState::Down,
+                Some(since) if is_prompt && since.elapsed() >= STEADY_AFTER => LinkState::Steady,
+                _ => LinkState::Unsteady,
+            };
+            (
+                node,
+                LinkReport { state, round_trip_ms: probes.network_delay(node).map(|delay| delay.as_millis() as u32) },
+            )
+        };
+        control.members.keys().copied().filter(|node| *node != me).map(report).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+
+    use super::*;
+
+    const PEER: NodeId = NodeId(2);
+
+    #[tokio::test(start_paused = true)]
+    async fn the_lag_of_either_end_is_not_taken_for_a_slow_link() {
+        for (own_lag_ms, lag_ms, delay_ms) in [(0, 0, Some(300)), (5, 10, Some(180)), (0, 26, None), (26, 0, None)] {
+            let (mut probes, sent) =
+                (Probes { lag: Duration::from_millis(own_lag_ms), ..Probes::default() }, Instant::now());
+            probes.send(PEER, false, sent);
+            advance(Duration::from_millis(300)).await;
+            probes.answered(PEER, sent, ProbeAnswer { lag_ms, ..ProbeAnswer::default() });
+            assert_eq!(probes.network_delay(PEER), delay_ms.map(Duration::from_millis));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn one_unanswered_probe_has_all_links_tried_with_large_packets_at_intervals() {
+        let (mut probes, other) = (Probes::default(), NodeId(3));
+        assert!(probes.send(PEER, false, Instant::now()).is_empty());
+        advance(OVERDUE_AFTER).await;
+        assert_eq!(probes.round_trip(PEER), Some(OVERDUE_AFTER));
+        assert_eq!([(); 2].map(|()| probes.send(other, false, Instant::now()).len()), [PADDING.len(), 0]);
+    }
+}
