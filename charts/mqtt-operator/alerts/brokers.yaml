@@ -150,6 +150,14 @@ groups:
           summary: "a shard of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} has a leader, but does not store the messages of the probe"
           description: "Messages of clients may wait or be refused too. Check the brokers' stores and logs."
           runbook_url: "$DOCS/operating/monitoring.html#mqttprobeunanswered"
+      - alert: MqttBrokerUnfit
+        expr: max by (namespace, mqttbroker_dev_broker) (max_over_time(mqtt_broker_fault_severity{kind=~"link_down|link_slow|node_unstable"}[2m])) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "a broker of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} has a bad link to the others, and leads no shard"
+          description: "`kubectl mqtt status` names the broker and the link. Repair the network; the broker returns by itself."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttbrokerunfit"
       # Sessions may fill 70 % of the limit.
       - alert: MqttMemoryFilling
         expr: mqtt_broker_memory_bytes / (0.7 * (mqtt_broker_memory_limit_bytes > 0)) > 0.8

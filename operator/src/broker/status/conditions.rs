@@ -269,7 +269,7 @@ fn degraded(broker: &MqttBroker, observed: &Observed, outcome: &Outcome, now: Ti
     if !observed.missing_secrets.is_empty() {
         return ConditionState::yes("SecretMissing", observed.missing_secrets.join("; "));
     }
-    let diagnoses = diagnoses(broker, observed, now);
+    let diagnoses = faults::with_unfit_member(observed, diagnoses(broker, observed, now));
     if let Some(first) = diagnoses.first() {
         let messages: Vec<&str> = diagnoses.iter().map(|diagnosis| diagnosis.message.as_str()).collect();
         return ConditionState::yes(first.reason, messages.join("; "));

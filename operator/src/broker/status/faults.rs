@@ -1,4 +1,4 @@
-//! What keeps clients out although the pods are ready: invalid certificates, refusals, and shards that store nothing.
+//! What keeps clients out although the pods are ready: invalid certificates, refusals, shards that store nothing, and bad links.
 //!
 //! These turn `Degraded` and `Ready`, but never `Available`, and no plan reads them: a rollout may be their remedy.
 
@@ -20,19 +20,33 @@ const REASONS: [(&str, &str); 5] = [
     ("certificate_expiring", EXPIRING),
 ];
 
+/// The same for the members that the cluster has found unfit.
+const UNFIT_REASONS: [(&str, &str); 3] =
+    [("link_down", "LinkDown"), ("link_slow", "LinkSlow"), ("node_unstable", "NodeUnstable")];
+
+/// Adds why a member is unfit, in place of the diagnosis that it is not ready.
+pub(super) fn with_unfit_member(observed: &Observed, mut diagnoses: Vec<Diagnosis>) -> Vec<Diagnosis> {
+    if let Some(unfit) = first(observed, &UNFIT_REASONS, |_, _| true) {
+        diagnoses.retain(|diagnosis| diagnosis.reason != "NotReady");
+        diagnoses.push(unfit);
+    }
+    diagnoses
+}
+
 /// Why new connections fail.
 pub(super) fn critical(observed: &Observed, now: Timestamp) -> Option<Diagnosis> {
-    expired_secrets(observed, now).or_else(|| first(observed, |fault, _| fault.severity == Severity::Critical))
+    expired_secrets(observed, now)
+        .or_else(|| first(observed, &REASONS, |fault, _| fault.severity == Severity::Critical))
 }
 
 /// Anything that is wrong already.
 pub(super) fn present(observed: &Observed) -> Option<Diagnosis> {
-    first(observed, |_, reason| reason != EXPIRING)
+    first(observed, &REASONS, |_, reason| reason != EXPIRING)
 }
 
 /// A certificate that still works. With short-lived ones that is always so, so it degrades nothing.
 pub(super) fn expiring(observed: &Observed) -> Option<Diagnosis> {
-    first(observed, |_, reason| reason == EXPIRING)
+    first(observed, &REASONS, |_, reason| reason == EXPIRING)
 }
 
 /// The ready brokers that cannot be asked, and whose faults and settings are therefore unknown.
@@ -53,8 +67,12 @@ fn expired_secrets(observed: &Observed, now: Timestamp) -> Option<Diagnosis> {
 }
 
 /// One fault stands for all of its kind, since the brokers share their files.
-fn first(observed: &Observed, is_wanted: impl Fn(&Fault, &str) -> bool) -> Option<Diagnosis> {
-    REASONS.into_iter().find_map(|(kind, reason)| {
+fn first(
+    observed: &Observed,
+    reasons: &[(&str, &'static str)],
+    is_wanted: impl Fn(&Fault, &str) -> bool,
+) -> Option<Diagnosis> {
+    reasons.iter().find_map(|&(kind, reason)| {
         let mut faults = observed.nodes.values().flat_map(|node| &node.faults);
         let fault = faults.find(|fault| fault.kind == kind && is_wanted(fault, reason))?;
         Some(Diagnosis { reason, message: format!("{} {}", fault.what, fault.next_step) })

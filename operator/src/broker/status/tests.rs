@@ -381,6 +381,9 @@ fn what_a_ready_broker_finds_is_told_and_leaves_it_available() {
         ("certificate_expiring", "warning", "RApdFCh", "False CertificateExpiring"),
         ("connections_refused", "critical", "rApDFCh", "True ConnectionsRefused"),
         ("probe_unanswered", "warning", "RApDFCh", "True ProbeUnanswered"),
+        ("link_down", "warning", "RApDFCh", "True LinkDown"),
+        ("link_slow", "warning", "RApDFCh", "True LinkSlow"),
+        ("node_unstable", "warning", "RApDFCh", "True NodeUnstable"),
     ] {
         let mut situation = Situation::at_rest();
         let faults = format!("[{{kind: {kind}, severity: {severity}, what: Broken., next_step: Mend it.}}]");
