@@ -11,6 +11,7 @@ pub mod limits;
 pub mod log_rate;
 pub mod memory;
 pub mod mutex;
+pub mod pacing;
 pub mod peer_certificate;
 pub mod pem;
 pub mod progress;

@@ -39,7 +39,7 @@ pub(super) use self::deliveries::Deliveries;
 use self::gathering::Gathering;
 use self::large_sessions::{LargeAnswer, LargeAnswers, is_large};
 use self::outbox_cursors::Relays;
-use self::pacing::SlowReaders;
+use self::pacing::Pacer;
 use self::pages::PageQueries;
 use self::partitions::Partitions;
 use self::proposals::{Accepted, Proposals};
@@ -70,7 +70,7 @@ pub(super) struct Leader {
     deliveries: Deliveries,
     postponed: BTreeMap<NodeId, Postponed>,
     /// Set while the shard has slow readers or many pending broadcasts, or just had.
-    slow_readers: Option<SlowReaders>,
+    pacer: Option<Pacer>,
     overflows: OverflowLog,
     relays: Relays,
     wills: Wills,
@@ -143,7 +143,7 @@ impl Leader {
                 group,
                 deliveries: Deliveries::default(),
                 postponed: BTreeMap::new(),
-                slow_readers: None,
+                pacer: None,
                 overflows: OverflowLog::after(totals.dropped_queue_full),
                 relays: Relays::default(),
                 wills: Wills::default(),
@@ -218,8 +218,8 @@ impl Leader {
         for (_, command) in &commands {
             if let Command::Acknowledge { client_id, acks, .. } = command {
                 acknowledged.insert(client_id.clone());
-                if let Some(readers) = &mut self.slow_readers {
-                    readers.acknowledge(client_id, acks);
+                if let Some(pacer) = &mut self.pacer {
+                    pacer.acknowledge(client_id, acks);
                 }
             }
         }
@@ -238,7 +238,7 @@ impl Leader {
 
     /// Proposes the entries that are due. True if commands are left that wait for [`Leader::hurry`].
     pub(super) fn end_turn(&mut self) -> bool {
-        if let Some(askers) = self.slow_readers.as_mut().map(SlowReaders::take_answers) {
+        if let Some(askers) = self.pacer.as_mut().map(Pacer::take_answers) {
             self.answer_askers(askers);
         }
         let clock = &self.io.deps.clock;
@@ -407,7 +407,7 @@ impl Leader {
     pub(super) fn tick(&mut self) {
         self.report_progress();
         self.queries.tick(|from| self.io.is_linked(from));
-        self.tick_slow_readers();
+        self.tick_pacer();
         self.propose_settings();
         self.sample_partitions();
         self.redistribute();
@@ -478,7 +478,7 @@ impl Leader {
     pub(super) fn resign(&mut self) {
         tracing::info!(shard = self.shard.0, term = self.term, "is no longer leader of the shard");
         self.shared.borrow_mut().large_answers.resign(self.shard);
-        self.forget_readers();
+        self.end_pacing();
         self.io.deps.announcer.resign(self.shard, self.term);
     }
 

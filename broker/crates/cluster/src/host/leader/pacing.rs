@@ -1,9 +1,11 @@
-//! A leader's account of the slow readers of one shard: what each has taken, and what publishers have added for it.
+//! Decides for how long the publishers of one shard wait: for its slow readers, and for its pending broadcasts.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use mqtt_model::flow::Amount;
 use mqtt_model::identity::{ClientId, Map, NodeIncarnation, keyed_hash};
+use mqtt_runtime::pacing::PacingAccount;
 use mqtt_shard::{Ack, LongQueue};
 
 use crate::host::ticks_of;
@@ -17,24 +19,24 @@ const BUDGET_PARTS: u64 = 4;
 const BUDGET_MIN: u64 = 16;
 /// A publisher waits if it has added one of so many parts of the unused budget.
 const SHARE_PARTS: u64 = 8;
-/// A reader pauses if it has acknowledged nothing for so many calls of [`SlowReaders::tick`].
+/// A reader pauses if it has acknowledged nothing for so many calls of [`Pacer::tick`].
 const PAUSE_TICKS: u32 = 2;
 
 /// A node, and the number of its question.
 pub(super) type Asker = (NodeIncarnation, u64);
 
-/// The slow readers of one shard, and the questions that wait for them.
+/// The slow readers of one shard, and the questions that wait for them or for broadcasts.
 #[derive(Debug, Default)]
-pub(super) struct SlowReaders {
+pub(super) struct Pacer {
     readers: BTreeMap<ClientId, Reader>,
     /// Set while the shard has too many pending broadcasts: the questions about further ones.
     broadcasts: Option<Vec<Asker>>,
     /// Number of questions, including those in `answers`.
     questions: usize,
     answers: Vec<Asker>,
-    /// Calls of [`SlowReaders::tick`] until a reader may be named in the log again.
+    /// Calls of [`Pacer::tick`] until a reader may be named in the log again.
     unlogged_ticks: u32,
-    /// Number of calls of [`SlowReaders::tick`].
+    /// Number of calls of [`Pacer::tick`].
     ticks: u32,
     /// The nodes were told about slow readers at the last tick, or since.
     is_announced: bool,
@@ -43,16 +45,12 @@ pub(super) struct SlowReaders {
 #[derive(Debug)]
 pub(super) struct Reader {
     queue: LongQueue,
-    /// Messages that it has acknowledged since it became slow.
-    taken: u64,
-    /// How many it has to acknowledge for what was published for it since then.
-    owed: u64,
-    /// Calls of [`SlowReaders::tick`] since it last acknowledged one.
+    /// Counts messages, and no bytes, from the time when it became slow.
+    account: PacingAccount<Waiting>,
+    /// Calls of [`Pacer::tick`] since it last acknowledged one.
     quiet_ticks: u32,
     /// It has taken nothing for too long, so nobody waits for it.
     has_stopped: bool,
-    /// Questions in order.
-    waiting: VecDeque<Waiting>,
     shares: Shares,
 }
 
@@ -64,16 +62,14 @@ struct Shares {
     added: Map<u64, u64>,
     /// Those for which nobody has waited.
     undelayed: u64,
-    /// [`Reader::taken`] when the numbers were last halved.
+    /// The messages that the reader had taken when the numbers were last halved.
     halved_at: u64,
 }
 
 #[derive(Debug)]
 struct Waiting {
     asker: Asker,
-    /// The value that [`Reader::taken`] must reach.
-    due: u64,
-    /// [`SlowReaders::ticks`] when the question came.
+    /// [`Pacer::ticks`] when the question came.
     since: u32,
 }
 
@@ -99,8 +95,9 @@ impl Reader {
     }
 
     fn age_shares(&mut self) {
-        if self.taken >= self.shares.halved_at + self.budget() {
-            self.shares.halved_at = self.taken;
+        let taken = self.account.taken().items as u64;
+        if taken >= self.shares.halved_at + self.budget() {
+            self.shares.halved_at = taken;
             self.shares.undelayed /= 2;
             self.shares.added.retain(|_, share| {
                 *share /= 2;
@@ -110,13 +107,12 @@ impl Reader {
     }
 
     fn release_all(&mut self, answers: &mut Vec<Asker>) {
-        answers.extend(std::mem::take(&mut self.waiting).into_iter().map(|waiting| waiting.asker));
-        self.owed = self.taken;
+        answers.extend(self.account.release_all().map(|waiting| waiting.asker));
     }
 }
 
-impl SlowReaders {
-    pub(super) fn all(&self) -> &BTreeMap<ClientId, Reader> {
+impl Pacer {
+    pub(super) fn readers(&self) -> &BTreeMap<ClientId, Reader> {
         &self.readers
     }
 
@@ -130,8 +126,8 @@ impl SlowReaders {
             return false;
         };
         if !self.readers.contains_key(client_id) && self.readers.len() < SLOW_READERS_MAX {
-            let (waiting, shares) = Default::default();
-            let reader = Reader { queue, taken: 0, owed: 0, quiet_ticks: 0, has_stopped: false, waiting, shares };
+            let (account, shares) = Default::default();
+            let reader = Reader { queue, account, quiet_ticks: 0, has_stopped: false, shares };
             self.readers.insert(client_id.clone(), reader);
         }
         let Some(reader) = self.readers.get_mut(client_id) else { return false };
@@ -164,7 +160,7 @@ impl SlowReaders {
     pub(super) fn charge(&mut self, asker: Asker, publisher: &str, receivers: &[ClientId], bytes: usize) {
         self.questions += 1;
         if self.questions - self.answers.len() > SLOW_READER_QUESTIONS_MAX
-            && let Some(reader) = self.readers.values_mut().max_by_key(|reader| reader.waiting.len())
+            && let Some(reader) = self.readers.values_mut().max_by_key(|reader| reader.account.delayed().len())
         {
             reader.release_all(&mut self.answers);
         }
@@ -175,15 +171,15 @@ impl SlowReaders {
             let Some(reader) = self.readers.get_mut(client_id).filter(|reader| !reader.has_stopped) else { continue };
             let is_small = reader.count(publisher, reader.queue.messages_like(bytes), shares_max);
             // A debt that nobody waits for would pile up for the next publisher that does. Only credit is used up then.
-            if !is_small || !reader.waiting.is_empty() || reader.owed < reader.taken {
-                reader.owed += reader.queue.messages_to_take(bytes);
+            if !is_small || reader.account.is_delaying() || reader.account.has_credit() {
+                reader.account.owe(Amount { items: reader.queue.messages_to_take(bytes) as usize, bytes: 0 });
             }
-            if !is_small && reader.owed > reader.taken + most {
-                (slowest, most) = (Some(client_id), reader.owed - reader.taken);
+            if !is_small && reader.account.debt().items > most {
+                (slowest, most) = (Some(client_id), reader.account.debt().items);
             }
         }
         match slowest.and_then(|client_id| self.readers.get_mut(client_id)) {
-            Some(reader) => reader.waiting.push_back(Waiting { asker, due: reader.owed, since: self.ticks }),
+            Some(reader) => reader.account.delay(Waiting { asker, since: self.ticks }),
             None => self.answers.push(asker),
         }
     }
@@ -191,10 +187,11 @@ impl SlowReaders {
     /// Records the acknowledgements of a client.
     pub(super) fn acknowledge(&mut self, client_id: &ClientId, acks: &[Ack]) {
         let Some(reader) = self.readers.get_mut(client_id) else { return };
-        reader.taken += acks.iter().filter(|ack| matches!(ack, Ack::Done(_) | Ack::Completed(_))).count() as u64;
+        let items = acks.iter().filter(|ack| matches!(ack, Ack::Done(_) | Ack::Completed(_))).count();
+        reader.account.take(Amount { items, bytes: 0 });
         (reader.quiet_ticks, reader.has_stopped) = (0, false);
         reader.age_shares();
-        while let Some(waiting) = reader.waiting.pop_front_if(|waiting| waiting.due <= reader.taken) {
+        while let Some(waiting) = reader.account.next_due() {
             self.answers.push(waiting.asker);
         }
     }
@@ -209,7 +206,7 @@ impl SlowReaders {
             reader.has_stopped = reader.quiet_ticks >= stall_ticks;
             let is_slow = long_queue(client_id).is_some();
             let is_overdue = |oldest: &Waiting| self.ticks.wrapping_sub(oldest.since) >= ticks_of(SLOW_READER_WAIT_MAX);
-            if reader.has_stopped || !is_slow || reader.waiting.front().is_some_and(is_overdue) {
+            if reader.has_stopped || !is_slow || reader.account.delayed().next().is_some_and(is_overdue) {
                 reader.release_all(&mut self.answers);
             }
             is_slow
@@ -220,8 +217,8 @@ impl SlowReaders {
 
     /// The reader for which most questions wait; at most once a minute.
     pub(super) fn take_slowest(&mut self) -> Option<ClientId> {
-        let (client_id, reader) = self.readers.iter().max_by_key(|(_, reader)| reader.waiting.len())?;
-        if self.unlogged_ticks > 0 || reader.waiting.is_empty() {
+        let (client_id, reader) = self.readers.iter().max_by_key(|(_, reader)| reader.account.delayed().len())?;
+        if self.unlogged_ticks > 0 || !reader.account.is_delaying() {
             return None;
         }
         self.unlogged_ticks = ticks_of(Duration::from_millis(OVERFLOW_LOG_MS));
@@ -253,8 +250,8 @@ mod tests {
     const NODE: NodeIncarnation = NodeIncarnation { node: NodeId(1), incarnation: Incarnation(1) };
     const LONG: LongQueue = LongQueue { message_bytes: None, is_nearly_full: false, room: 0 };
 
-    fn with(readers: &[(&str, LongQueue)]) -> SlowReaders {
-        let mut slow = SlowReaders::default();
+    fn with(readers: &[(&str, LongQueue)]) -> Pacer {
+        let mut slow = Pacer::default();
         for (at, (name, queue)) in readers.iter().enumerate() {
             assert_eq!(slow.watch(&(*name).into(), Some(*queue)), at == 0, "the first one is announced");
             slow.readers.get_mut(*name).unwrap().shares.added.insert(keyed_hash(b"bulk"), 1 << 40);
@@ -262,23 +259,23 @@ mod tests {
         slow
     }
 
-    fn ask(slow: &mut SlowReaders, number: u64, receivers: &[&str], bytes: usize) {
+    fn ask(slow: &mut Pacer, number: u64, receivers: &[&str], bytes: usize) {
         let receivers: Vec<ClientId> = receivers.iter().map(|name| (*name).into()).collect();
         slow.charge((NODE, number), "bulk", &receivers, bytes);
     }
 
-    fn take(slow: &mut SlowReaders, name: &str, count: usize) -> Vec<u64> {
+    fn take(slow: &mut Pacer, name: &str, count: usize) -> Vec<u64> {
         slow.acknowledge(&name.into(), &vec![Ack::Done(1); count]);
         answers(slow)
     }
 
-    fn answers(slow: &mut SlowReaders) -> Vec<u64> {
+    fn answers(slow: &mut Pacer) -> Vec<u64> {
         slow.take_answers().into_iter().map(|(_, number)| number).collect()
     }
 
     #[test]
     fn broadcasts_wait_until_few_are_pending_and_other_messages_do_not() {
-        let mut slow = SlowReaders::default();
+        let mut slow = Pacer::default();
         assert_eq!([slow.watch_broadcasts(true), slow.watch_broadcasts(true)], [true, false], "it is announced once");
         slow.hold_broadcast((NODE, 1));
         ask(&mut slow, 2, &[], 10);
@@ -306,7 +303,7 @@ mod tests {
     }
 
     /// True if the question is answered at once.
-    fn passes(slow: &mut SlowReaders, publisher: &str) -> bool {
+    fn passes(slow: &mut Pacer, publisher: &str) -> bool {
         slow.charge((NODE, 0), publisher, &["slow".into()], 10);
         answers(slow) == [0]
     }

@@ -27,10 +27,10 @@ impl Leader {
     /// The queue of a connected client has changed.
     pub(super) fn watch_queue(&mut self, client_id: &ClientId) {
         let queue = self.read(|state| state.long_queue(client_id));
-        if queue.is_none() && self.slow_readers.is_none() {
+        if queue.is_none() && self.pacer.is_none() {
             return;
         }
-        if self.slow_readers.get_or_insert_default().watch(client_id, queue) {
+        if self.pacer.get_or_insert_default().watch(client_id, queue) {
             self.io.broadcast(&ShardFrame::HasSlowReaders { shard: self.shard });
         }
         self.io.end_of_turn.ask();
@@ -40,8 +40,8 @@ impl Leader {
     pub(crate) fn watch_broadcasts(&mut self) -> bool {
         let pending = self.read(mqtt_shard::pending_broadcasts);
         let is_behind = pending >= BROADCASTS_UNPACED_MAX;
-        if is_behind || self.slow_readers.is_some() {
-            if self.slow_readers.get_or_insert_default().watch_broadcasts(is_behind) {
+        if is_behind || self.pacer.is_some() {
+            if self.pacer.get_or_insert_default().watch_broadcasts(is_behind) {
                 self.io.broadcast(&ShardFrame::HasSlowReaders { shard: self.shard });
             }
             self.io.end_of_turn.ask();
@@ -52,42 +52,42 @@ impl Leader {
     /// Handles a node's question about a message. False if there are no slow readers.
     pub(crate) fn charge_readers(&mut self, from: NodeIncarnation, question: Question) -> bool {
         let Question { number, topic, mut members, publisher, bytes, .. } = question;
-        let Some(readers) = &mut self.slow_readers else { return false };
+        let Some(pacer) = &mut self.pacer else { return false };
         if let Some(topic) = topic {
-            if readers.paces_broadcasts() && self.group.with(|state| mqtt_shard::is_broadcast(state, &topic)) {
-                readers.hold_broadcast((from, number));
+            if pacer.paces_broadcasts() && self.group.with(|state| mqtt_shard::is_broadcast(state, &topic)) {
+                pacer.hold_broadcast((from, number));
                 return true;
             }
-            members.extend(self.group.with(|state| state.subscribers_among(readers.all(), &topic, &publisher)));
+            members.extend(self.group.with(|state| state.subscribers_among(pacer.readers(), &topic, &publisher)));
         }
-        readers.charge((from, number), &publisher, &members, bytes as usize);
+        pacer.charge((from, number), &publisher, &members, bytes as usize);
         self.io.end_of_turn.ask();
         true
     }
 
     /// Finds readers that have gone or stopped, and repeats that the shard still has slow ones.
-    pub(super) fn tick_slow_readers(&mut self) {
-        let Some(readers) = &mut self.slow_readers else { return };
+    pub(super) fn tick_pacer(&mut self) {
+        let Some(pacer) = &mut self.pacer else { return };
         let stall_ticks = ticks_of(self.io.deps.directory.congestion());
-        if self.group.with(|state| readers.tick(stall_ticks, |client_id| state.long_queue(client_id))) {
+        if self.group.with(|state| pacer.tick(stall_ticks, |client_id| state.long_queue(client_id))) {
             self.io.broadcast(&ShardFrame::HasSlowReaders { shard: self.shard });
         }
-        if let Some(client_id) = readers.take_slowest() {
+        if let Some(client_id) = pacer.take_slowest() {
             tracing::warn!(
                 shard = self.shard.0,
                 %client_id,
                 "publishers wait for a client whose queue is more than half full; let it read faster, or change queues",
             );
         }
-        if readers.all().is_empty() && !readers.paces_broadcasts() {
-            self.forget_readers();
+        if pacer.readers().is_empty() && !pacer.paces_broadcasts() {
+            self.end_pacing();
         }
     }
 
     /// Answers all questions, whether readers have made room or not.
-    pub(super) fn forget_readers(&mut self) {
-        if let Some(readers) = self.slow_readers.take() {
-            self.answer_askers(readers.into_askers());
+    pub(super) fn end_pacing(&mut self) {
+        if let Some(pacer) = self.pacer.take() {
+            self.answer_askers(pacer.into_askers());
         }
     }
 

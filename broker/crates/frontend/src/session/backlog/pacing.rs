@@ -4,11 +4,11 @@
 //! of publishers together stay within a budget. A delayed acknowledgement is released when the client has taken twice as much as its
 //! message has added: publishers continue at the client's pace while the backlog shrinks, and do not wait until all of it is taken.
 
-use std::collections::VecDeque;
 use std::rc::Rc;
 use std::sync::Arc;
 
 use mqtt_model::flow::{Amount, FairShare};
+use mqtt_runtime::pacing::PacingAccount;
 
 use super::{BacklogBounds, Held, Waiting};
 
@@ -23,20 +23,14 @@ const SHARE_PARTS: usize = 32;
 pub(super) struct Pacing {
     /// The waiting messages of each publisher.
     shares: FairShare<Arc<str>>,
-    /// All messages that have left the backlog.
-    taken: Amount,
-    /// The value that `taken` must reach for everything that was published while acknowledgements were delayed.
-    owed: Amount,
-    /// In the order in which they are due.
-    delayed: VecDeque<Delayed>,
-    /// Their messages together.
+    /// The client takes what leaves the backlog, and owes what is published while acknowledgements are delayed.
+    account: PacingAccount<Delayed>,
+    /// The messages of the delayed acknowledgements together.
     delayed_total: Amount,
 }
 
 #[derive(Debug)]
 struct Delayed {
-    /// The value that [`Pacing::taken`] must reach.
-    due: Amount,
     size: Amount,
     _held: Rc<Held>,
 }
@@ -58,10 +52,8 @@ impl Pacing {
     pub(super) fn take(&mut self, waiting: &Waiting) {
         let size = Amount::item(waiting.bytes());
         self.shares.subtract(&waiting.message.publisher, size);
-        self.taken += size;
-        let is_due =
-            |delayed: &mut Delayed| self.taken.items >= delayed.due.items && self.taken.bytes >= delayed.due.bytes;
-        while let Some(released) = self.delayed.pop_front_if(is_due) {
+        self.account.take(size);
+        while let Some(released) = self.account.next_due() {
             self.delayed_total -= released.size;
         }
     }
@@ -85,23 +77,22 @@ impl Pacing {
             acknowledged -= self.delayed_total;
             unused -= acknowledged;
         }
-        if self.delayed.is_empty() {
-            self.owed = self.taken;
+        if !self.account.is_delaying() {
+            self.account.settle();
         }
         let weighted = times(share, SHARE_PARTS);
         let is_small = weighted.items < unused.items && weighted.bytes < unused.bytes;
         // A placeholder whose message never enters the backlog takes no room in it, so their number needs a limit of its own.
         if is_small || self.delayed_total.items > waiting.items + 2 * budget.items {
             // The publishers that wait make room for it.
-            self.owed += size;
+            self.account.owe(size);
             return;
         }
-        self.owed += times(size, 2);
+        self.account.owe(times(size, 2));
         // At the latest, the acknowledgement is due when its own message leaves.
-        self.owed.items = self.owed.items.min(self.taken.items + waiting.items + size.items);
-        self.owed.bytes = self.owed.bytes.min(self.taken.bytes + waiting.bytes + size.bytes);
+        self.account.limit_debt(Amount { items: waiting.items + size.items, bytes: waiting.bytes + size.bytes });
         self.delayed_total += size;
-        self.delayed.push_back(Delayed { due: self.owed, size, _held: held() });
+        self.account.delay(Delayed { size, _held: held() });
     }
 
     /// Size of a publisher's waiting messages.
@@ -111,7 +102,7 @@ impl Pacing {
 
     /// Releases all acknowledgements.
     pub(super) fn release_all(&mut self) {
-        self.delayed.clear();
+        self.account.release_all().for_each(drop);
         self.delayed_total = Amount::default();
     }
 }
