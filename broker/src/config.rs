@@ -37,6 +37,7 @@ use mqtt_storage::Place;
 use rustls_pki_types::ServerName;
 pub use storage::StorageSize;
 
+pub(crate) use self::additions::AddedConfig;
 use self::otel_variables::Variables;
 use crate::config::flags::Run;
 use crate::limits::{self, ANY_PEER_NAME, ClientLimits};
@@ -239,7 +240,14 @@ impl Config {
     /// # Errors
     /// The first error, with its place and remedy.
     pub fn load(run: &Run) -> Result<Config, ConfigError> {
-        let Some(path) = &run.config else { return Config::new(file::File::default(), run) };
+        Ok(Config::load_with_added(run)?.0)
+    }
+
+    /// Like [`Config::load`], with the settings for which this type has no room.
+    pub(crate) fn load_with_added(run: &Run) -> Result<(Config, AddedConfig), ConfigError> {
+        let Some(path) = &run.config else {
+            return Ok((Config::new(file::File::default(), run)?, AddedConfig::default()));
+        };
         Config::read(path, &additions::read_text(path)?, run)
     }
 
@@ -248,11 +256,13 @@ impl Config {
     /// # Errors
     /// Like [`Config::load`].
     pub fn check(run: &Run, text: &str) -> Result<Config, ConfigError> {
-        Config::read(run.config.as_deref().unwrap_or(Path::new("configuration")), text, run)
+        Ok(Config::read(run.config.as_deref().unwrap_or(Path::new("configuration")), text, run)?.0)
     }
 
-    fn read(path: &Path, text: &str, run: &Run) -> Result<Config, ConfigError> {
-        Config::new(parse(path, text)?, run).map_err(|error| error.at(path, without_byte_order_mark(text)))
+    fn read(path: &Path, text: &str, run: &Run) -> Result<(Config, AddedConfig), ConfigError> {
+        let config = Config::new(parse(path, text)?, run);
+        let config = config.map_err(|error| error.at(path, without_byte_order_mark(text)))?;
+        Ok((config, AddedConfig::read(path, text)?))
     }
 
     fn new(file: file::File, run: &Run) -> Result<Config, ConfigError> {

@@ -47,9 +47,9 @@ pub use zone_file::with_zone_from_file;
 #[doc(hidden)]
 pub use crate::cli::{ctl, passwd, recover};
 use crate::config::flags::Run;
-use crate::config::{Config, Listen, Peers, StorageSize};
+use crate::config::{AddedConfig, Config, Listen, Peers, StorageSize};
 use crate::limits;
-use crate::reload::{AdminTokens, ReloadRequest, Reloader, SetLogFilter};
+use crate::reload::{AddedInForce, AdminTokens, ReloadRequest, Reloader, SetLogFilter};
 
 /// A running node.
 pub struct Node {
@@ -76,6 +76,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         initial_version: config.exact_initial_version(&run),
         version: watch::Sender::default(),
     };
+    let added = AddedInForce::new(AddedConfig::at_start(&run));
     let cluster_version = additions.version.subscribe();
     let store = open_store(&config).await?;
     let origin = started(&store);
@@ -96,7 +97,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let (policy, auth) = start_auth(&config)?;
     let (to_cluster, from_workers) = mpsc::unbounded_channel();
     let workers: Vec<(worker::WorkerChannels, WorkerHandle)> =
-        worker::channels(config.workers, &to_cluster).into_iter().collect();
+        worker::channels_with(config.workers, &to_cluster, &added.workers.subscribe());
     drop(to_cluster);
     let handles: Vec<WorkerHandle> = workers.iter().map(|(_, handle)| handle.clone()).collect();
     let client_log = Arc::new(ClientLog::default());
@@ -187,7 +188,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         set_log_filter,
     };
     let (told, absence) = (monitor.clone(), absence_seconds_max.clone());
-    tokio::spawn(reloader.run_telling(requests, move |report, config| {
+    tokio::spawn(reloader.run_telling(requests, Some(added), move |report, config| {
         told.reloaded(report);
         quotas.send_replace(config.quotas.clone());
         absence.store(config.absence_seconds_max, Ordering::Relaxed);

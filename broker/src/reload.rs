@@ -5,6 +5,7 @@
 //! Files are checked every [`LOOK`] instead of being watched: Kubernetes changes mounted files by replacing symbolic
 //! links, which notifications do not report reliably.
 
+mod added;
 mod issuer_keys;
 mod passwords;
 mod text;
@@ -30,6 +31,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{MissedTickBehavior, interval};
 
+pub(crate) use self::added::AddedInForce;
 pub(crate) use self::passwords::at_start as passwords_at_start;
 use self::text::Text;
 use crate::config::flags::Run;
@@ -94,13 +96,14 @@ impl Reloader {
     /// # Errors
     /// If the system delivers no signals.
     pub async fn run(self, requests: mpsc::Receiver<ReloadRequest>) -> Result<()> {
-        self.run_telling(requests, |_, _| ()).await
+        self.run_telling(requests, None, |_, _| ()).await
     }
 
     /// Like [`Reloader::run`]; `tell` gets the result of each reload, and the configuration in force.
     pub(crate) async fn run_telling(
         mut self,
         mut requests: mpsc::Receiver<ReloadRequest>,
+        mut added: Option<AddedInForce>,
         tell: impl Fn(&Report, &Config),
     ) -> Result<()> {
         use tokio::signal::unix::{SignalKind, signal};
@@ -142,7 +145,7 @@ impl Reloader {
             seen = self.stamps();
             // Large files take a while, and this thread accepts connections and answers health checks.
             let report;
-            (report, self) = spawn_blocking(move || (self.reload(), self)).await?;
+            (report, self, added) = spawn_blocking(move || (self.reload_with(added.as_ref()), self, added)).await?;
             for key in &report.restart_needed {
                 tracing::warn!(key, "the setting has changed and takes effect after a restart");
             }
@@ -160,18 +163,25 @@ impl Reloader {
 
     /// Reads everything again.
     pub fn reload(&mut self) -> Report {
+        self.reload_with(None)
+    }
+
+    fn reload_with(&mut self, added: Option<&AddedInForce>) -> Report {
         let mut report = self.report();
         // A pipe that was read is empty now, and an empty configuration has no access control list.
         let loaded = match self.run.config.as_deref().filter(|path| is_pipe(path)) {
             Some(pipe) => {
                 Err(format!("{}: is a pipe, which is read at the start only; name a regular file", pipe.display()))
             }
-            None => Config::load(&self.run).map_err(|error| error.to_string()),
+            None => Config::load_with_added(&self.run).map_err(|error| error.to_string()),
         };
         match loaded {
-            Ok(config) => {
+            Ok((config, added_config)) => {
                 let known = self.config.warnings();
                 self.take_config(config, &mut report);
+                if let Some(added) = added {
+                    added.take(added_config, &mut report);
+                }
                 for warning in self.config.warnings().iter().filter(|warning| !known.contains(warning)) {
                     tracing::warn!("{warning}");
                 }

@@ -13,6 +13,7 @@ use mqtt_shard::space::quota::Quota;
 use mqtt_shard::{Overflow, QueueClass, ShardLimits};
 use serde::Deserialize;
 
+use super::additions::Released;
 use super::error::ConfigError;
 use crate::limits::{ClientLimits, LARGEST_PACKET_BYTES};
 use crate::log_format::LogFormat;
@@ -23,7 +24,7 @@ use crate::log_format::LogFormat;
 /// If it is not valid YAML with the expected keys.
 pub fn parse(text: &str) -> Result<File, serde_yaml::Error> {
     // A file that is empty or has only comments uses all defaults.
-    Ok(serde_yaml::from_str::<Option<File>>(text)?.unwrap_or_default())
+    Ok(<Option<File> as Released>::read(serde_yaml::Deserializer::from_str(text))?.unwrap_or_default())
 }
 
 /// The whole file. Every key is optional.

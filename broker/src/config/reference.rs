@@ -6,10 +6,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::file::Limits;
-use super::{Config, Run};
+use super::{AddedConfig, Config, Run};
 use crate::limits::ClientLimits;
 
 const FILE_SOURCE: &str = include_str!("file.rs");
+const ADDED_SOURCE: &str = include_str!("additions/file.rs");
 /// Sections whose types belong to another module.
 const QUEUES_SOURCE: &str = include_str!("../../crates/shard/src/queue_policy.rs");
 const QUOTAS_SOURCE: &str = include_str!("../../crates/shard/src/space/quota/settings.rs");
@@ -45,7 +46,7 @@ impl Key {
 
 /// The fields of a struct in a source file: name, type and lines of the doc comment.
 fn fields(source: &str, name: &str) -> Vec<(String, String, Vec<String>)> {
-    let start = source.find(&format!("pub struct {name} {{\n")).unwrap_or_else(|| panic!("no struct {name}"));
+    let start = source.find(&format!(" struct {name} {{\n")).unwrap_or_else(|| panic!("no struct {name}"));
     let body = &source[start..];
     let body = &body[..body.find("\n}").unwrap()];
     let (mut fields, mut doc) = (Vec::new(), Vec::new());
@@ -94,7 +95,14 @@ fn source_of(name: &str) -> Option<&'static str> {
 }
 
 fn add(name: &str, above: &str, keys: &mut Vec<Key>) {
-    for (field, kind, doc) in fields(source_of(name).unwrap_or(FILE_SOURCE), name) {
+    let mut all = fields(source_of(name).unwrap_or(FILE_SOURCE), name);
+    if ADDED_SOURCE.contains(&format!(" struct {name} {{\n")) {
+        // A section that leads to added keys is in both types.
+        let mut added = fields(ADDED_SOURCE, name);
+        added.retain(|(field, ..)| all.iter().all(|(released, ..)| released != field));
+        all.extend(added);
+    }
+    for (field, kind, doc) in all {
         let path = format!("{above}{field}");
         let inner = kind.trim_start_matches("Option<").trim_start_matches("Vec<").trim_end_matches('>');
         let path = if kind.contains("Vec<") && inner != "String" { format!("{path}[]") } else { path };
@@ -158,8 +166,8 @@ fn file_with(path: &str, value: Option<&str>) -> String {
     }
 }
 
-fn load(text: &str) -> Result<Config, String> {
-    Config::check(&Run::default(), text).map_err(|error| error.to_string())
+fn load(text: &str) -> Result<(Config, AddedConfig), String> {
+    Config::read(Path::new("broker.yaml"), text, &Run::default()).map_err(|error| error.to_string())
 }
 
 #[test]
@@ -187,7 +195,7 @@ fn every_default_that_is_a_value_is_the_parsers() {
         let is_value = |value: &&str| !value.contains('`') && !value.starts_with("cluster.");
         let Some(value) = literal.filter(is_value) else { continue };
         let (said, silent) = (load(&file_with(&key.path, Some(value))), load(&file_with(&key.path, None)));
-        let (mut said, silent) = (said.unwrap(), silent.unwrap());
+        let ((mut said, said_added), (silent, silent_added)) = (said.unwrap(), silent.unwrap());
         // Each of these is also the default of another limit, but only if it is set.
         match key.path.as_str() {
             "limits.packet_bytes_max" => said.edge_packet_bytes_max = silent.edge_packet_bytes_max,
@@ -197,7 +205,7 @@ fn every_default_that_is_a_value_is_the_parsers() {
             }
             _ => {}
         }
-        assert_eq!(said, silent, "{}: {value} is not the default", key.path);
+        assert_eq!((said, said_added), (silent, silent_added), "{}: {value} is not the default", key.path);
         checked += 1;
     }
     assert!(checked > 20, "only {checked} were checked");

@@ -8,7 +8,7 @@ fn load(text: &str) -> Result<Config, String> {
 }
 
 fn load_with(text: &str, run: &Run) -> Result<Config, String> {
-    Config::read(Path::new("broker.yaml"), text, run).map_err(|error| error.to_string())
+    Config::read(Path::new("broker.yaml"), text, run).map(|(config, _)| config).map_err(|error| error.to_string())
 }
 
 #[track_caller]

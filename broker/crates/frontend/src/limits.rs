@@ -49,6 +49,15 @@ pub const ACCEPT_BATCH_MAX: usize = 16;
 /// Bytes of the first message of a TLS handshake; the largest that clients send have some 2 KiB. Connections with longer ones are
 /// closed.
 pub const TLS_HELLO_BYTES_MAX: u64 = 16 * 1024;
+/// Default of `tcp_keepalive_seconds`, unless `limits.keep_alive_seconds_max` is set.
+pub(crate) const TCP_KEEPALIVE_SECONDS_DEFAULT: u16 = 300;
+/// The longest silence before TCP keepalive probes that Linux accepts.
+pub const TCP_KEEPALIVE_SECONDS_MAX: u16 = 32_767;
+/// Unanswered TCP keepalive probes after which the kernel ends a connection.
+pub(crate) const TCP_KEEPALIVE_PROBES: u32 = 5;
+/// Unanswered retransmissions or window probes before a silent client counts as gone. The kernel may wait two minutes between them, so
+/// a long silence alone proves nothing.
+pub(crate) const TCP_UNANSWERED_MIN: u8 = 3;
 /// Bytes of the head of a WebSocket request, with the cookies of a browser. A longer one gets the status 431.
 pub const HTTP_HEAD_BYTES_MAX: usize = 32 * 1024;
 /// Further bytes of such a head that are read and discarded, so that the client gets the status instead of a reset.

@@ -9,6 +9,7 @@ pub mod stream;
 pub mod websocket;
 
 pub use activity::Quiet;
+pub(crate) use activity::unanswered;
 pub use client_address::ClientAddress;
 pub use send_buffer::SendBuffer;
 pub use stream::{Duplex, Stream, poll_after_others};

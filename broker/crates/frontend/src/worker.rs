@@ -30,7 +30,9 @@ mod presence;
 mod publish;
 mod readers;
 mod rebalance;
+mod settings;
 mod subscribe;
+mod tcp_keepalive;
 mod timeouts;
 
 use std::cell::RefCell;
@@ -47,7 +49,7 @@ use mqtt_runtime::event_loop;
 use mqtt_runtime::memory::MemoryUse;
 use mqtt_runtime::spans::Spans;
 use mqtt_shard::bus::{ToCluster, ToWorker};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::task::coop::unconstrained;
 use tokio::task::{AbortHandle, spawn_local};
 use tokio::time::MissedTickBehavior;
@@ -63,6 +65,7 @@ pub use self::observe::topics::questions::{SeenLevel, SeenTopic, TopicOrder, Top
 use self::peers::Peers;
 #[doc(hidden)]
 pub use self::rebalance::{Candidate, CandidatesWanted, RebalanceRequest};
+pub use self::settings::WorkerSettings;
 use self::timeouts::ticks;
 use crate::client_log::ClientLog;
 use crate::limits::{ACCEPT_BATCH_MAX, ACCEPT_PAUSE, ACCEPTED_MAX, ADMIN_REQUESTS_MAX, TICK_MS};
@@ -101,6 +104,7 @@ pub struct WorkerChannels {
     /// running.
     peers: Vec<mpsc::WeakUnboundedSender<Vec<ToWorker>>>,
     counters: Arc<PublishedCounters>,
+    settings: watch::Receiver<WorkerSettings>,
 }
 
 /// The other threads' ends of a worker's channels.
@@ -121,6 +125,15 @@ pub fn channels(
     workers: u16,
     to_cluster: &mpsc::UnboundedSender<Vec<ToCluster>>,
 ) -> Vec<(WorkerChannels, WorkerHandle)> {
+    channels_with(workers, to_cluster, &watch::channel(WorkerSettings::default()).1)
+}
+
+/// Like [`channels`], for workers that follow `settings`.
+pub fn channels_with(
+    workers: u16,
+    to_cluster: &mpsc::UnboundedSender<Vec<ToCluster>>,
+    settings: &watch::Receiver<WorkerSettings>,
+) -> Vec<(WorkerChannels, WorkerHandle)> {
     let (senders, receivers): (Vec<_>, Vec<_>) = (0..workers).map(|_| mpsc::unbounded_channel()).unzip();
     let peers: Vec<_> = senders.iter().map(mpsc::UnboundedSender::downgrade).collect();
     let ends = senders.into_iter().zip(receivers);
@@ -135,6 +148,7 @@ pub fn channels(
             admin_requests,
             peers: peers.clone(),
             counters: counters.clone(),
+            settings: settings.clone(),
         };
         let handle = WorkerHandle {
             commands: commands_sender,
@@ -155,9 +169,10 @@ pub fn spawn(config: WorkerConfig, channels: WorkerChannels) -> io::Result<()> {
 /// Runs a worker until all its handles are dropped. Must be called where [`spawn_local`] works. Dropping the future closes
 /// every connection.
 pub async fn run(config: WorkerConfig, channels: WorkerChannels) {
-    let WorkerChannels { to_cluster, mut commands, mut accepted, mut admin_requests, peers, counters } = channels;
+    let WorkerChannels { to_cluster, mut commands, mut accepted, mut admin_requests, peers, counters, settings } =
+        channels;
     let cluster = ClusterLink::new(config.index, to_cluster);
-    let core = RefCell::new(Core::new(config, cluster, Peers::new(peers), counters));
+    let core = RefCell::new(Core::new(config, cluster, Peers::new(peers), counters, settings));
     let worker = Rc::new(Worker { core, handshakes: StepScheduler::default() });
     let mut tasks = Tasks { worker: worker.clone(), handles: Vec::new() };
     // The flush has bounds of its own. Under tokio's budget, every TLS connection after the 128th would seem blocked.

@@ -130,6 +130,16 @@ impl Stream {
         }
     }
 
+    /// The socket below TLS and WebSocket, if there is one.
+    pub(crate) fn socket(&self) -> Option<&TcpStream> {
+        match self {
+            Stream::Tcp(socket) => Some(socket),
+            Stream::Tls(stream) => Some(stream.get_ref().0),
+            Stream::Web(stream) => stream.below().socket(),
+            Stream::Other(_) | Stream::Closed => None,
+        }
+    }
+
     /// The certificates that the client has presented, its own first.
     pub fn peer_certificates(&self) -> Option<&[CertificateDer<'static>]> {
         match self {

@@ -78,8 +78,10 @@ impl Core {
             State::Closing { .. } => linger_ticks,
         };
         if silence_ticks_max == 0 {
-            if other_due < u32::MAX {
-                self.connections.check_at(key, other_due);
+            if let Some(due) = self.check_tcp_keepalive(key).map(|due| due.min(other_due))
+                && due < u32::MAX
+            {
+                self.connections.check_at(key, due);
             }
             return;
         }

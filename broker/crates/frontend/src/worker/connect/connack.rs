@@ -95,14 +95,17 @@ impl Core {
             self.observers.user_connected(user);
         }
         connection.heard = now;
-        if keep_alive_seconds > 0 {
+        let has_token = connection.extras.token.is_some();
+        let deadline = if keep_alive_seconds > 0 {
             connection.silence_ticks_max = ticks(u64::from(keep_alive_seconds) * 1500);
-        }
-        if connection.extras.token.is_some() {
+            Some(now + connection.silence_ticks_max)
+        } else {
+            self.begin_tcp_keepalive(key)
+        };
+        if has_token {
             // Then it is found out when the token expires.
             self.connections.check_at(key, now + 1);
-        } else if connection.silence_ticks_max > 0 {
-            let deadline = now + connection.silence_ticks_max;
+        } else if let Some(deadline) = deadline {
             self.connections.check_at(key, deadline);
         }
     }

@@ -1,0 +1,27 @@
+//! The keys for which the exported types of [`file`] have no room.
+//!
+//! Each type here has the name of the one that it extends, and the doc comments are written as there. The text is parsed twice: the
+//! exported types skip these keys, and these types skip all others.
+
+use serde::{Deserialize, Deserializer};
+
+use super::skipping::{Released, skipping};
+use crate::config::file;
+
+/// The whole file.
+#[derive(Debug, Default, Deserialize)]
+pub(in crate::config) struct File {
+    /// Silence after which the broker sends TCP keepalive probes to a client that has a Keep Alive of 0. If the client's system answers
+    /// nothing for half as long again, and at least 5 seconds, the connection ends and its will is published. Clients with a Keep Alive get
+    /// no probes. 0 turns the probes off. A change applies to new connections.
+    /// Default: `limits.keep_alive_seconds_max` if that is set, otherwise 300.
+    /// Range: 0 to 32767.
+    /// Reload: yes.
+    pub tcp_keepalive_seconds: Option<u64>,
+}
+
+impl Released for file::File {
+    fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        skipping(deserializer, &["tcp_keepalive_seconds"])
+    }
+}

@@ -1,0 +1,29 @@
+//! Reloads the settings for which the exported [`Reloader`](super::Reloader) has no room.
+
+use mqtt_frontend::worker::WorkerSettings;
+use tokio::sync::watch;
+
+use super::Report;
+use crate::config::AddedConfig;
+
+/// The added settings in force.
+pub(crate) struct AddedInForce {
+    /// Sends their settings to the workers.
+    pub workers: watch::Sender<WorkerSettings>,
+}
+
+impl AddedInForce {
+    pub(crate) fn new(config: AddedConfig) -> AddedInForce {
+        AddedInForce { workers: watch::Sender::new(config.workers) }
+    }
+
+    /// Applies the parts of a new configuration that can change, and reports the others.
+    pub(super) fn take(&self, new: AddedConfig, report: &mut Report) {
+        // Destructured, so that a new key does not compile until it is handled here.
+        let AddedConfig { workers } = new;
+        let WorkerSettings { tcp_keepalive_seconds } = self.workers.send_replace(workers);
+        if tcp_keepalive_seconds != workers.tcp_keepalive_seconds {
+            report.reloaded.push("tcp_keepalive_seconds".to_owned());
+        }
+    }
+}
