@@ -59,8 +59,8 @@ pub(crate) struct Connection {
     pub waker: Option<Waker>,
     /// The tick of the last read.
     pub heard: u32,
-    /// Ticks without a packet after which the connection is closed; 0 for never.
-    pub silence_ticks_max: u32,
+    /// The Keep Alive of its session; 0 for none.
+    pub keep_alive_seconds: u16,
     /// The tick of its entry in the worker's timer wheel.
     pub due: u32,
     /// The worker will flush it at the end of this turn.
@@ -292,7 +292,7 @@ impl Connection {
             output: Output::default(),
             waker: None,
             heard: tick,
-            silence_ticks_max: 0,
+            keep_alive_seconds: 0,
             due: 0,
             dirty: false,
             blocked: false,

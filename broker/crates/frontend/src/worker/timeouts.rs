@@ -48,6 +48,11 @@ pub(crate) fn ticks(ms: u64) -> u32 {
     ms.div_ceil(TICK_MS) as u32 + 1
 }
 
+/// Ticks without a packet after which a connection with this Keep Alive is closed; 0 for never.
+pub(crate) fn silence_ticks_max(keep_alive_seconds: u16) -> u32 {
+    if keep_alive_seconds == 0 { 0 } else { ticks(u64::from(keep_alive_seconds) * 1500) }
+}
+
 /// The tick that was `span` before the tick `now`.
 pub(crate) fn tick_before(now: u32, span: std::time::Duration) -> u32 {
     now.saturating_sub(u32::try_from(span.as_millis() / u128::from(TICK_MS)).unwrap_or(u32::MAX))
@@ -74,7 +79,7 @@ impl Core {
             State::Connecting | State::Authenticating(_) => connect_ticks,
             State::Opening(_) if self.admission.has_connect(key) => connect_ticks.max(ticks(ADMISSION_TIMEOUT_MS)),
             State::Opening(_) | State::Orphan(_) => return,
-            State::Open(_) => connection.silence_ticks_max,
+            State::Open(_) => silence_ticks_max(connection.keep_alive_seconds),
             State::Closing { .. } => linger_ticks,
         };
         if silence_ticks_max == 0 {
@@ -97,8 +102,8 @@ impl Core {
         match connection.state {
             // [MQTT-3.1.2-22]
             State::Open(_) if connection.pauses.none() => {
+                let keep_alive_seconds = connection.keep_alive_seconds;
                 self.connections.counters.keep_alive_timeouts += 1;
-                let keep_alive_seconds = u64::from(silence_ticks_max) * TICK_MS / 1500;
                 let words = "nothing came for one and a half times the keep alive, which is {} s";
                 let words = ReasonString::with(words, keep_alive_seconds);
                 self.fail_oldest_lease(key.slot);

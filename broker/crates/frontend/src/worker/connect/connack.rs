@@ -17,7 +17,8 @@ use crate::session::{Awaited, AwaitedKind, ConnectParams, Opening, RetainedRead,
 use crate::worker::access::lost_access;
 use crate::worker::availability::{MEMORY_FULL, Outage};
 use crate::worker::subscribe::filter_work;
-use crate::worker::{Core, Counters, ticks};
+use crate::worker::timeouts::silence_ticks_max;
+use crate::worker::{Core, Counters};
 
 /// A session whose subscriptions are being restored.
 pub(crate) struct Restoring {
@@ -97,8 +98,8 @@ impl Core {
         connection.heard = now;
         let has_token = connection.extras.token.is_some();
         let deadline = if keep_alive_seconds > 0 {
-            connection.silence_ticks_max = ticks(u64::from(keep_alive_seconds) * 1500);
-            Some(now + connection.silence_ticks_max)
+            connection.keep_alive_seconds = keep_alive_seconds;
+            Some(now + silence_ticks_max(keep_alive_seconds))
         } else {
             self.begin_tcp_keepalive(key)
         };

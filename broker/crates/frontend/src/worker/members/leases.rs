@@ -33,7 +33,7 @@ impl Core {
             self.connections.members.settle(lease, Verdict::Done);
             return self.connections.turn.ask();
         };
-        let has_keep_alive = self.connections.at(slot).is_some_and(|connection| connection.silence_ticks_max > 0);
+        let has_keep_alive = self.connections.at(slot).is_some_and(|connection| connection.keep_alive_seconds > 0);
         if let Some(session) = self.connections.at_mut(slot).and_then(Connection::session_mut) {
             // Paho's network loop handles a second message before it writes the first PUBACK. A Keep Alive is the only sign of such a
             // loop; other clients are spared the wait.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::Observers;
 use super::admin_requests::{ClientsWanted, ConnectedClient};
 use crate::connection::Connection;
-use crate::limits::{TICK_MS, WILL_TOPIC_SHOWN_BYTES_MAX};
+use crate::limits::WILL_TOPIC_SHOWN_BYTES_MAX;
 use crate::session::Session;
 use crate::worker::Core;
 
@@ -141,7 +141,7 @@ impl Core {
         let will_topic = connection.extras.will_topic.as_ref().or(self.observers.will_topics.get(&slot));
         ClientTraffic {
             connected_at_ms: meter.begun_at_ms(&connection.traffic),
-            keep_alive_seconds: u64::from(connection.silence_ticks_max) * TICK_MS / 1500,
+            keep_alive_seconds: connection.keep_alive_seconds.into(),
             will_topic: will_topic.map(|topic| shown(topic).to_owned()),
             messages_received: received.messages,
             bytes_received: received.bytes,
