@@ -7,6 +7,7 @@ mod input;
 mod layout;
 mod output;
 mod traffic;
+mod write_step;
 
 use std::sync::Arc;
 use std::task::Waker;
@@ -22,6 +23,7 @@ use mqtt_shard::CloseCause;
 pub(crate) use output::{BufferPool, Output};
 use tokio::sync::oneshot;
 pub(crate) use traffic::{Meter, Traffic};
+pub(crate) use write_step::WriteStep;
 
 use crate::client_log::Happened;
 use crate::listener::{ConnectionInfo, ConnectionPermit};
@@ -67,6 +69,8 @@ pub(crate) struct Connection {
     pub dirty: bool,
     /// The socket was full: its task is woken when it accepts data again.
     pub blocked: bool,
+    /// How much its socket is given at a time.
+    pub write_step: WriteStep,
     /// The reasons why nothing is read from it.
     pub pauses: Pauses,
     /// The listener that has accepted it.
@@ -296,6 +300,7 @@ impl Connection {
             due: 0,
             dirty: false,
             blocked: false,
+            write_step: WriteStep::UNMEASURED,
             pauses: Pauses::default(),
             listener_state,
             peer,

@@ -203,6 +203,16 @@ pub(crate) const BURSTS_UNLIMITED_MAX: usize = 64;
 pub(crate) const BURST_BYTES: usize = 16 << 10;
 /// Smaller payloads are always copied.
 pub(crate) const BURST_SHARED_BYTES_MIN: usize = 512;
+/// Milliseconds for which the bytes of one write step last on a slow path. Up to two and a half steps lie unsent before an answer.
+pub(crate) const UNSENT_MS: u64 = 250;
+/// Bytes that a socket takes before its path is first measured.
+pub(crate) const UNMEASURED_BYTES_MAX: usize = 4 << 10;
+/// The smallest write step, which still fills a segment.
+pub(crate) const WRITE_STEP_BYTES_MIN: u64 = 2 << 10;
+/// The largest one. A path that carries twice as much needs no steps.
+pub(crate) const WRITE_STEP_BYTES_MAX: u64 = 64 << 10;
+/// Nor does a path with this rate, whatever its congestion window is: the first window at a round trip of 1.7 ms.
+pub(crate) const FAST_PATH_BYTES_PER_SECOND: u64 = 8 << 20;
 /// Large send buffers that a worker measures in one tick.
 pub const SEND_BUFFERS_PER_TICK_MAX: usize = 1024;
 /// A connection that holds less is neither counted nor closed.
@@ -332,6 +342,7 @@ pub(crate) const READER_RETRY_TICKS: u32 = 10;
 const _: () = {
     assert!(SMALL_PUBLISHER_BYTES < PUBLISH_WINDOW_BYTES && SMALL_PUBLISHER_BYTES < SMALL_PUBLISHERS_BYTES_MAX);
     assert!(LEASE_IDS_DISTANCE + LEASE_IDS < u16::MAX as u64, "the ids of leases must differ from each other");
+    assert!(UNMEASURED_BYTES_MAX.is_power_of_two(), "it is used as a mask");
     assert!(SLOW_READER_RECEIPTS_BYTES_MAX <= RECEIPTS_BYTES_MAX);
     assert!(PAUSED_SHARE_BYTES_MAX < BACKLOG_RESERVE_BYTES, "one publisher must not use up the reserve");
     assert!(LARGE_WILL_BYTES_MIN < LARGE_WILLS_BYTES_MAX && LARGE_WILLS_BYTES_MAX < WAITING_WILLS_BYTES_MAX);

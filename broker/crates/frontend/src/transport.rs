@@ -4,6 +4,7 @@
 
 mod activity;
 pub mod client_address;
+mod path;
 mod send_buffer;
 pub mod stream;
 pub mod websocket;
@@ -11,6 +12,7 @@ pub mod websocket;
 pub use activity::Quiet;
 pub(crate) use activity::unanswered;
 pub use client_address::ClientAddress;
+pub(crate) use path::{Path, poll_little_unsent};
 pub use send_buffer::SendBuffer;
 pub use stream::{Duplex, Stream, poll_after_others};
 pub use websocket::WebSocket;

@@ -230,7 +230,7 @@ mod tests {
     async fn sent(output: &mut Output, buffer_pool: &mut BufferPool) -> Vec<u8> {
         let (mut client, server) = tokio::io::duplex(1 << 20);
         let mut context = Context::from_waker(Waker::noop());
-        output.write_to(&mut Stream::other(server), &mut context, buffer_pool).unwrap();
+        output.write_to(&mut Stream::other(server), &mut context, buffer_pool, usize::MAX).unwrap();
         let mut got = Vec::new();
         client.read_to_end(&mut got).await.unwrap();
         got

@@ -2,7 +2,9 @@
 //!
 //! Small packets are copied into one buffer, one after the other. A large payload is shared by all its receivers, and
 //! the buffer only records its position. A connection without output has no buffer: buffers come from the worker's
-//! [`BufferPool`] and return there.
+//! [`BufferPool`] and return there. Once a write has left something behind, answers [overtake](overtaking) messages.
+
+mod overtaking;
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -10,6 +12,7 @@ use std::task::{Context, Poll};
 
 use bytes::{Buf, Bytes};
 
+use self::overtaking::Overtaking;
 use crate::limits::{SPARE_BUFFER_BYTES_MAX, SPARE_BUFFERS_MAX, WRITE_SLICES_MAX};
 use crate::transport::Stream;
 
@@ -25,6 +28,8 @@ struct Packets {
     written: usize,
     /// Shared payloads, if there are any.
     shared: Option<Box<Shared>>,
+    /// From the first write that has not taken everything.
+    overtaking: Option<Box<Overtaking>>,
 }
 
 /// Payloads that are not copied.
@@ -44,7 +49,7 @@ impl Output {
 
     /// Number of bytes to write that no other client shares.
     pub(crate) fn copied_len(&self) -> usize {
-        self.0.as_ref().map_or(0, |packets| packets.copied.len() - packets.written)
+        self.0.as_ref().map_or(0, |packets| packets.copied.len() - packets.written + packets.answers().len())
     }
 
     /// The payloads to write that other clients may share.
@@ -58,9 +63,9 @@ impl Output {
         self.0.as_ref().is_none_or(|packets| packets.is_empty())
     }
 
-    /// The first byte that was not sent.
+    /// The first byte that was not sent, or that of an answer which has overtaken it.
     pub(crate) fn next_byte(&self) -> Option<u8> {
-        self.0.as_ref().and_then(|packets| packets.copied.get(packets.written).copied())
+        self.0.as_ref().and_then(|packets| packets.answers().first().or(packets.copied.get(packets.written)).copied())
     }
 
     /// The buffer to which small packets are appended.
@@ -86,29 +91,31 @@ impl Output {
         }
     }
 
-    /// Writes until everything is written or the stream accepts no more; returns the number of bytes written. If
-    /// [`Output::is_empty`] or [`Stream::unflushed`] tells that data is left, `context` is woken when the stream
-    /// accepts more.
+    /// Writes until everything or `bytes_max` is written, or the stream accepts no more; returns the number of bytes written. If
+    /// that is less than `bytes_max`, and [`Output::is_empty`] or [`Stream::unflushed`] tells that data is left, `context` is woken
+    /// when the stream accepts more.
     pub(crate) fn write_to(
         &mut self,
         stream: &mut Stream,
         context: &mut Context<'_>,
         buffer_pool: &mut BufferPool,
+        bytes_max: usize,
     ) -> io::Result<usize> {
+        // Not between the writes of one call: a socket that takes everything gets it in the order in which it was appended.
+        if let Some(packets) = self.0.as_mut().filter(|packets| packets.overtaking.is_some()) {
+            packets.move_answers_ahead();
+        }
         let mut total = 0;
-        while let Some(packets) = self.0.as_mut().filter(|packets| !packets.is_empty()) {
-            let result = match &packets.shared {
-                None => stream.poll_write(context, &[IoSlice::new(&packets.copied[packets.written..])]),
-                Some(shared) => packets.write_gathered(&shared.payloads, stream, context),
-            };
-            match result {
+        while let Some(packets) = self.0.as_mut().filter(|packets| !packets.is_empty() && total < bytes_max) {
+            match packets.write_next(stream, context, bytes_max - total) {
                 Poll::Pending => break,
                 Poll::Ready(Ok(0)) => return Err(io::ErrorKind::WriteZero.into()),
                 Poll::Ready(Ok(count)) => {
                     total += count;
-                    packets.advance(count);
-                    if packets.is_empty() {
+                    if count == packets.len() {
                         self.clear(buffer_pool);
+                    } else {
+                        packets.advance(count);
                     }
                 }
                 Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -126,23 +133,51 @@ impl Output {
 
 impl Packets {
     fn len(&self) -> usize {
-        self.copied.len() - self.written + self.shared.as_ref().map_or(0, |shared| shared.bytes)
+        self.copied.len() - self.written + self.shared.as_ref().map_or(0, |shared| shared.bytes) + self.answers().len()
     }
 
     fn is_empty(&self) -> bool {
-        self.written == self.copied.len() && self.shared.is_none()
+        self.written == self.copied.len() && self.shared.is_none() && self.answers().is_empty()
     }
 
-    fn write_gathered(
+    /// The answers that have overtaken the other packets.
+    fn answers(&self) -> &[u8] {
+        self.overtaking.as_ref().map_or(&[], |overtaking| &overtaking.answers[..])
+    }
+
+    /// Writes once: the rest of a packet that answers wait for, those answers, or the other packets.
+    #[inline]
+    fn write_next(
         &self,
-        payloads: &VecDeque<(usize, Bytes)>,
         stream: &mut Stream,
         context: &mut Context<'_>,
+        mut bytes_max: usize,
+    ) -> Poll<io::Result<usize>> {
+        let (mut next, mut shared) = (&self.copied[self.written..], self.shared.as_ref());
+        match self.overtaking.as_ref().filter(|overtaking| !overtaking.answers.is_empty()) {
+            Some(overtaking) if overtaking.unfinished_bytes == 0 => (next, shared) = (&overtaking.answers[..], None),
+            Some(overtaking) => bytes_max = bytes_max.min(overtaking.unfinished_bytes),
+            None => {}
+        }
+        match shared {
+            None => stream.poll_write(context, &[IoSlice::new(&next[..next.len().min(bytes_max)])]),
+            Some(shared) => self.write_gathered(&shared.payloads, stream, context, bytes_max),
+        }
+    }
+
+    fn write_gathered<'p>(
+        &'p self,
+        payloads: &'p VecDeque<(usize, Bytes)>,
+        stream: &mut Stream,
+        context: &mut Context<'_>,
+        mut bytes_max: usize,
     ) -> Poll<io::Result<usize>> {
         let mut slices = [IoSlice::new(&[]); WRITE_SLICES_MAX];
         let mut used = 0;
-        let mut add = |bytes| {
-            if used < WRITE_SLICES_MAX && !<[u8]>::is_empty(bytes) {
+        let mut add = |bytes: &'p [u8]| {
+            let bytes = &bytes[..bytes.len().min(bytes_max)];
+            if used < WRITE_SLICES_MAX && !bytes.is_empty() {
+                bytes_max -= bytes.len();
                 slices[used] = IoSlice::new(bytes);
                 used += 1;
             }
@@ -160,7 +195,27 @@ impl Packets {
         stream.poll_write(context, &slices[..used])
     }
 
-    fn advance(&mut self, mut count: usize) {
+    /// Removes the bytes that [`Packets::write_next`] has written, which were not all.
+    fn advance(&mut self, count: usize) {
+        if let Some(overtaking) = &mut self.overtaking
+            && overtaking.unfinished_bytes == 0
+            && !overtaking.answers.is_empty()
+        {
+            return overtaking.answers.advance(count);
+        }
+        self.note_partial_write(count);
+        self.pass(count);
+        // A slow reader may never reach the end.
+        if self.written > self.copied.len() / 2 {
+            let written = std::mem::take(&mut self.written);
+            self.copied.drain(..written);
+            self.shared.iter_mut().flat_map(|shared| &mut shared.payloads).for_each(|(at, _)| *at -= written);
+            self.overtaking.iter_mut().for_each(|overtaking| overtaking.searched_to -= written);
+        }
+    }
+
+    /// Moves the position of the next write on.
+    fn pass(&mut self, mut count: usize) {
         if let Some(shared) = &mut self.shared {
             while let Some((at, payload)) = shared.payloads.front_mut() {
                 let before = (*at - self.written).min(count);
@@ -171,11 +226,6 @@ impl Packets {
                 shared.bytes -= taken;
                 count -= taken;
                 if self.written < *at || !payload.is_empty() {
-                    // A slow reader may never reach the last payload.
-                    if self.written > self.copied.len() / 2 {
-                        shared.payloads.iter_mut().for_each(|(at, _)| *at -= self.written);
-                        self.copied.drain(..std::mem::take(&mut self.written));
-                    }
                     return;
                 }
                 shared.payloads.pop_front();
@@ -184,10 +234,6 @@ impl Packets {
         }
         self.written += count;
         debug_assert!(self.written <= self.copied.len());
-        if self.written < self.copied.len() && self.written > self.copied.len() / 2 {
-            self.copied.drain(..self.written);
-            self.written = 0;
-        }
     }
 }
 
@@ -208,59 +254,11 @@ impl BufferPool {
             packets.copied.clear();
             packets.written = 0;
             packets.shared = None;
+            packets.overtaking = None;
             self.0.push(packets);
         }
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use std::task::Waker;
-
-    use proptest::prelude::*;
-    use tokio::io::AsyncReadExt;
-
-    use super::*;
-
-    proptest! {
-        #[test]
-        fn what_is_appended_comes_out_in_order_whatever_the_socket_takes(
-            parts in prop::collection::vec((any::<bool>(), 0_usize..40), 1..80),
-            capacity in 1_usize..64,
-        ) {
-            let (client, server) = tokio::io::duplex(capacity);
-            let mut client = client;
-            let mut stream = Stream::other(server);
-            let mut context = Context::from_waker(Waker::noop());
-            let mut buffer_pool = BufferPool::default();
-            let mut output = Output::default();
-            let mut expected = Vec::new();
-            let mut received = Vec::new();
-            let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-            let mut read = |received: &mut Vec<u8>, expected: &[u8], output: &mut Output, buffer_pool: &mut BufferPool| {
-                output.write_to(&mut stream, &mut context, buffer_pool).unwrap();
-                let left = expected.len() - received.len() - output.len();
-                let mut chunk = vec![0; left];
-                runtime.block_on(client.read_exact(&mut chunk)).unwrap();
-                received.extend(chunk);
-            };
-            for (number, (shared, length)) in parts.into_iter().enumerate() {
-                let bytes = vec![number as u8; length];
-                expected.extend(&bytes);
-                if shared {
-                    output.share(bytes.into());
-                } else {
-                    output.buffer(&mut buffer_pool).extend(&bytes);
-                }
-                if number % 3 == 0 {
-                    read(&mut received, &expected, &mut output, &mut buffer_pool);
-                }
-            }
-            while received.len() < expected.len() {
-                read(&mut received, &expected, &mut output, &mut buffer_pool);
-            }
-            prop_assert_eq!(received, expected);
-            prop_assert_eq!(output.len(), 0);
-        }
-    }
-}
+mod tests;

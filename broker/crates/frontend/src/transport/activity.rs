@@ -24,7 +24,7 @@ pub(crate) struct Unanswered {
 }
 
 #[cfg(target_os = "linux")]
-fn tcp_info(socket: &TcpStream) -> Option<libc::tcp_info> {
+pub(super) fn tcp_info(socket: &TcpStream) -> Option<libc::tcp_info> {
     use std::os::fd::AsRawFd as _;
 
     // SAFETY: the structure has only integers, for which zero is a value.

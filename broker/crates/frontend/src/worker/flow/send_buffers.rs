@@ -5,6 +5,8 @@
 //!
 //! That is too late when a fleet returns to its queues: the first write to each socket is a *burst*, of which the kernel keeps a copy.
 //! So these sockets are limited before it, and the messages wait in the outputs, which share them.
+//!
+//! On a slow path, a socket is also limited by time: it gets its output in [steps](crate::connection::WriteStep), and answers overtake the rest.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,10 +15,11 @@ use std::task::{Context, Waker};
 
 use mqtt_runtime::memory::MemoryUse;
 
-use crate::connection::{Connection, ConnectionKey};
+use crate::connection::{BufferPool, Connection, ConnectionKey};
 use crate::limits::{
     BURST_BYTES, BURSTS_UNLIMITED_MAX, HELD_BYTES_MIN, HELD_MEMORY_PERCENT, SEND_BUFFERS_PER_TICK_MAX, UNSENT_BYTES_MAX,
 };
+use crate::transport::{Path, poll_little_unsent};
 use crate::worker::Connections;
 
 /// Bytes that a socket takes between two measurements.
@@ -35,7 +38,7 @@ pub(crate) struct SendBuffers {
 #[derive(Clone, Copy, Debug, Default)]
 struct LargeBuffer {
     bytes: usize,
-    /// The limit that is set on the socket; 0 for none.
+    /// The limit that saves memory; 0 for none.
     unsent_bytes_max: u32,
 }
 
@@ -59,9 +62,51 @@ impl SendBuffers {
         let buffer = self.large.entry(key).or_default();
         if buffer.unsent_bytes_max == 0 {
             buffer.unsent_bytes_max = UNSENT_BYTES_MAX;
-            connection.stream.limit_unsent(UNSENT_BYTES_MAX);
+            limit_unsent(connection, UNSENT_BYTES_MAX);
         }
     }
+
+    /// Adapts the write step of a connection to its path.
+    fn measure_path(&self, key: ConnectionKey, connection: &mut Connection) {
+        let step = connection.write_step.next(connection.stream.socket().and_then(Path::of));
+        if std::mem::replace(&mut connection.write_step, step) != step {
+            limit_unsent(connection, self.large.get(&key).map_or(0, |buffer| buffer.unsent_bytes_max));
+        }
+    }
+
+    /// Writes one step after the other, for as long as the socket sends them at once.
+    #[cold]
+    fn write_in_steps(
+        &self,
+        key: ConnectionKey,
+        connection: &mut Connection,
+        buffer_pool: &mut BufferPool,
+    ) -> io::Result<usize> {
+        let waker = connection.waker.clone().unwrap_or_else(|| Waker::noop().clone());
+        let (mut context, mut total) = (Context::from_waker(&waker), 0);
+        loop {
+            if let Some(socket) = connection.stream.socket()
+                && poll_little_unsent(socket, &mut context)?.is_pending()
+            {
+                return Ok(total);
+            }
+            if total == 0 {
+                self.measure_path(key, connection);
+            }
+            let bytes_max = connection.write_step.bytes().unwrap_or(usize::MAX);
+            let count = connection.output.write_to(&mut connection.stream, &mut context, buffer_pool, bytes_max)?;
+            total += count;
+            if count < bytes_max || connection.output.is_empty() {
+                return Ok(total);
+            }
+        }
+    }
+}
+
+/// Limits the unsent bytes of a socket to its write step or to `bytes_max`, whichever is less; 0 stands for no limit.
+fn limit_unsent(connection: &mut Connection, bytes_max: u32) {
+    let step = connection.write_step.bytes().map(|bytes| bytes as u32);
+    connection.stream.limit_unsent(step.into_iter().chain((bytes_max > 0).then_some(bytes_max)).min().unwrap_or(0));
 }
 
 /// Whether a write of `count` bytes, which has brought a connection to `bytes_sent`, has completed a sample interval. The intervals begin
@@ -81,11 +126,16 @@ impl Connections {
         if connection.output.len() > UNSENT_BYTES_MAX as usize && self.send_buffers.is_over_budget() {
             self.send_buffers.limit(key, connection);
         }
-        let mut context = Context::from_waker(connection.waker.as_ref().unwrap_or(Waker::noop()));
-        let count = connection.output.write_to(&mut connection.stream, &mut context, &mut self.buffer_pool)?;
+        let count = if connection.write_step.is_completed_by(connection.traffic.bytes_sent(), connection.output.len()) {
+            self.send_buffers.write_in_steps(key, connection, &mut self.buffer_pool)?
+        } else {
+            let mut context = Context::from_waker(connection.waker.as_ref().unwrap_or(Waker::noop()));
+            connection.output.write_to(&mut connection.stream, &mut context, &mut self.buffer_pool, usize::MAX)?
+        };
         self.counters.bytes_sent += count as u64;
         connection.traffic.wrote(count);
         if is_sample_due(slot, connection.traffic.bytes_sent(), count) {
+            self.send_buffers.measure_path(key, connection);
             self.measure_send_buffer(key);
         }
         Ok(count)
@@ -99,7 +149,7 @@ impl Connections {
             && std::mem::replace(&mut buffer.unsent_bytes_max, limit) != limit
             && let Some(connection) = self.get(key)
         {
-            connection.stream.limit_unsent(limit);
+            limit_unsent(connection, limit);
         }
     }
 
@@ -131,7 +181,7 @@ impl Connections {
                 _ => 0,
             };
             if unsent_bytes_max != before.unsent_bytes_max {
-                connection.stream.limit_unsent(unsent_bytes_max);
+                limit_unsent(connection, unsent_bytes_max);
             }
             self.send_buffers.large.extend(is_large.then_some((key, LargeBuffer { bytes, unsent_bytes_max })));
         }
