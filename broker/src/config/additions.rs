@@ -54,6 +54,7 @@ impl AddedConfig {
     fn new(file: file::File) -> Result<AddedConfig, ConfigError> {
         let workers = WorkerSettings {
             tcp_keepalive_seconds: file.tcp_keepalive_seconds.map(tcp_keepalive_seconds).transpose()?,
+            wait_for_slow_subscribers: file.wait_for_slow_subscribers.unwrap_or(false),
         };
         Ok(AddedConfig { workers })
     }

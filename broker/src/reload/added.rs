@@ -21,9 +21,12 @@ impl AddedInForce {
     pub(super) fn take(&self, new: AddedConfig, report: &mut Report) {
         // Destructured, so that a new key does not compile until it is handled here.
         let AddedConfig { workers } = new;
-        let WorkerSettings { tcp_keepalive_seconds } = self.workers.send_replace(workers);
+        let WorkerSettings { tcp_keepalive_seconds, wait_for_slow_subscribers } = self.workers.send_replace(workers);
         if tcp_keepalive_seconds != workers.tcp_keepalive_seconds {
             report.reloaded.push("tcp_keepalive_seconds".to_owned());
+        }
+        if wait_for_slow_subscribers != workers.wait_for_slow_subscribers {
+            report.reloaded.push("wait_for_slow_subscribers".to_owned());
         }
     }
 }

@@ -45,6 +45,18 @@ impl Brokers {
         })
     }
 
+    /// Waits until health has a finding of this kind, and returns the client that it names.
+    pub(crate) fn client_in_finding(&self, kind: &str) -> String {
+        let (broker, mut named) = (&self.brokers[0], None);
+        broker.until(kind, || {
+            let (_, health) = broker.call("GET /api/v1/health", "");
+            let found = health["findings"].as_array().unwrap().iter().find(|finding| finding["kind"] == kind);
+            named = found.and_then(|finding| finding["client_id"].as_str().map(str::to_owned));
+            named.is_some()
+        });
+        named.unwrap()
+    }
+
     pub(crate) fn counted(&self, name: &str) -> u64 {
         self.brokers.iter().map(|broker| counted(broker, name)).sum()
     }

@@ -295,6 +295,71 @@ fn a_pause_loses_nothing_and_a_bystander_does_not_wait_on_three_nodes() {
     undisturbed(3, LONG_STALL, a_pause_loses_nothing_and_a_bystander_does_not_wait);
 }
 
+/// The stall timeout is longer than a client of these tests waits for an answer, so a publisher that waited would fail.
+const NO_STALL: &str = "limits: { stall_ms: 600000 }";
+
+fn a_stalled_subscriber_holds_up_none_that_keeps_up(brokers: &Brokers) {
+    const COUNT: u16 = 3_000;
+    // At QoS 2, the messages of a persistent session take another way.
+    for (qos, kept, group) in [(1, false, ""), (2, false, ""), (1, true, ""), (1, false, "$share/group/")] {
+        let topic = format!("behind {qos} {kept} {}", group.len());
+        let mut phone = connected(brokers.address(0), &one_at_a_time(&format!("phone {topic}")));
+        let connect = if kept { Connect::kept(V5, &topic) } else { Connect::clean(V5, &topic) };
+        let mut healthy = connected(brokers.address(1), &connect);
+        for subscriber in [&mut phone, &mut healthy] {
+            assert_eq!(subscriber.subscribe(&format!("{group}{topic}"), 1), 1);
+        }
+        let mut gateway = connected(brokers.address(2), &Connect::kept(V5, &format!("gateway {topic}")));
+        std::thread::scope(|scope| {
+            scope.spawn(|| publish_numbered(&mut gateway, qos, &topic, (COUNT, 8), &AtomicUsize::new(0)));
+            // A member gets more than half only if the other has lost its turns.
+            let count = if group.is_empty() { COUNT } else { COUNT / 3 * 2 };
+            (0..count).for_each(|_| drop(take(&mut healthy)));
+        });
+    }
+    assert_eq!(brokers.counted("mqtt_broker_messages_dropped_total"), 0);
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_stalled_subscriber_holds_up_none_that_keeps_up_on_three_nodes() {
+    undisturbed(3, NO_STALL, a_stalled_subscriber_holds_up_none_that_keeps_up);
+}
+
+/// One subscriber pauses until health names it, and the other until then too, or not at all.
+fn the_publisher_waits(brokers: &Brokers, both_pause: bool) {
+    const COUNT: u16 = 3_000;
+    let mut subscribers = [0, 1].map(|at| connected(brokers.address(at), &one_at_a_time(&format!("reader {at}"))));
+    subscribers.iter_mut().for_each(|subscriber| assert_eq!(subscriber.subscribe("waits", 1), 1));
+    let mut publisher = connected(brokers.address(2), &Connect::clean(V5, "publisher"));
+    let done = &AtomicUsize::new(0);
+    std::thread::scope(|scope| {
+        scope.spawn(|| publish_numbered(&mut publisher, 1, "waits", (COUNT, 8), done));
+        let mut reading = subscribers.iter_mut().map(|subscriber| {
+            scope.spawn(move || (1..=COUNT).for_each(|number| assert_eq!(take(subscriber).parse(), Ok(number))));
+        });
+        if !both_pause {
+            reading.next();
+        }
+        assert!(brokers.client_in_finding("slow_subscriber").starts_with("reader"));
+        assert!(done.load(Ordering::Relaxed) < COUNT.into(), "the publisher has not waited");
+        reading.for_each(drop);
+    });
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_publisher_waits_for_subscribers_that_all_pause_on_three_nodes() {
+    undisturbed(3, NO_STALL, |brokers| the_publisher_waits(brokers, true));
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_setting_has_a_publisher_wait_for_one_of_two_subscribers() {
+    let configuration = format!("{NO_STALL}\nwait_for_slow_subscribers: true");
+    undisturbed(1, &configuration, |brokers| the_publisher_waits(brokers, false));
+}
+
 /// Connects without a [`Client`], which reads whole packets, and subscribes at QoS 1.
 fn raw_subscriber(address: SocketAddr, client_id: &str, topic: &str) -> TcpStream {
     let mut stream = TcpStream::connect(address).unwrap();

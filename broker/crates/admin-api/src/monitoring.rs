@@ -32,6 +32,7 @@ const FINDING_KINDS: &[&str] = &[
     "storage_size_unknown",
     "clients_waiting",
     "emqx_topic",
+    "slow_subscriber",
     "quota_filling",
     "quota_full",
     "memory_filling",

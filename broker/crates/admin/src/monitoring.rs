@@ -14,6 +14,7 @@ mod limits;
 mod outlook;
 mod service;
 mod session_memory;
+mod slow_subscriber;
 mod trends;
 mod verdict;
 mod watch;

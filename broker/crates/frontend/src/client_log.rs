@@ -7,6 +7,7 @@ mod attempts;
 mod disconnects;
 mod emqx_topics;
 mod refusals;
+mod slow_subscribers;
 mod trace;
 
 use std::fmt;
@@ -33,6 +34,9 @@ pub use self::emqx_topics::EmqxPrefix;
 use self::emqx_topics::EmqxTopics;
 pub use self::refusals::Refusal;
 use self::refusals::Refusals;
+#[doc(hidden)]
+pub use self::slow_subscribers::SlowSubscriber;
+use self::slow_subscribers::SlowSubscribers;
 use self::trace::Traces;
 pub use self::trace::{Trace, TraceWanted, Way};
 use crate::limits::{
@@ -201,6 +205,7 @@ pub struct ClientLog {
     state: Mutex<State>,
     disconnects: Mutex<Disconnects>,
     emqx_topics: Mutex<EmqxTopics>,
+    slow_subscribers: Mutex<SlowSubscribers>,
     traces: Traces,
     hasher: RandomState,
 }
@@ -297,6 +302,17 @@ impl ClientLog {
     #[doc(hidden)]
     pub fn emqx_client(&self, prefix: EmqxPrefix) -> Option<String> {
         lock(&self.emqx_topics).recent_client(prefix, Instant::now())
+    }
+
+    /// Remembers that a publisher has waited long for a subscriber.
+    pub(crate) fn note_slow_subscriber(&self, client_id: &str, publisher: &str) {
+        lock(&self.slow_subscribers).note(client_id, publisher, Instant::now());
+    }
+
+    /// The last such subscriber, if that was lately.
+    #[doc(hidden)]
+    pub fn slow_subscriber(&self) -> Option<SlowSubscriber> {
+        lock(&self.slow_subscribers).recent(Instant::now())
     }
 
     /// Logs how many lines were omitted, if there was no later line to say so. To be called from time to time.

@@ -269,7 +269,7 @@ impl Pauses {
 }
 
 /// A client that does not keep up. QoS 0 publishers wait for it for a moment; after that, its oldest messages are
-/// dropped. For messages above QoS 0, the acknowledgements wait as long as the client makes progress.
+/// dropped. For messages above QoS 0, the acknowledgements wait as long as the client makes progress, unless it lags behind others.
 #[derive(Debug, Default)]
 pub(crate) struct Congestion {
     /// QoS 0 publishers that are paused for it.
@@ -282,6 +282,8 @@ pub(crate) struct Congestion {
     pub socket_was_full: bool,
     /// The tick at which its full socket last accepted data, or it made room for a waiting message.
     pub progress: u32,
+    /// The ticks at which it has lagged while acknowledgements waited for it.
+    pub delaying_ticks: u32,
 }
 
 impl Connection {

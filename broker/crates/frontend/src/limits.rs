@@ -129,7 +129,8 @@ pub const RECEIPTS_BYTES_MAX: usize = 8 << 20;
 pub(crate) const RECEIVE_MAXIMUM_EXCESS_PARTS: usize = 32;
 /// Bytes of messages above QoS 0 that may wait in one worker beyond 16 times the limits of their clients (`limits.waiting_items_max`,
 /// `limits.waiting_bytes_max`): many publishers may send at one moment, and a member of a shared subscription leaves all its messages to the
-/// others. None while memory is scarce. At the limit, the client is disconnected: 0x97 Quota exceeded.
+/// others. None while memory is scarce. At the limit, the client is disconnected: 0x97 Quota exceeded. One that lags behind
+/// other receivers is disconnected when half is used.
 pub const BACKLOG_RESERVE_BYTES: usize = 128 << 20;
 /// Bytes by which messages of QoS 0 may exceed `limits.waiting_bytes_max` in one worker, up to 16 times that limit for each client: a
 /// device reads a firmware image more slowly than it is sent. None while memory is scarce, and none for a client that has taken nothing
@@ -138,6 +139,14 @@ pub(crate) const QOS0_RESERVE_BYTES: usize = 32 << 20;
 /// Bytes of one publisher for a client that pauses and uses that reserve. A publisher has so many only if it does not wait for its
 /// acknowledgements but connects again and again. At the limit, the client is disconnected before it has used up the reserve.
 pub const PAUSED_SHARE_BYTES_MAX: usize = 3 * RECEIPTS_BYTES_MAX;
+/// Subscriptions of lagging subscribers that a worker looks at in one tick, to tell the others. Further ones count as keeping up.
+pub(crate) const LAG_SUBSCRIPTIONS_MAX: usize = 4_096;
+/// The same for one session.
+pub(crate) const LAG_SUBSCRIPTIONS_PER_SESSION_MAX: usize = 256;
+/// Milliseconds for which publishers have waited for a lagging subscriber when that becomes a finding.
+pub(crate) const SLOW_SUBSCRIBER_NAMED_MS: u64 = 5_000;
+/// For so long it stays one after they have stopped waiting.
+pub(crate) const SLOW_SUBSCRIBER_SHOWN: Duration = Duration::from_secs(10);
 /// Bytes of messages of shared subscriptions that a worker keeps until one client acknowledges them. At the limit, further messages wait
 /// as if the client's Receive Maximum were reached.
 pub const LEASED_BYTES_MAX: usize = 16 << 20;

@@ -4,6 +4,7 @@
 //! Deliberately absent: sockets, clocks, async.
 
 mod cache;
+mod lag_marks;
 mod message_queues;
 mod routes;
 mod shared_subscriptions;
@@ -13,6 +14,8 @@ use std::sync::Arc;
 
 pub(crate) use cache::PARTS;
 use cache::{Matches, TopicCache};
+use lag_marks::LaggingRoutes;
+pub(crate) use lag_marks::{LagMark, LaggingMembers};
 pub use message_queues::Partition;
 use message_queues::{QueueRoutes, group_name};
 use mqtt_model::identity::ShardId;
@@ -31,6 +34,7 @@ pub use subscribers::{InterestChange, Subscriber, Subscribers};
 pub struct Router {
     subscribers: Trie<Subscribers>,
     routes: RouteTable,
+    lagging: LaggingRoutes,
     shares: Shares,
     queues: QueueRoutes,
     cache: TopicCache,
@@ -156,9 +160,36 @@ impl Router {
             if let (true, Some(filter)) = (has_changed, route.filter) {
                 self.cache.changed(filter);
             }
+        } else if let Some(mark) = LagMark::parse(&change.filter) {
+            match (mark, change.owner) {
+                (LagMark::Member(hash), _) => self.shares.lagging.apply(hash, change),
+                (LagMark::Worker(filter), RouteOwner::Worker(_)) | (LagMark::Node(filter), RouteOwner::Node(_)) => {
+                    self.lagging.apply(&filter, change);
+                }
+                _ => {}
+            }
         } else if let Some(filter) = self.routes.apply(change) {
             self.cache.changed(filter);
         }
+    }
+
+    /// Whether a subscriber of `topic` is connected to another worker or node, and does not lag.
+    pub(crate) fn keeps_up_elsewhere(&mut self, topic: &str) -> bool {
+        let is_connected = |owner: &RouteOwner| !matches!(owner, RouteOwner::Shard(_));
+        self.find(topic).targets(QoS::AtMostOnce).iter().any(is_connected) && {
+            let lagging = self.lagging.count_matching(topic);
+            lagging == 0 || self.routes.count_connected(topic) > lagging
+        }
+    }
+
+    /// Whether every other worker that has subscribers of exactly this filter has marked them as lagging.
+    pub(crate) fn lags_on_other_workers(&self, filter: &str) -> bool {
+        self.routes.workers_of(filter).all(|owner| self.lagging.contains(filter, owner))
+    }
+
+    /// The members of shared subscriptions that lag.
+    pub(crate) fn lagging_members(&self) -> &LaggingMembers {
+        &self.shares.lagging
     }
 
     /// Clears the cache if filters were moved: it refers to filters by position.
@@ -233,6 +264,11 @@ impl<'r> Found<'r> {
     /// A member of a shared subscription on this worker.
     pub fn member(&self, text: &str) -> Option<&'r Subscriber> {
         self.shares.own.get(text)
+    }
+
+    /// The members of shared subscriptions that lag.
+    pub(crate) fn lagging_members(&self) -> &'r LaggingMembers {
+        &self.shares.lagging
     }
 
     /// The worker's own subscribers, one slice for each matching filter.

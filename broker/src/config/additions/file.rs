@@ -18,10 +18,15 @@ pub(in crate::config) struct File {
     /// Range: 0 to 32767.
     /// Reload: yes.
     pub tcp_keepalive_seconds: Option<u64>,
+    /// Slow QoS 1 and 2 publishers down for every subscriber that lags, even while other receivers of their messages keep up, and leave a
+    /// member of a shared subscription its turns. One slow subscriber then holds up all others, but is not disconnected while it reads.
+    /// Default: `false`.
+    /// Reload: yes.
+    pub wait_for_slow_subscribers: Option<bool>,
 }
 
 impl Released for file::File {
     fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        skipping(deserializer, &["tcp_keepalive_seconds"])
+        skipping(deserializer, &["tcp_keepalive_seconds", "wait_for_slow_subscribers"])
     }
 }

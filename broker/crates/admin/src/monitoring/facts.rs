@@ -8,7 +8,7 @@ use axum::extract::State;
 use mqtt_admin_api::monitoring;
 use mqtt_admin_api::node::{Fault, Outlook};
 use mqtt_cluster::control::status::{Stage, Status};
-use mqtt_frontend::client_log::EmqxPrefix;
+use mqtt_frontend::client_log::{EmqxPrefix, SlowSubscriber};
 use mqtt_shard::space::quota::QuotaOutlook;
 use mqtt_storage::{Fill, Health};
 use serde::{Deserialize, Serialize};
@@ -71,6 +71,7 @@ pub(super) struct NodeFacts {
     /// Clients that have lately used EMQX's `$queue/` and `$delayed/`.
     pub emqx_subscriber: Option<String>,
     pub emqx_publisher: Option<String>,
+    pub slow_subscriber: Option<SlowSubscriber>,
     pub faults: Vec<Fault>,
 }
 
@@ -179,6 +180,7 @@ impl NodeFacts {
             fights: trends.fights(&takeovers),
             emqx_subscriber: node.client_log.emqx_client(EmqxPrefix::Queue),
             emqx_publisher: node.client_log.emqx_client(EmqxPrefix::Delayed),
+            slow_subscriber: node.client_log.slow_subscriber(),
             faults,
         }
     }

@@ -69,6 +69,19 @@ impl RouteTable {
         true
     }
 
+    /// The number of routes of connected clients that match `topic`.
+    pub(super) fn count_connected(&self, topic: &str) -> usize {
+        let mut count = 0;
+        self.owners.for_each_match(topic, |_, owners| count += owners.len());
+        count
+    }
+
+    /// The workers that want all messages of exactly this filter.
+    pub(super) fn workers_of(&self, filter: &str) -> impl Iterator<Item = RouteOwner> {
+        let routes = self.owners.get(filter).into_iter().flatten();
+        routes.filter(|route| matches!(route, (RouteOwner::Worker(_), Interest::All))).map(|(owner, _)| *owner)
+    }
+
     /// Adds every owner of a filter that matches `topic` to `targets`. Returns the steps that this took in the trie.
     pub(super) fn targets(&self, topic: &str, targets: &mut MatchingOwners) -> usize {
         let of_shards =

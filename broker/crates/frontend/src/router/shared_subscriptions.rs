@@ -10,7 +10,7 @@ use mqtt_shard::bus::{Fallback, Recipient, RouteChange, RouteOwner};
 use rand::Rng;
 use rand::rngs::SmallRng;
 
-use crate::router::{Subscriber, Trie, ValueId};
+use crate::router::{LaggingMembers, Subscriber, Trie, ValueId};
 
 /// All shared subscriptions and their members.
 #[derive(Default)]
@@ -19,6 +19,7 @@ pub(super) struct Shares {
     groups: Trie<Groups>,
     /// This worker's own members, by the strings that describe them.
     pub(super) own: Map<Arc<str>, Subscriber>,
+    pub(super) lagging: LaggingMembers,
 }
 
 /// The shared subscriptions of one topic filter, ordered by name. There may be tens of thousands, so only pointers are moved.
@@ -53,6 +54,8 @@ pub struct Choice<'c> {
     pub publisher: &'c str,
     /// Choose only connected members.
     pub connected_only: bool,
+    /// These lose their turns, unless all lag.
+    pub(crate) lagging: &'c LaggingMembers,
     /// Random numbers for [`Strategy::Random`].
     pub random: &'c mut SmallRng,
 }
@@ -89,6 +92,11 @@ impl Group {
         1 + (self.ephemeral.len() + self.connected.len() + self.away.len()) as u64 / 64
     }
 
+    /// Whether a member is connected and does not lag.
+    pub(crate) fn keeps_up(&self, lagging: &LaggingMembers) -> bool {
+        self.ephemeral.iter().chain(&self.connected).any(|slot| !lagging.contains(slot.hash, slot.owner))
+    }
+
     /// Chooses the member for a message. `None` if no member can get it.
     pub fn choose(&self, choice: &mut Choice<'_>) -> Option<Chosen<'_>> {
         let served_late = choice.qos > QoS::AtMostOnce;
@@ -103,9 +111,23 @@ impl Group {
         }
         let at = |place: usize| first.get(place).or_else(|| second.get(place - first.len()));
         let best = |key: u64| first.iter().chain(second).max_by_key(|slot| mix(key, slot.hash));
+        let lagging = choice.lagging;
+        let skip_lagging = |from: usize| {
+            if lagging.is_empty() {
+                return from;
+            }
+            let keeps_up =
+                |place: &usize| at(place % count).is_some_and(|slot| !lagging.contains(slot.hash, slot.owner));
+            (0..count).map(|skipped| from.wrapping_add(skipped)).find(keeps_up).unwrap_or(from)
+        };
         let slot = match choice.strategy {
-            Strategy::RoundRobin => at(self.next.replace(self.next.get().wrapping_add(1)) % count),
-            Strategy::Random => at(choice.random.random_range(0..count)),
+            Strategy::RoundRobin => {
+                let place = skip_lagging(self.next.get());
+                self.next.set(place.wrapping_add(1));
+                at(place % count)
+            }
+            Strategy::Random => at(skip_lagging(choice.random.random_range(0..count)) % count),
+            // The other strategies promise an order, which a member that lags would lose with its messages.
             Strategy::Sticky => best(stable_hash(self.subscription.as_bytes())),
             Strategy::HashClient => best(stable_hash(choice.publisher.as_bytes())),
             Strategy::HashTopic => best(stable_hash(choice.topic.as_bytes())),
@@ -239,7 +261,8 @@ mod tests {
 
         fn choose(&mut self, strategy: Strategy, qos: QoS, topic: &str, connected_only: bool) -> Option<String> {
             let Given { shares, random } = self;
-            let mut choice = Choice { strategy, qos, topic, publisher: "p", connected_only, random };
+            let mut choice =
+                Choice { strategy, qos, topic, publisher: "p", connected_only, lagging: &shares.lagging, random };
             let chosen = shares.group(SUBSCRIPTION)?.choose(&mut choice)?;
             Member::parse(chosen.text).map(|member| member.client_id.to_owned())
         }

@@ -2,10 +2,12 @@
 //!
 //! At the limit, QoS 0 drops its oldest message, unless it can borrow bytes from the worker's reserve.
 //! Messages above QoS 0 are never dropped while the client is connected:
-//! from half of the limit on, the publishers that fill the backlog wait for their acknowledgements ([`Held`]). A client that takes
+//! from half of the limit on, the publishers that fill the backlog wait for their acknowledgements ([`Held`]), unless the
+//! client [lags](lag) behind other receivers. A client that takes
 //! nothing from a full backlog for long is disconnected, so that it notices the loss. Messages leave in order (K5),
 //! except that QoS 0 passes those that wait for the Receive Maximum: a client that acknowledges slowly still gets its QoS 0 messages.
 
+mod lag;
 mod pacing;
 
 use std::cell::RefCell;
@@ -17,6 +19,7 @@ use mqtt_model::shared_subscription::MessageLease;
 use mqtt_shard::bus::AwaitsTaking;
 use smallvec::SmallVec;
 
+use self::lag::Lag;
 use self::pacing::Pacing;
 
 /// Subscription identifiers of the matching subscriptions.
@@ -107,6 +110,7 @@ pub(crate) struct Backlog {
     acknowledged: VecDeque<Waiting>,
     /// The account of these, from the first [`Backlog::charge`] until none is left.
     pacing: Option<Box<Pacing>>,
+    lag: Lag,
     bytes: usize,
     /// By so many bytes the backlog may exceed its limit before messages of QoS 0 are dropped.
     borrowed_bytes: usize,
@@ -119,6 +123,7 @@ impl Backlog {
         left: 0,
         acknowledged: VecDeque::new(),
         pacing: None,
+        lag: Lag::NONE,
         bytes: 0,
         borrowed_bytes: 0,
     };
@@ -131,6 +136,17 @@ impl Backlog {
     /// Whether as many messages wait as `bounds` allow.
     pub(crate) fn is_full(&self, bounds: BacklogBounds) -> bool {
         self.bytes >= bounds.bytes_max || self.len() >= bounds.items_max
+    }
+
+    /// Whether the client takes too long for its messages, as of the last [`Backlog::check_lag`].
+    pub(crate) fn is_lagging(&self) -> bool {
+        self.lag.is_lagging()
+    }
+
+    /// Called at every tick while the client does not keep up. It lags if a message waits for `ticks_max`.
+    pub(crate) fn check_lag(&mut self, now: u32, ticks_max: u32, bounds: BacklogBounds) {
+        let (waiting, is_congested) = (self.len(), self.is_congested(bounds));
+        self.lag.check(now, ticks_max, waiting, is_congested);
     }
 
     /// The waiting messages.
@@ -244,13 +260,24 @@ impl Backlog {
         held: impl FnOnce() -> Rc<Held>,
     ) {
         let pacing = self.pacing.get_or_insert_with(|| Box::new(Pacing::of(self.acknowledged.iter())));
-        let bytes = (!message.is_placeholder()).then(|| waiting_bytes(message));
-        pacing.charge(&message.publisher, bytes, bounds, may_grow, held);
+        pacing.charge(message, bounds, may_grow, held);
     }
 
     /// Size of a publisher's waiting messages above QoS 0; 0 before the first [`Backlog::charge`].
     pub(crate) fn share_bytes(&self, publisher: &str) -> usize {
         self.pacing.as_ref().map_or(0, |pacing| pacing.share_bytes(publisher))
+    }
+
+    /// The messages and placeholders whose acknowledgements wait for the client, oldest first.
+    pub(crate) fn delayed(&self) -> impl Iterator<Item = &Message> {
+        self.pacing.iter().flat_map(|pacing| pacing.delayed())
+    }
+
+    /// Lets the publishers of some of these have their acknowledgements.
+    pub(crate) fn release_publishers_of(&mut self, is_released: impl Fn(&Message) -> bool) {
+        if let Some(pacing) = &mut self.pacing {
+            pacing.release(is_released);
+        }
     }
 
     /// Lets the publishers of all that waits have their acknowledgements.
@@ -283,6 +310,7 @@ impl Backlog {
             Some(next) => next,
             None => self.at_most_once.pop_front()?.1,
         };
+        self.lag.take();
         self.left += usize::from(next.qos > QoS::AtMostOnce);
         self.bytes -= next.bytes();
         if let Some(pacing) = self.pacing.as_mut().filter(|_| next.qos > QoS::AtMostOnce) {

@@ -47,3 +47,39 @@ pub(crate) fn poll_little_unsent(socket: &TcpStream, context: &mut Context<'_>) 
     }
     Poll::Ready(Ok(()))
 }
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use std::future::poll_fn;
+    use std::time::Duration;
+
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::TcpListener;
+
+    use super::*;
+    use crate::transport::SendBuffer;
+
+    #[tokio::test]
+    async fn a_socket_that_sends_nothing_takes_no_further_step_until_it_sends_again() {
+        const STEP: usize = 2048;
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (mut socket, _) = listener.accept().await.unwrap();
+        socket.set_nodelay(true).unwrap();
+        SendBuffer(&socket).limit_unsent(STEP as u32);
+        socket.writable().await.unwrap();
+        let mut written = 0;
+        while poll_little_unsent(&socket, &mut Context::from_waker(std::task::Waker::noop())).is_ready() {
+            socket.write_all(&[0; STEP]).await.unwrap();
+            written += STEP;
+        }
+        let mut unsent: libc::c_int = 0;
+        // SAFETY: the socket is open, and the call writes one integer.
+        unsafe { libc::ioctl(socket.as_raw_fd(), libc::SIOCOUTQNSD as _, &raw mut unsent) };
+        assert!(unsent as usize <= STEP + STEP / 2, "{unsent} of {written} bytes are unsent");
+        client.read_exact(&mut vec![0; written]).await.unwrap();
+        let woken =
+            tokio::time::timeout(Duration::from_secs(60), poll_fn(|context| poll_little_unsent(&socket, context)));
+        woken.await.unwrap().unwrap();
+    }
+}

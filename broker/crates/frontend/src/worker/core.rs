@@ -159,6 +159,7 @@ impl Core {
         self.observers.topics.tick(self.memory.pressure());
         self.check_spans();
         self.check_congestion();
+        self.check_laggards();
         self.check_leases();
         self.check_readers();
         self.connections.follow_send_buffers();

@@ -135,6 +135,7 @@ impl Core {
             kept: OnceCell::new(),
             serial,
             awaits: publisher.token.map(|token| AwaitsTaking::Worker { connection: self.id_of(key), token }),
+            is_kept_up_with: self.is_kept_up_with(publish.topic, publish.qos, &publisher.client_id),
             held: OnceCell::new(),
         };
         if once {

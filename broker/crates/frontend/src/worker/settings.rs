@@ -8,6 +8,8 @@ pub struct WorkerSettings {
     /// Silence after which a client without a Keep Alive gets TCP keepalive probes; 0: never. `None`: the default, which follows
     /// `keep_alive_seconds_max`.
     pub tcp_keepalive_seconds: Option<u16>,
+    /// Publishers wait for every slow subscriber, also while other receivers keep up.
+    pub wait_for_slow_subscribers: bool,
 }
 
 impl Core {

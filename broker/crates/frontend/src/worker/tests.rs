@@ -2,6 +2,7 @@
 
 mod admission;
 mod aliases;
+mod answers;
 mod bans;
 mod confinement;
 mod delivery;
@@ -9,6 +10,7 @@ mod ending;
 mod exactly_once;
 mod fixture;
 mod hostile;
+mod laggards;
 mod members;
 mod message_queues;
 mod order;

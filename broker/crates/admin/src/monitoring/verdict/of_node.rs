@@ -6,13 +6,15 @@ use mqtt_admin_api::monitoring::Severity::{Critical, Warning};
 use super::of_store;
 use crate::monitoring::facts::NodeFacts;
 use crate::monitoring::journal::shortened;
+use crate::monitoring::slow_subscriber;
 
 pub(super) fn findings(name: &str, node: &NodeFacts) -> Vec<Finding> {
     let own =
         [of_store::state(name, node), damage(name, node), probe(name, node), reload(name, node), memory(name, node)];
     let faults =
         node.faults.iter().map(|fault| Finding::new(&fault.kind, fault.severity, fault.what.clone(), &fault.next_step));
-    let own = own.into_iter().flatten().chain(faults).map(|finding| finding.on(name));
+    let slow = node.slow_subscriber.as_ref().map(slow_subscriber::finding);
+    let own = own.into_iter().flatten().chain(faults).chain(slow).map(|finding| finding.on(name));
     own.chain(queues(node)).chain(fights(node)).chain(emqx_topics(node)).chain(of_store::unknown_size(node)).collect()
 }
 

@@ -130,6 +130,7 @@ fn each_fault_of_another_node_is_found() {
         (|node| node.growing_queues = vec!["q".into()], HealthStatus::Warning, "backlog_growing"),
         (|node| node.queued_messages = 5_000, HealthStatus::Warning, "backlog_growing"),
         (|node| node.fights = vec!["x".into()], HealthStatus::Warning, "client_id_fight"),
+        (|node| node.slow_subscriber = Some(Default::default()), HealthStatus::Warning, "slow_subscriber"),
     ];
     for (fault, status, kind) in faults {
         let mut facts = Facts { backlogs: vec![3], ..healthy("abc", |_| ()) };

@@ -8,9 +8,10 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use mqtt_model::flow::{Amount, FairShare};
+use mqtt_model::message::Message;
 use mqtt_runtime::pacing::PacingAccount;
 
-use super::{BacklogBounds, Held, Waiting};
+use super::{BacklogBounds, Held, Waiting, waiting_bytes};
 
 /// Messages that are acknowledged before the client has them may take so many times the limits: half of the stretched limits, whose
 /// other half is for the messages in the windows of waiting publishers.
@@ -31,6 +32,7 @@ pub(super) struct Pacing {
 
 #[derive(Debug)]
 struct Delayed {
+    message: Message,
     size: Amount,
     _held: Rc<Held>,
 }
@@ -58,18 +60,21 @@ impl Pacing {
         }
     }
 
-    /// Charges a message that is about to be added, and keeps `held` if its publisher must wait. Without `bytes`, the message has the
+    /// Charges a message that is about to be added, and keeps `held` if its publisher must wait. A placeholder has the
     /// mean size of its publisher's. With `may_grow`, the budget limits each publisher, but not their sum.
     pub(super) fn charge(
         &mut self,
-        publisher: &str,
-        bytes: Option<usize>,
+        message: &Message,
         bounds: BacklogBounds,
         may_grow: bool,
         held: impl FnOnce() -> Rc<Held>,
     ) {
-        let (share, waiting) = (self.shares.of(publisher), self.shares.total());
-        let size = Amount::item(bytes.unwrap_or(share.bytes / share.items.max(1)));
+        let (share, waiting) = (self.shares.of(&message.publisher), self.shares.total());
+        let size = Amount::item(if message.is_placeholder() {
+            share.bytes / share.items.max(1)
+        } else {
+            waiting_bytes(message)
+        });
         let budget = times(Amount { items: bounds.items_max, bytes: bounds.bytes_max }, BUDGET_FACTOR);
         let mut unused = budget;
         if !may_grow {
@@ -92,12 +97,28 @@ impl Pacing {
         // At the latest, the acknowledgement is due when its own message leaves.
         self.account.limit_debt(Amount { items: waiting.items + size.items, bytes: waiting.bytes + size.bytes });
         self.delayed_total += size;
-        self.account.delay(Delayed { size, _held: held() });
+        self.account.delay(Delayed { message: message.clone(), size, _held: held() });
     }
 
     /// Size of a publisher's waiting messages.
     pub(super) fn share_bytes(&self, publisher: &str) -> usize {
         self.shares.of(publisher).bytes
+    }
+
+    /// The messages whose acknowledgements are delayed.
+    pub(super) fn delayed(&self) -> impl Iterator<Item = &Message> {
+        self.account.delayed().map(|delayed| &delayed.message)
+    }
+
+    /// Releases the acknowledgements of some messages.
+    pub(super) fn release(&mut self, is_released: impl Fn(&Message) -> bool) {
+        self.account.retain(|delayed| {
+            let is_released = is_released(&delayed.message);
+            if is_released {
+                self.delayed_total -= delayed.size;
+            }
+            !is_released
+        });
     }
 
     /// Releases all acknowledgements.
@@ -114,7 +135,7 @@ fn times(amount: Amount, factor: usize) -> Amount {
 #[cfg(test)]
 mod tests {
     use mqtt_model::identity::ConnectionId;
-    use mqtt_model::message::{Message, MessageFields, QoS};
+    use mqtt_model::message::{MessageFields, QoS};
     use mqtt_shard::bus::AwaitsTaking;
 
     use super::super::{Backlog, Identifiers, TakenList};

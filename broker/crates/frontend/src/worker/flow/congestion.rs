@@ -2,6 +2,7 @@
 //!
 //! A QoS 0 publisher is paused for a moment; after that, the subscriber loses the messages for which its backlog can borrow no room.
 //! Above QoS 0 the acknowledgement waits as long as the subscriber makes progress; one that makes none is disconnected.
+//! It does not wait for a subscriber that [lags](super::laggards) behind other receivers.
 
 use std::cell::OnceCell;
 use std::cmp::Reverse;
@@ -14,6 +15,7 @@ use mqtt_runtime::memory::Pressure;
 use mqtt_shard::Outcome;
 use mqtt_shard::bus::{AwaitsTaking, LeaseEnd, ToCluster};
 
+use super::laggards::Laggards;
 use crate::connection::{Congestion, Connection, ConnectionKey, Pause, State};
 use crate::limits::{
     BACKLOG_RESERVE_BYTES, BULK_READ_BYTES_MIN, PAUSED_SHARE_BYTES_MAX, QOS0_RESERVE_BYTES, SLOW_CLIENT_LINGER_MS,
@@ -24,12 +26,19 @@ use crate::worker::publish::delivery::Outgoing;
 use crate::worker::timeouts::tick_before;
 use crate::worker::{Connections, Core, ticks};
 
+/// The Reason Strings for a slow client, with the number of its messages.
+pub(super) const STALLED: &str =
+    "messages above QoS 0 waited for this client, and it took none of them for too long; {} are lost to it";
+const LEFT_BEHIND: &str =
+    "this client lagged behind the other receivers of its messages until its reserve was used up; {} are lost to it";
+
 /// The slow subscribers of a worker.
 pub(crate) struct SlowReceivers {
     /// Clients that do not keep up, and since which tick.
     congested: Vec<(ConnectionKey, u32)>,
-    /// Clients with too many waiting messages, collected until the end of this turn.
-    overflowed: Vec<ConnectionKey>,
+    /// Clients with too many waiting messages, collected until the end of this turn, and their Reason Strings.
+    overflowed: Vec<(ConnectionKey, &'static str)>,
+    pub(super) laggards: Laggards,
     /// Acknowledgements that no longer have to wait for subscribers, collected until the end of this turn.
     taken: TakenList,
     /// The rest of [`BACKLOG_RESERVE_BYTES`]; counted anew at each tick.
@@ -40,10 +49,11 @@ pub(crate) struct SlowReceivers {
 
 impl SlowReceivers {
     pub(crate) fn new() -> SlowReceivers {
-        let (congested, overflowed, taken) = Default::default();
+        let (congested, overflowed, laggards, taken) = Default::default();
         SlowReceivers {
             congested,
             overflowed,
+            laggards,
             taken,
             reserve_bytes: BACKLOG_RESERVE_BYTES,
             qos0_reserve_bytes: QOS0_RESERVE_BYTES,
@@ -53,6 +63,11 @@ impl SlowReceivers {
     /// Whether all subscribers keep up.
     pub(crate) fn is_empty(&self) -> bool {
         self.congested.is_empty()
+    }
+
+    /// The clients that do not keep up.
+    pub(super) fn congested(&self) -> impl Iterator<Item = ConnectionKey> {
+        self.congested.iter().map(|(key, _)| *key)
     }
 
     /// Whether [`Core::report_taken`] has something to report.
@@ -69,7 +84,7 @@ impl Connections {
             match (waiting.qos, source.publisher, source.awaits) {
                 (QoS::AtMostOnce, Some(publisher), _) => self.slow_down(publisher, slot, waiting.message.size()),
                 (qos, _, Some(awaits)) if qos > QoS::AtMostOnce && source.lease.is_none() => {
-                    self.charge(slot, &waiting.message, awaits, &source.held);
+                    self.charge(slot, &waiting.message, awaits, source.is_kept_up_with, &source.held);
                 }
                 _ => {}
             }
@@ -100,7 +115,7 @@ impl Connections {
             Some(Waiting { qos: QoS::AtMostOnce, .. }) => self.counters.dropped_slow_client += 1,
             Some(_) => {
                 self.counters.dropped_slow_client += 1;
-                self.slow.overflowed.push(ConnectionKey { slot, generation: connection.generation });
+                self.slow.overflowed.push((ConnectionKey { slot, generation: connection.generation }, STALLED));
                 self.turn.ask();
             }
         }
@@ -141,23 +156,39 @@ impl Connections {
 
     /// Sets `held` if the publisher of a message above QoS 0 must wait for the congested receiver at `slot`. Nobody waits for a receiver
     /// that pauses, until its backlog is full. Since a pause ends after `limits.stall_ms`, publishers with a small share may then use
-    /// half of the reserve.
-    pub(super) fn charge(&mut self, slot: u32, message: &Message, awaits: AwaitsTaking, held: &OnceCell<Rc<Held>>) {
+    /// half of the reserve. Nor does anybody wait for a receiver that lags while another keeps up; it may use the same half.
+    pub(super) fn charge(
+        &mut self,
+        slot: u32,
+        message: &Message,
+        awaits: AwaitsTaking,
+        is_kept_up_with: bool,
+        held: &OnceCell<Rc<Held>>,
+    ) {
         let Some(connection) = self.slab.get_mut(slot as usize) else { return };
         let Connection { state: State::Open(session), extras, generation, .. } = &mut **connection else { return };
         let bounds = backlog_bounds(&self.limits);
         let pauses_from = |congestion: &Congestion| congestion.progress + ticks(self.limits.congestion_ms);
         let pauses = extras.congestion.as_ref().is_some_and(|congestion| self.wheel.now() >= pauses_from(congestion));
         let Some(backlog) = session.backlog_mut() else { return };
+        let key = ConnectionKey { slot, generation: *generation };
+        let has_spare_reserve = self.slow.reserve_bytes > BACKLOG_RESERVE_BYTES / 2;
+        if is_kept_up_with && backlog.is_lagging() {
+            if !has_spare_reserve && backlog.reserved_bytes(bounds) > 0 {
+                self.slow.overflowed.push((key, LEFT_BEHIND));
+                self.turn.ask();
+            }
+            return;
+        }
         if pauses
             && backlog.reserved_bytes(bounds) > 0
             && backlog.share_bytes(&message.publisher) > PAUSED_SHARE_BYTES_MAX
         {
-            self.slow.overflowed.push(ConnectionKey { slot, generation: *generation });
+            self.slow.overflowed.push((key, STALLED));
             self.turn.ask();
         }
         if !pauses || backlog.is_full(bounds) {
-            let may_grow = pauses && self.slow.reserve_bytes > BACKLOG_RESERVE_BYTES / 2;
+            let may_grow = pauses && has_spare_reserve;
             let held = || held.get_or_init(|| Held::new(awaits, self.slow.taken.clone())).clone();
             backlog.charge(message, bounds, may_grow, held);
         }
@@ -242,7 +273,7 @@ impl Core {
             }
             self.connections.slow.congested.push((key, since));
             if is_stuck {
-                self.disconnect_slow(key);
+                self.disconnect_slow(key, STALLED);
             }
         }
         self.connections.slow.reserve_bytes = reserve_bytes;
@@ -268,19 +299,17 @@ impl Core {
 
     /// Disconnects the clients whose backlogs have overflowed in this turn.
     pub(crate) fn disconnect_overflowed(&mut self) {
-        for key in std::mem::take(&mut self.connections.slow.overflowed) {
-            self.disconnect_slow(key);
+        for (key, words) in std::mem::take(&mut self.connections.slow.overflowed) {
+            self.disconnect_slow(key, words);
         }
     }
 
     /// Disconnects a slow client with a Reason String: its waiting messages are lost, and it must know.
-    fn disconnect_slow(&mut self, key: ConnectionKey) {
+    pub(super) fn disconnect_slow(&mut self, key: ConnectionKey, words: &'static str) {
         let Some(session) = self.connections.session(key) else { return };
         let lost = session.backlog().acknowledged() as u64;
         self.connections.counters.dropped_slow_client += lost;
         self.connections.counters.disconnected_slow_client += 1;
-        let words =
-            "messages above QoS 0 waited for this client, and it took none of them for too long; {} are lost to it";
         let why = ReasonCode::QUOTA_EXCEEDED.with_reason(ReasonString::with(words, lost));
         self.disconnect(key.slot, why);
         // DISCONNECT is behind what its full socket does not take, and the client may need a while to read again.

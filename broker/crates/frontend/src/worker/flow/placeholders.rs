@@ -25,10 +25,11 @@ pub(crate) fn placeholder_of(Routed { message, targets, recipients }: &Routed) -
 impl Core {
     /// Charges a placeholder to the slow subscribers on this worker. True if its publisher must wait for one.
     pub(crate) fn hold_place(&mut self, placeholder: &Message, awaits: AwaitsTaking) -> bool {
-        let Core { router, connections, .. } = self;
-        if connections.slow.is_empty() {
+        if self.connections.slow.is_empty() {
             return false;
         }
+        let is_kept_up_with = self.is_kept_up_with(&placeholder.topic, placeholder.qos, &placeholder.publisher);
+        let Core { router, connections, .. } = self;
         let mut subscribers = std::mem::take(&mut connections.merge_buffer);
         subscribers.clear();
         match &placeholder.recipient {
@@ -43,7 +44,7 @@ impl Core {
         let held = OnceCell::new();
         for subscriber in &subscribers {
             connections.begin_congestion(subscriber.slot);
-            connections.charge(subscriber.slot, placeholder, awaits, &held);
+            connections.charge(subscriber.slot, placeholder, awaits, is_kept_up_with, &held);
         }
         connections.merge_buffer = subscribers;
         held.get().is_some()

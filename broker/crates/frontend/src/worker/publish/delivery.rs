@@ -35,6 +35,8 @@ pub(crate) struct Outgoing<'m> {
     pub serial: u64,
     /// The sender that waits until subscribers have taken the message; `None` if there is none.
     pub awaits: Option<AwaitsTaking>,
+    /// Some receiver keeps up, so that sender does not wait for subscribers that lag.
+    pub is_kept_up_with: bool,
     /// Delays the acknowledgement while a subscriber is slow.
     pub held: OnceCell<Rc<Held>>,
 }
@@ -55,6 +57,7 @@ impl<'m> Outgoing<'m> {
             kept: OnceCell::from(message.clone()),
             serial: message.serial,
             awaits: None,
+            is_kept_up_with: false,
             held: OnceCell::new(),
         })
     }

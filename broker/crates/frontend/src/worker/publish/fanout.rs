@@ -11,7 +11,7 @@ use rand::rngs::SmallRng;
 use super::Publisher;
 use super::delivery::Outgoing;
 use crate::connection::ConnectionKey;
-use crate::router::Choice;
+use crate::router::{Choice, Found};
 use crate::worker::{Connections, Core};
 
 /// A message with its receivers beyond the workers of this node.
@@ -106,7 +106,7 @@ impl Core {
         }
         for group in found.shared() {
             connections.work += group.work();
-            let Some(chosen) = group.choose(&mut choice(policy.strategy, source, random)) else { continue };
+            let Some(chosen) = group.choose(&mut choice(policy.strategy, source, found, random)) else { continue };
             match chosen.owner {
                 RouteOwner::Worker(worker) if worker == *index && chosen.fallback.is_none() => {
                     let Some(member) = found.member(chosen.text) else { continue };
@@ -176,7 +176,7 @@ impl Core {
         }
         for group in found.shared() {
             connections.work += group.work();
-            let chosen = group.choose(&mut choice(policy.strategy, source, random));
+            let chosen = group.choose(&mut choice(policy.strategy, source, found, random));
             recipients.extend(chosen.map(|chosen| chosen.recipient(*node)));
         }
         Routed { message: source.keep(found.topic()).clone(), targets, recipients }
@@ -184,7 +184,7 @@ impl Core {
 }
 
 /// The arguments for choosing a member.
-fn choice<'c>(strategy: Strategy, source: &Outgoing<'c>, random: &'c mut SmallRng) -> Choice<'c> {
+fn choice<'c>(strategy: Strategy, source: &Outgoing<'c>, found: Found<'c>, random: &'c mut SmallRng) -> Choice<'c> {
     let (qos, topic, publisher) = (source.qos, source.content.topic, &**source.publisher_id);
-    Choice { strategy, qos, topic, publisher, connected_only: false, random }
+    Choice { strategy, qos, topic, publisher, connected_only: false, lagging: found.lagging_members(), random }
 }

@@ -79,7 +79,8 @@ impl Core {
             self.connections.counters.dropped_expired += 1;
             return false;
         };
-        let source = Outgoing { awaits, ..source };
+        let is_kept_up_with = self.is_kept_up_with(&message.topic, message.qos, &message.publisher);
+        let source = Outgoing { awaits, is_kept_up_with, ..source };
         let found = self.router.find(&message.topic);
         self.connections.deliver_to_all(&source, found);
         let is_echo = |subscriber: &Subscriber| self.connections.is_echo(&source, subscriber);

@@ -145,7 +145,8 @@ impl Core {
         connected_only: bool,
     ) -> Option<Chosen<'_>> {
         let Core { router, policy, random, .. } = self;
-        let mut choice = Choice { strategy: policy.strategy, qos, topic, publisher, connected_only, random };
+        let lagging = router.lagging_members();
+        let mut choice = Choice { strategy: policy.strategy, qos, topic, publisher, connected_only, lagging, random };
         router.group(subscription)?.choose(&mut choice)
     }
 
@@ -169,7 +170,8 @@ impl Core {
             }
             return Handed::Taken;
         };
-        let source = Outgoing { awaits, ..source };
+        let is_kept_up_with = self.is_kept_up_with(&message.topic, message.qos, &message.publisher);
+        let source = Outgoing { awaits, is_kept_up_with, ..source };
         let delivered = self.connections.deliver_to_member(&source, &message.topic, text, member, lease);
         self.observers.delivered(&message.properties, &message.topic, message.serial, || delivered.into());
         match delivered {

@@ -1,0 +1,101 @@
+//! Which subscribers of other workers and nodes lag. A route says only that its owner has subscribers, and a mark adds that they lag.
+//!
+//! A mark is announced as a route whose filter no topic matches, since its first level has U+0000 ([MQTT-4.7.3-2]). So it reaches every
+//! worker as routes do, and ends with its node. To a node of an earlier release it is one more filter.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use mqtt_model::identity::stable_hash;
+use mqtt_shard::bus::{RouteChange, RouteOwner};
+use smallvec::SmallVec;
+
+use super::Trie;
+
+const OF_WORKER: &str = "\0lag/worker/";
+const OF_NODE: &str = "\0lag/node/";
+const OF_MEMBER: &str = "\0lag/member/";
+
+/// What a worker announces of its subscribers that lag.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum LagMark {
+    /// All of its subscribers of this filter lag.
+    Worker(Arc<str>),
+    /// So do those of the other workers. Other nodes see the routes of all workers as one.
+    Node(Arc<str>),
+    /// The member of shared subscriptions whose client id has this hash lags.
+    Member(u64),
+}
+
+/// The marked routes of other workers and nodes.
+#[derive(Default)]
+pub(super) struct LaggingRoutes(Trie<SmallVec<[RouteOwner; 2]>>);
+
+/// The marked members of all workers and nodes, by the hash of their client id.
+#[derive(Default)]
+pub(crate) struct LaggingMembers(BTreeSet<(u64, RouteOwner)>);
+
+impl LagMark {
+    pub(crate) fn of_member(client_id: &str) -> LagMark {
+        LagMark::Member(stable_hash(client_id.as_bytes()))
+    }
+
+    /// The string under which it is announced.
+    pub(crate) fn route(&self) -> Arc<str> {
+        match self {
+            LagMark::Worker(filter) => format!("{OF_WORKER}{filter}").into(),
+            LagMark::Node(filter) => format!("{OF_NODE}{filter}").into(),
+            LagMark::Member(hash) => format!("{OF_MEMBER}{hash}").into(),
+        }
+    }
+
+    /// The mark that a route stands for, if it is one.
+    pub(super) fn parse(route: &str) -> Option<LagMark> {
+        let filter = |prefix| route.strip_prefix(prefix).map(Arc::from);
+        let of_route = filter(OF_WORKER).map(LagMark::Worker).or_else(|| filter(OF_NODE).map(LagMark::Node));
+        of_route.or_else(|| route.strip_prefix(OF_MEMBER)?.parse().ok().map(LagMark::Member))
+    }
+}
+
+impl LaggingRoutes {
+    /// Marks the route of a filter, or removes its mark.
+    pub(super) fn apply(&mut self, filter: &str, change: &RouteChange) {
+        let (_, owners, _) = self.0.entry(filter, SmallVec::new);
+        owners.retain(|owner| *owner != change.owner);
+        owners.extend(change.wanted.then_some(change.owner));
+        if owners.is_empty() {
+            self.0.remove(filter);
+        }
+    }
+
+    /// The number of marked routes that match a topic.
+    pub(super) fn count_matching(&self, topic: &str) -> usize {
+        let mut count = 0;
+        if !self.0.is_empty() {
+            self.0.for_each_match(topic, |_, owners| count += owners.len());
+        }
+        count
+    }
+
+    pub(super) fn contains(&self, filter: &str, owner: RouteOwner) -> bool {
+        self.0.get(filter).is_some_and(|owners| owners.contains(&owner))
+    }
+}
+
+impl LaggingMembers {
+    /// Marks a member, or removes its mark.
+    pub(super) fn apply(&mut self, hash: u64, change: &RouteChange) {
+        match change.wanted {
+            true => self.0.insert((hash, change.owner)),
+            false => self.0.remove(&(hash, change.owner)),
+        };
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn contains(&self, hash: u64, owner: RouteOwner) -> bool {
+        self.0.contains(&(hash, owner))
+    }
+}
