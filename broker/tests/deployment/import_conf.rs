@@ -221,6 +221,20 @@ fn each_line_that_is_left_out_is_named_and_nobody_gains_a_right() {
 
 #[test]
 #[ignore = "e2e/test processes"]
+fn settings_that_spare_a_metered_link_are_said_to_have_no_effect() {
+    let folder = machine();
+    for (line, note) in [
+        ("start_type automatic", "`start_type` is not needed"),
+        ("start_type lazy", "`start_type` has no effect: the bridge stays connected"),
+        ("keepalive_interval 600", "`keepalive_interval` has no effect: the bridge pings"),
+    ] {
+        let (is_done, _, notes) = import(folder.path(), &format!("connection a\naddress b\ntopic c\n{line}"));
+        assert!(is_done && notes.contains(note), "{notes}");
+    }
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
 fn a_file_that_is_missing_or_wrong_gives_nothing() {
     let folder = machine();
     for (conf, why) in [

@@ -1,5 +1,5 @@
-//! The reason for each setting that has no translation. One whose loss changes nothing for clients is not needed; any other is left out,
-//! which fails the import.
+//! The reason for each setting that has no translation. One whose loss changes nothing for clients is not needed, and one that only changes
+//! a bridge's traffic has no effect. Any other is left out, which fails the import.
 
 use super::Translation;
 use super::settings::{Section, Setting, is_among};
@@ -27,7 +27,7 @@ const NOT_NEEDED: [(&str, &str); 10] = [
     ),
     ("local_clientid local_username local_password local_cleansession", "the bridge has a user and a queue of its own"),
     (
-        "keepalive_interval restart_timeout idle_timeout threshold round_robin try_private bridge_attempt_unsubscribe bridge_max_topic_alias \
+        "restart_timeout idle_timeout threshold round_robin try_private bridge_attempt_unsubscribe bridge_max_topic_alias \
          bridge_receive_maximum bridge_reload_type bridge_tcp_keepalive bridge_tcp_user_timeout",
         "the bridge stays connected, and reconnects by itself",
     ),
@@ -44,7 +44,16 @@ const AS_HERE: [(&str, &str); 4] = [
     ),
     ("allow_zero_length_clientid retain_available", "true 1"),
     ("max_qos maximum_qos", "2"),
-    ("start_type", "automatic lazy"),
+    ("start_type", "automatic"),
+];
+
+/// Settings without which the same messages arrive, but a metered link carries more.
+const WITHOUT_EFFECT: [(&str, &str); 2] = [
+    ("start_type", "the bridge stays connected, also while it has no messages"),
+    (
+        "keepalive_interval",
+        "the bridge pings the other broker after 5 seconds of silence, and reconnects after 20; mind that on a metered link",
+    ),
 ];
 
 const LEFT_OUT: [(&str, &str); 10] = [
@@ -82,6 +91,9 @@ pub(super) fn name(section: Section, translation: &mut Translation<'_>) {
         let is_of_plugin = setting.key.starts_with("plugin_") || setting.key.starts_with("auth_");
         match (lookup(&NOT_NEEDED, setting), lookup(&LEFT_OUT, setting)) {
             _ if is_as_here => translation.note(setting, "is not needed: that is how it works here"),
+            _ if let Some(why) = lookup(&WITHOUT_EFFECT, setting) => {
+                translation.note(setting, &format!("has no effect: {why}"));
+            }
             (Some(why), _) => translation.note(setting, &format!("is not needed: {why}")),
             (_, Some(why)) => translation.leave_out(setting, why),
             _ if is_of_plugin => translation.leave_out(setting, "there are no plugins"),
