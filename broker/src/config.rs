@@ -37,7 +37,7 @@ use mqtt_storage::Place;
 use rustls_pki_types::ServerName;
 pub use storage::StorageSize;
 
-pub(crate) use self::additions::AddedConfig;
+pub(crate) use self::additions::{AddedConfig, TrustedProxies};
 use self::otel_variables::Variables;
 use crate::config::flags::Run;
 use crate::limits::{self, ANY_PEER_NAME, ClientLimits};

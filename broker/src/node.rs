@@ -24,7 +24,7 @@ use mqtt_cluster::node::api::{
     IsRemovedUser, TakeOver,
 };
 use mqtt_frontend::client_log::ClientLog;
-use mqtt_frontend::listener::{self, ClientCapacity, ListenerState};
+use mqtt_frontend::listener::{self, AddedState, ClientCapacity, ListenerState};
 use mqtt_frontend::worker::{self, WorkerConfig, WorkerHandle};
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{self, Incarnation, NodeId, NodeIncarnation};
@@ -158,10 +158,12 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let restore_failed = restore::spawn(&config, &cluster).context("cannot start the thread that restores")?;
 
     let listener_states: Vec<Arc<ListenerState>> = listeners.iter().map(|(_, state)| state.clone()).collect();
-    for (sockets, state) in listeners {
-        sockets
-            .into_iter()
-            .for_each(|socket| accept_clients(socket, state.clone(), &handles, &cluster, &auth, client_log.clone()));
+    for (index, (sockets, state)) in listeners.into_iter().enumerate() {
+        let trusted_proxies = added.trusted_proxies.of(index, &config.listeners[index]);
+        let states = (state, Arc::new(AddedState { trusted_proxies, ..AddedState::default() }));
+        for socket in sockets {
+            accept_clients(socket, states.clone(), &handles, &cluster, &auth, client_log.clone());
+        }
     }
     if let Some(seconds) = config.sys_interval_seconds {
         tokio::spawn(sys::report(Duration::from_secs(seconds), handles.clone()));
@@ -240,7 +242,7 @@ fn bind_listeners(config: &Config) -> Result<Vec<(Vec<TcpListener>, Arc<Listener
 
 fn accept_clients(
     socket: TcpListener,
-    state: Arc<ListenerState>,
+    (state, added): (Arc<ListenerState>, Arc<AddedState>),
     workers: &[WorkerHandle],
     cluster: &ClusterHandle,
     auth: &AuthHandle,
@@ -257,7 +259,7 @@ fn accept_clients(
         // Clients that connect during the start wait in the backlog instead of being refused, but not forever: a
         // node without a majority must refuse them (K3).
         let _ = timeout(limits::START_TIMEOUT, started).await;
-        listener::run_counting(socket, state, accepted, client_log).await;
+        listener::run_with(socket, state, added, accepted, client_log).await;
     });
 }
 

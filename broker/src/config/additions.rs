@@ -4,6 +4,7 @@
 //! keys, and [`AddedConfig`] their checked values.
 
 mod file;
+mod proxies;
 mod skipping;
 
 use std::collections::BTreeMap;
@@ -16,6 +17,7 @@ use mqtt_model::cluster_version::ExactVersion;
 use mqtt_runtime::bounded_file;
 use mqtt_runtime::mutex::lock;
 
+pub(crate) use self::proxies::TrustedProxies;
 pub(super) use self::skipping::Released;
 use super::{Config, ConfigError, Run, initial_version, parse, without_byte_order_mark};
 use crate::limits::CONFIG_BYTES_MAX;
@@ -28,6 +30,8 @@ static CONSUMED: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
 pub(crate) struct AddedConfig {
     /// Those of the workers, which are all reloaded.
     pub workers: WorkerSettings,
+    /// Whose `X-Forwarded-For` each listener believes.
+    pub trusted_proxies: TrustedProxies,
 }
 
 impl AddedConfig {
@@ -55,7 +59,8 @@ impl AddedConfig {
         let workers = WorkerSettings {
             tcp_keepalive_seconds: file.tcp_keepalive_seconds.map(tcp_keepalive_seconds).transpose()?,
         };
-        Ok(AddedConfig { workers })
+        let trusted_proxies = TrustedProxies::new(file.trusted_proxies, file.listeners.unwrap_or_default())?;
+        Ok(AddedConfig { workers, trusted_proxies })
     }
 }
 

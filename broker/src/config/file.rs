@@ -48,6 +48,7 @@ pub struct File {
     pub awaits_restore: Option<bool>,
     /// Addresses at which clients connect.
     /// Default: one listener, `mqtt://127.0.0.1:1883`.
+    #[serde(default, deserialize_with = "Released::read")]
     pub listeners: Option<Vec<Listener>>,
     /// Authentication and authorization of clients.
     pub auth: Option<Auth>,

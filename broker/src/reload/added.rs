@@ -4,23 +4,28 @@ use mqtt_frontend::worker::WorkerSettings;
 use tokio::sync::watch;
 
 use super::Report;
-use crate::config::AddedConfig;
+use crate::config::{AddedConfig, TrustedProxies};
 
 /// The added settings in force.
 pub(crate) struct AddedInForce {
     /// Sends their settings to the workers.
     pub workers: watch::Sender<WorkerSettings>,
+    /// As at the start.
+    pub trusted_proxies: TrustedProxies,
 }
 
 impl AddedInForce {
     pub(crate) fn new(config: AddedConfig) -> AddedInForce {
-        AddedInForce { workers: watch::Sender::new(config.workers) }
+        AddedInForce { workers: watch::Sender::new(config.workers), trusted_proxies: config.trusted_proxies }
     }
 
     /// Applies the parts of a new configuration that can change, and reports the others.
     pub(super) fn take(&self, new: AddedConfig, report: &mut Report) {
         // Destructured, so that a new key does not compile until it is handled here.
-        let AddedConfig { workers } = new;
+        let AddedConfig { workers, trusted_proxies } = new;
+        if trusted_proxies != self.trusted_proxies {
+            report.restart_needed.push("trusted_proxies".to_owned());
+        }
         let WorkerSettings { tcp_keepalive_seconds } = self.workers.send_replace(workers);
         if tcp_keepalive_seconds != workers.tcp_keepalive_seconds {
             report.reloaded.push("tcp_keepalive_seconds".to_owned());

@@ -595,8 +595,9 @@ spec:
                     type: integer
                   connectMs:
                     description: |-
-                      Time from accepting a connection to its CONNACK: PROXY header, TLS, WebSocket, CONNECT and AUTH together. Later than that,
-                      the connection is closed. Defaults to 10000.
+                      Time from accepting a connection to its CONNACK: PROXY header, WebSocket, CONNECT and AUTH together. Later than that, the
+                      connection is closed. A TLS client has this time for its ClientHello, six times as long for the whole handshake while the broker
+                      has room for more connections, and then once to twice this time for the rest. Defaults to 10000.
                     format: int64
                     maximum: 600000.0
                     minimum: 100.0

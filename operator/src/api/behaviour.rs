@@ -75,8 +75,9 @@ limits! {
     keep_alive_seconds_max: 0..=65_535;
     /// Connections of one worker. Further ones are closed at once. Defaults to 500000.
     connections_max: 1..=10_000_000;
-    /// Time from accepting a connection to its CONNACK: PROXY header, TLS, WebSocket, CONNECT and AUTH together. Later than that,
-    /// the connection is closed. Defaults to 10000.
+    /// Time from accepting a connection to its CONNACK: PROXY header, WebSocket, CONNECT and AUTH together. Later than that, the
+    /// connection is closed. A TLS client has this time for its ClientHello, six times as long for the whole handshake while the broker
+    /// has room for more connections, and then once to twice this time for the rest. Defaults to 10000.
     connect_ms: 100..=600_000;
     /// Time that a client has to take the last packet and close the connection. Defaults to 2000.
     linger_ms: 100..=600_000;

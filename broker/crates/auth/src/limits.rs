@@ -51,8 +51,9 @@ pub struct ClientLimits {
     pub keep_alive_seconds_max: u16,
     /// Connections of one worker. Further ones are closed at once.
     pub connections_max: usize,
-    /// Time from accepting a connection to its CONNACK: PROXY header, TLS, WebSocket, CONNECT and AUTH together. Later than
-    /// that, the connection is closed.
+    /// Time from accepting a connection to its CONNACK: PROXY header, WebSocket, CONNECT and AUTH together. Later than that, the
+    /// connection is closed. A TLS client has this time for its ClientHello, six times as long for the whole handshake while the broker
+    /// has room for more connections, and then once to twice this time for the rest.
     pub connect_ms: u64,
     /// Time that a client has to take the last packet and close the connection.
     pub linger_ms: u64,

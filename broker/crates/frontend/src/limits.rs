@@ -49,6 +49,13 @@ pub const ACCEPT_BATCH_MAX: usize = 16;
 /// Bytes of the first message of a TLS handshake; the largest that clients send have some 2 KiB. Connections with longer ones are
 /// closed.
 pub const TLS_HELLO_BYTES_MAX: u64 = 16 * 1024;
+/// A TLS handshake whose ClientHello has arrived may last so many times `limits.connect_ms`: a small processor needs many seconds to
+/// verify a certificate and to sign.
+pub(crate) const SLOW_HANDSHAKE_FACTOR: u32 = 6;
+/// TLS handshakes of a worker that last longer than `limits.connect_ms`; one address gets half. Further ones are closed.
+pub(crate) const SLOW_HANDSHAKES_MAX: usize = 16_384;
+/// How often such a handshake checks whether others need its place.
+pub(crate) const SLOW_HANDSHAKE_POLL: Duration = Duration::from_millis(500);
 /// Default of `tcp_keepalive_seconds`, unless `limits.keep_alive_seconds_max` is set.
 pub(crate) const TCP_KEEPALIVE_SECONDS_DEFAULT: u16 = 300;
 /// The longest silence before TCP keepalive probes that Linux accepts.

@@ -2,9 +2,10 @@
 //!
 //! There is one socket per address and one task that accepts. So a second process on the same address fails at its
 //! start, and connections are spread evenly. The worker that will own a connection also performs the steps before MQTT
-//! (PROXY, TLS, WebSocket upgrade), all within one time limit. Deliberately absent: MQTT.
+//! (PROXY, TLS, WebSocket upgrade), each within a time limit. Deliberately absent: MQTT.
 
 mod capacity;
+mod forwarded;
 mod handshake;
 pub mod proxy;
 pub mod requests;
@@ -78,6 +79,15 @@ pub struct ListenerState {
     pub refused_full: AtomicU64,
     /// Number of connections that ended before MQTT started.
     pub handshakes_failed: AtomicU64,
+}
+
+/// The settings and counters of a listener for which the exported [`ListenerState`] has no room.
+#[derive(Debug, Default)]
+pub struct AddedState {
+    /// The addresses whose `X-Forwarded-For` headers are accepted.
+    pub trusted_proxies: Vec<Network>,
+    /// Number of TLS handshakes that have lasted longer than `connect_ms`, and go on.
+    pub slow_handshakes: AtomicU64,
 }
 
 /// The certificates in force.
@@ -211,6 +221,8 @@ pub struct Accepted {
     peer: Option<SocketAddr>,
     since: Instant,
     stream: AcceptedStream,
+    /// `None` unless [`run_with`] has accepted it.
+    pub(crate) added: Option<Arc<AddedState>>,
 }
 
 enum AcceptedStream {
@@ -231,7 +243,7 @@ impl Accepted {
     ) -> io::Result<Option<Accepted>> {
         let Some(permit) = listener_state.enter() else { return Ok(None) };
         let stream = AcceptedStream::Tcp(stream.into_std()?);
-        Ok(Some(Accepted { permit, peer: Some(peer), since: Instant::now(), stream }))
+        Ok(Some(Accepted { permit, peer: Some(peer), since: Instant::now(), stream, added: None }))
     }
 
     /// Any other byte stream.
@@ -239,7 +251,8 @@ impl Accepted {
         let permit = ConnectionPermit(ListenerState::plain(anonymous));
         permit.connections.fetch_add(1, Ordering::Relaxed);
         permit.capacity.enter();
-        Accepted { permit, peer: None, since: Instant::now(), stream: AcceptedStream::Other(Stream::other(stream)) }
+        let stream = AcceptedStream::Other(Stream::other(stream));
+        Accepted { permit, peer: None, since: Instant::now(), stream, added: None }
     }
 
     /// Registers the stream with this thread's runtime. [`PendingConnection::shake_hands`] comes next, unless MQTT can
@@ -269,7 +282,7 @@ impl Accepted {
 pub struct ConnectionInfo {
     /// The listener that has accepted it.
     pub listener_state: ConnectionPermit,
-    /// The client's address, possibly from a PROXY header.
+    /// The client's address, possibly from a PROXY header or `X-Forwarded-For`.
     pub peer: Option<ClientAddress>,
     /// The user name: from a certificate at first, later from CONNECT. `None`: anonymous.
     pub user: Option<Arc<str>>,
@@ -279,7 +292,7 @@ pub struct ConnectionInfo {
 pub struct PendingConnection {
     /// The byte stream.
     pub stream: Stream,
-    /// When it was accepted, which starts the time limit for CONNACK.
+    /// From when the time limit for CONNACK counts: from accept, or from some time after a TLS handshake.
     pub since: Instant,
     /// Where it comes from.
     pub origin: ConnectionInfo,
@@ -359,6 +372,17 @@ pub async fn run_counting(
     workers: Vec<mpsc::Sender<Accepted>>,
     client_log: Arc<ClientLog>,
 ) {
+    run_with(listener, listener_state, Arc::default(), workers, client_log).await;
+}
+
+/// Like [`run_counting`], with the added settings of the listener.
+pub async fn run_with(
+    listener: TcpListener,
+    listener_state: Arc<ListenerState>,
+    added: Arc<AddedState>,
+    workers: Vec<mpsc::Sender<Accepted>>,
+    client_log: Arc<ClientLog>,
+) {
     let mut next = 0;
     let mut pace = Pace::new(listener_state.connections_per_second);
     let mut log_rate = LogRate::default();
@@ -378,7 +402,7 @@ pub async fn run_counting(
         // The broker batches packets itself, so the system must not delay them.
         let accepted = stream.set_nodelay(true).and_then(|()| Accepted::tcp(stream, peer, &listener_state));
         let accepted = match accepted {
-            Ok(Some(accepted)) => accepted,
+            Ok(Some(accepted)) => Accepted { added: Some(added.clone()), ..accepted },
             Ok(None) => {
                 let why = "there are as many connections as the listener, or the descriptors of this process, allow";
                 client_log.count_stranger(&listener_state.url, Some(peer.into()), Cause::Limit, why.to_owned());

@@ -31,6 +31,7 @@ mod publish;
 mod readers;
 mod rebalance;
 mod settings;
+mod slow_handshakes;
 mod subscribe;
 mod tcp_keepalive;
 mod timeouts;
@@ -66,6 +67,7 @@ use self::peers::Peers;
 #[doc(hidden)]
 pub use self::rebalance::{Candidate, CandidatesWanted, RebalanceRequest};
 pub use self::settings::WorkerSettings;
+use self::slow_handshakes::SlowHandshakes;
 use self::timeouts::ticks;
 use crate::client_log::ClientLog;
 use crate::limits::{ACCEPT_BATCH_MAX, ACCEPT_PAUSE, ACCEPTED_MAX, ADMIN_REQUESTS_MAX, TICK_MS};
@@ -173,7 +175,8 @@ pub async fn run(config: WorkerConfig, channels: WorkerChannels) {
         channels;
     let cluster = ClusterLink::new(config.index, to_cluster);
     let core = RefCell::new(Core::new(config, cluster, Peers::new(peers), counters, settings));
-    let worker = Rc::new(Worker { core, handshakes: StepScheduler::default() });
+    let worker =
+        Rc::new(Worker { core, handshakes: StepScheduler::default(), slow_handshakes: SlowHandshakes::default() });
     let mut tasks = Tasks { worker: worker.clone(), handles: Vec::new() };
     // The flush has bounds of its own. Under tokio's budget, every TLS connection after the 128th would seem blocked.
     tasks.add(|worker| unconstrained(poll_fn(move |context| worker.core.borrow_mut().poll_flush(context))));
@@ -218,6 +221,7 @@ struct Worker {
     core: RefCell<Core>,
     /// Runs the steps of TLS handshakes one at a time.
     handshakes: StepScheduler,
+    slow_handshakes: SlowHandshakes,
 }
 
 /// The tasks of a worker, which end with it.

@@ -18,10 +18,30 @@ pub(in crate::config) struct File {
     /// Range: 0 to 32767.
     /// Reload: yes.
     pub tcp_keepalive_seconds: Option<u64>,
+    /// The default of `listeners[].trusted_proxies`, for all `ws` and `wss` listeners. An MqttBroker sets it in `spec.config`.
+    /// Default: none.
+    pub trusted_proxies: Option<Vec<String>>,
+    pub listeners: Option<Vec<Listener>>,
 }
 
 impl Released for file::File {
     fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        skipping(deserializer, &["tcp_keepalive_seconds"])
+        skipping(deserializer, &["tcp_keepalive_seconds", "trusted_proxies"])
+    }
+}
+
+/// An element of `listeners`.
+#[derive(Debug, Deserialize)]
+pub(in crate::config) struct Listener {
+    pub url: String,
+    /// [HTTP proxies](../operating/proxies.md) whose header `X-Forwarded-For` is believed by `ws` and `wss`: addresses, or networks such as
+    /// `10.0.0.0/8`. The client's address is the last one in the header that is not in this list.
+    /// Default: `trusted_proxies` at the top of the file, or none.
+    pub trusted_proxies: Option<Vec<String>>,
+}
+
+impl Released for file::Listener {
+    fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        skipping(deserializer, &["trusted_proxies"])
     }
 }

@@ -10,13 +10,20 @@ use mqtt_runtime::descriptors::{raise_limit, reserve};
 pub struct ClientCapacity {
     clients_max: u64,
     clients: AtomicU64,
+    /// Those of them whose TLS handshake has lasted longer than `connect_ms`, and goes on.
+    pub(crate) slow_handshakes: AtomicU64,
     /// Connections closed because the limit was reached.
     pub refused: AtomicU64,
 }
 
 impl Default for ClientCapacity {
     fn default() -> Self {
-        ClientCapacity { clients_max: u64::MAX, clients: AtomicU64::new(0), refused: AtomicU64::new(0) }
+        ClientCapacity {
+            clients_max: u64::MAX,
+            clients: AtomicU64::new(0),
+            slow_handshakes: AtomicU64::new(0),
+            refused: AtomicU64::new(0),
+        }
     }
 }
 
@@ -43,6 +50,11 @@ impl ClientCapacity {
         self.leave();
         self.refused.fetch_add(1, Ordering::Relaxed);
         false
+    }
+
+    /// The number of further clients that there are descriptors for.
+    pub(crate) fn free(&self) -> u64 {
+        self.clients_max.saturating_sub(self.clients.load(Ordering::Relaxed))
     }
 
     /// Stops counting a client.

@@ -8,16 +8,16 @@ use std::time::Duration;
 use mqtt_runtime::log_rate::LogRate;
 use mqtt_runtime::mutex::lock;
 use tokio::io::AsyncReadExt as _;
-use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
-use tokio_rustls::rustls::server::Acceptor;
+use tokio_rustls::rustls::server::{self, Acceptor};
 use tokio_rustls::{LazyConfigAcceptor, StartHandshake};
 
+use super::settings::Network;
 use super::steps::StepScheduler;
 use super::tls::failure;
-use super::{PendingConnection, proxy, tls, upgrade};
+use super::{PendingConnection, forwarded, proxy, tls, upgrade};
 use crate::limits::TLS_HELLO_BYTES_MAX;
-use crate::transport::{Stream, WebSocket};
+use crate::transport::{ClientAddress, Stream, WebSocket};
 
 /// Why a connection ended before MQTT started.
 #[derive(Debug, thiserror::Error)]
@@ -31,7 +31,7 @@ pub enum HandshakeError {
     /// The PROXY header is missing or invalid.
     #[error("PROXY header: {0}")]
     Proxy(&'static str),
-    /// The TLS handshake has failed.
+    /// The TLS handshake has failed, or has timed out after the ClientHello.
     #[error("TLS: {0}")]
     Tls(#[source] io::Error),
     /// The first bytes are no valid WebSocket request for MQTT.
@@ -55,22 +55,31 @@ impl PendingConnection {
     /// # Errors
     /// If a step fails or takes too long.
     pub async fn shake_hands(
-        self,
+        mut self,
         scheduler: &StepScheduler,
         timeout: Duration,
     ) -> Result<PendingConnection, HandshakeError> {
+        if !matches!(self.stream, Stream::Tcp(_)) {
+            return Ok(self);
+        }
         let (deadline, address) = (self.since + timeout, self.origin.peer.map(|peer| peer.ip()));
-        let done = timeout_at(deadline, scheduler.step_by_step(address, self.layers())).await;
-        done.unwrap_or(Err(HandshakeError::TooLong))
+        let steps = async {
+            self.read_proxy_header().await?;
+            if let Some(hello) = self.read_client_hello().await? {
+                self.finish_tls(hello).await?;
+            }
+            self.upgrade(&[]).await
+        };
+        timeout_at(deadline, scheduler.step_by_step(address, steps)).await.unwrap_or(Err(HandshakeError::TooLong))?;
+        Ok(self)
     }
 
-    async fn layers(mut self) -> Result<PendingConnection, HandshakeError> {
-        let Stream::Tcp(mut socket) = self.stream else {
-            return Ok(self);
-        };
+    /// Reads the PROXY header, if the listener expects one.
+    pub(crate) async fn read_proxy_header(&mut self) -> Result<(), HandshakeError> {
         let listener_state = &self.origin.listener_state;
-        if listener_state.proxy_protocol
-            && let Some(source) = proxy::read(&mut socket).await?
+        if let Stream::Tcp(socket) = &mut self.stream
+            && listener_state.proxy_protocol
+            && let Some(source) = proxy::read(socket).await?
         {
             let sender = self.origin.peer.map(|peer| peer.ip());
             if listener_state.believes(sender) {
@@ -79,23 +88,68 @@ impl PendingConnection {
                 log_ignored_header(&listener_state.url, sender);
             }
         }
-        let mut stream = Stream::Tcp(socket);
-        if listener_state.tls.is_some()
-            && let Stream::Tcp(socket) = stream
-        {
-            let encrypted = encrypt(socket, listener_state).await.map_err(|error| match error.kind() {
-                io::ErrorKind::InvalidData => HandshakeError::Tls(error),
-                _ => HandshakeError::Stream(error),
-            })?;
-            self.origin.user = tls::user(&encrypted, listener_state.user_from);
-            stream = Stream::Tls(Box::new(encrypted));
-        }
-        if let Some(path) = &listener_state.web_path {
-            let early = upgrade::answer(&mut stream, path, listener_state.origins.as_deref()).await?;
-            stream = Stream::Web(Box::new(WebSocket::new(stream, early)));
-        }
-        self.stream = stream;
-        Ok(self)
+        Ok(())
+    }
+
+    /// Reads the first message of a TLS client; `None` if the listener has no TLS.
+    pub(crate) async fn read_client_hello(&mut self) -> Result<Option<Box<ClientHello>>, HandshakeError> {
+        let (Stream::Tcp(socket), Some(_)) = (&mut self.stream, &self.origin.listener_state.tls) else {
+            return Ok(None);
+        };
+        // The errors of rustls tell neither the version that a client offers nor which protocol it speaks instead.
+        let mut prefix = [0; failure::PREFIX_BYTES];
+        let count = socket.peek(&mut prefix).await?;
+        // What it has sent so far is in memory, and nobody knows who it is.
+        let (reader, writer) = socket.split();
+        let first_bytes = tokio::io::join(reader.take(TLS_HELLO_BYTES_MAX), writer);
+        let hello = LazyConfigAcceptor::new(Acceptor::default(), first_bytes).await;
+        let StartHandshake { accepted, .. } =
+            hello.map_err(|error| tls_error(failure::explain(error, failure::in_prefix(&prefix[..count]))))?;
+        let known = failure::in_prefix(&prefix[..count]).or_else(|| failure::in_hello(&accepted.client_hello()));
+        Ok(Some(Box::new(ClientHello { accepted, known })))
+    }
+
+    /// Performs the rest of the TLS handshake.
+    pub(crate) async fn finish_tls(&mut self, hello: Box<ClientHello>) -> Result<(), HandshakeError> {
+        let listener_state = &self.origin.listener_state;
+        let (Stream::Tcp(socket), Some(certificates)) =
+            (std::mem::replace(&mut self.stream, Stream::Closed), &listener_state.tls)
+        else {
+            return Err(io::Error::from(io::ErrorKind::Unsupported).into());
+        };
+        let (known, config) = (hello.known, certificates.loaded.load().config.clone());
+        let handshake = StartHandshake::from_parts(hello.accepted, socket).into_stream(config);
+        let encrypted = handshake.await.map_err(|error| tls_error(failure::explain(error, known)))?;
+        self.origin.user = tls::user(&encrypted, listener_state.user_from);
+        self.stream = Stream::Tls(Box::new(encrypted));
+        Ok(())
+    }
+
+    /// Answers the WebSocket request, if the listener expects one. A trusted proxy may name the client's address in it.
+    pub(crate) async fn upgrade(&mut self, trusted_proxies: &[Network]) -> Result<(), HandshakeError> {
+        let listener_state = &self.origin.listener_state;
+        let Some(path) = &listener_state.web_path else { return Ok(()) };
+        let is_trusted = self.origin.peer.is_some_and(|peer| forwarded::is_trusted(trusted_proxies, peer.ip()));
+        let (origins, proxies) = (listener_state.origins.as_deref(), is_trusted.then_some(trusted_proxies));
+        let (early, client) = upgrade::answer_behind(&mut self.stream, path, origins, proxies).await?;
+        self.origin.peer = client.map(ClientAddress::from).or(self.origin.peer);
+        let below = std::mem::replace(&mut self.stream, Stream::Closed);
+        self.stream = Stream::Web(Box::new(WebSocket::new(below, early)));
+        Ok(())
+    }
+}
+
+/// The complete first message of a TLS client.
+pub(crate) struct ClientHello {
+    accepted: server::Accepted,
+    /// What the client lacks, should the handshake fail.
+    known: Option<String>,
+}
+
+fn tls_error(error: io::Error) -> HandshakeError {
+    match error.kind() {
+        io::ErrorKind::InvalidData => HandshakeError::Tls(error),
+        _ => HandshakeError::Stream(error),
     }
 }
 
@@ -111,28 +165,4 @@ fn log_ignored_header(listener: &str, sender: Option<IpAddr>) {
             "ignored the address in a PROXY header; if the sender is a load balancer, add it to proxy_protocol_from"
         );
     }
-}
-
-async fn encrypt(
-    mut socket: TcpStream,
-    listener_state: &super::ListenerState,
-) -> io::Result<tokio_rustls::server::TlsStream<TcpStream>> {
-    let Some(certificates) = &listener_state.tls else {
-        return Err(io::ErrorKind::Unsupported.into());
-    };
-    // The errors of rustls tell neither the version that a client offers nor which protocol it speaks instead.
-    let mut prefix = [0; failure::PREFIX_BYTES];
-    let count = socket.peek(&mut prefix).await?;
-    // What it has sent so far is in memory, and nobody knows who it is.
-    let (reader, writer) = socket.split();
-    let first_bytes = tokio::io::join(reader.take(TLS_HELLO_BYTES_MAX), writer);
-    let hello = LazyConfigAcceptor::new(Acceptor::default(), first_bytes).await;
-    let StartHandshake { accepted, .. } =
-        hello.map_err(|error| failure::explain(error, failure::in_prefix(&prefix[..count])))?;
-    let known = failure::in_prefix(&prefix[..count]).or_else(|| failure::in_hello(&accepted.client_hello()));
-    let config = certificates.loaded.load().config.clone();
-    StartHandshake::from_parts(accepted, socket)
-        .into_stream(config)
-        .await
-        .map_err(|error| failure::explain(error, known))
 }

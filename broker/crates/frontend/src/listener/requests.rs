@@ -36,6 +36,7 @@ impl Accepted {
             peer: address.map(|address| SocketAddr::new(address, 0)),
             since: Instant::now(),
             stream: AcceptedStream::Other(Stream::other(stream)),
+            added: None,
         })
     }
 }

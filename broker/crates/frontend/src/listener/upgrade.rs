@@ -2,12 +2,14 @@
 
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
+use std::net::SocketAddr;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use tokio::time::timeout;
 
-use super::HandshakeError;
+use super::settings::Network;
+use super::{HandshakeError, forwarded};
 use crate::limits::{HTTP_DISCARD_TIMEOUT, HTTP_DISCARDED_BYTES_MAX, HTTP_HEAD_BYTES_MAX, HTTP_HEADERS_MAX};
 use crate::transport::Stream;
 
@@ -35,6 +37,8 @@ struct Accepted {
     key: String,
     /// The subprotocol, spelled as in the request: browsers accept no other spelling.
     protocol: String,
+    /// The client's address, if a trusted proxy has named it.
+    client: Option<SocketAddr>,
 }
 
 /// Answers the request; returns the bytes that followed it.
@@ -42,19 +46,29 @@ struct Accepted {
 /// # Errors
 /// If the request was refused; the client has got the answer.
 pub async fn answer(stream: &mut Stream, path: &str, origins: Option<&[String]>) -> Result<Vec<u8>, HandshakeError> {
+    Ok(answer_behind(stream, path, origins, None).await?.0)
+}
+
+/// Like [`answer`]. If the request comes from one of the trusted `proxies`, also returns the address that it names.
+pub(super) async fn answer_behind(
+    stream: &mut Stream,
+    path: &str,
+    origins: Option<&[String]>,
+    proxies: Option<&[Network]>,
+) -> Result<(Vec<u8>, Option<SocketAddr>), HandshakeError> {
     let Some((head, early)) = read_head(stream).await? else {
         let refused = refuse(stream, TOO_LARGE).await;
         let _ = timeout(HTTP_DISCARD_TIMEOUT, discard(stream)).await;
         return Err(refused);
     };
-    match accept(&head, path, origins) {
-        Ok(Accepted { key, protocol }) => {
+    match accept(&head, path, origins, proxies) {
+        Ok(Accepted { key, protocol, client }) => {
             let answer = format!(
                 "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
                  Sec-WebSocket-Accept: {key}\r\nSec-WebSocket-Protocol: {protocol}\r\n\r\n"
             );
             write_all(stream, answer.as_bytes()).await?;
-            Ok(early)
+            Ok((early, client))
         }
         Err(refusal) => Err(refuse(stream, refusal).await),
     }
@@ -113,7 +127,12 @@ async fn read_head(stream: &mut Stream) -> Result<Option<(Vec<u8>, Vec<u8>)>, Ha
 }
 
 /// Checks the head of a request.
-fn accept(head: &[u8], path: &str, origins: Option<&[String]>) -> Result<Accepted, Refusal> {
+fn accept(
+    head: &[u8],
+    path: &str,
+    origins: Option<&[String]>,
+    proxies: Option<&[Network]>,
+) -> Result<Accepted, Refusal> {
     const BAD_REQUEST: &str = "400 Bad Request";
     let mut headers = [httparse::EMPTY_HEADER; HTTP_HEADERS_MAX];
     let mut request = httparse::Request::new(&mut headers);
@@ -172,9 +191,16 @@ fn accept(head: &[u8], path: &str, origins: Option<&[String]>) -> Result<Accepte
     if !STANDARD.decode(key).is_ok_and(|bytes| bytes.len() == KEY_BYTES) {
         return Err((BAD_REQUEST, "Sec-WebSocket-Key is missing or wrong"));
     }
+    // With the proxy's address instead, the client would escape its bans and get the proxy's rights.
+    let Ok(client) = proxies.map_or(Ok(None), |proxies| forwarded::client(request.headers, proxies)) else {
+        return Err((
+            BAD_REQUEST,
+            "X-Forwarded-For has no IP address where a trusted proxy writes it; have the proxy append one",
+        ));
+    };
     let keyed = [key.as_bytes(), KEY_SUFFIX].concat();
     let digest = aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA1_FOR_LEGACY_USE_ONLY, &keyed);
-    Ok(Accepted { key: STANDARD.encode(digest), protocol })
+    Ok(Accepted { key: STANDARD.encode(digest), protocol, client })
 }
 
 /// Whether a listener with this `path` serves the one that is asked for. Only WebSocket requests get further paths: the health check of a
@@ -231,16 +257,16 @@ mod tests {
 
     #[test]
     fn the_key_of_the_standard_is_answered_as_there() {
-        let accepted = accept(&head(|line| Some(line.to_owned())), "/mqtt", None);
+        let accepted = accept(&head(|line| Some(line.to_owned())), "/mqtt", None, None);
         let key = "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=".to_owned();
-        assert_eq!(accepted, Ok(Accepted { key, protocol: "mqtt".to_owned() }));
-        let old = accept(&head(|line| Some(line.replace(", mqtt", ""))), "/mqtt", None);
+        assert_eq!(accepted, Ok(Accepted { key, protocol: "mqtt".to_owned(), client: None }));
+        let old = accept(&head(|line| Some(line.replace(", mqtt", ""))), "/mqtt", None, None);
         assert_eq!(old.map(|accepted| accepted.protocol), Ok("mqttv3.1".to_owned()));
     }
 
     #[test]
     fn a_sub_protocol_is_answered_as_it_was_spelled() {
-        let shouted = accept(&head(|line| Some(line.replace("mqttv3.1, mqtt", "MQTT"))), "/mqtt", None);
+        let shouted = accept(&head(|line| Some(line.replace("mqttv3.1, mqtt", "MQTT"))), "/mqtt", None, None);
         assert_eq!(shouted.map(|accepted| accepted.protocol), Ok("MQTT".to_owned()));
     }
 
@@ -250,7 +276,7 @@ mod tests {
         let from = |origin: &str| {
             let origin = format!("Host: server.example.com\r\nOrigin: {origin}");
             let head = head(|line| Some(line.replace("Host: server.example.com", &origin)));
-            accept(&head, "/mqtt", Some(&allowed)).map_err(|(status, _)| status)
+            accept(&head, "/mqtt", Some(&allowed), None).map_err(|(status, _)| status)
         };
         assert!(from("https://app.example.com").is_ok() && from("https://APP.example.com").is_ok());
         for other in
@@ -258,7 +284,7 @@ mod tests {
         {
             assert_eq!(from(other).unwrap_err(), "403 Forbidden", "{other}");
         }
-        assert!(accept(&head(|line| Some(line.to_owned())), "/mqtt", Some(&allowed)).is_ok());
+        assert!(accept(&head(|line| Some(line.to_owned())), "/mqtt", Some(&allowed), None).is_ok());
     }
 
     #[test]
@@ -271,20 +297,20 @@ mod tests {
             ("Sec-WebSocket-Version", "426"),
         ] {
             let without = head(|kept| (!kept.starts_with(line)).then(|| kept.to_owned()));
-            let (refused, _) = accept(&without, "/mqtt", None).unwrap_err();
+            let (refused, _) = accept(&without, "/mqtt", None, None).unwrap_err();
             assert!(refused.starts_with(status), "{line}: {refused}");
         }
         let whole = head(|line| Some(line.to_owned()));
-        assert!(accept(&whole, "/elsewhere", None).unwrap_err().0.starts_with("404"));
+        assert!(accept(&whole, "/elsewhere", None, None).unwrap_err().0.starts_with("404"));
         let posted = head(|line| Some(line.replace("GET", "POST")));
-        assert!(accept(&posted, "/mqtt", None).unwrap_err().0.starts_with("405"));
+        assert!(accept(&posted, "/mqtt", None, None).unwrap_err().0.starts_with("405"));
     }
 
     #[test]
     fn a_listener_without_a_path_serves_all_and_the_usual_path_includes_the_root() {
         let status = |path, asked, upgrade| {
             let head = head(|line| Some(line.replace("/mqtt", asked).replace("websocket", upgrade)));
-            accept(&head, path, None).map_or_else(|(status, _)| &status[..3], |_| "101")
+            accept(&head, path, None, None).map_or_else(|(status, _)| &status[..3], |_| "101")
         };
         for (path, of_websockets, of_others) in [
             ("", ["101", "101", "101"], ["404", "426", "404"]),
@@ -299,10 +325,10 @@ mod tests {
     proptest! {
         #[test]
         fn no_bytes_make_it_panic(bytes in prop::collection::vec(any::<u8>(), 0..200), cut in 0_usize..200) {
-            let _ = accept(&bytes, "/mqtt", None);
+            let _ = accept(&bytes, "/mqtt", None, None);
             let mut whole = head(|line| Some(line.to_owned()));
             whole.truncate(cut);
-            let _ = accept(&whole, "/mqtt", None);
+            let _ = accept(&whole, "/mqtt", None, None);
         }
     }
 }

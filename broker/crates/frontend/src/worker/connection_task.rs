@@ -10,6 +10,7 @@ use bytes::Bytes;
 use mqtt_auth::Verdict;
 use mqtt_model::protocol::{Packet, ReasonCode, Version, decode, frame};
 use tokio::task::spawn_local;
+use tokio::time::Instant;
 
 use super::flow::order::must_wait;
 use super::{Core, Worker, handshake_task, ticks};
@@ -25,7 +26,8 @@ use crate::transport::poll_after_others;
 const CONNECT: u8 = 0x10;
 
 /// Accepts a connection. Its handshakes before MQTT, if it needs any, run in a separate task.
-pub(crate) fn accept(worker: &Rc<Worker>, accepted: Accepted) {
+pub(crate) fn accept(worker: &Rc<Worker>, mut accepted: Accepted) {
+    let added = accepted.added.take();
     let Ok(pending) = accepted.arrive() else { return };
     if pending.is_ready() {
         return begin(worker, pending);
@@ -36,6 +38,7 @@ pub(crate) fn accept(worker: &Rc<Worker>, accepted: Accepted) {
         spawn_local(handshake_task::run(
             worker.clone(),
             pending,
+            added.unwrap_or_default(),
             Duration::from_millis(core.connections.limits.connect_ms),
         ));
     }
@@ -68,9 +71,12 @@ impl Core {
         }
         let generation = self.ids.generation();
         let tick = self.now();
-        // The handshakes before MQTT have used up a part of the time limit.
-        let elapsed_ms = pending.since.elapsed().as_millis() as u64;
-        let begun = tick.saturating_sub((elapsed_ms / TICK_MS) as u32);
+        // The handshakes before MQTT have used up a part of the time limit, or have extended it.
+        let now = Instant::now();
+        let [used, extra] =
+            [now.saturating_duration_since(pending.since), pending.since.saturating_duration_since(now)]
+                .map(|span| (span.as_millis() as u64 / TICK_MS) as u32);
+        let begun = (tick + extra).saturating_sub(used);
         let connection = Connection::new(generation, pending.stream, pending.origin, begun);
         let slot = self.connections.slab.insert(Box::new(connection)) as u32;
         self.connections.counters.connections_accepted += 1;

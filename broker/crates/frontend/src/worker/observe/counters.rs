@@ -98,7 +98,7 @@ counters! {
     subscriptions_denied,
     /// Messages that matched a subscription and were not sent, because its client may not read their topic.
     deliveries_denied,
-    /// CONNECT was not accepted within `connect_ms`.
+    /// CONNECT was not accepted, or a TLS handshake that had begun was not completed, in the time that `connect_ms` gives.
     refused_connect_ms,
     /// A packet was larger than `packet_bytes_max`.
     refused_packet_bytes_max,
