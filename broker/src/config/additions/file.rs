@@ -18,15 +18,35 @@ pub(in crate::config) struct File {
     /// Range: 0 to 32767.
     /// Reload: yes.
     pub tcp_keepalive_seconds: Option<u64>,
+    /// The default of `listeners[].trusted_proxies`, for all `ws` and `wss` listeners. An MqttBroker sets it in `spec.config`.
+    /// Default: none.
+    pub trusted_proxies: Option<Vec<String>>,
     /// Slow QoS 1 and 2 publishers down for every subscriber that lags, even while other receivers of their messages keep up, and leave a
-    /// member of a shared subscription its turns. One slow subscriber then holds up all others, but is not disconnected while it reads.
+    /// member of a shared subscription its turns. One slow subscriber then holds up all others.
     /// Default: `false`.
     /// Reload: yes.
     pub wait_for_slow_subscribers: Option<bool>,
+    pub listeners: Option<Vec<Listener>>,
 }
 
 impl Released for file::File {
     fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        skipping(deserializer, &["tcp_keepalive_seconds", "wait_for_slow_subscribers"])
+        skipping(deserializer, &["tcp_keepalive_seconds", "trusted_proxies", "wait_for_slow_subscribers"])
+    }
+}
+
+/// An element of `listeners`.
+#[derive(Debug, Deserialize)]
+pub(in crate::config) struct Listener {
+    pub url: String,
+    /// [HTTP proxies](../operating/proxies.md) whose header `X-Forwarded-For` is believed by `ws` and `wss`: addresses, or networks such as
+    /// `10.0.0.0/8`. The client's address is the last one in the header that is not in this list.
+    /// Default: `trusted_proxies` at the top of the file, or none.
+    pub trusted_proxies: Option<Vec<String>>,
+}
+
+impl Released for file::Listener {
+    fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        skipping(deserializer, &["trusted_proxies"])
     }
 }
