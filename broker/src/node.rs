@@ -24,7 +24,7 @@ use mqtt_cluster::node::api::{
     IsRemovedUser, TakeOver,
 };
 use mqtt_frontend::client_log::ClientLog;
-use mqtt_frontend::listener::{self, ClientCapacity, ListenerState};
+use mqtt_frontend::listener::{self, AddedState, ClientCapacity, ListenerState};
 use mqtt_frontend::worker::{self, WorkerConfig, WorkerHandle};
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::{self, Incarnation, NodeId, NodeIncarnation};
@@ -47,9 +47,9 @@ pub use zone_file::with_zone_from_file;
 #[doc(hidden)]
 pub use crate::cli::{ctl, passwd, recover};
 use crate::config::flags::Run;
-use crate::config::{Config, Listen, Peers, StorageSize};
+use crate::config::{AddedConfig, Config, Listen, Peers, StorageSize};
 use crate::limits;
-use crate::reload::{AdminTokens, ReloadRequest, Reloader, SetLogFilter};
+use crate::reload::{AddedInForce, AdminTokens, ReloadRequest, Reloader, SetLogFilter};
 
 /// A running node.
 pub struct Node {
@@ -76,6 +76,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         initial_version: config.exact_initial_version(&run),
         ..Additions::default()
     };
+    let added = AddedInForce::new(AddedConfig::at_start(&run));
     let (cluster_version, network) = (additions.version.subscribe(), additions.network.subscribe());
     let store = open_store(&config).await?;
     let origin = started(&store);
@@ -96,7 +97,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let (policy, auth) = start_auth(&config)?;
     let (to_cluster, from_workers) = mpsc::unbounded_channel();
     let workers: Vec<(worker::WorkerChannels, WorkerHandle)> =
-        worker::channels(config.workers, &to_cluster).into_iter().collect();
+        worker::channels_with(config.workers, &to_cluster, &added.workers.subscribe());
     drop(to_cluster);
     let handles: Vec<WorkerHandle> = workers.iter().map(|(_, handle)| handle.clone()).collect();
     let client_log = Arc::new(ClientLog::default());
@@ -157,10 +158,12 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let restore_failed = restore::spawn(&config, &cluster).context("cannot start the thread that restores")?;
 
     let listener_states: Vec<Arc<ListenerState>> = listeners.iter().map(|(_, state)| state.clone()).collect();
-    for (sockets, state) in listeners {
-        sockets
-            .into_iter()
-            .for_each(|socket| accept_clients(socket, state.clone(), &handles, &cluster, &auth, client_log.clone()));
+    for (index, (sockets, state)) in listeners.into_iter().enumerate() {
+        let trusted_proxies = added.trusted_proxies.of(index, &config.listeners[index]);
+        let states = (state, Arc::new(AddedState { trusted_proxies, ..AddedState::default() }));
+        for socket in sockets {
+            accept_clients(socket, states.clone(), &handles, &cluster, &auth, client_log.clone());
+        }
     }
     if let Some(seconds) = config.sys_interval_seconds {
         tokio::spawn(sys::report(Duration::from_secs(seconds), handles.clone()));
@@ -187,7 +190,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         set_log_filter,
     };
     let (told, absence) = (monitor.clone(), absence_seconds_max.clone());
-    tokio::spawn(reloader.run_telling(requests, move |report, config| {
+    tokio::spawn(reloader.run_telling(requests, Some(added), move |report, config| {
         told.reloaded(report);
         quotas.send_replace(config.quotas.clone());
         absence.store(config.absence_seconds_max, Ordering::Relaxed);
@@ -240,7 +243,7 @@ fn bind_listeners(config: &Config) -> Result<Vec<(Vec<TcpListener>, Arc<Listener
 
 fn accept_clients(
     socket: TcpListener,
-    state: Arc<ListenerState>,
+    (state, added): (Arc<ListenerState>, Arc<AddedState>),
     workers: &[WorkerHandle],
     cluster: &ClusterHandle,
     auth: &AuthHandle,
@@ -257,7 +260,7 @@ fn accept_clients(
         // Clients that connect during the start wait in the backlog instead of being refused, but not forever: a
         // node without a majority must refuse them (K3).
         let _ = timeout(limits::START_TIMEOUT, started).await;
-        listener::run_counting(socket, state, accepted, client_log).await;
+        listener::run_with(socket, state, added, accepted, client_log).await;
     });
 }
 

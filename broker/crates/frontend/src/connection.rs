@@ -7,6 +7,7 @@ mod input;
 mod layout;
 mod output;
 mod traffic;
+mod write_step;
 
 use std::sync::Arc;
 use std::task::Waker;
@@ -22,6 +23,7 @@ use mqtt_shard::CloseCause;
 pub(crate) use output::{BufferPool, Output};
 use tokio::sync::oneshot;
 pub(crate) use traffic::{Meter, Traffic};
+pub(crate) use write_step::WriteStep;
 
 use crate::client_log::Happened;
 use crate::listener::{ConnectionInfo, ConnectionPermit};
@@ -59,14 +61,16 @@ pub(crate) struct Connection {
     pub waker: Option<Waker>,
     /// The tick of the last read.
     pub heard: u32,
-    /// Ticks without a packet after which the connection is closed; 0 for never.
-    pub silence_ticks_max: u32,
+    /// The Keep Alive of its session; 0 for none.
+    pub keep_alive_seconds: u16,
     /// The tick of its entry in the worker's timer wheel.
     pub due: u32,
     /// The worker will flush it at the end of this turn.
     pub dirty: bool,
     /// The socket was full: its task is woken when it accepts data again.
     pub blocked: bool,
+    /// How much its socket is given at a time.
+    pub write_step: WriteStep,
     /// The reasons why nothing is read from it.
     pub pauses: Pauses,
     /// The listener that has accepted it.
@@ -265,7 +269,7 @@ impl Pauses {
 }
 
 /// A client that does not keep up. QoS 0 publishers wait for it for a moment; after that, its oldest messages are
-/// dropped. For messages above QoS 0, the acknowledgements wait as long as the client makes progress.
+/// dropped. For messages above QoS 0, the acknowledgements wait as long as the client makes progress, unless it lags behind others.
 #[derive(Debug, Default)]
 pub(crate) struct Congestion {
     /// QoS 0 publishers that are paused for it.
@@ -278,6 +282,8 @@ pub(crate) struct Congestion {
     pub socket_was_full: bool,
     /// The tick at which its full socket last accepted data, or it made room for a waiting message.
     pub progress: u32,
+    /// The ticks at which it has lagged while acknowledgements waited for it.
+    pub delaying_ticks: u32,
 }
 
 impl Connection {
@@ -292,10 +298,11 @@ impl Connection {
             output: Output::default(),
             waker: None,
             heard: tick,
-            silence_ticks_max: 0,
+            keep_alive_seconds: 0,
             due: 0,
             dirty: false,
             blocked: false,
+            write_step: WriteStep::UNMEASURED,
             pauses: Pauses::default(),
             listener_state,
             peer,

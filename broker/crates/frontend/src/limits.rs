@@ -49,6 +49,22 @@ pub const ACCEPT_BATCH_MAX: usize = 16;
 /// Bytes of the first message of a TLS handshake; the largest that clients send have some 2 KiB. Connections with longer ones are
 /// closed.
 pub const TLS_HELLO_BYTES_MAX: u64 = 16 * 1024;
+/// A TLS handshake whose ClientHello has arrived may last so many times `limits.connect_ms`: a small processor needs many seconds to
+/// verify a certificate and to sign.
+pub(crate) const SLOW_HANDSHAKE_FACTOR: u32 = 6;
+/// TLS handshakes of a worker that last longer than `limits.connect_ms`; one address gets half. Further ones are closed.
+pub(crate) const SLOW_HANDSHAKES_MAX: usize = 16_384;
+/// How often such a handshake checks whether others need its place.
+pub(crate) const SLOW_HANDSHAKE_POLL: Duration = Duration::from_millis(500);
+/// Default of `tcp_keepalive_seconds`, unless `limits.keep_alive_seconds_max` is set.
+pub(crate) const TCP_KEEPALIVE_SECONDS_DEFAULT: u16 = 300;
+/// The longest silence before TCP keepalive probes that Linux accepts.
+pub const TCP_KEEPALIVE_SECONDS_MAX: u16 = 32_767;
+/// Unanswered TCP keepalive probes after which the kernel ends a connection.
+pub(crate) const TCP_KEEPALIVE_PROBES: u32 = 5;
+/// Unanswered retransmissions or window probes before a silent client counts as gone. The kernel may wait two minutes between them, so
+/// a long silence alone proves nothing.
+pub(crate) const TCP_UNANSWERED_MIN: u8 = 3;
 /// Bytes of the head of a WebSocket request, with the cookies of a browser. A longer one gets the status 431.
 pub const HTTP_HEAD_BYTES_MAX: usize = 32 * 1024;
 /// Further bytes of such a head that are read and discarded, so that the client gets the status instead of a reset.
@@ -120,7 +136,8 @@ pub const RECEIPTS_BYTES_MAX: usize = 8 << 20;
 pub(crate) const RECEIVE_MAXIMUM_EXCESS_PARTS: usize = 32;
 /// Bytes of messages above QoS 0 that may wait in one worker beyond 16 times the limits of their clients (`limits.waiting_items_max`,
 /// `limits.waiting_bytes_max`): many publishers may send at one moment, and a member of a shared subscription leaves all its messages to the
-/// others. None while memory is scarce. At the limit, the client is disconnected: 0x97 Quota exceeded.
+/// others. None while memory is scarce. At the limit, the client is disconnected: 0x97 Quota exceeded. One that lags behind
+/// other receivers is disconnected when half is used.
 pub const BACKLOG_RESERVE_BYTES: usize = 128 << 20;
 /// Bytes by which messages of QoS 0 may exceed `limits.waiting_bytes_max` in one worker, up to 16 times that limit for each client: a
 /// device reads a firmware image more slowly than it is sent. None while memory is scarce, and none for a client that has taken nothing
@@ -129,6 +146,14 @@ pub(crate) const QOS0_RESERVE_BYTES: usize = 32 << 20;
 /// Bytes of one publisher for a client that pauses and uses that reserve. A publisher has so many only if it does not wait for its
 /// acknowledgements but connects again and again. At the limit, the client is disconnected before it has used up the reserve.
 pub const PAUSED_SHARE_BYTES_MAX: usize = 3 * RECEIPTS_BYTES_MAX;
+/// Subscriptions of lagging subscribers that a worker looks at in one tick, to tell the others. Further ones count as keeping up.
+pub(crate) const LAG_SUBSCRIPTIONS_MAX: usize = 4_096;
+/// The same for one session.
+pub(crate) const LAG_SUBSCRIPTIONS_PER_SESSION_MAX: usize = 256;
+/// Milliseconds for which publishers have waited for a lagging subscriber when that becomes a finding.
+pub(crate) const SLOW_SUBSCRIBER_NAMED_MS: u64 = 5_000;
+/// For so long it stays one after they have stopped waiting.
+pub(crate) const SLOW_SUBSCRIBER_SHOWN: Duration = Duration::from_secs(10);
 /// Bytes of messages of shared subscriptions that a worker keeps until one client acknowledges them. At the limit, further messages wait
 /// as if the client's Receive Maximum were reached.
 pub const LEASED_BYTES_MAX: usize = 16 << 20;
@@ -194,6 +219,16 @@ pub(crate) const BURSTS_UNLIMITED_MAX: usize = 64;
 pub(crate) const BURST_BYTES: usize = 16 << 10;
 /// Smaller payloads are always copied.
 pub(crate) const BURST_SHARED_BYTES_MIN: usize = 512;
+/// Milliseconds for which the bytes of one write step last on a slow path. Up to two and a half steps lie unsent before an answer.
+pub(crate) const UNSENT_MS: u64 = 250;
+/// Bytes that a socket takes before its path is first measured.
+pub(crate) const UNMEASURED_BYTES_MAX: usize = 4 << 10;
+/// The smallest write step, which still fills a segment.
+pub(crate) const WRITE_STEP_BYTES_MIN: u64 = 2 << 10;
+/// The largest one. A path that carries twice as much needs no steps.
+pub(crate) const WRITE_STEP_BYTES_MAX: u64 = 64 << 10;
+/// Nor does a path with this rate, whatever its congestion window is: the first window at a round trip of 1.7 ms.
+pub(crate) const FAST_PATH_BYTES_PER_SECOND: u64 = 8 << 20;
 /// Large send buffers that a worker measures in one tick.
 pub const SEND_BUFFERS_PER_TICK_MAX: usize = 1024;
 /// A connection that holds less is neither counted nor closed.
@@ -323,6 +358,7 @@ pub(crate) const READER_RETRY_TICKS: u32 = 10;
 const _: () = {
     assert!(SMALL_PUBLISHER_BYTES < PUBLISH_WINDOW_BYTES && SMALL_PUBLISHER_BYTES < SMALL_PUBLISHERS_BYTES_MAX);
     assert!(LEASE_IDS_DISTANCE + LEASE_IDS < u16::MAX as u64, "the ids of leases must differ from each other");
+    assert!(UNMEASURED_BYTES_MAX.is_power_of_two(), "it is used as a mask");
     assert!(SLOW_READER_RECEIPTS_BYTES_MAX <= RECEIPTS_BYTES_MAX);
     assert!(PAUSED_SHARE_BYTES_MAX < BACKLOG_RESERVE_BYTES, "one publisher must not use up the reserve");
     assert!(LARGE_WILL_BYTES_MIN < LARGE_WILLS_BYTES_MAX && LARGE_WILLS_BYTES_MAX < WAITING_WILLS_BYTES_MAX);

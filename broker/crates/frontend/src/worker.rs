@@ -30,7 +30,10 @@ mod presence;
 mod publish;
 mod readers;
 mod rebalance;
+mod settings;
+mod slow_handshakes;
 mod subscribe;
+mod tcp_keepalive;
 mod timeouts;
 
 use std::cell::RefCell;
@@ -47,7 +50,7 @@ use mqtt_runtime::event_loop;
 use mqtt_runtime::memory::MemoryUse;
 use mqtt_runtime::spans::Spans;
 use mqtt_shard::bus::{ToCluster, ToWorker};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::task::coop::unconstrained;
 use tokio::task::{AbortHandle, spawn_local};
 use tokio::time::MissedTickBehavior;
@@ -63,6 +66,8 @@ pub use self::observe::topics::questions::{SeenLevel, SeenTopic, TopicOrder, Top
 use self::peers::Peers;
 #[doc(hidden)]
 pub use self::rebalance::{Candidate, CandidatesWanted, RebalanceRequest};
+pub use self::settings::WorkerSettings;
+use self::slow_handshakes::SlowHandshakes;
 use self::timeouts::ticks;
 use crate::client_log::ClientLog;
 use crate::limits::{ACCEPT_BATCH_MAX, ACCEPT_PAUSE, ACCEPTED_MAX, ADMIN_REQUESTS_MAX, TICK_MS};
@@ -101,6 +106,7 @@ pub struct WorkerChannels {
     /// running.
     peers: Vec<mpsc::WeakUnboundedSender<Vec<ToWorker>>>,
     counters: Arc<PublishedCounters>,
+    settings: watch::Receiver<WorkerSettings>,
 }
 
 /// The other threads' ends of a worker's channels.
@@ -121,6 +127,15 @@ pub fn channels(
     workers: u16,
     to_cluster: &mpsc::UnboundedSender<Vec<ToCluster>>,
 ) -> Vec<(WorkerChannels, WorkerHandle)> {
+    channels_with(workers, to_cluster, &watch::channel(WorkerSettings::default()).1)
+}
+
+/// Like [`channels`], for workers that follow `settings`.
+pub fn channels_with(
+    workers: u16,
+    to_cluster: &mpsc::UnboundedSender<Vec<ToCluster>>,
+    settings: &watch::Receiver<WorkerSettings>,
+) -> Vec<(WorkerChannels, WorkerHandle)> {
     let (senders, receivers): (Vec<_>, Vec<_>) = (0..workers).map(|_| mpsc::unbounded_channel()).unzip();
     let peers: Vec<_> = senders.iter().map(mpsc::UnboundedSender::downgrade).collect();
     let ends = senders.into_iter().zip(receivers);
@@ -135,6 +150,7 @@ pub fn channels(
             admin_requests,
             peers: peers.clone(),
             counters: counters.clone(),
+            settings: settings.clone(),
         };
         let handle = WorkerHandle {
             commands: commands_sender,
@@ -155,10 +171,12 @@ pub fn spawn(config: WorkerConfig, channels: WorkerChannels) -> io::Result<()> {
 /// Runs a worker until all its handles are dropped. Must be called where [`spawn_local`] works. Dropping the future closes
 /// every connection.
 pub async fn run(config: WorkerConfig, channels: WorkerChannels) {
-    let WorkerChannels { to_cluster, mut commands, mut accepted, mut admin_requests, peers, counters } = channels;
+    let WorkerChannels { to_cluster, mut commands, mut accepted, mut admin_requests, peers, counters, settings } =
+        channels;
     let cluster = ClusterLink::new(config.index, to_cluster);
-    let core = RefCell::new(Core::new(config, cluster, Peers::new(peers), counters));
-    let worker = Rc::new(Worker { core, handshakes: StepScheduler::default() });
+    let core = RefCell::new(Core::new(config, cluster, Peers::new(peers), counters, settings));
+    let worker =
+        Rc::new(Worker { core, handshakes: StepScheduler::default(), slow_handshakes: SlowHandshakes::default() });
     let mut tasks = Tasks { worker: worker.clone(), handles: Vec::new() };
     // The flush has bounds of its own. Under tokio's budget, every TLS connection after the 128th would seem blocked.
     tasks.add(|worker| unconstrained(poll_fn(move |context| worker.core.borrow_mut().poll_flush(context))));
@@ -203,6 +221,7 @@ struct Worker {
     core: RefCell<Core>,
     /// Runs the steps of TLS handshakes one at a time.
     handshakes: StepScheduler,
+    slow_handshakes: SlowHandshakes,
 }
 
 /// The tasks of a worker, which end with it.

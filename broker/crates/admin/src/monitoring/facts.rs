@@ -9,7 +9,7 @@ use mqtt_admin_api::monitoring;
 use mqtt_admin_api::node::{Fault, Outlook};
 use mqtt_cluster::control::status::{Stage, Status};
 use mqtt_cluster::node::network::UnfitMember;
-use mqtt_frontend::client_log::EmqxPrefix;
+use mqtt_frontend::client_log::{EmqxPrefix, SlowSubscriber};
 use mqtt_shard::space::quota::QuotaOutlook;
 use mqtt_storage::{Fill, Health};
 use serde::{Deserialize, Serialize};
@@ -72,6 +72,7 @@ pub(super) struct NodeFacts {
     /// Clients that have lately used EMQX's `$queue/` and `$delayed/`.
     pub emqx_subscriber: Option<String>,
     pub emqx_publisher: Option<String>,
+    pub slow_subscriber: Option<SlowSubscriber>,
     pub faults: Vec<Fault>,
 }
 
@@ -184,6 +185,7 @@ impl NodeFacts {
             fights: trends.fights(&takeovers),
             emqx_subscriber: node.client_log.emqx_client(EmqxPrefix::Queue),
             emqx_publisher: node.client_log.emqx_client(EmqxPrefix::Delayed),
+            slow_subscriber: node.client_log.slow_subscriber(),
             faults,
         }
     }

@@ -7,12 +7,14 @@ use mqtt_admin_api::node::Fault;
 use super::of_store;
 use crate::monitoring::facts::NodeFacts;
 use crate::monitoring::journal::shortened;
+use crate::monitoring::slow_subscriber;
 
 pub(super) fn findings(name: &str, node: &NodeFacts) -> Vec<Finding> {
     let own =
         [of_store::state(name, node), damage(name, node), probe(name, node), reload(name, node), memory(name, node)];
     let faults = node.faults.iter().map(finding);
-    let own = own.into_iter().flatten().chain(faults).map(|finding| finding.on(name));
+    let slow = node.slow_subscriber.as_ref().map(slow_subscriber::finding);
+    let own = own.into_iter().flatten().chain(faults).chain(slow).map(|finding| finding.on(name));
     own.chain(queues(node)).chain(fights(node)).chain(emqx_topics(node)).chain(of_store::unknown_size(node)).collect()
 }
 
