@@ -48,9 +48,9 @@ class Client:
         self.awaiting_release = set()
         self.reader = self.writer = None
 
-    async def connect(self, port):
+    async def connect(self, port, host="127.0.0.1"):
         """Returns Session Present. Raises OSError, EOFError or TimeoutError where another try may succeed."""
-        self.reader, self.writer = await asyncio.open_connection("127.0.0.1", port)
+        self.reader, self.writer = await asyncio.open_connection(host, port)
         flags = (0 if self.expiry else 0x02) | (0x0C if self.will else 0)
         body = text("MQTT") + bytes([self.version, flags, 0, 0]) + self.properties(SESSION_EXPIRY, self.expiry) + text(self.name)
         if self.will:
@@ -58,7 +58,7 @@ class Client:
         self.writer.write(packet(CONNECT, body))
         _, (present, code, *_) = await asyncio.wait_for(read(self.reader), 30)
         if code in UNAVAILABLE:
-            raise ConnectionRefusedError
+            raise ConnectionRefusedError(f"CONNACK with 0x{code:02X}")
         self.check("CONNECT", code != 0, code)
         if not present:
             self.unacknowledged.clear()
@@ -99,6 +99,8 @@ class Client:
             elif kind == PUBREL:
                 self.awaiting_release.discard(packet_id)
                 self.writer.write(packet(PUBCOMP, body[:2]))
+            elif kind == DISCONNECT:
+                raise ConnectionResetError(f"DISCONNECT with 0x{body[0] if body else 0:02X}")
             elif kind == PUBCOMP:
                 self.unacknowledged.pop(packet_id, None)
             elif kind in (PUBACK, PUBREC, SUBACK):

@@ -65,8 +65,8 @@ class Program:
         self.ledger = LEDGERS.get(library, Ledger)(self.name, variant, qos)
         self.process = None
 
-    async def run(self, folder, port):
-        command = [*ENDS_WITH_TEST, *LIBRARIES[self.library][0], str(port), self.name, str(self.qos), self.variant]
+    async def run(self, folder, port, launcher=ENDS_WITH_TEST):
+        command = [*launcher, *LIBRARIES[self.library][0], str(port), self.name, str(self.qos), self.variant]
         with (folder / f"{self.name}.log").open("w") as log:
             pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": log}
             self.process = await asyncio.create_subprocess_exec(*command, cwd=folder, **pipes)

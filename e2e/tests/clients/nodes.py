@@ -39,17 +39,22 @@ async def until(what, condition, seconds=60):
 class Node:
     def __init__(self, folder, index, port):
         self.name = f"node-{index}"
-        self.port = port + index
+        self.host, self.port = "127.0.0.1", port + index
         self.config = folder / f"{self.name}.yaml"
         self.data = folder / self.name
         self.log = folder / f"{self.name}.log"
         self.environment = {}
+        # The words before its command.
+        self.launcher = ENDS_WITH_TEST
         self.process = None
 
     def start(self):
         with self.log.open("a") as log:
-            command = [*ENDS_WITH_TEST, broker(), "--config", self.config]
+            command = [*self.launcher, broker(), "--config", self.config]
             self.process = subprocess.Popen(command, stdout=log, stderr=log, env=os.environ | self.environment)
+
+    def admin_address(self):
+        return f"{self.host}:{self.port + ADMIN_PORT_OFFSET}"
 
     def is_running(self):
         return self.process is not None and self.process.poll() is None
@@ -67,7 +72,7 @@ class Node:
         """Status and body from the admin API; status 0 if it does not answer."""
 
         def exchange():
-            connection = http.client.HTTPConnection("127.0.0.1", self.port + ADMIN_PORT_OFFSET, timeout=3)
+            connection = http.client.HTTPConnection(self.admin_address(), timeout=3)
             with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
                 connection.request(method, path)
                 response = connection.getresponse()
