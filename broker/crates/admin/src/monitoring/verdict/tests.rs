@@ -108,7 +108,7 @@ fn each_fault_of_the_cluster_is_found() {
 #[test]
 fn each_fault_of_another_node_is_found() {
     type Fault = fn(&mut NodeFacts);
-    let faults: [(Fault, HealthStatus, &str); 17] = [
+    let faults: [(Fault, HealthStatus, &str); 18] = [
         (|node| node.size_is_unknown = true, HealthStatus::Warning, "storage_size_unknown"),
         (|node| node.cluster = None, HealthStatus::Warning, "node_not_ready"),
         (|node| node.reload_errors = vec!["acl".into()], HealthStatus::Warning, "reload_failed"),
