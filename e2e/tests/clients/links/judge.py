@@ -79,8 +79,10 @@ def health_names(run, asked, bad):
     answers = run.seen.findings.of([asked], run.named_from, run.ended)
     findings = link_findings(answers)
     print(f"in {len(answers)} answers, {asked.name} finds {dict(findings)}")
-    silent = [answer for answer in answers if not any((kind, bad.name) in answer for kind in LINK_FINDINGS)]
-    if silent or not answers:
+    # After its first failure, a node may rejoin at once, and fall silent again before it is evicted.
+    kinds = LINK_FINDINGS | {"node_not_ready", "node_silent"}
+    silent = [answer for answer in answers if not any((kind, bad.name) in answer for kind in kinds)]
+    if silent or not findings:
         yield f"{asked.name} has not named {bad.name} in {len(silent)} of {len(answers)} answers, such as {silent[:1]}"
     if wrong := [(kind, name) for kind, name in findings if name != bad.name]:
         yield f"{asked.name} has blamed another node than {bad.name}: {wrong}"

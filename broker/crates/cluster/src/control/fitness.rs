@@ -117,6 +117,11 @@ impl Judge {
         self.links.report(node, links, now);
     }
 
+    /// Whether some member does not hear this one.
+    pub(crate) fn is_reported_down(&self, node: NodeId) -> bool {
+        self.links.states_of(node).any(|state| state == LinkState::Down)
+    }
+
     /// A process asks to join. A new one is kept out only by links that are bad now.
     pub(crate) fn joins(&mut self, node: NodeId, process: u64) {
         let Some(record) = self.members.get_mut(&node) else { return };
@@ -147,7 +152,7 @@ impl Judge {
                 blame: blamed.remove(node),
                 is_heard_by_leader: self.links.hears(leader, *node),
                 is_heard_by_anybody: *node == leader || !self.links.states_of(*node).all(is_down),
-                is_doubtful: unusable.contains(node) || self.links.states_of(*node).any(is_down),
+                is_doubtful: unusable.contains(node) || self.is_reported_down(*node),
                 is_evicted: member.unreachable,
             };
             let record = self.members.entry(*node).or_default();

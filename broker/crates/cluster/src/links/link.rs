@@ -120,7 +120,7 @@ pub struct Outbound {
     window: RefCell<Window<LINK_WINDOW_BYTES>>,
     /// What was processed of the peer's, and it has not been told.
     processed_bytes: Cell<usize>,
-    /// The peer is told that with the next write, however little it is.
+    /// The peer is told that with the next control frame, however little it is.
     is_report_due: Cell<bool>,
     /// The stream has not taken all of the last write.
     is_writing: Cell<bool>,
@@ -243,7 +243,7 @@ impl Outbound {
     fn next(&self) -> BytesMut {
         let mut bytes = self.take(Lane::Control, usize::MAX);
         let processed = self.processed_bytes.get().min(CONTINUES as usize - 1);
-        if processed >= PROCESSED_BYTES || (processed > 0 && self.is_report_due.take()) {
+        if processed >= PROCESSED_BYTES || (processed > 0 && !bytes.is_empty() && self.is_report_due.take()) {
             self.processed_bytes.set(self.processed_bytes.get() - processed);
             bytes.put_u32(PROCESSED << LANE_SHIFT | processed as u32);
         }

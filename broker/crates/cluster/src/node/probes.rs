@@ -11,8 +11,11 @@ use crate::control::fitness::{LinkReport, LinkReports, LinkState};
 use crate::control::rpc::{ControlRequest, ControlResponse, ProbeAnswer};
 use crate::node::ClusterNode;
 
-/// Each link is probed at every so many beats.
+/// A link is probed at every so many beats.
 const PROBE_BEATS: u64 = 5;
+/// The same for one that nobody suspects and whose last round trip was below [`CALM_ROUND_TRIP`].
+const CALM_PROBE_BEATS: u64 = 20;
+const CALM_ROUND_TRIP: Duration = Duration::from_millis(25);
 /// The round trip of a link is the shortest of this time. A probe also times out after it.
 const WINDOW: Duration = Duration::from_secs(3);
 /// A link is steady when its peer has been heard for this long.
@@ -39,6 +42,8 @@ pub(super) struct Probes {
 #[derive(Default)]
 struct ProbedLink {
     heard_since: Option<Instant>,
+    /// The peer was heard on this link, and is no longer.
+    is_silent: bool,
     /// When each recent answer came, and its round trip.
     samples: VecDeque<(Instant, Duration)>,
     /// When the first probe after the last answer was sent.
@@ -71,17 +76,21 @@ impl Probes {
         Some(round_trip.saturating_sub((self.lag + peer_lag) * TURNS_PER_PROBE))
     }
 
-    /// Notes that a probe is sent now, and returns its padding.
-    fn send(&mut self, node: NodeId, is_suspect: bool, now: Instant) -> Bytes {
+    /// The padding of the probe that is to be sent at this beat, if one is.
+    fn due(&mut self, node: NodeId, beat: u64, is_suspect: bool, now: Instant) -> Option<Bytes> {
         // Then the other links tell whether that link is at fault, or all links of one of its ends.
-        let is_suspect = is_suspect || self.links.values().any(|link| link.overdue_for().is_some());
+        let is_suspect = is_suspect || self.links.values().any(ProbedLink::has_stalled);
         let link = self.links.entry(node).or_default();
+        let is_calm = !is_suspect && link.unanswered_since.is_none() && link.samples.back().is_some_and(|(_, last)| *last < CALM_ROUND_TRIP);
+        if !beat.is_multiple_of(if is_calm { CALM_PROBE_BEATS } else { PROBE_BEATS }) {
+            return None;
+        }
         link.unanswered_since.get_or_insert(now);
         if !is_suspect || link.padded_at.is_some_and(|at| now < at + PADDING_INTERVAL) {
-            return Bytes::new();
+            return Some(Bytes::new());
         }
         link.padded_at = Some(now);
-        Bytes::from_static(&PADDING)
+        Some(Bytes::from_static(&PADDING))
     }
 
     fn answered(&mut self, node: NodeId, sent: Instant, answer: ProbeAnswer) {
@@ -93,6 +102,10 @@ impl Probes {
 }
 
 impl ProbedLink {
+    fn has_stalled(&self) -> bool {
+        self.is_silent || self.overdue_for().is_some()
+    }
+
     fn overdue_for(&self) -> Option<Duration> {
         Some(self.unanswered_since?.elapsed()).filter(|time| *time >= OVERDUE_AFTER)
     }
@@ -105,7 +118,9 @@ impl ClusterNode {
         probes.lag = (probes.lag * (LAG_BEATS - 1) + now.duration_since(due)) / LAG_BEATS;
         for node in self.links.nodes() {
             let link = probes.links.entry(node).or_default();
-            link.heard_since = self.links.hears(node).then(|| link.heard_since.unwrap_or(now));
+            let hears = self.links.hears(node);
+            link.is_silent = !hears && (link.is_silent || link.heard_since.is_some());
+            link.heard_since = hears.then(|| link.heard_since.unwrap_or(now));
             link.samples.retain(|(at, _)| now < *at + WINDOW);
         }
         if !beat.is_multiple_of(PROBE_BEATS) {
@@ -114,7 +129,7 @@ impl ClusterNode {
         let is_own_suspect = !self.has_lease() || self.is_suspect(self.myself().node);
         for peer in self.links.peers().into_iter().filter(|peer| peer.link_version().has_fitness()) {
             let node = peer.node();
-            let padding = probes.send(node, is_own_suspect || self.is_suspect(node), now);
+            let Some(padding) = probes.due(node, beat, is_own_suspect || self.is_suspect(node), now) else { continue };
             self.spawn(|this| async move {
                 let sent = Instant::now();
                 let reply = this.ask_node(node, &ControlRequest::Probe { padding }, WINDOW).await;
@@ -162,7 +177,7 @@ mod tests {
         for (own_lag_ms, lag_ms, delay_ms) in [(0, 0, Some(300)), (5, 10, Some(180)), (0, 26, None), (26, 0, None)] {
             let (mut probes, sent) =
                 (Probes { lag: Duration::from_millis(own_lag_ms), ..Probes::default() }, Instant::now());
-            probes.send(PEER, false, sent);
+            probes.due(PEER, 0, false, sent);
             advance(Duration::from_millis(300)).await;
             probes.answered(PEER, sent, ProbeAnswer { lag_ms, ..ProbeAnswer::default() });
             assert_eq!(probes.network_delay(PEER), delay_ms.map(Duration::from_millis));
@@ -172,9 +187,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn one_unanswered_probe_has_all_links_tried_with_large_packets_at_intervals() {
         let (mut probes, other) = (Probes::default(), NodeId(3));
-        assert!(probes.send(PEER, false, Instant::now()).is_empty());
+        assert_eq!(probes.due(PEER, 0, false, Instant::now()), Some(Bytes::new()));
         advance(OVERDUE_AFTER).await;
         assert_eq!(probes.round_trip(PEER), Some(OVERDUE_AFTER));
-        assert_eq!([(); 2].map(|()| probes.send(other, false, Instant::now()).len()), [PADDING.len(), 0]);
+        assert_eq!([(); 2].map(|()| probes.due(other, PROBE_BEATS, false, Instant::now()).unwrap().len()), [PADDING.len(), 0]);
     }
 }

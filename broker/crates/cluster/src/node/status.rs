@@ -93,7 +93,7 @@ impl ClusterNode {
         } else if let Health::Failed(reason) = &status.storage {
             format!("its disk has failed ({reason}): it takes nothing until the process is started again")
         } else if let Some(withdrawal) = self.describe_withdrawal().filter(|_| !status.serving) {
-            withdrawal
+            withdrawal + &self.describe_missing_link().map(|missing| format!(": {missing}")).unwrap_or_default()
         } else if status.cluster == 0 || self.joined().is_none() {
             self.describe_outside()
         } else if !self.has_lease() {

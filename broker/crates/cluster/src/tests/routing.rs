@@ -91,12 +91,11 @@ fn k12_a_node_that_waits_for_the_routes_of_another_names_it_and_the_reason() {
         cluster.net.cut("b", "c");
         let restarted = cluster.kill("c").await;
         cluster.restart(&restarted).await;
-        for words in [
-            "does not know all routes yet: no link to b at b:7 (stream broke: timed out)",
-            "has withdrawn and serves no clients, because its link to b is down or has lately failed",
-        ] {
-            cluster.until(words, |cluster| cluster.node("c").status().not_ready == words).await;
-        }
+        let words = "does not know all routes yet: no link to b at b:7";
+        cluster.until(words, |cluster| cluster.node("c").status().not_ready == words).await;
+        let words = "has withdrawn and serves no clients, because its link to b is down or has lately failed: no link to b at b:7 \
+                     (stream broke: timed out)";
+        cluster.until(words, |cluster| cluster.node("c").status().not_ready == words).await;
         cluster.net.heal("b", "c");
         cluster.until("it is ready", |cluster| cluster.node("c").status().not_ready.is_empty()).await;
     });
