@@ -52,7 +52,9 @@ impl ClusterNode {
     /// Whether a member's links may lose packets. One that is only far away may stay so for good.
     pub(super) fn is_suspect(&self, node: NodeId) -> bool {
         let is_far = |standing: &Standing| standing.defect == Some(Defect::Slow);
-        self.is_withdrawn(node) || self.with_judge(|judge| judge.is_reported_down(node)) == Some(true) || (self.is_on_probation(node) && !self.has_standing(node, is_far))
+        self.is_withdrawn(node)
+            || self.with_judge(|judge| judge.is_reported_down(node)) == Some(true)
+            || (self.is_on_probation(node) && !self.has_standing(node, is_far))
     }
 
     /// Whether this node would take over the shards of an unfit one.

@@ -81,7 +81,9 @@ impl Probes {
         // Then the other links tell whether that link is at fault, or all links of one of its ends.
         let is_suspect = is_suspect || self.links.values().any(ProbedLink::has_stalled);
         let link = self.links.entry(node).or_default();
-        let is_calm = !is_suspect && link.unanswered_since.is_none() && link.samples.back().is_some_and(|(_, last)| *last < CALM_ROUND_TRIP);
+        let is_calm = !is_suspect
+            && link.unanswered_since.is_none()
+            && link.samples.back().is_some_and(|(_, last)| *last < CALM_ROUND_TRIP);
         if !beat.is_multiple_of(if is_calm { CALM_PROBE_BEATS } else { PROBE_BEATS }) {
             return None;
         }
@@ -190,6 +192,9 @@ mod tests {
         assert_eq!(probes.due(PEER, 0, false, Instant::now()), Some(Bytes::new()));
         advance(OVERDUE_AFTER).await;
         assert_eq!(probes.round_trip(PEER), Some(OVERDUE_AFTER));
-        assert_eq!([(); 2].map(|()| probes.due(other, PROBE_BEATS, false, Instant::now()).unwrap().len()), [PADDING.len(), 0]);
+        assert_eq!(
+            [(); 2].map(|()| probes.due(other, PROBE_BEATS, false, Instant::now()).unwrap().len()),
+            [PADDING.len(), 0]
+        );
     }
 }
