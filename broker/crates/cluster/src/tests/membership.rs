@@ -37,7 +37,9 @@ fn an_idle_cluster_says_little() {
         let before = cluster.net.writes();
         sleep(Duration::from_secs(10)).await;
         let each_second = (cluster.net.writes() - before) / 10;
-        assert!(each_second <= 60, "{each_second} writes a second");
+        // Beside leases and heartbeats, both ends probe each of the three links every two seconds, and get an answer.
+        let of_probes = 6;
+        assert!(each_second <= 60 + of_probes, "{each_second} writes a second");
     });
 }
 
