@@ -167,7 +167,6 @@ fn scarce_memory_refuses_what_would_be_stored_and_comes_back() {
     // The snapshot of a shard takes as much memory at once as its state: of many shards, none takes much.
     let brokers = Brokers::one("replication: { shards: 16 }\nlimits: { memory_bytes: 400000000 }");
     let (node, address) = (&brokers.nodes[0], brokers.addresses[0]);
-    let mut hostile = connected(address, &Connect::kept(V5, "hostile"));
     for number in 0..8 {
         // Each message is in memory for itself: there is no data directory.
         let mut more = connected(address, &Connect::kept(V5, &format!("hostile {number}")));
@@ -177,19 +176,23 @@ fn scarce_memory_refuses_what_would_be_stored_and_comes_back() {
     assert_eq!(other.subscribe("live", 1), 1);
     // Segments would compress a regular payload, and the next snapshot would end the shortage.
     let large = Alphanumeric.sample_string(&mut StdRng::seed_from_u64(1), 500_000);
-    let begun = Instant::now();
-    let refused = (0..)
-        .find(|number| {
-            assert!(begun.elapsed() < Duration::from_secs(60), "nothing is refused");
-            let id = hostile.publish(1, &format!("much/{}", number % 8), &large);
-            let got = hostile.next();
-            let is_refused = got.bytes() != answer(PUBACK, id);
-            assert!(!is_refused || (got.first, got.body[0]) == (0xe0, 0x89), "{got:?}");
-            is_refused
-        })
-        .unwrap();
-    println!("refused after {refused} messages, at {} MiB", memory_bytes(node) >> 20);
-    // A busy machine may look at the memory late; what was on its way is free again soon.
+    let (begun, mut stored, mut last_stored) = (Instant::now(), 0, Instant::now());
+    let mut hostile = connected(address, &Connect::kept(V5, "hostile"));
+    // The first refusal may be due to freed pages, which the broker then returns.
+    while last_stored.elapsed() < Duration::from_secs(3) {
+        assert!(begun.elapsed() < Duration::from_secs(60), "the refusals do not last");
+        let id = hostile.publish(1, &format!("much/{}", stored % 8), &large);
+        let got = hostile.next();
+        if got.bytes() == answer(PUBACK, id) {
+            (stored, last_stored) = (stored + 1, Instant::now());
+        } else {
+            assert_eq!((got.first, got.body[0]), (0xe0, 0x89), "{got:?}");
+            // A busy machine may look at the memory late; what was on its way is free again soon.
+            node.until("clients may connect", || metric(node, "memory_pressure") < 2);
+            hostile = connected(address, &Connect::kept(V5, "hostile"));
+        }
+    }
+    println!("refused after {stored} messages, at {} MiB", memory_bytes(node) >> 20);
     node.until("memory is scarce, and no more than that", || metric(node, "memory_pressure") == 1);
     node.until("the refusal is counted", || metric(node, "refused_total{reason=\"memory\"}") > 0);
     assert!(!is_subscription_granted(address));
