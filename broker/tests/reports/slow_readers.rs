@@ -316,6 +316,11 @@ fn a_stalled_subscriber_holds_up_none_that_keeps_up(brokers: &Brokers) {
             let count = if group.is_empty() { COUNT } else { COUNT / 3 * 2 };
             (0..count).for_each(|_| drop(take(&mut healthy)));
         });
+        // What the phone leaves would be dropped if the group had no member any more.
+        if !group.is_empty() {
+            drop(phone);
+            (0..COUNT / 3).for_each(|_| drop(take(&mut healthy)));
+        }
     }
     assert_eq!(brokers.counted("mqtt_broker_messages_dropped_total"), 0);
 }
