@@ -12,24 +12,20 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use crate::Shared;
 
 #[derive(Debug)]
-pub(super) struct Metrics {
-    network: NetworkStatus,
-    members: Vec<String>,
-}
+pub(super) struct Metrics(NetworkStatus);
 
 /// Reads one counter of a link.
 type CountOf = fn(&LinkStatus) -> u64;
 
 impl Metrics {
     pub(super) fn of(shared: &Shared) -> Metrics {
-        let members = shared.node.cluster.status.borrow().members.iter().map(|member| member.name.clone()).collect();
-        Metrics { network: shared.node.network.borrow().clone(), members }
+        Metrics(shared.node.network.borrow().clone())
     }
 }
 
 impl Collector for Metrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let NetworkStatus { links, probations, .. } = &self.network;
+        let NetworkStatus { links, probations, .. } = &self.0;
         let help = "1 while this node hears the other member";
         let mut family = encoder.encode_descriptor("peer_up", help, None, Gauge)?;
         for link in links {
@@ -58,9 +54,8 @@ impl Collector for Metrics {
         }
         let help = "For how long a member that has failed must still be well before it gets shards to lead";
         let mut family = encoder.encode_descriptor("member_probation_seconds", help, None, Gauge)?;
-        for member in &self.members {
-            let left = probations.iter().find(|(name, _)| name == member).map_or(0.0, |(_, left)| left.as_secs_f64());
-            ConstGauge::new(left).encode(family.encode_family(&[("member", member.as_str())])?)?;
+        for (member, left) in probations {
+            ConstGauge::new(left.as_secs_f64()).encode(family.encode_family(&[("member", member.as_str())])?)?;
         }
         Ok(())
     }

@@ -92,6 +92,9 @@ impl ClusterNode {
             }
             match standings.get(node).and_then(|standing| UnfitMember::of(&control, *node, standing)) {
                 Some(unfit) => tracing::warn!(member = member.name, "{} {}", member.name, unfit.describe()),
+                None if *node != self.myself().node && !self.links.hears(*node) => {
+                    tracing::warn!(member = member.name, "{} is down", member.name)
+                }
                 None => tracing::info!(member = member.name, "{} is no longer unfit", member.name),
             }
         }
@@ -100,8 +103,11 @@ impl ClusterNode {
 
     /// The standings, unless they may be out of date.
     pub(super) fn fresh_standings(&self) -> Standings {
-        let is_fresh = self.fitness.borrow().received_at.is_some_and(|at| at.elapsed() < STANDINGS_FRESH);
-        if is_fresh { self.standings() } else { Standings::new() }
+        if self.are_standings_fresh() { self.standings() } else { Standings::new() }
+    }
+
+    pub(super) fn are_standings_fresh(&self) -> bool {
+        self.fitness.borrow().received_at.is_some_and(|at| at.elapsed() < STANDINGS_FRESH)
     }
 
     /// Called at each beat.

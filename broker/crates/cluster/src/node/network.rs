@@ -15,7 +15,7 @@ pub struct NetworkStatus {
     pub links: Vec<LinkStatus>,
     /// The members that the control leader has found unfit; none without contact to it.
     pub unfit: Vec<UnfitMember>,
-    /// The members that get no shard to lead, and for how long they have to be well until they do.
+    /// For how long each member has to be well until it gets shards to lead; none without contact to the control leader.
     pub probations: Vec<(String, Duration)>,
 }
 
@@ -83,10 +83,11 @@ impl ClusterNode {
                 received_bytes: traffic.received_bytes,
             }
         };
-        let probation = |(node, standing): (&NodeId, &Standing)| {
-            let left = Duration::from_millis(standing.leading.left_ms().into());
-            Some((control.members.get(node).filter(|_| !left.is_zero())?.name.clone(), left))
+        let probation = |(node, member): (&NodeId, &Member)| {
+            let left_ms = standings.get(node).map_or(0, |standing| standing.leading.left_ms());
+            (member.name.clone(), Duration::from_millis(left_ms.into()))
         };
+        let has_contact = self.has_lease() || self.are_standings_fresh();
         NetworkStatus {
             links: control
                 .members
@@ -95,7 +96,7 @@ impl ClusterNode {
                 .map(link)
                 .collect(),
             unfit: standings.iter().filter_map(|(node, standing)| UnfitMember::of(&control, *node, standing)).collect(),
-            probations: standings.iter().filter_map(probation).collect(),
+            probations: control.members.iter().filter(|_| has_contact).map(probation).collect(),
         }
     }
 
