@@ -790,8 +790,8 @@ spec:
                     description: |-
                       Messages that wait for the client of a session that ends with its connection. At the limit, QoS 0 drops the oldest message.
                       From half of the limit on, QoS 1 and 2 publishers that have about a quarter of the limit waiting are acknowledged at the client's
-                      pace; from 8 times the limit on, all are. Beyond 16 times the limit, the clients of a worker share a reserve of 128 MiB; when that
-                      is used up, the client is disconnected (0x97). Defaults to 1000.
+                      pace; from 8 times the limit on, all are. They do not wait for a client that lags while another receiver keeps up. Beyond 16 times
+                      the limit, the clients of a worker share a reserve of 128 MiB; when that is used up, the client is disconnected (0x97). Defaults to 1000.
                     format: int64
                     maximum: 10000000.0
                     minimum: 1.0

@@ -22,8 +22,8 @@ pub struct ClientLimits {
     pub in_flight_max: u16,
     /// Messages that wait for the client of a session that ends with its connection. At the limit, QoS 0 drops the oldest message.
     /// From half of the limit on, QoS 1 and 2 publishers that have about a quarter of the limit waiting are acknowledged at the client's
-    /// pace; from 8 times the limit on, all are. Beyond 16 times the limit, the clients of a worker share a reserve of 128 MiB; when that
-    /// is used up, the client is disconnected (0x97).
+    /// pace; from 8 times the limit on, all are. They do not wait for a client that lags while another receiver keeps up. Beyond 16 times
+    /// the limit, the clients of a worker share a reserve of 128 MiB; when that is used up, the client is disconnected (0x97).
     pub waiting_items_max: usize,
     /// Size of those messages together. While memory is free and the client reads, QoS 0 may take 16 times as much, from a reserve of
     /// 32 MiB that the clients of a worker share.
