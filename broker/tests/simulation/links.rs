@@ -35,8 +35,13 @@ const RETURN_WITHIN: Duration = Duration::from_secs(30);
 enum Trouble {
     Cut,
     OneWay,
-    Flaps { down_ms: u64, up_ms: u64 },
+    Flaps {
+        down_ms: u64,
+        up_ms: u64,
+    },
     Shaped(Shape),
+    /// Only towards the node.
+    ShapedInbound(Shape),
 }
 
 /// What the cluster makes of a trouble.
@@ -52,8 +57,8 @@ fn far(round_trip_ms: u64) -> Shape {
     Shape { delay: Duration::from_millis(round_trip_ms / 2), ..Shape::default() }
 }
 
-const BLACK_HOLE: Trouble =
-    Trouble::Shaped(Shape { write_bytes_max: Some(1_400), delay: Duration::ZERO, bytes_per_second: None });
+const SMALL_PACKETS: Shape = Shape { write_bytes_max: Some(1_400), delay: Duration::ZERO, bytes_per_second: None };
+const BLACK_HOLE: Trouble = Trouble::Shaped(SMALL_PACKETS);
 
 struct Scene {
     world: Rc<World>,
@@ -116,6 +121,7 @@ impl Scene {
             Trouble::Cut => part(true),
             Trouble::OneWay => peers.iter().for_each(|peer| self.world.part_one_way(host, peer, true)),
             Trouble::Shaped(shape) => peers.iter().for_each(|peer| self.world.shape(host, peer, shape)),
+            Trouble::ShapedInbound(shape) => peers.iter().for_each(|peer| self.world.shape_one_way(peer, host, shape)),
             Trouble::Flaps { down_ms, up_ms } => loop {
                 for (cut, ms) in [(true, down_ms), (false, up_ms)] {
                     part(cut);
@@ -232,6 +238,31 @@ fn k2_a_node_that_flaps_deposes_nobody_and_leads_nothing() {
 #[ignore = "e2e/test simulation"]
 fn k2_a_node_that_loses_large_packets_withdraws() {
     for_each_cluster(|seed, nodes| all_links_of_a_node(seed, nodes, BLACK_HOLE, Outcome::Withdraws));
+    for_each_cluster(|seed, nodes| {
+        all_links_of_a_node(seed, nodes, Trouble::ShapedInbound(SMALL_PACKETS), Outcome::Withdraws)
+    });
+}
+
+#[test]
+#[ignore = "e2e/test simulation"]
+fn k2_a_control_leader_that_is_heard_but_too_late_costs_the_others_no_connection() {
+    for seed in seeds(1) {
+        run(seed, 3, async |scene| {
+            let mut devices = Vec::new();
+            for host in &HOSTS[1..] {
+                devices.push(Device::connect(&scene.brokers.dial(host), host, true).await?);
+            }
+            for round_trip_ms in (200..=2_400).step_by(200) {
+                HOSTS[1..].iter().for_each(|peer| scene.world.shape(HOSTS[0], peer, far(round_trip_ms)));
+                sleep(Duration::from_millis(100)).await;
+            }
+            sleep(SETTLED_AFTER).await;
+            for device in &mut devices {
+                device.subscribe(&["still/connected"]).await?;
+            }
+            Ok(())
+        });
+    }
 }
 
 #[test]

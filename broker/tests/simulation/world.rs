@@ -369,6 +369,12 @@ impl World {
         self.note(format_args!("between {one} and {other}: {shape:?}"));
     }
 
+    /// The same for one direction.
+    pub(crate) fn shape_one_way(&self, from: &str, to: &str, shape: Shape) {
+        shape.apply(&self.net, from, to);
+        self.note(format_args!("from {from} to {to}: {shape:?}"));
+    }
+
     /// Nothing passes from one host to another, though it does the other way, or all passes again.
     pub(crate) fn part_one_way(&self, from: &str, to: &str, cut: bool) {
         if cut {

@@ -344,7 +344,7 @@ impl LinkEvents for ClusterNode {
     fn down(&self, peer: &Peer) {
         let node = peer.node();
         self.volume.borrow_mut().link_down(node);
-        self.probes.borrow_mut().link_down(node);
+        self.probes.borrow_mut().link_down(self.myself(), peer.origin);
         self.routes.borrow_mut().link_down(node);
         if let Some(control) = self.current_control().filter(|control| !control.is_reachable(node)) {
             self.route_to_members(&control);

@@ -104,9 +104,14 @@ impl ClusterNode {
         }
     }
 
-    /// Whether a node counts as alive in the control group.
+    /// Whether a node counts as alive in the control group. A leader behind a saturated or one-way link is heard but grants no lease,
+    /// and has to be replaced before the clients of the others are disconnected.
     pub(super) fn hears_promptly(&self, node: NodeId) -> bool {
+        let lease_end_ms = self.membership.borrow().lease_end_ms(self.is_alone());
+        let has_just_lost_lease = (self.clock.steady_ms().checked_sub(lease_end_ms))
+            .is_some_and(|ms| lease_end_ms > 0 && Duration::from_millis(ms) < self.pause_max.wait_max());
         self.links.silence(node).is_some_and(|silence| silence.observed_ms < CONTROL_LEADER_SUSPECT_MS)
+            && !(has_just_lost_lease && self.probes.borrow().lags(node))
     }
 
     /// Called at each beat.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use mqtt_model::identity::NodeId;
+use mqtt_model::identity::{NodeId, NodeIncarnation};
 use tokio::time::Instant;
 
 use crate::control::fitness::{LinkReport, LinkReports, LinkState};
@@ -22,6 +22,10 @@ const WINDOW: Duration = Duration::from_secs(3);
 const STEADY_AFTER: Duration = Duration::from_secs(1);
 /// Without an answer for this long, a link may have lost a large packet.
 const OVERDUE_AFTER: Duration = Duration::from_millis(600);
+/// A link that closed while its peer was heard counts as down for this long, however soon it is up again.
+const BROKEN_FOR: Duration = Duration::from_secs(1);
+/// A link lags if a probe takes this long while that of another link takes less than [`CALM_ROUND_TRIP`].
+const LAGGING_ROUND_TRIP: Duration = Duration::from_millis(200);
 /// A link that drops large packets seems good until one is sent. So suspect links get a probe that fills a jumbo frame.
 static PADDING: [u8; 9_000] = [0; _];
 const PADDING_INTERVAL: Duration = Duration::from_secs(2);
@@ -35,6 +39,8 @@ const LAG_BEATS: u32 = 8;
 #[derive(Default)]
 pub(super) struct Probes {
     links: BTreeMap<NodeId, ProbedLink>,
+    /// When each link has last closed while its peer was heard, and its two ends.
+    breaks: BTreeMap<NodeId, (Instant, [NodeIncarnation; 2])>,
     /// How late the beats of this node are.
     lag: Duration,
 }
@@ -53,8 +59,31 @@ struct ProbedLink {
 }
 
 impl Probes {
-    pub(super) fn link_down(&mut self, node: NodeId) {
-        self.links.remove(&node);
+    pub(super) fn link_down(&mut self, me: NodeIncarnation, peer: NodeIncarnation) {
+        self.breaks.retain(|_, (at, _)| at.elapsed() < BROKEN_FOR);
+        if self.links.remove(&peer.node).is_some_and(|link| link.heard_since.is_some()) {
+            self.breaks.insert(peer.node, (Instant::now(), [me, peer]));
+        }
+    }
+
+    /// Whether the link has just closed although both ends run on. A peer that hears nothing does that, and cannot report it.
+    fn has_broken(&self, me: NodeIncarnation, peer: NodeIncarnation) -> bool {
+        self.breaks.get(&peer.node).is_some_and(|(at, ends)| at.elapsed() < BROKEN_FOR && *ends == [me, peer])
+    }
+
+    /// Whether a node answers much more slowly than another has just done.
+    pub(super) fn lags(&self, node: NodeId) -> bool {
+        let is_prompt = |link: &ProbedLink| {
+            link.samples
+                .back()
+                .is_some_and(|(at, round_trip)| at.elapsed() < OVERDUE_AFTER && *round_trip < CALM_ROUND_TRIP)
+        };
+        let is_late = |link: &ProbedLink| {
+            let last = link.samples.back().map(|(_, round_trip)| *round_trip);
+            link.unanswered_since.map(|since| since.elapsed()).max(last) >= Some(LAGGING_ROUND_TRIP)
+        };
+        self.links.get(&node).is_some_and(is_late)
+            && self.links.iter().any(|(other, link)| *other != node && is_prompt(link))
     }
 
     /// The round trip to a node, with the time that both ends take.
@@ -152,8 +181,10 @@ impl ClusterNode {
         let report = |node: NodeId| {
             let heard_since = probes.links.get(&node).and_then(|link| link.heard_since);
             let is_prompt = self.links.silence(node).is_some_and(|silence| silence.observed_ms == 0);
+            let peer = self.links.peer(node).map(|incarnation| NodeIncarnation { node, incarnation });
             let state = match heard_since {
                 _ if !self.links.hears(node) => LinkState::Down,
+                _ if peer.is_some_and(|peer| probes.has_broken(self.myself(), peer)) => LinkState::Broken,
                 Some(since) if is_prompt && since.elapsed() >= STEADY_AFTER => LinkState::Steady,
                 _ => LinkState::Unsteady,
             };
@@ -183,6 +214,17 @@ mod tests {
             advance(Duration::from_millis(300)).await;
             probes.answered(PEER, sent, ProbeAnswer { lag_ms, ..ProbeAnswer::default() });
             assert_eq!(probes.network_delay(PEER), delay_ms.map(Duration::from_millis));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_link_lags_only_beside_one_that_has_just_answered_promptly() {
+        let (mut probes, other, sent) = (Probes::default(), NodeId(3), Instant::now());
+        [PEER, other].into_iter().for_each(|node| _ = probes.due(node, 0, false, sent));
+        probes.answered(other, sent, ProbeAnswer::default());
+        for lags in [false, true, true, false] {
+            assert_eq!([probes.lags(PEER), probes.lags(other)], [lags, false]);
+            advance(LAGGING_ROUND_TRIP).await;
         }
     }
 

@@ -39,6 +39,8 @@ pub(crate) enum LinkState {
     Unsteady,
     /// It is silent or not linked.
     Down,
+    /// It is heard again, on a new link: the last one has just closed although both ends run.
+    Broken,
 }
 
 /// The two ends of a link, the lower id first.
@@ -85,7 +87,8 @@ impl LinkMap {
     /// The links that are down although both ends run. A member that nobody hears has failed or stands still, which its lease settles.
     pub(super) fn cut_links(&mut self, elapsed: Duration, confirmed_after: Duration) -> Vec<BadLink> {
         let is_cut = |peer: NodeId, link: &LinkReport| {
-            link.state == LinkState::Down && self.states_of(peer).any(|state| state == LinkState::Steady)
+            link.state == LinkState::Broken
+                || (link.state == LinkState::Down && self.states_of(peer).any(|state| state == LinkState::Steady))
         };
         let mut cut: Vec<Ends> = self.all().filter(|(_, peer, link)| is_cut(*peer, link)).map(ends).collect();
         cut.sort_unstable();
