@@ -331,6 +331,30 @@ fn a_stalled_subscriber_holds_up_none_that_keeps_up_on_three_nodes() {
     undisturbed(3, NO_STALL, a_stalled_subscriber_holds_up_none_that_keeps_up);
 }
 
+fn a_stalled_persistent_member_loses_its_turns(brokers: &Brokers) {
+    const IN_A_ROW: usize = 20;
+    let mut members = [0, 1].map(|at| connected(brokers.address(at), &Connect::kept(V5, &format!("member {at}"))));
+    members.iter_mut().for_each(|member| assert_eq!(member.subscribe("$share/group/turns", 1), 1));
+    let [_stalled, mut healthy] = members;
+    let mut publisher = connected(brokers.address(2), &Connect::clean(V5, "publisher"));
+    let (deadline, mut last, mut in_a_row) = (std::time::Instant::now() + PATIENCE, 0, 0);
+    for first in (1_usize..).step_by(2) {
+        assert!(std::time::Instant::now() < deadline, "the stalled member keeps its turns");
+        (first..first + 2).for_each(|number| publisher.publishes(2, "turns", &[], &number.to_string()));
+        let number: usize = take(&mut healthy).parse().unwrap();
+        (last, in_a_row) = (number, if number == last + 1 { in_a_row + 1 } else { 0 });
+        if in_a_row == IN_A_ROW {
+            return;
+        }
+    }
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn a_stalled_persistent_member_loses_its_turns_on_three_nodes() {
+    undisturbed(3, "", a_stalled_persistent_member_loses_its_turns);
+}
+
 /// One subscriber pauses until health names it, and the other until then too, or not at all.
 fn the_publisher_waits(brokers: &Brokers, both_pause: bool) {
     const COUNT: u16 = 3_000;

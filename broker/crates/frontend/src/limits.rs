@@ -365,3 +365,6 @@ const _: () = {
     assert!(SMALL_SESSION_WORK_MAX < LEAVING_WORK_MAX && REFUSALS_PER_ADDRESS_MAX < REFUSALS_MAX);
     assert!(CHECK_TIMEOUT_MS as u128 > mqtt_auth::limits::CHECK_DELAY_MAX.as_millis(), "a delayed check must end");
 };
+
+/// A member of a shared subscription with a persistent session loses its turns when it has acknowledged nothing for this long.
+pub(crate) const MEMBER_STALLED_MS: u64 = 2_000;

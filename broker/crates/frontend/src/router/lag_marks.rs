@@ -95,7 +95,13 @@ impl LaggingMembers {
         self.0.is_empty()
     }
 
+    /// The member of a shard is marked by the worker that its client is connected to.
     pub(super) fn contains(&self, hash: u64, owner: RouteOwner) -> bool {
-        self.0.contains(&(hash, owner))
+        match owner {
+            RouteOwner::Shard(_) => {
+                self.0.range((hash, RouteOwner::Worker(0))..).next().is_some_and(|(marked, _)| *marked == hash)
+            }
+            _ => self.0.contains(&(hash, owner)),
+        }
     }
 }

@@ -88,6 +88,14 @@ impl BacklogBounds {
     /// in transit, and some senders cannot be delayed. Beyond that, they need room in the worker's reserve.
     pub(crate) const STRETCH: usize = 16;
 
+    /// The room of a client that has paused for a part of the stall timeout. It grows to half of the stretched bounds, so a publisher
+    /// that sends less than that in this time never waits.
+    pub(crate) fn after_pause(&self, paused_ticks: u32, stall_ticks: u32) -> BacklogBounds {
+        let (paused, stall) = (paused_ticks.min(stall_ticks) as usize, stall_ticks.max(1) as usize);
+        let grown = |limit: usize| limit.saturating_add(limit.saturating_mul((Self::STRETCH / 2 - 1) * paused) / stall);
+        BacklogBounds { items_max: grown(self.items_max), bytes_max: grown(self.bytes_max) }
+    }
+
     fn hold(&self, items: usize, bytes: usize) -> bool {
         items <= self.items_max && bytes <= self.bytes_max
     }

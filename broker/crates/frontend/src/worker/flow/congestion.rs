@@ -155,7 +155,7 @@ impl Connections {
     }
 
     /// Sets `held` if the publisher of a message above QoS 0 must wait for the congested receiver at `slot`. Nobody waits for a receiver
-    /// that pauses, until its backlog is full. Since a pause ends after `limits.stall_ms`, publishers with a small share may then use
+    /// that pauses, until its backlog has used the [room](BacklogBounds::after_pause) of that pause. Since a pause ends after `limits.stall_ms`, publishers with a small share may then use
     /// half of the reserve. Nor does anybody wait for a receiver that lags while another keeps up; it may use the same half.
     pub(super) fn charge(
         &mut self,
@@ -168,8 +168,10 @@ impl Connections {
         let Some(connection) = self.slab.get_mut(slot as usize) else { return };
         let Connection { state: State::Open(session), extras, generation, .. } = &mut **connection else { return };
         let bounds = backlog_bounds(&self.limits);
-        let pauses_from = |congestion: &Congestion| congestion.progress + ticks(self.limits.congestion_ms);
-        let pauses = extras.congestion.as_ref().is_some_and(|congestion| self.wheel.now() >= pauses_from(congestion));
+        let idle_ticks =
+            extras.congestion.as_ref().map(|congestion| self.wheel.now().saturating_sub(congestion.progress));
+        let paused_ticks = idle_ticks.filter(|idle| *idle >= ticks(self.limits.congestion_ms));
+        let pauses = paused_ticks.is_some();
         let Some(backlog) = session.backlog_mut() else { return };
         let key = ConnectionKey { slot, generation: *generation };
         let has_spare_reserve = self.slow.reserve_bytes > BACKLOG_RESERVE_BYTES / 2;
@@ -187,7 +189,7 @@ impl Connections {
             self.slow.overflowed.push((key, STALLED));
             self.turn.ask();
         }
-        if !pauses || backlog.is_full(bounds) {
+        if paused_ticks.is_none_or(|paused| backlog.is_full(bounds.after_pause(paused, ticks(self.limits.stall_ms)))) {
             let may_grow = pauses && has_spare_reserve;
             let held = || held.get_or_init(|| Held::new(awaits, self.slow.taken.clone())).clone();
             backlog.charge(message, bounds, may_grow, held);
@@ -256,11 +258,11 @@ impl Core {
                         releases = true;
                         congestion.progress = now;
                     }
-                    // Unless the stall timeout comes first, a pause lets the other half of the backlog fill.
-                    let has_room = stall_ticks > pause_ticks && !backlog.is_full(bounds);
-                    releases |= has_room && now >= congestion.progress + pause_ticks;
-                    is_stuck =
-                        is_read && !has_room && now >= congestion.progress + stall_ticks && backlog.acknowledged() > 0;
+                    // Unless the stall timeout comes first, a pause lets the backlog grow.
+                    let idle_ticks = now.saturating_sub(congestion.progress);
+                    let has_room = |bounds| stall_ticks > pause_ticks && !backlog.is_full(bounds);
+                    releases |= idle_ticks >= pause_ticks && has_room(bounds.after_pause(idle_ticks, stall_ticks));
+                    is_stuck = is_read && !has_room(bounds) && idle_ticks >= stall_ticks && backlog.acknowledged() > 0;
                 }
                 if releases && let Some(backlog) = session.backlog_mut() {
                     backlog.release_publishers();

@@ -4,7 +4,7 @@
 //! and it is disconnected when that ends. If all receivers lag, the publisher waits as for a single one, and nothing is lost.
 //! Workers tell each other who lags by [marks](LagMark), which also take a member of a shared subscription out of the rotation.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use mqtt_model::identity::Map;
@@ -14,7 +14,9 @@ use mqtt_shard::bus::{Interest, RouteChange, RouteOwner};
 
 use super::congestion::{STALLED, backlog_bounds};
 use crate::connection::{Connection, ConnectionKey};
-use crate::limits::{LAG_SUBSCRIPTIONS_MAX, LAG_SUBSCRIPTIONS_PER_SESSION_MAX, SLOW_SUBSCRIBER_NAMED_MS, TICK_MS};
+use crate::limits::{
+    LAG_SUBSCRIPTIONS_MAX, LAG_SUBSCRIPTIONS_PER_SESSION_MAX, MEMBER_STALLED_MS, SLOW_SUBSCRIBER_NAMED_MS, TICK_MS,
+};
 use crate::router::{LagMark, Subscriber};
 use crate::session::Session;
 use crate::worker::{Core, ticks};
@@ -26,6 +28,9 @@ pub(super) struct Laggards {
     may_be_left_behind: bool,
     /// The marks that are announced.
     marks: BTreeSet<LagMark>,
+    /// The members with persistent sessions that have messages in flight: about how many each has acknowledged, and since which tick.
+    /// Their backlogs are in shards.
+    busy_members: BTreeMap<ConnectionKey, (u64, u32)>,
 }
 
 /// The results of [`Core::is_kept_up_with`] within one tick, by topic.
@@ -53,13 +58,43 @@ impl Core {
         let laggards = self.find_laggards();
         let may_be_left_behind = !laggards.is_empty() && !self.connections.settings.wait_for_slow_subscribers;
         self.connections.slow.laggards.may_be_left_behind = may_be_left_behind;
-        self.announce_marks(if may_be_left_behind { self.marks_of(&laggards) } else { BTreeSet::new() });
+        let mut marks = self.marks_of_stalled_members();
+        marks.extend(may_be_left_behind.then(|| self.marks_of(&laggards)).into_iter().flatten());
+        self.announce_marks(marks);
         let mut verdicts = Verdicts::default();
         for laggard in laggards.iter().filter(|_| may_be_left_behind) {
             self.release_publishers(*laggard, &mut verdicts);
             self.disconnect_stalled_member(laggard.key, &mut verdicts);
         }
         self.name_slow_subscriber(&laggards);
+    }
+
+    /// A persistent session was sent a message of a shared subscription.
+    pub(crate) fn watch_member(&mut self, key: ConnectionKey) {
+        let now = self.now();
+        self.connections.slow.laggards.busy_members.entry(key).or_insert((u64::MAX, now));
+    }
+
+    fn marks_of_stalled_members(&mut self) -> BTreeSet<LagMark> {
+        let (now, stall_ticks) = (self.now(), ticks(MEMBER_STALLED_MS));
+        let (mut members, mut marks) =
+            (std::mem::take(&mut self.connections.slow.laggards.busy_members), BTreeSet::new());
+        let loses_turns = !self.connections.settings.wait_for_slow_subscribers;
+        members.retain(|key, (acknowledged, since)| {
+            let Some(session) = self.connections.session(*key).filter(|session| session.in_flight() > 0) else {
+                return false;
+            };
+            let count = session.sent_to().saturating_sub(session.in_flight() as u64);
+            if std::mem::replace(acknowledged, count) != count {
+                *since = now;
+            }
+            marks.extend(
+                (loses_turns && now >= *since + stall_ticks).then(|| LagMark::of_member(&session.params.client_id)),
+            );
+            true
+        });
+        self.connections.slow.laggards.busy_members = members;
+        marks
     }
 
     /// A message queue counts, since it takes everything. The queue of an absent client does not: nobody waits there.

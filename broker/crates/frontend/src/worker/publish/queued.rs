@@ -44,7 +44,7 @@ impl Core {
             return;
         };
         let granted = extras.token.as_ref().and_then(|token| token.login.granted.as_deref());
-        let mut for_other_members = Vec::new();
+        let (mut for_other_members, mut is_member) = (Vec::new(), false);
         for delivery in deliveries {
             let Delivery { qos, retain, dup, .. } = *delivery;
             let (packet_id, version) = (Delivery::packet_id(delivery.seq), session.params.version);
@@ -56,6 +56,7 @@ impl Core {
             let message = delivery.message.view();
             // The copy of a shared subscription comes by one way only.
             let plain = message.recipient.is_none();
+            is_member |= !plain;
             if plain && !dup && !session.is_first_copy(Source::Shard, message.serial, now) {
                 session.give_up(packet_id);
                 continue;
@@ -116,6 +117,9 @@ impl Core {
             self.connections.begin_burst(key);
         }
         self.connections.mark_dirty(key.slot);
+        if is_member {
+            self.watch_member(key);
+        }
         for message in for_other_members {
             self.pass_on(message);
         }

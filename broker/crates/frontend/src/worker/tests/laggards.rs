@@ -161,10 +161,22 @@ fn other_nodes_are_told_of_a_laggard_only_if_no_worker_keeps_up() {
     }
 }
 
+/// Its other messages may be for devices that are well.
+#[test]
+fn k9_a_steady_publisher_does_not_wait_for_an_only_subscriber_that_has_vanished() {
+    run_test(async {
+        let node = Node::start(1);
+        subscriber(&node, 0, "phone", "a", VANISHED).await;
+        let published = publish_steadily(&node, 5_000).await;
+        assert!(published.longest_pause <= 2 * PAUSE_MAX && published.waited <= 2 * PAUSE_MAX, "{published:?}");
+        assert_eq!(node.counters(0).await.disconnected_slow_client, 1);
+    });
+}
+
 #[test]
 fn a_publisher_that_waits_for_its_only_subscriber_continues_when_another_comes() {
     run_test(async {
-        let node = Node::with_limits(2, limits());
+        let node = Node::with_limits(2, ClientLimits { stall_ms: 3_600_000, ..limits() });
         subscriber(&node, 0, "phone", "a", VANISHED).await;
         let late = async {
             sleep(Duration::from_secs(5)).await;
