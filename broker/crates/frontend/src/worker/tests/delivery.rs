@@ -487,11 +487,12 @@ fn a_subscriber_that_takes_nothing_is_disconnected_in_words_and_its_publishers_g
             let mut stuck = node.connect(0, version, "stuck").await;
             stuck.subscribe("a", Q1, 1).await;
             let mut publisher = node.connect(worker, Version::V5, "publisher").await;
-            for number in 0..100 {
+            // That is more than the room of the longest pause.
+            for number in 0..600 {
                 publisher.publish(Q1, number + 1, "a", "").await;
             }
             let asked = tokio::time::Instant::now();
-            for number in 0..100 {
+            for number in 0..600 {
                 publisher.expect(puback(number + 1)).await;
             }
             let waited = asked.elapsed();
@@ -505,7 +506,7 @@ fn a_subscriber_that_takes_nothing_is_disconnected_in_words_and_its_publishers_g
                 _ => stuck.expect_end().await,
             }
             let counters = node.counters(0).await;
-            assert_eq!((counters.dropped_slow_client, counters.disconnected_slow_client), (80, 1));
+            assert_eq!((counters.dropped_slow_client, counters.disconnected_slow_client), (580, 1));
         });
     }
 }

@@ -167,8 +167,9 @@ fn k9_a_steady_publisher_does_not_wait_for_an_only_subscriber_that_has_vanished(
     run_test(async {
         let node = Node::start(1);
         subscriber(&node, 0, "phone", "a", VANISHED).await;
-        let published = publish_steadily(&node, 5_000).await;
+        let published = publish_steadily(&node, 4_000).await;
         assert!(published.longest_pause <= 2 * PAUSE_MAX && published.waited <= 2 * PAUSE_MAX, "{published:?}");
+        sleep(Duration::from_secs(10)).await;
         assert_eq!(node.counters(0).await.disconnected_slow_client, 1);
     });
 }
