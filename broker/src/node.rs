@@ -71,13 +71,15 @@ pub struct Node {
 /// If a file, directory or address cannot be used; the error names it.
 #[expect(clippy::disallowed_methods, reason = "what is random in a process begins here")]
 pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter>) -> Result<Node> {
+    let added = AddedInForce::new(AddedConfig::at_start(&run));
     let additions = Additions {
+        drop_floor: added.drop_floor.subscribe(),
         pause_max: Duration::from_millis(config.pause_max_ms),
         initial_version: config.exact_initial_version(&run),
         ..Additions::default()
     };
-    let added = AddedInForce::new(AddedConfig::at_start(&run));
     let (cluster_version, network) = (additions.version.subscribe(), additions.network.subscribe());
+    let contents = additions.contents.subscribe();
     let store = open_store(&config).await?;
     let origin = started(&store);
     identity::seed_hashes(rand::random::<u64>());
@@ -207,6 +209,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         cluster: cluster.clone(),
         cluster_version,
         network,
+        contents,
         workers: handles,
         engine,
         memory,

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
+use mqtt_cluster::node::api::DropFloor;
 use mqtt_frontend::limits::TCP_KEEPALIVE_SECONDS_MAX;
 use mqtt_frontend::worker::WorkerSettings;
 use mqtt_model::cluster_version::ExactVersion;
@@ -32,6 +33,8 @@ pub(crate) struct AddedConfig {
     pub workers: WorkerSettings,
     /// Whose `X-Forwarded-For` each listener believes.
     pub trusted_proxies: TrustedProxies,
+    /// The part of a store or a quota below which no queue loses a message.
+    pub drop_floor: DropFloor,
 }
 
 impl AddedConfig {
@@ -61,8 +64,14 @@ impl AddedConfig {
             wait_for_slow_subscribers: file.wait_for_slow_subscribers.unwrap_or(false),
         };
         let trusted_proxies = TrustedProxies::new(file.trusted_proxies, file.listeners.unwrap_or_default())?;
-        Ok(AddedConfig { workers, trusted_proxies })
+        let drop_floor = file.drop_floor_percent.map(drop_floor).transpose()?.unwrap_or_default();
+        Ok(AddedConfig { workers, trusted_proxies, drop_floor })
     }
+}
+
+fn drop_floor(percent: f64) -> Result<DropFloor, ConfigError> {
+    let remedy = format!("choose from 0 to {}", DropFloor::PERCENT_MAX);
+    DropFloor::from_percent(percent).ok_or_else(|| ConfigError::value("drop_floor_percent", percent, &remedy))
 }
 
 fn tcp_keepalive_seconds(seconds: u64) -> Result<u16, ConfigError> {
@@ -115,6 +124,7 @@ mod tests {
         assert_eq!(added.workers.tcp_keepalive_seconds, Some(7));
         for (line, words) in [
             ("tcp_keepalive_seconds: 40000", ":2: tcp_keepalive_seconds: 40000: choose from 1 to 32767"),
+            ("drop_floor_percent: 13", ":2: drop_floor_percent: 13: choose from 0 to 12.5"),
             ("tcp_keepalive_seconds: long", ":2: tcp_keepalive_seconds: invalid type"),
             ("tcp_keep_alive_seconds: 7", "did you mean `tcp_keepalive_seconds`?"),
         ] {

@@ -1,5 +1,6 @@
 //! Reloads the settings for which the exported [`Reloader`](super::Reloader) has no room.
 
+use mqtt_cluster::node::api::DropFloor;
 use mqtt_frontend::worker::WorkerSettings;
 use tokio::sync::watch;
 
@@ -10,19 +11,28 @@ use crate::config::{AddedConfig, TrustedProxies};
 pub(crate) struct AddedInForce {
     /// Sends their settings to the workers.
     pub workers: watch::Sender<WorkerSettings>,
+    /// Sends it to the cluster thread.
+    pub drop_floor: watch::Sender<DropFloor>,
     /// As at the start.
     pub trusted_proxies: TrustedProxies,
 }
 
 impl AddedInForce {
     pub(crate) fn new(config: AddedConfig) -> AddedInForce {
-        AddedInForce { workers: watch::Sender::new(config.workers), trusted_proxies: config.trusted_proxies }
+        AddedInForce {
+            workers: watch::Sender::new(config.workers),
+            drop_floor: watch::Sender::new(config.drop_floor),
+            trusted_proxies: config.trusted_proxies,
+        }
     }
 
     /// Applies the parts of a new configuration that can change, and reports the others.
     pub(super) fn take(&self, new: AddedConfig, report: &mut Report) {
         // Destructured, so that a new key does not compile until it is handled here.
-        let AddedConfig { workers, trusted_proxies } = new;
+        let AddedConfig { workers, trusted_proxies, drop_floor } = new;
+        if self.drop_floor.send_replace(drop_floor) != drop_floor {
+            report.reloaded.push("drop_floor_percent".to_owned());
+        }
         if trusted_proxies != self.trusted_proxies {
             report.restart_needed.push("trusted_proxies".to_owned());
         }

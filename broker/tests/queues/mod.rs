@@ -4,7 +4,7 @@
 //! - [`long`]: queues of sessions in segments, and their limits. [`settings`]: classes and the limits of a shard.
 //! - [`groups`] and [`administration`]: message queues, in the [`scene`] that they share. [`pages`]: their groups with a [`reader`].
 //! - [`presence`]: its events in both kinds of queues, through a kill and a restore.
-//! - [`quotas`]: both kinds of queues, and retained messages, within the quota of a team.
+//! - [`quotas`]: both kinds of queues, and retained messages, within the quota of a team. [`full_store`]: who is refused, and how.
 //! - [`backup`]: all of it in a backup, and restored. [`backup_s3`]: in S3. [`backup_sent`]: restored by `ctl`. These two run
 //!   [`backup_ctl`] through a [`relay`]. [`backup_faults`] and [`backup_files`] also use the [`s3_model`].
 
@@ -16,6 +16,7 @@ mod backup_files;
 mod backup_s3;
 mod backup_sent;
 mod bridges;
+mod full_store;
 mod groups;
 mod long;
 mod members;

@@ -22,7 +22,7 @@ fn quota_of(team: &str) -> String {
 }
 
 /// Publishes numbered messages without waiting for each, and returns the numbers of the acknowledged ones.
-fn flood(address: SocketAddr, topic: &str, numbers: Range<usize>) -> Vec<usize> {
+pub(super) fn flood(address: SocketAddr, topic: &str, numbers: Range<usize>) -> Vec<usize> {
     let (mut client, mut stored) = (connected(address, &Connect::clean(V5, "publisher")).0, Vec::new());
     for some in Vec::from_iter(numbers).chunks(WINDOW) {
         let ids = Vec::from_iter(some.iter().map(|number| client.publish(1, topic, &payload(0, *number))));
@@ -37,13 +37,13 @@ fn flood(address: SocketAddr, topic: &str, numbers: Range<usize>) -> Vec<usize> 
 }
 
 /// Returns the reason code.
-fn retain(address: SocketAddr, topic: &str, payload: &str) -> u8 {
+pub(super) fn retain(address: SocketAddr, topic: &str, payload: &str) -> u8 {
     let (mut client, _) = connected(address, &Connect::clean(V5, "retainer"));
     let id = client.publish_with(2 | RETAIN, topic, &[], payload);
     client.answered(PUBACK, id)
 }
 
-fn numbers(client: &mut Client, count: usize) -> Vec<usize> {
+pub(super) fn numbers(client: &mut Client, count: usize) -> Vec<usize> {
     take(client, count).iter().map(|message| text_of(message).split(' ').next().unwrap().parse().unwrap()).collect()
 }
 
@@ -94,7 +94,9 @@ fn a_team_over_its_quota_pays_alone() {
     let broker = &cluster.brokers[0];
     broker.until("the usage is known again", || metric(broker, "fill_percent", "a") == Some(100));
     assert_eq!(flood(address, "a/jobs/1", 0..1), [0; 0]);
-    assert_eq!(retain(address, "a/new", "more"), QUOTA_EXCEEDED);
+    // Its retained messages are a smaller holder, and are refused later.
+    let is_stored = |number: &usize| retain(address, &format!("a/new/{number}"), &payload(0, *number)) < 0x80;
+    assert!((0..TOO_MANY).take_while(is_stored).count() < TOO_MANY / 8);
     assert!(retain(address, "a/state", "less") < 0x80 && retain(address, "b/new", "more") < 0x80);
     assert_eq!(flood(address, "b/events", 32..64).len(), 32);
 
@@ -103,7 +105,7 @@ fn a_team_over_its_quota_pays_alone() {
     assert_eq!(member.subscribe("$share/g/a/jobs/#", 1), 1);
     assert_eq!(numbers(&mut member, stored.len()), stored);
     member.disconnect();
-    broker.until("there is room again", || retain(address, "a/new", "more") < 0x80);
+    broker.until("there is room again", || is_stored(&TOO_MANY));
     stored = flood(address, "a/jobs/1", 0..TOO_MANY);
     assert!((1..TOO_MANY).contains(&stored.len()));
     for broker in &cluster.brokers {

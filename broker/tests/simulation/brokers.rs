@@ -20,6 +20,7 @@ use mqtt_broker::shard::QueuePolicy;
 use mqtt_broker::storage::{Crash, Disk, Log, Options, SizeLimit};
 use mqtt_broker::worker::{self, WorkerConfig};
 use mqtt_cluster::node::api::Additions;
+use mqtt_cluster::node::api::Contents;
 use mqtt_cluster::node::network::NetworkStatus;
 use mqtt_shard::message_queue::{Declaration, Query, QueryAnswer};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -72,6 +73,7 @@ struct Running {
     next: usize,
     cluster: ClusterHandle,
     network: watch::Receiver<NetworkStatus>,
+    contents: watch::Receiver<Option<Contents>>,
 }
 
 impl Brokers {
@@ -157,6 +159,10 @@ impl Brokers {
     /// What a host says of its links, if it runs.
     pub(crate) fn network(&self, host: &str) -> Option<NetworkStatus> {
         self.running.borrow().get(host).map(|running| running.network.borrow().clone())
+    }
+
+    pub(crate) fn contents(&self, host: &str) -> Option<Contents> {
+        self.running.borrow().get(host)?.contents.borrow().clone()
     }
 
     fn statuses(&self) -> Vec<Status> {
@@ -321,7 +327,13 @@ async fn run(place: Place, brokers: &Rc<Brokers>) -> anyhow::Result<()> {
     drop(to_cluster);
     let (channels, cluster) = api::channels();
     let additions = Additions::default();
-    let running = Running { accepted, next: 0, cluster, network: additions.network.subscribe() };
+    let running = Running {
+        accepted,
+        next: 0,
+        cluster,
+        network: additions.network.subscribe(),
+        contents: additions.contents.subscribe(),
+    };
     brokers.running.borrow_mut().insert(place.host.clone(), running);
 
     let (may_found, has_founded, starts) = (brokers.clone(), brokers.clone(), place.starts.clone());

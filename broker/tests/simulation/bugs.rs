@@ -36,8 +36,13 @@ const STAGED: [(Bug, fn(u64)); 18] = [
     (Bug::KeepHistory, space::everything_in_one_store),
 ];
 
-const STAGED_ADDED: [(AddedBug, fn(u64)); 2] =
-    [(AddedBug::SkipPreVote, links::a_node_that_flaps), (AddedBug::SkipProbation, links::a_node_that_flaps)];
+const STAGED_ADDED: [(AddedBug, fn(u64)); 5] = [
+    (AddedBug::SkipPreVote, links::a_node_that_flaps),
+    (AddedBug::SkipProbation, links::a_node_that_flaps),
+    (AddedBug::DropFromSmaller, space::holders_that_cannot_shrink),
+    (AddedBug::OverfillDeadLetters, space::holders_that_cannot_shrink),
+    (AddedBug::RefuseReplacements, space::holders_that_cannot_shrink),
+];
 
 fn chaos(seed: u64) {
     assert_eq!(chaos::run(seed).0.violations(), []);

@@ -1,4 +1,4 @@
-//! K14: whoever fills a store pays for it, and nobody else.
+//! K14: a full store refuses new data, and only its largest holder loses messages.
 //!
 //! A run is a list of [`Step`]s on three nodes with small stores. The `driver` takes them with the `clients` of the `queues`, and shows
 //! the `judge` what every queue has after each burst of messages. In the end all queues are read.
@@ -29,8 +29,10 @@ struct Shape {
     shards: u16,
     partitions: u16,
     devices: usize,
-    /// All messages are of one size, so the judge needs only their number.
+    /// All messages but the commands of sensors are of one size.
     payload_bytes: usize,
+    /// Publishers leave the nodes time to show their fill level. Otherwise they send as fast as they can.
+    is_paced: bool,
 }
 
 /// Amounts are in percent of a store.
@@ -44,6 +46,12 @@ enum Step {
     Expire(Queue, usize),
     /// The same messages for all devices.
     Broadcast(usize),
+    /// Messages for each device in turn.
+    Firmware(usize),
+    /// Jobs for a worker that is connected, and rejects them all.
+    Reject(usize),
+    /// Clients with ever new ids come and go, and leave their presence states.
+    Visitors(usize),
     /// One message for each device.
     Commands,
     /// A reader returns and takes everything.
@@ -72,6 +80,7 @@ impl Shape {
             partitions: rng.random_range(1..=3),
             devices: rng.random_range(12..=20),
             payload_bytes: rng.random_range(8_000..24_000),
+            is_paced: rng.random(),
         }
     }
 
@@ -86,7 +95,7 @@ fn draw_steps(rng: &mut StdRng) -> Vec<Step> {
     while steps.len() < STEPS {
         let [one, other] = [(); 2].map(|()| LASTING[rng.random_range(0..LASTING.len())]);
         let percent = rng.random_range(10..50);
-        match rng.random_range(0..20) {
+        match rng.random_range(0..25) {
             0..4 => steps.push(Step::Fill(one, percent + 15)),
             4 => steps.push(Step::FillBoth([one, other], percent)),
             5 => steps.extend([Step::FillBoth([one, other], percent), Step::Read(one)]),
@@ -102,6 +111,11 @@ fn draw_steps(rng: &mut StdRng) -> Vec<Step> {
             16 => steps.push(Step::ForeignFiles(rng.random_range(50..90))),
             17 => steps.push(Step::Restart),
             18 => steps.push(Step::ReplaceVolume),
+            19 => steps.push(Step::Firmware(percent + 15)),
+            20 => steps.push(Step::Reject(percent + 15)),
+            21 => steps.push(Step::Visitors(percent / 2)),
+            22 => steps.push(Step::Fill(Queue::Retained, percent + 15)),
+            23 => steps.push(Step::Read([Queue::Retained, Queue::Rejected][rng.random_range(0..2)])),
             _ => steps.push(Step::Restore),
         }
     }
@@ -162,4 +176,28 @@ pub(crate) fn everything_in_one_store(seed: u64) {
 fn a_broadcast_history_a_foreign_file_and_a_restore_cost_nobody_a_message() {
     let test = "space::a_broadcast_history_a_foreign_file_and_a_restore_cost_nobody_a_message";
     try_all(test, 1, everything_in_one_store);
+}
+
+/// Dead letters, retained messages, firmware and presence states each fill the store in turn.
+pub(crate) fn holders_that_cannot_shrink(seed: u64) {
+    let steps = [
+        Step::Fill(BACK_END, 10),
+        Step::Reject(70),
+        Step::Firmware(30),
+        Step::Read(Queue::Rejected),
+        Step::FleetReturns,
+        Step::Visitors(20),
+        Step::Fill(Queue::Retained, 50),
+        Step::Firmware(30),
+        Step::Restore,
+        Step::Commands,
+    ];
+    run(seed, &steps);
+}
+
+#[test]
+#[ignore = "e2e/test simulation"]
+fn what_cannot_be_dropped_is_refused_and_costs_nobody_a_message() {
+    let test = "space::what_cannot_be_dropped_is_refused_and_costs_nobody_a_message";
+    try_all(test, 1, holders_that_cannot_shrink);
 }

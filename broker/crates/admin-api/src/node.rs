@@ -188,6 +188,101 @@ pub struct Outlook {
     pub seconds_until_full: Option<u64>,
     /// Up to five, the largest first. Sessions are among them once the store is a quarter full.
     pub largest_queues: Vec<LargeQueue>,
+    /// Left out before cluster version 6.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Contents")]
+    pub contents: Option<Contents>,
+}
+
+/// What takes the space of a store. A message counts once in a shard, however many sessions wait for it.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Contents {
+    /// The room for all of the following together.
+    pub room_bytes: u64,
+    /// The queues of sessions.
+    pub session_bytes: u64,
+    /// The unread messages of message queues, dead letters among them.
+    pub message_queue_bytes: u64,
+    /// Retained messages.
+    pub retained_bytes: u64,
+    /// Messages that all groups have read. They give way to new ones.
+    pub history_bytes: u64,
+    /// The presence states of offline clients. They give way too.
+    pub offline_state_bytes: u64,
+    /// The sessions themselves, and messages on their way to members of shared subscriptions.
+    pub other_bytes: u64,
+    /// Up to five, the largest first. Sessions and users are among them once the store is a quarter full.
+    pub largest_holders: Vec<LargeHolder>,
+}
+
+/// One of the largest holders of a store.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct LargeHolder {
+    /// What it is.
+    pub kind: HolderKind,
+    /// The client id, or the name of the message queue or user; empty for the retained messages.
+    pub name: String,
+    /// Its size.
+    pub bytes: u64,
+}
+
+enumeration! {
+    /// What holds space.
+    HolderKind {
+        /// The queue of a persistent session.
+        Session = "session",
+        /// A message queue.
+        MessageQueue = "message_queue",
+        /// All retained messages.
+        RetainedMessages = "retained_messages",
+        /// The sessions of a user together.
+        User = "user",
+    }
+}
+
+impl Outlook {
+    /// The largest holders. A node of an older cluster version knows only queues.
+    pub fn largest_holders(&self) -> Vec<LargeHolder> {
+        let holder = |queue: &LargeQueue| {
+            let kind = if queue.kind == QueueKind::Session { HolderKind::Session } else { HolderKind::MessageQueue };
+            LargeHolder { kind, name: queue.name.clone(), bytes: queue.bytes }
+        };
+        self.contents
+            .as_ref()
+            .map_or_else(|| self.largest_queues.iter().map(holder).collect(), |of| of.largest_holders.clone())
+    }
+}
+
+impl Contents {
+    /// The bytes of each kind, by the name that metrics give it.
+    pub fn by_kind(&self) -> [(&'static str, u64); 6] {
+        [
+            ("session queues", self.session_bytes),
+            ("message queues", self.message_queue_bytes),
+            ("retained messages", self.retained_bytes),
+            ("history", self.history_bytes),
+            ("offline states", self.offline_state_bytes),
+            ("other", self.other_bytes),
+        ]
+    }
+}
+
+impl HolderKind {
+    /// Its name in a sentence.
+    pub fn words(self) -> String {
+        self.name().replace('_', " ")
+    }
+
+    /// The plural that fits all of these kinds.
+    pub fn plural(mut kinds: impl Iterator<Item = HolderKind>) -> &'static str {
+        if kinds.all(|kind| matches!(kind, HolderKind::Session | HolderKind::MessageQueue)) {
+            "queues"
+        } else {
+            "holders"
+        }
+    }
 }
 
 enumeration! {

@@ -82,6 +82,8 @@ pub struct AdminState {
     pub cluster_version: watch::Receiver<ExactVersion>,
     /// The links to other nodes, and the members that are unfit.
     pub network: watch::Receiver<NetworkStatus>,
+    /// What takes the space of the store.
+    pub contents: watch::Receiver<Option<mqtt_cluster::node::api::Contents>>,
     /// The counters of the workers, and access to them.
     pub workers: Vec<WorkerHandle>,
     /// Where the node stores its state.

@@ -30,6 +30,7 @@ use mqtt_admin_api::node::Fault;
 use mqtt_admin_api::node::Outlook;
 use mqtt_admin_api::settings::Report;
 use mqtt_cluster::control::status::Status;
+use mqtt_cluster::node::api::Contents;
 use mqtt_runtime::clock::Clock;
 use mqtt_runtime::mutex::lock;
 use serde::de::DeserializeOwned;
@@ -41,7 +42,6 @@ use self::facts::NodeFacts;
 use self::history::{Held, Period, Samples};
 use self::journal::{Happening, Journal};
 pub(super) use self::limits::FILL_WARNING_PERCENT;
-pub(super) use self::outlook::queue_words;
 use self::trends::Trends;
 pub(super) use self::watch::watch;
 use super::Shared;
@@ -100,8 +100,8 @@ impl Monitor {
     }
 
     /// The outlook of the store in this status.
-    pub(super) fn outlook(&self, status: &Status) -> Outlook {
-        outlook::of(status, &self.memory().trends.fill_rate, self.clock.steady_ms())
+    pub(super) fn outlook(&self, status: &Status, contents: Option<&Contents>) -> Outlook {
+        outlook::of(status, contents, &self.memory().trends.fill_rate, self.clock.steady_ms())
     }
 
     fn record(&self, happening: Happening) {

@@ -24,7 +24,8 @@ fn shortages(shared: &Shared, status: &Status) -> Shortages {
         status.overflows.last.clone().filter(|last| shared.node.clock.wall_ms() < last.at_ms + OVERFLOW_SHOWN_MS);
     Shortages {
         space: (status.fill != Fill::default()).then_some(space),
-        outlook: (status.fill != Fill::default()).then(|| shared.node.monitor.outlook(status)),
+        outlook: (status.fill != Fill::default())
+            .then(|| shared.node.monitor.outlook(status, shared.node.contents.borrow().as_ref())),
         memory_scarce: shared.node.memory.was_scarce_lately(),
         last_overflow: last.map(|Overflowed { client_id, dropped_messages, at_ms }| Overflow {
             client_id: client_id.to_string(),

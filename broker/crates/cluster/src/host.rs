@@ -60,6 +60,9 @@ use self::ports::{LocalFuture, ShardHostDeps, Shards};
 use self::receiver::{PageRequest, Reader, Receiver};
 use self::replicas::Replicas;
 use self::session_queues::SessionRequest;
+use self::space::ScopeReport;
+use self::space::quotas::QuotaReport;
+pub use self::space::rule::{Contents, DropFloor, Holder};
 use crate::control::replica::Replica;
 use crate::control::status::Overflows;
 
@@ -201,10 +204,12 @@ impl ShardHost {
                 leaders.shared().stores.announced(from.node, capacity);
                 io.end_of_turn.ask();
             }
-            ShardFrame::Usage { shard, report } => leaders.reported(from, shard, *report),
+            ShardFrame::Usage { shard, report } => leaders.reported(from, shard, ScopeReport::Store(*report)),
             ShardFrame::QuotaUsage { shard, usage } => {
-                leaders.shared().stores.quotas.reported(shard, *usage);
-                io.end_of_turn.ask();
+                leaders.reported(from, shard, ScopeReport::Quota(QuotaReport { usage: *usage, holders: None }));
+            }
+            ShardFrame::HolderUsage { shard, report, holders } => {
+                leaders.reported(from, shard, report.with_holders(holders))
             }
 
             // To an origin.
@@ -587,6 +592,10 @@ impl Shards for ShardHost {
 
     fn outlook(&self) -> Option<Outlook> {
         self.leaders.shared().stores.outlook(self.io.me().node)
+    }
+
+    fn contents(&self) -> Option<Contents> {
+        self.leaders.shared().stores.contents(self.io.me().node)
     }
 
     fn quota_outlooks(&self) -> Vec<QuotaOutlook> {

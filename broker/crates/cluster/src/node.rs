@@ -82,7 +82,7 @@ struct ClusterNode {
     config: ClusterConfig,
     initial_version: ExactVersion,
     pause_max: pauses::PauseMax,
-    quotas: watch::Receiver<Quotas>,
+    space_settings: SpaceSettings,
     /// This object, for the tasks that it spawns.
     me: Weak<ClusterNode>,
     tasks: Tasks,
@@ -109,11 +109,17 @@ struct ClusterNode {
     admin: admin::Admin,
 }
 
+/// The settings of the space rule in the configuration, which may change.
+struct SpaceSettings {
+    quotas: watch::Receiver<Quotas>,
+    drop_floor: watch::Receiver<api::DropFloor>,
+}
+
 impl ClusterNode {
     /// Builds a node. Nothing runs before [`ClusterNode::start`].
     fn new(
         config: ClusterConfig,
-        Additions { pause_max, initial_version, version, network }: Additions,
+        Additions { pause_max, initial_version, version, network, contents, drop_floor }: Additions,
         world: &ClusterWorld,
         status: watch::Sender<Status>,
         quotas: watch::Receiver<Quotas>,
@@ -134,7 +140,7 @@ impl ClusterNode {
             config,
             initial_version,
             pause_max: pauses::PauseMax(pause_max),
-            quotas,
+            space_settings: SpaceSettings { quotas, drop_floor },
             me: me.clone(),
             tasks,
             log: world.log.clone(),
@@ -154,7 +160,7 @@ impl ClusterNode {
             leader: RefCell::default(),
             replicas: replicas::Replicas::new(),
             rebuilds: RefCell::default(),
-            admin: admin::Admin::new(status, version, network),
+            admin: admin::Admin::new(status, version, network, contents),
         })
     }
 
@@ -231,7 +237,12 @@ impl ClusterNode {
                 self.check_damage();
                 self.replicas.update_snapshot_progress();
             }
-            self.admin.publish(self.status(disk.check(&self.log)), self.exact_version(), self.network_status());
+            self.admin.publish(
+                self.status(disk.check(&self.log)),
+                self.exact_version(),
+                self.network_status(),
+                self.host().contents(),
+            );
             if !pauses.holds_deadlines() {
                 self.expire_settlements(began);
             }

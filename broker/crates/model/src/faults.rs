@@ -113,6 +113,12 @@ bugs! {
     SkipPreVote = "skip-pre-vote",
     /// A node that has failed leads and serves again as soon as it is heard (K2).
     SkipProbation = "skip-probation",
+    /// A queue loses messages although a holder that cannot shrink is larger (K14).
+    DropFromSmaller = "drop-from-smaller",
+    /// Dead letters move to a queue that is full (K14).
+    OverfillDeadLetters = "overfill-dead-letters",
+    /// A store that retained messages have filled refuses their deletion and replacement (K14).
+    RefuseReplacements = "refuse-replacements",
 }
 
 thread_local! {

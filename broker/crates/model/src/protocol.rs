@@ -17,7 +17,7 @@ mod text;
 mod tests;
 
 pub use decode::{Frame, Glimpse, decode, frame, glimpse};
-pub use explain::{Explained, ReasonString, encode_explained};
+pub use explain::{Explained, ReasonString, encode_explained, encode_with_text};
 pub use packet::{
     Acknowledgement, Auth, ConnAck, Connect, Disconnect, Packet, PacketType, Publish, SubAck, Subscribe,
     SubscribeFilters, Unsubscribe, UnsubscribeFilters, Version, WillView,

@@ -19,6 +19,7 @@ use crate::publish::Publisher;
 use crate::session::connections::{held, opened};
 use crate::session::subscriptions::{QUOTA_EXCEEDED, Request, SESSION_WORK, SUCCESS, filter_work};
 use crate::snapshot::{self, Draft};
+use crate::space::holders::AddedCommand;
 use crate::state_machine::Shard;
 use crate::steps::Rest;
 use crate::streams::Expected;
@@ -28,13 +29,14 @@ impl StateMachine for Shard {
     type Draft = Draft;
 
     fn apply(&mut self, index: u64, entry: &[u8], effects: &mut Vec<Effect>) -> io::Result<()> {
-        let (entry, version) = decode_entry(entry).map_err(|error| {
+        let (entry, version, added) = decode_entry(entry).map_err(|error| {
             io::Error::new(io::ErrorKind::InvalidData, format!("entry {index} of the shard's log: {error}"))
         })?;
         self.begin_entry(entry);
         if let Some(version) = version {
             self.set_version(version);
         }
+        added.into_iter().for_each(|command| self.added_command(command));
         self.apply_some(effects);
         Ok(())
     }
@@ -432,15 +434,24 @@ impl Shard {
 }
 
 /// The bytes of an entry for the log of `shard`. [`Command::SetVersion`] can name no version after 5, so a later cluster version follows
-/// each entry until the shard has it, and holds from the beginning of that entry.
-pub fn encode_entry(shard: &Shard, entry: &Entry, cluster_version: ExactVersion) -> Bytes {
-    let is_behind = shard.version == ClusterVersion::NEWEST && shard.exact_version < cluster_version;
-    if is_behind { encoded(&(entry, cluster_version)) } else { encoded(entry) }
+/// each entry until the shard has it, and holds from the beginning of that entry. The `added` commands follow that version.
+pub fn encode_entry(shard: &Shard, entry: &Entry, cluster_version: ExactVersion, added: &[AddedCommand]) -> Bytes {
+    let version = cluster_version.max(shard.exact_version);
+    match added {
+        _ if shard.version < ClusterVersion::NEWEST => encoded(entry),
+        [_, ..] if version.has_holder_rule() => encoded(&(entry, version, added)),
+        _ if version > shard.exact_version => encoded(&(entry, version)),
+        _ => encoded(entry),
+    }
 }
 
-fn decode_entry(bytes: &[u8]) -> postcard::Result<(Entry, Option<ExactVersion>)> {
+fn decode_entry(bytes: &[u8]) -> postcard::Result<(Entry, Option<ExactVersion>, Vec<AddedCommand>)> {
     let (entry, rest) = postcard::take_from_bytes(bytes)?;
-    Ok((entry, (!rest.is_empty()).then(|| postcard::from_bytes(rest)).transpose()?))
+    if rest.is_empty() {
+        return Ok((entry, None, Vec::new()));
+    }
+    let (version, rest) = postcard::take_from_bytes(rest)?;
+    Ok((entry, Some(version), if rest.is_empty() { Vec::new() } else { postcard::from_bytes(rest)? }))
 }
 
 /// The size of the message that a command stores itself. The copies of an exchange or a will make room one by one.

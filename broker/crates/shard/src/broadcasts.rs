@@ -152,10 +152,7 @@ impl Shard {
         retained_topic: Option<&str>,
         effects: &mut Vec<Effect>,
     ) {
-        let check = |shard: &mut Shard, client_id: &str, effects: &mut Vec<Effect>| {
-            if shard.may_store_refuse_below_share() { Ok(()) } else { shard.check_store(client_id, effects) }
-        };
-        let _ = self.queue_for(receiver, message, retained_topic, check, effects);
+        let _ = self.queue_for(receiver, message, retained_topic, true, effects);
     }
 }
 

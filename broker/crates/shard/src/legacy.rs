@@ -3,5 +3,6 @@
 //! They must not change: a replica applies the log of such a cluster beside replicas of an earlier release, and has to reach their state.
 
 pub(crate) mod disk_budget;
+mod equal_share;
 pub(crate) mod short_queues;
 pub(crate) mod sweep;

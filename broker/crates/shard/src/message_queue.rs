@@ -8,6 +8,7 @@ mod backup;
 mod catalog;
 mod changes;
 mod command;
+mod dead_letters;
 mod declaration;
 mod dispatch;
 mod finished;
@@ -195,11 +196,12 @@ impl Shard {
         Some(Outcome::Done)
     }
 
-    /// Stores a message in a partition. One that `is_moved` from another queue has no publisher that could be refused, and takes no more
-    /// room than before; only a dead-letter queue that may drop applies its limits to it.
+    /// Stores a message in a partition. One that `is_moved` from another queue has no publisher that could be refused: its source holds
+    /// it back while this queue is full. Only a dead-letter queue that may drop applies its limits to it.
     pub(crate) fn append(&mut self, id: PartitionId, message: EncodedMessage, is_moved: bool) -> Outcome {
         let (free, recoveries, outline) = (self.unprotected_bytes(), self.recoveries(), Outline::of(&message.view()));
         let (quota, of_quota) = self.quota_overflow(id).unzip();
+        let of_store = self.store_overflow(id, message.bytes().len());
         let MessageQueues { partitions, totals, candidates, .. } = &mut self.message_queues;
         let Some(partition) = partitions.get_mut(&id) else { return Outcome::Stored(0) };
         let message = Stored::of_encoded(&self.spill_buffer, message, outline, self.now_ms);
@@ -208,7 +210,7 @@ impl Shard {
         let bytes = queued.size();
         let declared = &partition.queue.declaration;
         let must_store = is_moved && (!declared.dead_letters || declared.overflow == Overflow::Refuse);
-        let admission = match of_quota.or(self.space.overflow_of(id.queue)) {
+        let admission = match of_quota.or(of_store) {
             _ if must_store => Admission::Store,
             Some(overflow) if !is_moved || overflow != Overflow::Refuse => {
                 if let Some(number) = quota {

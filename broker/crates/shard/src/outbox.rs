@@ -3,18 +3,19 @@
 //! The publisher's shard records packet id and message in one command. From then on it alone delivers the message,
 //! once, to each receiver: the message stays in an *outbox* for each destination, numbered from 1 without gaps, until
 //! it has arrived. The destination remembers the last number that it accepted. If the client sends the PUBLISH again,
-//! over any connection, the shard finds the packet id and does not deliver the message again.
+//! over any connection, the shard finds the packet id and does not deliver the message again, except to receivers that have refused it.
 
 pub(crate) mod leases;
 pub(crate) mod relay;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 use mqtt_model::identity::{ClientId, NodeIncarnation, ShardId};
 use mqtt_model::message::Message;
 use serde::{Deserialize, Serialize};
 
-use crate::command::{Destination, Outcome, Refusal};
+use crate::command::{Destination, Fanout, Outcome, Refusal};
 use crate::queue::stored::Stored;
 use crate::recovery::before_first;
 use crate::streams::Stream;
@@ -38,6 +39,18 @@ pub(crate) struct Exchange {
     /// Of the message; `None` if the exchange began before version 3. Snapshots hold it in a section of its own.
     #[serde(skip)]
     pub digest: Option<Digest>,
+    /// The receivers that have refused the message, from version 6 on. Snapshots hold them in a section of their own.
+    #[serde(skip)]
+    pub refused: Option<Box<Fanout>>,
+}
+
+/// A copy of a message that its receiver has refused.
+pub(crate) struct RefusedCopy {
+    pub why: Refusal,
+    /// `None` for this shard.
+    pub to: Option<Destination>,
+    /// `None` for all sessions there.
+    pub recipient: Option<Arc<str>>,
 }
 
 /// A checksum of a message's topic and payload. Shards store it, so it is computed in this way for good.
@@ -56,6 +69,20 @@ impl Exchange {
     /// for another message. DUP does not tell the two apart: many libraries never set it.
     pub(crate) fn is_repeated_by(&self, message: &Message) -> bool {
         self.digest.is_none_or(|digest| digest == Digest::of(message))
+    }
+
+    /// Whether it has ended in a refusal, and waits for the client to send its message again.
+    pub(crate) fn is_refused(&self) -> bool {
+        self.pending.is_none() && self.refused.is_some()
+    }
+
+    fn note_refused(&mut self, RefusedCopy { to, recipient, .. }: RefusedCopy) {
+        let refused = self.refused.get_or_insert_default();
+        match (to, recipient) {
+            (to, Some(recipient)) => refused.recipients.push((to, recipient)),
+            (Some(to), None) => refused.destinations.push(to),
+            (None, None) => refused.here = true,
+        }
     }
 }
 

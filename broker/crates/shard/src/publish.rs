@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use mqtt_model::message::EncodedMessage;
+use mqtt_model::message::{EncodedMessage, MessageView, QoS};
 use mqtt_model::shared_subscription::Member;
 
 use crate::command::{Effect, Outcome, Refusal};
+use crate::limits::QUEUE_ENTRY_BYTES;
 use crate::message_queue::PartitionAddress;
-use crate::outbox::{OnBehalfOf, Requester, Source};
+use crate::outbox::{OnBehalfOf, RefusedCopy, Requester, Source};
 use crate::queue::Queued;
 use crate::queue::stored::{Outline, Stored};
 use crate::queue_policy::Overflow;
@@ -23,8 +24,8 @@ pub(crate) enum Publisher {
     Command(Requester),
     /// A command that brings the message with this number from the outbox of another shard.
     Relay(Requester, Source, u64),
-    /// An exchange or a will of this shard: one of its copies is for the sessions here.
-    Copy(OnBehalfOf),
+    /// An exchange or a will of this shard: one of its copies is for this recipient here, or else for all sessions here.
+    Copy(OnBehalfOf, Option<Arc<str>>),
 }
 
 /// A message, and the sessions that are still to get it.
@@ -37,9 +38,20 @@ pub(crate) struct Broadcast {
     matches: u32,
     /// See [`Shard::may_leave_pending`].
     may_be_pending: bool,
+    space: SpaceCheck,
     /// `None` once it has the outcome.
     publisher: Option<Publisher>,
     fate: Fate,
+}
+
+/// When the queues of a broadcast are checked for space.
+enum SpaceCheck {
+    /// Each before it gets the message.
+    Each,
+    /// All before any gets it; these are left. A message of QoS 2 that is refused comes again, and must then be in no queue.
+    First(Box<Receivers>),
+    /// The message can no longer be refused.
+    Passed,
 }
 
 /// What has become of a message so far. A later variant overrides an earlier one.
@@ -50,8 +62,8 @@ enum Fate {
     Refused,
     /// One session that does not read must not keep the message from the others.
     Stored,
-    /// A queue below its share of the store loses no acknowledged message (K14).
-    RefusedBelowShare,
+    /// A queue that may not pay for a full store loses no acknowledged message (K14).
+    RefusedForSpace,
 }
 
 impl Fate {
@@ -60,7 +72,7 @@ impl Fate {
             Ok(()) => Fate::Stored,
             Err(NoRoom::Overflow(Overflow::Refuse)) => Fate::Refused,
             Err(NoRoom::Overflow(_)) => Fate::Dropped,
-            Err(NoRoom::BelowShare) => Fate::RefusedBelowShare,
+            Err(NoRoom::Refused) => Fate::RefusedForSpace,
         }
     }
 
@@ -68,7 +80,7 @@ impl Fate {
         match self {
             Fate::Dropped => Outcome::Stored(0),
             Fate::Stored => Outcome::Stored(matches),
-            Fate::Refused | Fate::RefusedBelowShare => Outcome::Refused(Refusal::Quota),
+            Fate::Refused | Fate::RefusedForSpace => Outcome::Refused(Refusal::Quota),
         }
     }
 }
@@ -85,8 +97,9 @@ impl Shard {
             return self.published(publisher, outcome, effects);
         }
         if let Some(recipient) = message.recipient {
+            let (member, bytes) = (Member::parse(recipient), message.size() + QUEUE_ENTRY_BYTES);
             let outcome =
-                match Member::parse(recipient).map_or(Ok(()), |member| self.check_space(member.client_id, effects)) {
+                match member.map_or(Ok(()), |member| self.check_space(member.client_id, bytes, false, effects)) {
                     Ok(()) if self.has_room_for(message.size()) => self.dispatch(encoded.decode(), effects),
                     Ok(()) => Outcome::Refused(Refusal::Quota),
                     no_room => Fate::of(no_room).outcome(1),
@@ -98,32 +111,71 @@ impl Shard {
             return self.published(publisher, Outcome::Stored(0), effects);
         }
         let may_be_pending = self.may_leave_pending(&message, matches);
+        let space = self.plan_space_check(&message, matches, may_be_pending);
         let (outline, retained_topic) = (Outline::of(&message), message.retain.then(|| message.topic.into()));
         let message = Stored::of_encoded(&self.spill_buffer, encoded, outline, self.now_ms);
         let (matches, publisher) = (matches as u32, Some(publisher));
+        let fate = Fate::Dropped;
         self.broadcast(
-            Broadcast { message, retained_topic, receivers, matches, may_be_pending, publisher, fate: Fate::Dropped },
+            Broadcast { message, retained_topic, receivers, matches, may_be_pending, space, publisher, fate },
             effects,
         );
     }
 
+    fn plan_space_check(&mut self, message: &MessageView<'_>, matches: usize, may_be_pending: bool) -> SpaceCheck {
+        let is_all_or_none = matches > 1 && message.qos == QoS::ExactlyOnce && self.exact_version.has_refused_copies();
+        let may_refuse =
+            || if may_be_pending { self.may_store_refuse() } else { self.may_refuse() || self.queued.has_protected() };
+        match is_all_or_none && may_refuse() {
+            true => SpaceCheck::First(Receivers::of(message, &self.matching, &mut self.work).0.into()),
+            false => SpaceCheck::Each,
+        }
+    }
+
+    /// Checks further queues until the step is over. Returns the broadcast once all have room for it.
+    fn check_space_first(&mut self, mut broadcast: Broadcast, effects: &mut Vec<Effect>) -> Option<Broadcast> {
+        let SpaceCheck::First(unchecked) = &mut broadcast.space else { return Some(broadcast) };
+        while let Some(Match { client_id, .. }) = unchecked.next(&self.matching, &mut self.work) {
+            if let Err(shortage @ (NoRoom::Refused, _)) =
+                self.find_room(&client_id, broadcast.message.size() + QUEUE_ENTRY_BYTES)
+            {
+                self.turn_away(&client_id, shortage, effects);
+                self.published(broadcast.publisher?, Outcome::Refused(Refusal::Quota), effects);
+                return None;
+            }
+            if self.is_step_over() {
+                self.defer(Rest::Broadcast(broadcast));
+                return None;
+            }
+        }
+        Some(Broadcast { space: SpaceCheck::Passed, ..broadcast })
+    }
+
     /// Queues a message for further sessions until the step is over.
     pub(crate) fn broadcast(&mut self, mut broadcast: Broadcast, effects: &mut Vec<Effect>) {
+        if let SpaceCheck::First(_) = broadcast.space {
+            let Some(checked) = self.check_space_first(broadcast, effects) else { return };
+            broadcast = checked;
+        }
         while let Some(receiver) = broadcast.receivers.next(&self.matching, &mut self.work) {
             self.catch_up(&receiver.client_id, effects);
+            let is_promised = matches!(broadcast.space, SpaceCheck::Passed);
             // Any queue may refuse the message while the store is short of space.
-            let may_be_pending = broadcast.may_be_pending && !self.may_store_refuse_below_share();
+            let may_be_pending = broadcast.may_be_pending && (is_promised || !self.may_store_refuse());
             let last = may_be_pending.then(|| receiver.client_id.clone());
             let retained_topic = broadcast.retained_topic.as_deref();
-            let queued = self.queue_for(receiver, &broadcast.message, retained_topic, Shard::check_space, effects);
+            let queued = self.queue_for(receiver, &broadcast.message, retained_topic, is_promised, effects);
             broadcast.fate = broadcast.fate.max(Fate::of(queued));
             if let Some(last) = last.filter(|_| broadcast.fate == Fate::Stored) {
                 self.leave_pending(broadcast.message, last);
                 break;
             }
-            let is_certain = |_: &mut Publisher| broadcast.fate == Fate::Stored && !self.may_refuse_below_share();
+            let is_certain = |_: &mut Publisher| broadcast.fate == Fate::Stored && !self.may_refuse();
             if let Some(publisher) = broadcast.publisher.take_if(is_certain) {
                 self.published(publisher, Outcome::Stored(broadcast.matches), effects);
+                if self.exact_version.has_holder_rule() {
+                    broadcast.space = SpaceCheck::Passed;
+                }
             }
             if self.is_step_over() {
                 return self.defer(Rest::Broadcast(broadcast));
@@ -134,13 +186,13 @@ impl Shard {
         }
     }
 
-    /// Queues a message for a session, if `check_space` admits it.
+    /// Queues a message for a session, if there is space for it. One that `is_promised` to its publisher is not refused.
     pub(crate) fn queue_for(
         &mut self,
         receiver: Match,
         message: &Stored,
         retained_topic: Option<&str>,
-        check_space: impl Fn(&mut Shard, &str, &mut Vec<Effect>) -> Result<(), NoRoom>,
+        is_promised: bool,
         effects: &mut Vec<Effect>,
     ) -> Result<(), NoRoom> {
         let Match { client_id, qos, retain, mut identifiers } = receiver;
@@ -156,7 +208,7 @@ impl Shard {
         let is_held = session.holder.is_some();
         identifiers.sort_unstable();
         let queued = Queued { message: message.clone(), qos, retain, received: false, identifiers: identifiers.into() };
-        check_space(self, &client_id, effects)?;
+        self.check_space(&client_id, queued.size(), is_promised, effects)?;
         self.enqueue_for(&client_id, queued, effects).map_err(NoRoom::Overflow)?;
         if is_held {
             effects.push(Effect::Deliverable(client_id));
@@ -172,9 +224,11 @@ impl Shard {
                 self.relayed_in(from, number, &outcome);
                 self.reply(origin, seq, outcome, effects);
             }
-            Publisher::Copy(behalf) => match outcome {
+            Publisher::Copy(behalf, recipient) => match outcome {
                 Outcome::Stored(stored) => self.arrived(behalf, stored, None, effects),
-                Outcome::Refused(refusal) => self.arrived(behalf, 0, Some(refusal), effects),
+                Outcome::Refused(why) => {
+                    self.arrived(behalf, 0, Some(RefusedCopy { why, to: None, recipient }), effects)
+                }
                 _ => self.arrived(behalf, 0, None, effects),
             },
         }

@@ -333,6 +333,12 @@ impl Queue {
         self.remove(found?)
     }
 
+    /// Takes out a message, unless it is sent at QoS 2.
+    pub(crate) fn take_unless_exactly_once(&mut self, number: u64) -> Option<Queued> {
+        self.get(number).filter(|queued| queued.qos != QoS::ExactlyOnce)?;
+        self.remove(number)
+    }
+
     /// Takes out the expired messages from number `from` on that are not in the middle of an exchange; none if the queue
     /// was swept a moment ago. Adds the cost of the search to `work`.
     pub(crate) fn take_expired(&mut self, from: u64, sent_to: u64, now_ms: u64, work: &mut usize) -> Vec<Queued> {

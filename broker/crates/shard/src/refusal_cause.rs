@@ -1,5 +1,8 @@
-//! Tells refusals for memory from those for a user's share of `queues.per_shard`. A shard answers both alike.
+//! Why a shard has refused a command. Its answer does not say, so the node that has asked finds that out from its own replicas.
 
+mod publishes;
+
+pub use self::publishes::{RefusalNote, Refuser, describe};
 use crate::Shard;
 use crate::limits::SESSIONS_SHARE_BYTES_MIN;
 

@@ -32,12 +32,18 @@ pub(crate) struct Retained {
     shares: Shares,
     /// The messages that expire, by time: first those of publishers, and then the states of presence.
     expiries: [BTreeSet<(u64, Arc<str>)>; 2],
+    /// The size of those states.
+    offline_state_bytes: usize,
     pub quotas: RetainedLedgers,
     pub snapshots: OpenSnapshots<Topic, RetainedEntry>,
 }
 
 pub(crate) fn amount(message: &Message) -> Amount {
     Amount::item(message.size())
+}
+
+fn is_state(topic: &str) -> bool {
+    topic.starts_with(presence::TOPIC_PREFIX)
 }
 
 /// Some of the retained messages that match a filter.
@@ -77,6 +83,7 @@ impl Retained {
         self.shares.add(message.author, Amount::item(message.size()));
         self.quotas.resize(&topic, message.size() as isize);
         if let Some(at_ms) = message.expires_at_ms {
+            self.offline_state_bytes += if is_state(&topic) { message.size() } else { 0 };
             self.expiries_of(&topic).insert((at_ms, topic));
         }
     }
@@ -111,12 +118,13 @@ impl Retained {
         self.shares.subtract(message.author, Amount::item(message.size()));
         self.quotas.resize(message.topic, -(message.size() as isize));
         if let Some(at_ms) = message.expires_at_ms {
+            self.offline_state_bytes -= if is_state(message.topic) { message.size() } else { 0 };
             self.expiries_of(message.topic).remove(&(at_ms, message.topic.into()));
         }
     }
 
     fn expiries_of(&mut self, topic: &str) -> &mut BTreeSet<(u64, Arc<str>)> {
-        &mut self.expiries[usize::from(topic.starts_with(presence::TOPIC_PREFIX))]
+        &mut self.expiries[usize::from(is_state(topic))]
     }
 
     fn first_expiry(&self) -> Option<&(u64, Arc<str>)> {
@@ -196,6 +204,16 @@ impl Retained {
     pub(crate) fn bytes(&self) -> usize {
         self.shares.all().bytes
     }
+
+    /// The size of the presence states of offline clients, unless they are kept for ever.
+    pub(crate) fn offline_state_bytes(&self) -> usize {
+        self.offline_state_bytes
+    }
+
+    /// The size of all other messages, which never give way.
+    pub(crate) fn lasting_bytes(&self) -> usize {
+        self.bytes() - self.offline_state_bytes
+    }
 }
 
 impl Shard {
@@ -214,7 +232,7 @@ impl Shard {
     fn retain_at(&mut self, message: Message, epoch: u64, stored_ms: u64) -> Outcome {
         // The broker's own messages replace each other.
         self.space.publishes += u64::from(!message.topic.starts_with("$SYS/"));
-        let stored = match self.exceeds_quota(&message) {
+        let stored = match self.exceeds_quota(&message) || self.exceeds_store(&message) {
             true => Err(Full::Everything),
             false => self.retained.put(&message, epoch, stored_ms, self.queue_policy.per_shard.retained()),
         };

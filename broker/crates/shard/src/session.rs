@@ -288,8 +288,12 @@ impl Session {
 
     /// Finds the class of the session's queue.
     pub(crate) fn classify(&mut self, policy: &QueuePolicy) {
-        let user = self.owner.as_ref().and_then(Owner::user).or(self.durable.user.as_ref());
-        self.class = policy.classify(user.map(|user| &**user), &self.client_id);
+        self.class = policy.classify(self.user().map(|user| &**user), &self.client_id);
+    }
+
+    /// The name of its owner, or else of the user who has connected last.
+    pub(crate) fn user(&self) -> Option<&Arc<str>> {
+        self.owner.as_ref().and_then(Owner::user).or(self.durable.user.as_ref())
     }
 
     pub(crate) fn account(&self) -> Account<'_> {

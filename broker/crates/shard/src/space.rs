@@ -2,15 +2,19 @@
 //!
 //! Deliberately absent: the rule itself, which needs all shards of a store.
 
+pub mod holders;
 pub(crate) mod orders;
 pub mod quota;
 mod usage;
 
 use std::collections::BTreeMap;
 
+use mqtt_model::faults::{self, AddedBug};
 use mqtt_model::identity::ClientId;
+use mqtt_model::message::Message;
 use serde::{Deserialize, Serialize};
 
+use self::holders::HolderLimits;
 pub use self::orders::SpaceCommand;
 use self::quota::QuotaState;
 pub use self::usage::{Histogram, LargeQueue, Outlook, PartitionUsage, QueueName, SessionSizes, Usage};
@@ -28,7 +32,7 @@ pub struct Limits {
     pub store_bytes: u64,
     /// A store is full enough for expired messages to be worth a search.
     pub is_filling: bool,
-    /// The equal share, while a store is nearly full. A smaller queue loses nothing.
+    /// While a store is nearly full: a smaller queue loses nothing. In cluster version 5 it is the equal share.
     pub share_bytes: Option<u64>,
     /// A session whose queue cannot shrink gets no more at this size.
     pub protected_bytes_max: u64,
@@ -42,6 +46,8 @@ pub struct Limits {
 #[derive(Default)]
 pub(crate) struct Space {
     limits: Option<Limits>,
+    /// From cluster version 6 on.
+    holder_limits: Option<HolderLimits>,
     /// `queues.per_shard.queue_bytes_max` is not set.
     applies: bool,
     /// See [`Usage::publishes`]. It is in no snapshot.
@@ -54,8 +60,16 @@ pub(crate) struct Space {
 pub(crate) enum NoRoom {
     /// Its queue meets this policy.
     Overflow(Overflow),
-    /// Others have filled the store or the quota. The publisher must be refused, whoever else gets the message.
-    BelowShare,
+    /// The store or the quota is short of space, and the queue must lose nothing. The publisher is refused, whoever else gets the message.
+    Refused,
+}
+
+/// The same, and the number of the quota if that is the cause.
+pub(crate) type Shortage = (NoRoom, Option<usize>);
+
+/// `bytes` times `part` divided by `whole`.
+pub fn scaled(bytes: u64, part: u64, whole: u64) -> u64 {
+    (u128::from(bytes) * u128::from(part) / u128::from(whole.max(1))) as u64
 }
 
 impl Limits {
@@ -66,18 +80,21 @@ impl Limits {
         of_share.map_or(limits::UNLIMITED, |bytes| bytes.min(self.bytes_max(overflow)))
     }
 
-    /// Whether a session whose queue has this policy gets a new message.
-    fn admit(&self, session: &Session, overflow: Overflow) -> Result<(), NoRoom> {
-        let bytes = session.durable.queue.bytes();
-        let keeps_up = session.holder.is_some() && bytes < limits::QUEUE_SHARE_BYTES_MIN;
-        if keeps_up || (bytes as u64) < self.bytes_max(overflow) {
-            return Ok(());
+    /// Whether a session whose queue has this policy gets a new message of this size.
+    fn admit(
+        &self,
+        holders: Option<&HolderLimits>,
+        session: &Session,
+        overflow: Overflow,
+        bytes: usize,
+    ) -> Result<(), NoRoom> {
+        match holders {
+            Some(holders) => holders.admit(self, session, overflow, bytes),
+            None => self.admit_by_equal_share(session, overflow),
         }
-        let is_below_share = overflow == Overflow::DropOldest || Some(bytes as u64) < self.share_bytes;
-        Err(if is_below_share { NoRoom::BelowShare } else { NoRoom::Overflow(overflow) })
     }
 
-    fn bytes_max(&self, overflow: Overflow) -> u64 {
+    pub(crate) fn bytes_max(&self, overflow: Overflow) -> u64 {
         match overflow {
             Overflow::DropOldest => self.droppable_bytes_max.unwrap_or(limits::UNLIMITED),
             Overflow::DropNewest | Overflow::Refuse => self.protected_bytes_max,
@@ -117,43 +134,80 @@ impl Shard {
         self.space.limits.as_ref()
     }
 
-    /// Whether [`NoRoom::BelowShare`] is possible.
-    pub(crate) fn may_refuse_below_share(&self) -> bool {
-        !self.space.quotas.is_empty() || self.may_store_refuse_below_share()
+    /// Whether [`NoRoom::Refused`] is possible.
+    pub(crate) fn may_refuse(&self) -> bool {
+        !self.space.quotas.is_empty() || self.may_store_refuse()
     }
 
     /// The same without the quotas.
-    pub(crate) fn may_store_refuse_below_share(&self) -> bool {
+    pub(crate) fn may_store_refuse(&self) -> bool {
         self.space.limits().is_some_and(|limits| {
-            limits.droppable_bytes_max.is_some()
-                || (self.queued.has_protected() && Some(limits.protected_bytes_max) < limits.share_bytes)
+            let stops_protected = match self.space.holder_limits {
+                Some(_) => limits.share_bytes.is_some(),
+                None => Some(limits.protected_bytes_max) < limits.share_bytes,
+            };
+            limits.droppable_bytes_max.is_some() || (self.queued.has_protected() && stops_protected)
         })
     }
 
-    /// Checks that its quota and the store have room for a new message in the queue of a session, and counts the message if not.
-    pub(crate) fn check_space(&mut self, client_id: &str, effects: &mut Vec<Effect>) -> Result<(), NoRoom> {
-        self.check_quota(client_id, effects)?;
-        self.check_store(client_id, effects)
-    }
-
-    /// The same without the quotas.
-    pub(crate) fn check_store(&mut self, client_id: &str, effects: &mut Vec<Effect>) -> Result<(), NoRoom> {
+    /// Whether its quota and the store have room for a new message of this size in the queue of a session.
+    pub(crate) fn find_room(&self, client_id: &str, bytes: usize) -> Result<(), Shortage> {
+        self.find_room_in_quota(client_id, bytes)?;
         let is_limiting = |limits: &&Limits| limits.droppable_bytes_max.is_some() || self.queued.has_protected();
         let Some(of_store) = self.space.limits().filter(is_limiting) else { return Ok(()) };
         let Some(session) = self.sessions.get(client_id) else { return Ok(()) };
-        let admitted = of_store.admit(session, self.queue_policy.limits(session.class).overflow);
-        admitted.or_else(|no_room| self.turn_away(client_id, no_room, effects))
+        let overflow = self.queue_policy.limits(session.class).overflow;
+        of_store.admit(self.space.holder_limits.as_ref(), session, overflow, bytes).map_err(|no_room| (no_room, None))
+    }
+
+    /// The same, and counts the message if not. One that `is_promised` to its publisher is not refused any more.
+    pub(crate) fn check_space(
+        &mut self,
+        client_id: &str,
+        bytes: usize,
+        is_promised: bool,
+        effects: &mut Vec<Effect>,
+    ) -> Result<(), NoRoom> {
+        match self.find_room(client_id, bytes) {
+            Ok(()) => Ok(()),
+            Err((NoRoom::Refused, _)) if is_promised => Ok(()),
+            Err(shortage) => Err(self.turn_away(client_id, shortage, effects)),
+        }
     }
 
     /// Counts a message that a session does not get, and returns the reason.
-    fn turn_away(&mut self, client_id: &str, no_room: NoRoom, effects: &mut Vec<Effect>) -> Result<(), NoRoom> {
+    pub(crate) fn turn_away(
+        &mut self,
+        client_id: &str,
+        (no_room, quota): Shortage,
+        effects: &mut Vec<Effect>,
+    ) -> NoRoom {
+        if let Some(number) = quota {
+            let fate = if let NoRoom::Overflow(overflow) = no_room { overflow } else { Overflow::Refuse };
+            self.space.quotas.count(number, fate, 1);
+        }
         if let Some(session) = self.sessions.get_mut(client_id) {
             self.dropped_queue_full += 1;
             effects.push(Effect::Overflowed(ClientId::clone(&session.client_id)));
-            if no_room != NoRoom::BelowShare {
+            if no_room != NoRoom::Refused {
                 session.durable.dropped += 1;
             }
         }
-        Err(no_room)
+        no_room
+    }
+
+    /// Whether the store has no room for this retained message. The broker's own are few, or replace each other.
+    pub(crate) fn exceeds_store(&self, message: &Message) -> bool {
+        let limits = self.space.holder_limits.as_ref().filter(|_| self.space.applies);
+        limits.is_some_and(|limits| self.retained.lasting_bytes() as u64 >= limits.retained_bytes_max)
+            && !message.topic.starts_with("$SYS/")
+            && (self.retained.grows_by(message) || faults::has_added(AddedBug::RefuseReplacements))
+    }
+
+    /// Other message queues are full than before. Groups may wait for room in their dead-letter queues.
+    fn note_other_full_queues(&mut self) {
+        if self.exact_version.has_holder_rule() {
+            self.message_queues.wake_all();
+        }
     }
 }

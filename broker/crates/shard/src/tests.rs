@@ -6,6 +6,7 @@ mod broadcasts;
 mod disk_budget;
 mod exactly_once;
 mod golden;
+mod holders;
 mod inspection;
 mod leases;
 mod memory;
@@ -169,7 +170,7 @@ impl Given {
 /// Brings a shard from cluster version 5 to the newest.
 fn upgrade(shard: &mut Shard) {
     let entry = Entry { now_ms: 0, commands: Vec::new() };
-    let entry = crate::encode_entry(shard, &entry, mqtt_model::cluster_version::ExactVersion::NEWEST);
+    let entry = crate::encode_entry(shard, &entry, mqtt_model::cluster_version::ExactVersion::NEWEST, &[]);
     shard.apply(1, &entry, &mut Vec::new()).unwrap();
     while shard.is_applying() {
         shard.go_on(&mut Vec::new());

@@ -11,6 +11,12 @@ use crate::config::file;
 /// The whole file.
 #[derive(Debug, Default, Deserialize)]
 pub(in crate::config) struct File {
+    /// The percentage of a store's room, or of a quota, below which no queue loses a message [when that is full](../sizing.md#when-the-disk-fills).
+    /// Lower it, down to 0, to have the largest queues drop their oldest messages for longer before new ones are refused. The default is
+    /// also the highest value. Give every broker the same.
+    /// Default: `12.5`.
+    /// Reload: yes.
+    pub drop_floor_percent: Option<f64>,
     /// Silence after which the broker sends TCP keepalive probes to a client that has a Keep Alive of 0. If the client's system answers
     /// nothing for half as long again, and at least 5 seconds, the connection ends and its will is published. Clients with a Keep Alive get
     /// no probes. 0 turns the probes off. A change applies to new connections.
@@ -31,7 +37,10 @@ pub(in crate::config) struct File {
 
 impl Released for file::File {
     fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        skipping(deserializer, &["tcp_keepalive_seconds", "trusted_proxies", "wait_for_slow_subscribers"])
+        skipping(
+            deserializer,
+            &["drop_floor_percent", "tcp_keepalive_seconds", "trusted_proxies", "wait_for_slow_subscribers"],
+        )
     }
 }
 

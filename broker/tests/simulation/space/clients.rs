@@ -10,6 +10,7 @@ use rand::rngs::StdRng;
 use rand::{RngCore as _, SeedableRng as _};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::Shape;
 use super::judge::Message;
 use super::queues::{FLEET, Queue, STRAY_ORDER};
 use crate::client::{self, Dial, Event, Receiver, Sender};
@@ -19,6 +20,13 @@ use crate::{SETTLE_TIMEOUT, identity};
 pub(super) const EXPIRY: Duration = Duration::from_secs(15);
 /// After so long without a packet, a reader has everything.
 const SILENCE: Duration = Duration::from_secs(2);
+
+/// The beginning of the client ids that have presence.
+pub(super) const VISITOR: &str = "visitor-";
+/// Long ids make large states, and so need fewer connections.
+pub(super) const VISITOR_ID_BYTES: usize = 1_000;
+/// The client id and the topic of a reader that keeps up, and the topic of a retained message that is replaced.
+const BYSTANDER: &str = "bystander";
 
 /// Payloads are cut from this, so that segments do not compress.
 static NOISE: LazyLock<Vec<u8>> = LazyLock::new(|| {
@@ -36,13 +44,16 @@ impl Publisher {
     }
 
     /// Sends all at once, and tells of each whether it was accepted. The list ends where the node says that its store is full.
-    pub(super) async fn publish(&mut self, messages: &[Message], payload_bytes: usize) -> Vec<bool> {
+    pub(super) async fn publish(&mut self, messages: &[Message], shape: Shape) -> Vec<bool> {
         for (packet_id, message) in (1..).zip(messages) {
             let topic = message.to.map_or(FLEET.to_owned(), |queue| queue.topic(message.number));
-            let payload = payload(message.number, payload_bytes);
+            let payload = payload(message.number, message.to.map_or(shape.payload_bytes, |to| to.payload_bytes(shape)));
             let send = async {
                 match message.expires {
                     true => self.0.publish_expiring(packet_id, &topic, &payload, EXPIRY.as_secs() as u32).await,
+                    false if message.to == Some(Queue::Retained) => {
+                        self.0.publish_retained(packet_id, &topic, &payload).await
+                    }
                     false => self.0.publish(QoS::AtLeastOnce, false, packet_id, &topic, &payload).await,
                 }
             };
@@ -63,11 +74,56 @@ impl Publisher {
         assert_eq!(self.is_accepted(1).await, Some(true));
     }
 
+    /// Panics unless the retained message of a topic is replaced, or deleted.
+    pub(super) async fn retain(&mut self, topic: &str, payload: &[u8]) {
+        self.0.publish_retained(1, topic, payload).await.expect("published");
+        assert_eq!(
+            self.is_accepted(1).await,
+            Some(true),
+            "{} bytes for the retained message of {topic}",
+            payload.len()
+        );
+    }
+
     async fn is_accepted(&mut self, expected: u16) -> Option<bool> {
         match timeout(SETTLE_TIMEOUT, self.1.next()).await {
             Ok(Ok(Event::PubAck { packet_id, reason })) if packet_id == expected => Some(!reason.is_error()),
             Ok(Ok(Event::Disconnect { reason })) if reason == ReasonCode::SERVER_BUSY => None,
             other => panic!("instead of PUBACK {expected}: {other:?}"),
+        }
+    }
+}
+
+/// Panics unless a connected reader with a persistent session gets a message, and a retained one can be replaced.
+pub(super) async fn check_bystander(dial: &Dial, payload_bytes: usize) {
+    let ((mut sender, mut receiver), mut publisher) =
+        (connect(dial, BYSTANDER, true).await, Publisher::connect(dial).await);
+    sender.subscribe(1, QoS::AtLeastOnce, &[BYSTANDER]).await.expect("subscribed");
+    while !receiver.next().await.expect("a SUBACK").grants() {}
+    publisher.0.publish(QoS::AtLeastOnce, false, 1, BYSTANDER, &payload(0, payload_bytes)).await.expect("published");
+    assert_eq!(publisher.is_accepted(1).await, Some(true), "a message for a reader that keeps up");
+    match timeout(SETTLE_TIMEOUT, receiver.next()).await {
+        Ok(Ok(Event::Publish { packet_id, .. })) => sender.acknowledge(packet_id).await.expect("acknowledged"),
+        other => panic!("a reader that keeps up got {other:?}"),
+    }
+    sender.disconnect().await.expect("disconnected");
+    publisher.retain(&format!("{BYSTANDER}/state"), b"on").await;
+}
+
+/// A client with presence comes and goes.
+pub(super) async fn pass_by(dial: &Dial, number: u64) {
+    let (sender, _receiver) = connect(dial, &format!("{VISITOR}{number:0VISITOR_ID_BYTES$}"), false).await;
+    sender.disconnect().await.expect("disconnected");
+}
+
+/// Rejects every job of [`Queue::Rejected`] for as long as it is polled.
+pub(super) async fn reject_all(dial: &Dial) {
+    let (mut sender, mut receiver) = connect(dial, "broken worker", false).await;
+    sender.subscribe(1, QoS::AtLeastOnce, &[&Queue::Rejected.filters()[0]]).await.expect("subscribed");
+    loop {
+        match receiver.next().await {
+            Ok(Event::Publish { packet_id, .. }) => sender.reject(packet_id).await.expect("rejected"),
+            other => assert!(other.as_ref().is_ok_and(Event::grants), "the worker got {other:?}"),
         }
     }
 }
@@ -106,6 +162,12 @@ pub(super) async fn read(dial: &Dial, queue: Queue, delay: Duration, payload_byt
         }
     }
     sender.disconnect().await.expect("disconnected");
+    if queue == Queue::Retained {
+        let mut publisher = Publisher::connect(dial).await;
+        for number in &numbers {
+            publisher.retain(&queue.topic(*number), b"").await;
+        }
+    }
     numbers
 }
 

@@ -6,10 +6,10 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use super::Step;
-use super::clients::{self, EXPIRY, Publisher};
+use super::clients::{self, EXPIRY, Publisher, VISITOR_ID_BYTES};
 use super::judge::{Judge, Message};
 use super::nodes::{Backup, Nodes};
-use super::queues::Queue;
+use super::queues::{Queue, SMALL_BACK_END};
 use crate::brokers::HOSTS;
 use crate::world::World;
 
@@ -17,6 +17,10 @@ use crate::world::World;
 const BURST_PERCENT: usize = 2;
 /// The time that a step gets to have all its effects.
 const REST: Duration = Duration::from_secs(2);
+/// The pause of a paced publisher after each burst.
+const PACE: Duration = Duration::from_millis(300);
+/// Visitors that connect at the same time.
+const VISITORS_AT_ONCE: usize = 50;
 /// Devices that return only at the end.
 const FORGOTTEN: usize = 2;
 /// Among messages that expire, one in so many does not.
@@ -50,6 +54,26 @@ impl<'d> Driver<'d> {
                 return self.publish(shape.messages(percent), |index| (Some(queues[index % 2]), false)).await;
             }
             Step::Broadcast(percent) => return self.publish(shape.messages(percent), |_| (None, false)).await,
+            Step::Firmware(percent) => {
+                return self
+                    .publish(shape.messages(percent), |index| (Some(Queue::Device(index % shape.devices)), false))
+                    .await;
+            }
+            Step::Reject(percent) => {
+                let dial = self.nodes.dial();
+                tokio::select! {
+                    biased;
+                    () = clients::reject_all(&dial) => {}
+                    () = self.publish(shape.messages(percent), |_| (Some(Queue::Rejected), false)) => {}
+                }
+            }
+            Step::Visitors(percent) => {
+                // A state has the id in its topic and in its payload.
+                for _ in 0..shape.store_bytes / 100 * percent / (2 * VISITOR_ID_BYTES) / VISITORS_AT_ONCE {
+                    let visitors = (0..VISITORS_AT_ONCE).map(|_| (self.nodes.dial(), self.world.draw(0..u64::MAX)));
+                    join_all(visitors.map(|(dial, number)| async move { clients::pass_by(&dial, number).await })).await;
+                }
+            }
             Step::Commands => return self.publish(shape.devices, |index| (Some(Queue::Device(index)), false)).await,
             Step::Expire(queue, percent) => {
                 self.publish(shape.messages(percent), |index| (Some(queue), index % LASTING_EVERY > 0)).await;
@@ -57,6 +81,7 @@ impl<'d> Driver<'d> {
                 sleep(EXPIRY).await;
                 self.judge.expired();
             }
+            Step::Read(Queue::Rejected) => return self.read_rejected().await,
             Step::Read(queue) => self.read(vec![queue], Duration::ZERO).await,
             Step::FleetReturns => self.read(Queue::devices(shape).skip(FORGOTTEN).collect(), REST).await,
             Step::Reconnect => {
@@ -84,31 +109,37 @@ impl<'d> Driver<'d> {
     /// Returns the backup with which the run goes on. If there is none, all readers return together.
     pub(super) async fn finish(mut self) -> Option<Backup> {
         if self.backup.is_none() {
+            self.read_rejected().await;
             self.world.note("all readers return");
             self.read(Queue::all(self.judge.shape).collect(), REST).await;
         }
         self.backup
     }
 
-    async fn make_queues(&self) {
+    async fn make_queues(&mut self) {
         self.nodes.brokers.until_whole().await;
-        for queue in Queue::all(self.judge.shape) {
-            match queue.declaration(self.judge.shape) {
-                Some(declaration) => self.nodes.brokers.declare(declaration).await,
-                None => clients::make_session(&self.nodes.dial(), queue).await,
+        let shape = self.judge.shape;
+        for queue in Queue::all(shape) {
+            for declaration in queue.declarations(shape) {
+                self.nodes.brokers.declare(declaration).await;
+            }
+            if queue.is_session() {
+                clients::make_session(&self.nodes.dial(), queue).await;
             }
         }
         Publisher::connect(&self.nodes.dial()).await.publish_stray_order().await;
+        self.publish(Queue::sensors().len(), |index| (Some(Queue::Sensor(index)), false)).await;
+        self.publish(shape.messages(BURST_PERCENT), |_| (Some(SMALL_BACK_END), false)).await;
     }
 
-    /// Publishes as fast as the cluster takes it. `address` tells for whom each message is, and whether it expires.
+    /// Publishes in bursts. `address` tells for whom each message is, and whether it expires.
     async fn publish(&mut self, count: usize, address: impl Fn(usize) -> (Option<Queue>, bool)) {
         let messages = (0..count).map(address).map(|(to, expires)| self.judge.new_message(to, expires));
         let (messages, shape): (Vec<Message>, _) = (messages.collect(), self.judge.shape);
         let losses_before = self.judge.losses();
         let mut publisher = Publisher::connect(&self.nodes.dial()).await;
         for burst in messages.chunks(shape.messages(BURST_PERCENT)) {
-            let accepted = publisher.publish(burst, shape.payload_bytes).await;
+            let accepted = publisher.publish(burst, shape).await;
             for (index, message) in burst.iter().enumerate() {
                 self.judge.published(*message, accepted.get(index).copied());
             }
@@ -116,25 +147,38 @@ impl<'d> Driver<'d> {
                 self.nodes.until_snapshots_are_released().await;
                 publisher = Publisher::connect(&self.nodes.dial()).await;
             }
-            self.judge.check(&self.nodes.reports().await, true);
+            if shape.is_paced {
+                sleep(PACE).await;
+            }
+            self.judge.check(self.nodes.look().await, true);
         }
         self.rest(true).await;
-        self.judge.check_warnings(losses_before, &self.nodes.fill_percents());
+        self.judge.check_warning(losses_before);
     }
 
     async fn read(&mut self, queues: Vec<Queue>, delay: Duration) {
-        let (nodes, payload_bytes) = (&self.nodes, self.judge.shape.payload_bytes);
-        let read = |queue| async move { (queue, clients::read(&nodes.dial(), queue, delay, payload_bytes).await) };
+        let (nodes, shape) = (&self.nodes, self.judge.shape);
+        let read = |queue: Queue| async move {
+            (queue, clients::read(&nodes.dial(), queue, delay, queue.payload_bytes(shape)).await)
+        };
         for (queue, received) in join_all(queues.into_iter().map(read)).await {
             self.judge.read(queue, &received);
         }
     }
 
+    /// A member lets the held dead letters move on, and they are new data.
+    async fn read_rejected(&mut self) {
+        self.read(vec![Queue::Rejected], Duration::ZERO).await;
+        self.rest(true).await;
+    }
+
     async fn rest(&mut self, has_new_data: bool) {
         sleep(REST).await;
-        let reports = self.nodes.reports().await;
-        self.judge.check(&reports, has_new_data);
-        self.judge.settle_shares();
-        self.world.note(self.judge.describe(&reports));
+        self.judge.check(self.nodes.look().await, has_new_data);
+        self.world.note(self.judge.describe());
+        // Its message is new data, which may cost the largest holder some of its own.
+        clients::check_bystander(&self.nodes.dial(), self.judge.shape.payload_bytes).await;
+        sleep(REST).await;
+        self.judge.check(self.nodes.look().await, true);
     }
 }

@@ -1,7 +1,9 @@
-//! The rule of the manual, applied to what clients and administrators see.
+//! The rule of the manual, applied to what clients and administrators see: who lost a message, how large was it beside the others, and
+//! did the warning come first? The `driver` sees to it that a connected reader is served.
 //!
 //! The judge keeps its own account of what each queue owes its reader. A queue that reports fewer messages has dropped some, and one that
-//! reports too many is found out when it is read. Sizes are payloads, and no bound comes from the broker's code.
+//! reports too many is found out when it is read. Sizes are payloads. The only figures are the manual's eighth and its 80 %; a holder is
+//! *far larger* than another if it has twice as much.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -10,22 +12,10 @@ use mqtt_shard::Overflow;
 use super::Shape;
 use super::queues::Queue;
 
-/// The part of a store that the manual gives to queues.
-const ROOM_PERCENT: usize = 60;
-/// Small queues always have this much together.
-const SMALL_PERCENT: usize = 1;
-/// Nothing is dropped while unread payloads take less than this.
-const SHORT_PERCENT: usize = 45;
-/// A queue that cannot shrink stops early, but not while all queues together take less than this.
-const EARLY_PERCENT: usize = 33;
-/// Such a queue leaves room for small ones: it never takes more than this.
-const PROTECTED_PERCENT_MAX: usize = 50;
-/// Such queues leave room for one message for so many of theirs.
-const PROTECTED_TO_RESERVE: usize = 3;
+/// No queue loses a message below one part in so many of the room.
+const FLOOR_PARTS: usize = 8;
 /// The fill level at which a node warns.
 const WARNING_PERCENT: u64 = 80;
-/// Space is taken back in portions, so sizes may be off by this much.
-const TOLERANCE_PERCENT: usize = 5;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Message {
@@ -35,7 +25,17 @@ pub(super) struct Message {
     pub expires: bool,
 }
 
-/// What the cluster says of a queue, in messages.
+/// What the cluster says of itself at one moment.
+#[derive(Default)]
+pub(super) struct Look {
+    /// In the order of [`Queue::all`].
+    pub reports: Vec<Report>,
+    pub room_bytes: usize,
+    pub fill_percent: u64,
+    pub offline_state_bytes: usize,
+}
+
+/// What it says of a queue, in messages.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Report {
     pub unread: usize,
@@ -48,8 +48,7 @@ pub(super) struct Judge {
     pub shape: Shape,
     accounts: Vec<Account>,
     messages: u64,
-    /// The queues that had messages before this step. New ones lower the shares only after a moment.
-    sharing: usize,
+    last: Look,
     pub drops: usize,
     pub refusals: usize,
 }
@@ -60,25 +59,30 @@ struct Account {
     owed: VecDeque<Message>,
     /// What its reader may get: also what was dropped, and what another shard has refused.
     sent: BTreeSet<u64>,
-    /// Refusals since the last report.
+    /// Refusals since the last look.
     refused: usize,
-    reported: Report,
+}
+
+/// A queue between two looks. Sizes are bytes.
+struct Change {
+    queue: Queue,
+    dropped: usize,
+    is_counted: bool,
+    refused: usize,
+    /// With all that was published for it.
+    offered: usize,
+    size: usize,
+    /// What it has held all the time, and the part of that which no other queue has.
+    steady: usize,
+    private: usize,
 }
 
 impl Judge {
     pub(super) fn new(shape: Shape) -> Judge {
-        let account = |queue| {
-            let (owed, sent, refused, reported) = Default::default();
-            Account { queue, owed, sent, refused, reported }
-        };
-        Judge {
-            shape,
-            accounts: Queue::all(shape).map(account).collect(),
-            messages: 0,
-            sharing: 1,
-            drops: 0,
-            refusals: 0,
-        }
+        let account = |queue| Account { queue, owed: VecDeque::new(), sent: BTreeSet::new(), refused: 0 };
+        let accounts = Vec::from_iter(Queue::all(shape).map(account));
+        let last = Look { reports: vec![Report::default(); accounts.len()], ..Look::default() };
+        Judge { shape, accounts, messages: 0, last, drops: 0, refusals: 0 }
     }
 
     pub(super) fn new_message(&mut self, to: Option<Queue>, expires: bool) -> Message {
@@ -112,37 +116,32 @@ impl Judge {
         assert!(received.len() >= owed, "{queue:?} got {} of {owed} messages", received.len());
     }
 
-    /// Panics unless the rule allows each drop and refusal since the last reports. They are in the order of [`Queue::all`].
-    pub(super) fn check(&mut self, reports: &[Report], has_new_data: bool) {
+    /// Panics unless the rule allows each drop and refusal since the last look.
+    pub(super) fn check(&mut self, mut look: Look, has_new_data: bool) {
+        // No status counts the retained messages of one topic tree, so they are judged when they are read.
+        let retained =
+            self.accounts.iter().zip(&mut look.reports).filter(|(account, _)| account.queue == Queue::Retained);
+        retained.for_each(|(account, report)| report.unread = account.owed.len());
+        let reports = self.last.reports.iter().zip(&look.reports);
+        let changes = Vec::from_iter(
+            self.accounts.iter().zip(reports).map(|(of, (before, now))| of.change(before, now, self.shape)),
+        );
         let mut violations = Vec::new();
-        for (account, report) in self.accounts.iter().zip(reports) {
-            let (queue, owed) = (account.queue, account.owed.len());
-            let (dropped, refused) = (owed.saturating_sub(report.unread), account.refused);
-            if dropped > 0 {
-                let objections = self.against_drop(account, report, reports, has_new_data);
-                violations.extend(objections.map(|why| format!("{queue:?} dropped {dropped} of {owed}, but {why}")));
-            }
-            if refused > 0 {
-                let objections = self.against_refusal(account, reports);
-                violations.extend(objections.map(|why| format!("{queue:?} refused {refused} at {owed}, but {why}")));
-            }
-            if !account.can_shrink() && owed - dropped > self.shape.messages(PROTECTED_PERCENT_MAX) {
-                violations.push(format!("{queue:?} leaves no room for others"));
-            }
+        for change @ Change { queue, dropped, refused, size, .. } in &changes {
+            let against_drop = self.against_drop(change, &changes, &look, has_new_data).filter(|_| *dropped > 0);
+            violations
+                .extend(against_drop.map(|why| format!("{queue:?} dropped {dropped} at {size} bytes, but {why}")));
+            let against_refusal = self.against_refusal(&changes, &look).filter(|_| *refused > 0);
+            violations
+                .extend(against_refusal.map(|why| format!("{queue:?} refused {refused} at {size} bytes, but {why}")));
         }
-        assert!(violations.is_empty(), "{violations:#?}\n{}", self.describe(reports));
-        for (account, report) in self.accounts.iter_mut().zip(reports) {
-            let dropped = account.owed.len().saturating_sub(report.unread);
-            account.owed.drain(..dropped);
-            account.reported = *report;
-            self.drops += dropped;
+        self.last = look;
+        assert!(violations.is_empty(), "{violations:#?}\n{}", self.describe());
+        for (account, change) in self.accounts.iter_mut().zip(changes) {
+            account.owed.drain(..change.dropped);
+            self.drops += change.dropped;
             self.refusals += std::mem::take(&mut account.refused);
         }
-    }
-
-    /// A step has had all its effects.
-    pub(super) fn settle_shares(&mut self) {
-        self.sharing = self.queues().max(1);
     }
 
     pub(super) fn losses(&self) -> usize {
@@ -150,102 +149,88 @@ impl Judge {
     }
 
     /// Panics if there are new losses, and a node shows a fill level that warns nobody.
-    pub(super) fn check_warnings(&self, losses_before: usize, percents: &[u64]) {
-        let all_warn = percents.iter().all(|percent| *percent >= WARNING_PERCENT);
-        assert!(all_warn || self.losses() == losses_before, "messages were dropped or refused at {percents:?} %");
+    pub(super) fn check_warning(&self, losses_before: usize) {
+        let percent = self.last.fill_percent;
+        assert!(
+            percent >= WARNING_PERCENT || self.losses() == losses_before,
+            "messages were dropped or refused at {percent} %"
+        );
     }
 
     /// The store and its queues in one line, in messages.
-    pub(super) fn describe(&self, reports: &[Report]) -> String {
-        let queues = self.accounts.iter().zip(reports).filter(|(_, report)| report.unread > 0);
+    pub(super) fn describe(&self) -> String {
+        let Look { reports, room_bytes, fill_percent, .. } = &self.last;
+        let queues = self.accounts.iter().zip(reports).filter(|(_, report)| report.unread > 1);
         let queues: Vec<_> = queues.map(|(account, report)| format!("{:?} {}", account.queue, report.unread)).collect();
-        let (live, store) = (self.live(), self.shape.messages(100));
-        format!("{live} live and {} of history in a store of {store}: {}", history(reports), queues.join(", "))
+        let [live, unneeded, room] = [self.live_bytes(), self.unneeded_bytes(&self.last), *room_bytes]
+            .map(|bytes| bytes / self.shape.payload_bytes);
+        format!("{fill_percent} %, {live} live and {unneeded} unneeded in a room of {room}: {}", queues.join(", "))
     }
 
-    fn against_drop(
-        &self,
-        account: &Account,
-        report: &Report,
-        reports: &[Report],
-        has_new_data: bool,
-    ) -> Option<&'static str> {
-        let (size, tolerance) = (account.owed.len(), self.shape.messages(TOLERANCE_PERCENT));
-        let (dropped, short) = (size - report.unread, self.shape.messages(SHORT_PERCENT));
-        let shrinks = account.can_shrink();
-        let always = first_of([
+    fn against_drop(&self, change: &Change, all: &[Change], look: &Look, has_new_data: bool) -> Option<&'static str> {
+        let floor = self.room_bytes(look) / FLOOR_PARTS;
+        let objection = first_of([
             (!has_new_data, "nothing was published"),
-            (account.queue.overflow() == Overflow::Refuse, "its policy is to refuse"),
-            (report.dropped < account.reported.dropped + dropped as u64, "did not count them"),
-            (size < short / self.queues(), "it is below an equal share"),
+            (change.queue.overflow() == Overflow::Refuse, "its policy is to refuse"),
+            (!change.is_counted, "did not count them"),
+            (change.size < floor, "it is below an eighth of the room"),
+            (all.iter().any(|other| other.steady > 2 * change.offered), "a far larger holder has kept its messages"),
+            (self.unneeded_bytes(look) > floor && change.can_shrink(), "data that nobody needs is kept"),
         ]);
-        always.or_else(|| match shrinks {
-            false => self.against_refusal(account, reports),
-            true => first_of([
-                (self.live() < short, "the store has room"),
-                (self.live() + tolerance < short + dropped, "fewer would have made room"),
-                (history(reports) > tolerance, "history is kept"),
-                (self.largest_that_can_shrink(reports) > size + tolerance, "a larger queue has kept its messages"),
-            ]),
-        })
+        objection.or_else(|| self.against_loss(look))
     }
 
-    fn against_refusal(&self, account: &Account, reports: &[Report]) -> Option<&'static str> {
-        let (size, tolerance) = (account.owed.len() + account.refused, self.shape.messages(TOLERANCE_PERCENT));
-        let short = self.shape.messages(if account.can_shrink() { SHORT_PERCENT } else { EARLY_PERCENT });
-        // What larger queues cannot give back is not there to be shared. That includes their own equal share.
-        let share = self.shape.messages(ROOM_PERCENT) / self.sharing;
-        let fixed = |other: &Account| if other.can_shrink() { other.owed.len().min(share) } else { other.owed.len() };
-        let fixed = self.accounts.iter().map(fixed).filter(|other| *other > size).sum();
-        let left = self.shape.messages(PROTECTED_PERCENT_MAX).saturating_sub(fixed);
-        // A larger queue may use the reserve until a smaller one needs it.
-        let with_reserve = self.shape.messages(ROOM_PERCENT) / self.queues() + self.reserve(account, size);
-        let far_larger = share.max(with_reserve).max(2 * size + tolerance);
+    fn against_refusal(&self, all: &[Change], look: &Look) -> Option<&'static str> {
+        let refused = all.iter().filter(|other| other.refused > 0 || !other.can_shrink());
+        let next_largest =
+            refused.map(|other| other.offered).chain([self.room_bytes(look) / FLOOR_PARTS]).max().unwrap_or(0);
+        let could_give_way = all.iter().any(|other| other.can_shrink() && other.private > 2 * next_largest);
+        first_of([(could_give_way, "a far larger queue could have made room")]).or_else(|| self.against_loss(look))
+    }
+
+    fn against_loss(&self, look: &Look) -> Option<&'static str> {
         first_of([
-            (self.live() + account.refused < short, "the store has room"),
-            (
-                size < left.clamp(self.shape.messages(SMALL_PERCENT), short) / self.queues(),
-                "it is below an equal share",
-            ),
-            (self.largest_that_can_shrink(reports) > far_larger, "a far larger queue has kept its messages"),
+            (self.room_bytes(look) > 2 * self.live_bytes(), "the room is far larger than all queues"),
+            (self.shape.is_paced && self.last.fill_percent < WARNING_PERCENT, "no warning came first"),
         ])
     }
 
-    /// The messages that queues which cannot shrink leave to smaller ones, if `account` is such a queue and stops at `size`.
-    fn reserve(&self, account: &Account, size: usize) -> usize {
-        if account.can_shrink() {
-            return 0;
-        }
-        let protected = self.accounts.iter().filter(|other| !other.can_shrink());
-        protected.map(|other| other.owed.len().min(size)).sum::<usize>() / PROTECTED_TO_RESERVE
+    /// The room falls when snapshots grow.
+    fn room_bytes(&self, look: &Look) -> usize {
+        look.room_bytes.min(self.last.room_bytes)
     }
 
-    /// The messages that a store must hold. A broadcast counts once in each shard.
-    fn live(&self) -> usize {
+    /// What a store must hold. A broadcast counts once in each shard.
+    fn live_bytes(&self) -> usize {
         let mut broadcasts: Vec<usize> = self.accounts.iter().map(Account::broadcasts).collect();
         broadcasts.sort_unstable();
-        let own: usize = self.accounts.iter().map(|account| account.owed.len() - account.broadcasts()).sum();
-        own + broadcasts.iter().rev().take(self.shape.shards.into()).sum::<usize>()
+        let own =
+            |account: &Account| (account.owed.len() - account.broadcasts()) * account.queue.payload_bytes(self.shape);
+        let copies: usize = broadcasts.iter().rev().take(self.shape.shards.into()).sum();
+        self.accounts.iter().map(own).sum::<usize>() + copies * self.shape.payload_bytes
     }
 
-    /// The queues that share the store.
-    fn queues(&self) -> usize {
-        let is_used = |account: &&Account| account.owed.len() + account.refused + account.reported.unread > 0;
-        self.accounts.iter().filter(is_used).count()
-    }
-
-    /// Without broadcasts, since one queue frees nothing by dropping them.
-    fn largest_that_can_shrink(&self, reports: &[Report]) -> usize {
-        let queues = self.accounts.iter().zip(reports).filter(|(account, _)| account.can_shrink());
-        let size =
-            |(account, report): (&Account, &Report)| report.unread.min(account.owed.len() - account.broadcasts());
-        queues.map(size).max().unwrap_or(0)
+    fn unneeded_bytes(&self, look: &Look) -> usize {
+        look.reports.iter().map(|report| report.history).sum::<usize>() * self.shape.payload_bytes
+            + look.offline_state_bytes
     }
 }
 
 impl Account {
-    fn can_shrink(&self) -> bool {
-        self.queue.overflow() == Overflow::DropOldest
+    fn change(&self, before: &Report, now: &Report, shape: Shape) -> Change {
+        // A dead letter on its way is in neither queue, so losses show only when both are read.
+        let dropped = if self.queue == Queue::Rejected { 0 } else { self.owed.len().saturating_sub(now.unread) };
+        let (bytes, steady) = (self.queue.payload_bytes(shape), before.unread.min(now.unread));
+        Change {
+            queue: self.queue,
+            dropped,
+            is_counted: now.dropped >= before.dropped + dropped as u64,
+            refused: self.refused,
+            offered: (now.unread + dropped + self.refused) * bytes,
+            size: now.unread * bytes,
+            steady: steady * bytes,
+            private: steady.min(self.owed.len() - self.broadcasts()) * bytes,
+        }
     }
 
     fn broadcasts(&self) -> usize {
@@ -253,8 +238,10 @@ impl Account {
     }
 }
 
-fn history(reports: &[Report]) -> usize {
-    reports.iter().map(|report| report.history).sum()
+impl Change {
+    fn can_shrink(&self) -> bool {
+        self.queue.overflow() == Overflow::DropOldest
+    }
 }
 
 fn first_of<const N: usize>(objections: [(bool, &'static str); N]) -> Option<&'static str> {

@@ -7,14 +7,16 @@ use std::time::Duration;
 use mqtt_backup::{Limits, Summary};
 use mqtt_broker::cluster::node::api::{ClusterRequest, QueueRequest, SessionRequest};
 use mqtt_broker::storage::{Crash, Disk as _};
+use mqtt_model::presence;
 use mqtt_shard::SessionsWanted;
 use mqtt_shard::backup::Failure;
 use mqtt_shard::message_queue::{Query, QueryAnswer};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Shape;
-use super::judge::Report;
-use super::queues::{self, ARCHIVE, Queue};
+use super::clients::VISITOR;
+use super::judge::{Look, Report};
+use super::queues::{self, ARCHIVE, DEAD_LETTERS, Queue};
 use crate::brokers::{Brokers, HOSTS};
 use crate::client::Dial;
 use crate::k10::until;
@@ -48,6 +50,12 @@ impl Nodes {
         brokers.shards.set(shape.shards);
         brokers.store_bytes.set(Some(shape.store_bytes as u64));
         brokers.queues.replace(queues::policy());
+        let client_ids = vec![format!("{VISITOR}*")];
+        brokers.presence.replace(Some(presence::Settings {
+            client_ids,
+            offline_expiry_seconds: 86_400,
+            ..Default::default()
+        }));
         brokers.awaits_restore.set(restores > 0);
         for host in HOSTS {
             brokers.boot(host);
@@ -138,19 +146,37 @@ impl Nodes {
         self.until_well().await;
     }
 
-    /// How close the nodes say that their stores are to the first drop or refusal. One with a foreign file may lack shards.
-    pub(super) fn fill_percents(&self) -> Vec<u64> {
-        let outlooks = self.roomy.iter().map(|host| self.brokers.status(host).and_then(|status| status.outlook));
-        outlooks.map(|outlook| outlook.map_or(0, |outlook| outlook.percent)).collect()
+    /// What an administrator sees. A node with a foreign file may lack shards, and is not asked about its store.
+    pub(super) async fn look(&self) -> Look {
+        let reports = self.reports().await;
+        let outlooks = Vec::from_iter(
+            self.roomy.iter().map(|host| self.brokers.status(host)?.outlook).map(Option::unwrap_or_default),
+        );
+        let states = self.roomy.iter().filter_map(|host| Some(self.brokers.contents(host)?.offline_state_bytes));
+        Look {
+            reports,
+            room_bytes: outlooks.iter().map(|outlook| outlook.limit_bytes).min().unwrap_or(0) as usize,
+            fill_percent: outlooks.iter().map(|outlook| outlook.percent).min().unwrap_or(0),
+            offline_state_bytes: states.min().unwrap_or(0) as usize,
+        }
     }
 
     /// What the leaders say of each queue, in the order of [`Queue::all`].
-    pub(super) async fn reports(&self) -> Vec<Report> {
+    async fn reports(&self) -> Vec<Report> {
         let deadline = Instant::now() + SETTLE_TIMEOUT;
         loop {
             if let (Some(mut reports), Some(more)) = tokio::join!(self.sessions(), self.message_queues()) {
                 reports.extend(more);
-                return Queue::all(self.shape).map(|queue| reports[&queue.name()]).collect();
+                let report = |queue: Queue| match queue {
+                    Queue::Retained => Report::default(),
+                    Queue::Rejected => [&reports[&queue.name()], &reports[DEAD_LETTERS]]
+                        .into_iter()
+                        .max_by_key(|of| of.unread)
+                        .copied()
+                        .unwrap_or_default(),
+                    _ => reports[&queue.name()],
+                };
+                return Queue::all(self.shape).map(report).collect();
             }
             assert!(Instant::now() < deadline, "a shard has no leader");
             sleep(Duration::from_millis(100)).await;

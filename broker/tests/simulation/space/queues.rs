@@ -11,11 +11,17 @@ use super::Shape;
 pub(super) const FLEET: &str = "fleet";
 /// A topic that [`ORDERS`] stores, and that its member does not subscribe to.
 pub(super) const STRAY_ORDER: &str = "orders/eu/test";
+/// The message queue for the dead letters of [`Queue::Rejected`].
+pub(super) const DEAD_LETTERS: &str = "dead";
+/// Absent sessions with one tiny command each.
+const SENSORS: usize = 30;
 const GROUP: &str = "workers";
 /// Enough for all partitions.
 const TOPICS: u64 = 16;
 
 pub(super) const BACK_END: Queue = Queue::Session("back-end", Overflow::DropOldest);
+/// It gets a few messages at the beginning, and is read at the end.
+pub(super) const SMALL_BACK_END: Queue = Queue::Session("small", Overflow::DropOldest);
 pub(super) const JOBS: Queue = Queue::Declared("jobs", Overflow::Refuse);
 /// Keeps what its group has read.
 pub(super) const ARCHIVE: Queue = Queue::Declared("archive", Overflow::Refuse);
@@ -41,13 +47,28 @@ pub(super) enum Queue {
     Session(&'static str, Overflow),
     /// A session that also gets broadcasts.
     Device(usize),
+    /// A session whose only message is tiny.
+    Sensor(usize),
     /// A message queue with one group.
     Declared(&'static str, Overflow),
+    /// A message queue whose worker rejects everything, together with its dead-letter queue.
+    Rejected,
+    /// Retained messages, each on a topic of its own.
+    Retained,
 }
 
 impl Queue {
     pub(super) fn all(shape: Shape) -> impl Iterator<Item = Queue> {
-        LASTING.into_iter().chain(PERISHABLE).chain(Queue::devices(shape))
+        let others = [SMALL_BACK_END, Queue::Rejected, Queue::Retained];
+        LASTING.into_iter().chain(PERISHABLE).chain(others).chain(Queue::devices(shape)).chain(Queue::sensors())
+    }
+
+    pub(super) fn sensors() -> impl ExactSizeIterator<Item = Queue> {
+        (0..SENSORS).map(Queue::Sensor)
+    }
+
+    pub(super) fn payload_bytes(self, shape: Shape) -> usize {
+        if let Queue::Sensor(_) = self { size_of::<u64>() } else { shape.payload_bytes }
     }
 
     pub(super) fn devices(shape: Shape) -> impl Iterator<Item = Queue> {
@@ -59,44 +80,66 @@ impl Queue {
         match self {
             Queue::Session(name, _) | Queue::Declared(name, _) => name.to_owned(),
             Queue::Device(number) => format!("device-{number}"),
+            Queue::Sensor(number) => format!("sensor-{number}"),
+            Queue::Rejected => "rejected".to_owned(),
+            Queue::Retained => "retained".to_owned(),
         }
     }
 
     pub(super) fn overflow(self) -> Overflow {
         match self {
             Queue::Session(_, overflow) | Queue::Declared(_, overflow) => overflow,
-            Queue::Device(_) => Overflow::DropOldest,
+            Queue::Device(_) | Queue::Sensor(_) => Overflow::DropOldest,
+            Queue::Rejected | Queue::Retained => Overflow::Refuse,
         }
     }
 
     pub(super) fn is_session(self) -> bool {
-        !matches!(self, Queue::Declared(..))
+        matches!(self, Queue::Session(..) | Queue::Device(_) | Queue::Sensor(_))
     }
 
     pub(super) fn topic(self, message: u64) -> String {
-        format!("{}/{}", self.name(), message % TOPICS)
+        format!("{}/{}", self.name(), if self == Queue::Retained { message } else { message % TOPICS })
     }
 
     /// What its reader subscribes to.
     pub(super) fn filters(self) -> Vec<String> {
         let own = format!("{}/+", self.name());
         match self {
-            Queue::Session(..) => vec![own],
+            Queue::Session(..) | Queue::Sensor(_) | Queue::Retained => vec![own],
             Queue::Device(_) => vec![own, FLEET.to_owned()],
             Queue::Declared(..) => vec![format!("$share/{GROUP}/{own}")],
+            Queue::Rejected => vec![format!("$share/{GROUP}/{own}"), format!("$share/{GROUP}/$dead/#")],
         }
     }
 
-    pub(super) fn declaration(self, shape: Shape) -> Option<Declaration> {
-        let Queue::Declared(name, overflow) = self else { return None };
-        Some(Declaration {
+    /// Its message queues, in the order in which they can be declared.
+    pub(super) fn declarations(self, shape: Shape) -> Vec<Declaration> {
+        let (name, group) = (self.name(), GroupDeclaration::named(GROUP));
+        let declaration = Declaration {
             filters: vec![format!("{name}/#").into()],
             partitions: shape.partitions,
-            overflow,
+            overflow: self.overflow(),
             keep_seconds: (self == ARCHIVE).then_some(7 * 24 * 60 * 60),
-            groups: vec![GroupDeclaration::named(GROUP)],
-            ..Declaration::named(name)
-        })
+            groups: vec![group.clone()],
+            ..Declaration::named(&name)
+        };
+        match self {
+            Queue::Declared(..) => vec![declaration],
+            Queue::Rejected => vec![
+                Declaration {
+                    name: DEAD_LETTERS.into(),
+                    filters: Vec::new(),
+                    dead_letters: true,
+                    ..declaration.clone()
+                },
+                Declaration {
+                    groups: vec![GroupDeclaration { dead_letter_queue: Some(DEAD_LETTERS.into()), ..group }],
+                    ..declaration
+                },
+            ],
+            _ => Vec::new(),
+        }
     }
 }
 

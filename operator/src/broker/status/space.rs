@@ -1,6 +1,6 @@
 //! What brokers are short of: space in their stores, memory, and room in the queues of sessions.
 
-use mqtt_admin_api::node::{FillCause, Outlook};
+use mqtt_admin_api::node::{FillCause, HolderKind, LargeHolder, Outlook};
 
 use crate::{
     api::{MqttBroker, MqttBrokerStatus, StoreStatus, condition},
@@ -99,12 +99,17 @@ fn in_words(outlook: &Outlook, store: &StoreStatus) -> String {
         Some(21_600..86_400) => ", within a day",
         Some(_) => ", in more than a day",
     };
-    let queues = &outlook.largest_queues;
-    let large = queues.iter().filter(|queue| queue.bytes >= queues[0].bytes / NAMED_PARTS);
-    let mut names: Vec<_> =
-        large.map(|queue| format!("{} {:?}", queue.kind.name().replace('_', " "), one_line(&queue.name))).collect();
+    let holders = outlook.largest_holders();
+    let large = || holders.iter().filter(|holder| holder.bytes >= holders[0].bytes / NAMED_PARTS);
+    let name = |holder: &LargeHolder| match holder.kind {
+        HolderKind::RetainedMessages => holder.kind.words(),
+        _ => format!("{} {:?}", holder.kind.words(), one_line(&holder.name)),
+    };
+    let mut names: Vec<_> = large().map(name).collect();
     names.sort();
-    let names = if names.is_empty() { String::new() } else { format!("; the largest queues are {}", names.join(", ")) };
+    let plural = HolderKind::plural(large().map(|holder| holder.kind));
+    let names =
+        if names.is_empty() { String::new() } else { format!("; the largest {plural} are {}", names.join(", ")) };
     format!("{}{when}{}{names}", outlook.when_full, cause(Some(outlook)))
 }
 
@@ -140,7 +145,9 @@ pub(crate) fn is_hindered(status: &MqttBrokerStatus) -> bool {
 
 /// Names the session that has last lost a message. The Event stays the same until another message is lost.
 pub(crate) fn overflow(observed: &Observed) -> Option<Event> {
-    let last = observed.nodes.values().filter_map(|node| node.last_overflow.as_ref()).max_by_key(|last| last.at_ms)?;
+    let overflows = observed.nodes.values().filter_map(|node| node.last_overflow.as_ref());
+    // A full store also reports the sessions whose publishers it refuses.
+    let last = overflows.filter(|last| last.dropped_messages > 0).max_by_key(|last| last.at_ms)?;
     let note = format!(
         "the queue of session {:?} is full and has lost {} messages: let its client connect, end the session, enlarge the \
          store, or raise the limits in spec.queues if there are any; `kubectl mqtt sessions` lists all sessions",
@@ -223,8 +230,10 @@ mod tests {
     fn scarce_memory_and_lost_messages_are_told() {
         let mut scene = Scene::new();
         assert_eq!(overflow(&scene.draft.observed), None);
-        for (pod, client_id, at_ms) in [("mqtt-0", "later", 2), ("mqtt-1", "earlier", 1)] {
-            let last_overflow = Some(Overflow { client_id: client_id.to_owned(), dropped_messages: 90, at_ms });
+        for (pod, client_id, dropped_messages, at_ms) in
+            [("mqtt-0", "later", 90, 2), ("mqtt-1", "earlier", 90, 1), ("mqtt-2", "refused", 0, 3)]
+        {
+            let last_overflow = Some(Overflow { client_id: client_id.to_owned(), dropped_messages, at_ms });
             scene
                 .draft
                 .observed

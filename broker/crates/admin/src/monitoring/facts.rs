@@ -63,7 +63,7 @@ pub(super) struct NodeFacts {
     pub damage_is_stuck: bool,
     pub memory_scarce: bool,
     pub probe_lost: bool,
-    /// A session whose full queue has lately lost a message.
+    /// A session whose full queue has lately refused or dropped a message.
     pub full_session: Option<String>,
     pub full_queues: Vec<String>,
     pub growing_queues: Vec<String>,
@@ -173,7 +173,7 @@ impl NodeFacts {
                 Health::Failed(reason) => Store::Failed(reason.clone()),
             },
             fill_percent: status.fill.percent,
-            outlook: outlook::of(&status, &trends.fill_rate, steady_ms),
+            outlook: outlook::of(&status, node.contents.borrow().as_ref(), &trends.fill_rate, steady_ms),
             size_is_unknown: status.fill.size_bytes == 0 && status.fill != Fill::default(),
             damaged: status.describe_damaged().take(NAMED_MAX).collect(),
             damage_is_stuck: status.damaged.values().any(|replica| replica.stage == Stage::Stuck),

@@ -2,9 +2,10 @@
 
 use std::collections::VecDeque;
 
-use mqtt_admin_api::node::{self, FillCause, LargeQueue, QueueKind};
+use mqtt_admin_api::node::{self, FillCause, HolderKind, LargeHolder, LargeQueue, QueueKind};
 use mqtt_admin_api::settings::OverflowPolicy;
 use mqtt_cluster::control::status::{self, Status};
+use mqtt_cluster::node::api::{Contents, Holder};
 use mqtt_shard::space::{Outlook, QueueName};
 
 use super::journal::shortened;
@@ -16,7 +17,7 @@ use crate::queue_limits::shown_overflow;
 #[derive(Default)]
 pub(super) struct FillRate(VecDeque<(u64, u64)>);
 
-pub(super) fn of(status: &Status, rate: &FillRate, steady_ms: u64) -> node::Outlook {
+pub(super) fn of(status: &Status, contents: Option<&Contents>, rate: &FillRate, steady_ms: u64) -> node::Outlook {
     let outlook = status.outlook.as_ref();
     let cause = match status.fill_cause {
         status::FillCause::Queues => FillCause::Queues,
@@ -36,19 +37,41 @@ pub(super) fn of(status: &Status, rate: &FillRate, steady_ms: u64) -> node::Outl
     let by_queues = outlook.filter(|outlook| outlook.percent >= status.fill.percent.min(FILL_WARNING_PERCENT));
     let when_full = match by_queues {
         _ if status.fill.is_full => "refused",
+        Some(_) if let Some(contents) = contents => {
+            if contents.drops {
+                "dropped"
+            } else {
+                "refused"
+            }
+        }
         Some(_) => fate(&largest_queues),
         None if cause == FillCause::DeadRows => "refused",
         None => "dropped or refused",
     };
     let seconds_until_full = by_queues.and_then(|outlook| rate.seconds_until_full(steady_ms, outlook));
-    node::Outlook { cause, when_full: when_full.to_owned(), seconds_until_full, largest_queues }
+    let contents = contents.zip(outlook).map(|(contents, outlook)| shown_contents(contents, outlook.limit_bytes));
+    node::Outlook { cause, when_full: when_full.to_owned(), seconds_until_full, largest_queues, contents }
 }
 
-pub(crate) fn queue_words(kind: QueueKind) -> &'static str {
-    match kind {
-        QueueKind::Session => "session",
-        QueueKind::MessageQueue => "message queue",
-        QueueKind::Unknown => "queue",
+fn shown_contents(contents: &Contents, room_bytes: u64) -> node::Contents {
+    let holder = |(holder, bytes): &(Holder, u64)| {
+        let (kind, name) = match holder {
+            Holder::Queue(QueueName::Session(client_id)) => (HolderKind::Session, &**client_id),
+            Holder::Queue(QueueName::MessageQueue(name)) => (HolderKind::MessageQueue, &**name),
+            Holder::Retained => (HolderKind::RetainedMessages, ""),
+            Holder::User(name) => (HolderKind::User, &**name),
+        };
+        LargeHolder { kind, name: shortened(name), bytes: *bytes }
+    };
+    node::Contents {
+        room_bytes,
+        session_bytes: contents.session_bytes,
+        message_queue_bytes: contents.message_queue_bytes,
+        retained_bytes: contents.retained_bytes,
+        history_bytes: contents.history_bytes,
+        offline_state_bytes: contents.offline_state_bytes,
+        other_bytes: contents.other_bytes,
+        largest_holders: contents.largest.iter().map(holder).collect(),
     }
 }
 
@@ -76,7 +99,7 @@ impl FillRate {
     }
 }
 
-/// What the policies of the queues that pay first do to messages.
+/// What the policies of the queues that pay first do to messages, before cluster version 6.
 fn fate(largest: &[LargeQueue]) -> &'static str {
     let paying = || largest.iter().filter(|queue| queue.bytes >= largest[0].bytes / 2);
     let refuses = |queue: &LargeQueue| queue.overflow == OverflowPolicy::Refuse;

@@ -212,6 +212,7 @@ pub(super) fn state(cluster: ClusterHandle, workers: Vec<WorkerHandle>, token: O
     AdminState {
         cluster_version: tokio::sync::watch::channel(version).1,
         network: tokio::sync::watch::channel(Default::default()).1,
+        contents: tokio::sync::watch::channel(None).1,
         engine: "files",
         memory: Arc::default(),
         client_log: Arc::default(),

@@ -8,6 +8,7 @@ use mqtt_model::identity::{ClientId, ConnectionId, Incarnation, NodeId, ShardId}
 use mqtt_model::message::{Message, Subscription};
 use mqtt_shard::message_queue::pages::{PageAnswer, PageQuery};
 use mqtt_shard::message_queue::{PartitionId, Query, QueryAnswer};
+use mqtt_shard::space::holders::HolderUsage;
 use mqtt_shard::space::quota::QuotaUsage;
 use mqtt_shard::{Command, Delivery, Evicted, Outcome, RetainedPosition, StoredSession};
 use serde::{Deserialize, Serialize};
@@ -15,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::host::barrier::Scope;
 use crate::host::origin::slow_shards::Question;
 use crate::host::origin::will_barrier::{WillAnswer, WillQuestion};
-use crate::host::space::{Capacity, Report};
+use crate::host::space::{Capacity, Report, ScopeReport};
 use crate::limits::LIST_BYTES_MAX;
 
 /// One frame. New variants go to the end.
@@ -105,6 +106,8 @@ pub(super) enum ShardFrame {
     QuotaUsage { shard: ShardId, usage: Box<QuotaUsage> },
     /// From a leader that is applying entries, at intervals: the commands from this number on wait behind those. From link protocol 8 on.
     Progress { shard: ShardId, next: u64 },
+    /// Takes the place of `Usage` and `QuotaUsage` from cluster version 6 on.
+    HolderUsage { shard: ShardId, report: Box<ScopeReport>, holders: HolderUsage },
 }
 
 /// A part of what a session has, as [`Outcome::Opened`] tells it.

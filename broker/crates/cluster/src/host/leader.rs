@@ -253,9 +253,10 @@ impl Leader {
         self.proposals.hurry();
     }
 
-    fn propose(&self, entry: &Entry) {
+    fn propose(&mut self, entry: &Entry) {
         let (io, shared, me, group) = (self.io.clone(), self.shared.clone(), self.me.clone(), self.group.clone());
-        let bytes = self.read(|state| mqtt_shard::encode_entry(state, entry, io.deps.directory.exact_version()));
+        let (version, added) = (io.deps.directory.exact_version(), self.space.take_added_commands());
+        let bytes = self.read(|state| mqtt_shard::encode_entry(state, entry, version, &added));
         let (shard, commands) = (self.shard, entry.commands.len());
         self.io.deps.tasks.spawn(async move {
             let (begun, entry_bytes) = (Instant::now(), bytes.len());
@@ -382,8 +383,7 @@ impl Leader {
             LeaderRequest::Relay { to, .. } => self.relays.rewind(to),
             LeaderRequest::Will(will) => self.will_fired(&will),
             LeaderRequest::Redistribution { term } if term == self.term => self.redistributed(outcome),
-            LeaderRequest::Space { is_order } => self.space_command_answered(is_order),
-            LeaderRequest::Quota(name) => self.quota_commands_answered(name),
+            LeaderRequest::Space { scope, has_orders } => self.space_commands_answered(&scope, has_orders),
             LeaderRequest::Presence { term } if term == self.term => self.presence_answered(outcome),
             LeaderRequest::Redistribution { .. } | LeaderRequest::Presence { .. } | LeaderRequest::Expiry => {}
         }
@@ -457,7 +457,7 @@ impl Leader {
         self.relays.rewind_node(peer.node);
         self.resume_unfinished(Some(peer));
         self.relay_to_node(peer);
-        self.repeat_report();
+        self.repeat_reports();
     }
 
     pub(super) fn link_down(&mut self, peer: NodeIncarnation) {

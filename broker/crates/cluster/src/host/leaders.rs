@@ -18,7 +18,7 @@ use crate::host::leader::{Leader, Shared};
 use crate::host::origin::slow_shards::Question;
 use crate::host::origin::{LeaderRequest, OriginPort, ReplyTo};
 use crate::host::replicas::Replicas;
-use crate::host::space::Report;
+use crate::host::space::ScopeReport;
 use crate::limits::{ACK_BATCH_DELAY, DUE_PAUSE};
 
 /// The leaders of the shards that this node leads.
@@ -180,12 +180,9 @@ impl Leaders {
     /// Proposes the collected commands. Those that nobody waits for follow after a while, if nothing else has taken them along.
     /// With a commit delay, all do.
     pub(super) fn end_turn(self: &Rc<Self>) {
-        if self.shared().stores.plan() {
-            self.each(Leader::follow_plans);
-        }
-        let quotas = self.shared().stores.quotas.plan();
-        if !quotas.is_empty() {
-            self.each(|leader| leader.follow_quota_plans(&quotas));
+        let scopes = self.shared().stores.plan();
+        if !scopes.is_empty() {
+            self.each(|leader| leader.follow_plans(&scopes));
         }
         let mut is_delaying = false;
         self.each(|leader| is_delaying |= leader.end_turn());
@@ -206,10 +203,11 @@ impl Leaders {
         self.shared().stores.measure(&self.io, &self.replicas);
     }
 
-    pub(super) fn reported(&self, from: NodeIncarnation, shard: ShardId, report: Report) {
+    pub(super) fn reported(&self, from: NodeIncarnation, shard: ShardId, report: ScopeReport) {
+        let scope = report.scope();
         self.shared().stores.reported(from.node, shard, report);
         if from.node == self.io.me().node {
-            self.with(shard, Leader::report_arrived);
+            self.with(shard, |leader| leader.report_arrived(&scope));
         }
         self.io.end_of_turn.ask();
     }

@@ -212,6 +212,9 @@ impl Origin {
             self.end_span(key, What::Store { shard, stored: matches!(outcome, Outcome::Stored(_)) });
         }
         refusal_cause::mark(&mut outcome, &reply_to, shard, &self.replicas);
+        if matches!(outcome, Outcome::Refused(Refusal::Quota)) {
+            self.explain_refusal(shard, &command, &reply_to);
+        }
         match (reply_to, &command, outcome) {
             (ReplyTo::Open(connection), _, outcome @ Outcome::Opened { epoch, session_present, .. }) => {
                 if let Some(open) = command.as_open() {

@@ -73,6 +73,11 @@ pub(crate) trait Directory {
     /// The quotas in this node's configuration.
     fn quotas(&self) -> Quotas;
 
+    /// The part of a store or a quota below which no queue loses a message, by this node's configuration.
+    fn drop_floor(&self) -> super::DropFloor {
+        super::DropFloor::default()
+    }
+
     /// The declared message queues, if this node knows a later revision than this.
     fn catalog_after(&self, revision: u64) -> Option<Catalog>;
 
@@ -237,6 +242,9 @@ pub(crate) trait Shards {
 
     /// How far this node's store is from dropping or refusing messages; `None` without the space rule.
     fn outlook(&self) -> Option<mqtt_shard::space::Outlook>;
+
+    /// What takes the space of this node's store; `None` before cluster version 6.
+    fn contents(&self) -> Option<super::Contents>;
 
     /// The usage of the quotas in this node's configuration, as far as it is known.
     fn quota_outlooks(&self) -> Vec<QuotaOutlook>;

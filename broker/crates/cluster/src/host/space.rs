@@ -2,19 +2,22 @@
 //! plan, and the leaders carry it out.
 
 pub(super) mod quotas;
-mod rule;
+pub(super) mod rule;
+mod shard_limits;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{NodeId, ShardId};
-use mqtt_shard::Command;
-use mqtt_shard::space::{Limits, Outlook, SessionSizes, Usage};
+use mqtt_shard::space::holders::{HolderUsage, Scope};
+use mqtt_shard::space::quota::QuotaUsage;
+use mqtt_shard::space::{Outlook, SessionSizes, Usage};
 use mqtt_storage::{Fill, QueueRoom};
 use serde::{Deserialize, Serialize};
 
-use self::quotas::QuotaPlans;
-use self::rule::Plan;
+use self::quotas::{QuotaPlans, QuotaReport};
+use self::rule::{Contents, DropFloor, Order, Plan, Rule, ScopeKind};
+pub(super) use self::shard_limits::ShardLimits;
 use crate::host::frames::ShardFrame;
 use crate::host::io::Io;
 use crate::host::replicas::Replicas;
@@ -63,6 +66,25 @@ pub(super) struct Report {
     pub usage: Usage,
     /// Measured only while a store is filling.
     pub sessions: Option<SessionSizes>,
+    /// From cluster version 6 on. They are sent beside the report.
+    #[serde(skip)]
+    pub holders: Option<HolderUsage>,
+}
+
+/// A leader's report on the store or on a quota.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum ScopeReport {
+    Store(Report),
+    Quota(QuotaReport),
+}
+
+/// What the plans ask of a shard for one scope.
+pub(super) struct Instructions<'p> {
+    /// `None` while they would be too high, for want of reports.
+    pub limits: Option<ShardLimits>,
+    pub orders: &'p [Order],
+    /// By how much the shard may change before it needs a report.
+    pub unreported_bytes_max: u64,
 }
 
 /// The stores of the nodes that are linked, including this one.
@@ -76,6 +98,7 @@ pub(super) struct Stores {
     /// Ticks for which publishers have outrun the plans.
     outrun_ticks: u32,
     ticks_until_idle: u32,
+    floor: DropFloor,
     /// Quotas follow the same rule, whatever the stores.
     pub quotas: QuotaPlans,
 }
@@ -95,6 +118,40 @@ enum Traffic {
     Stored,
     /// Most stores are full. They cannot grow, so a refused message has to count as new data.
     Refused,
+}
+
+impl ScopeReport {
+    pub(super) fn scope(&self) -> Scope {
+        match self {
+            ScopeReport::Store(_) => Scope::Store,
+            ScopeReport::Quota(report) => Scope::Quota(report.usage.name.clone()),
+        }
+    }
+
+    /// Its live bytes and its garbage.
+    pub(super) fn sizes(&self) -> (u64, u64) {
+        let (ScopeReport::Store(Report { usage, .. })
+        | ScopeReport::Quota(QuotaReport { usage: QuotaUsage { usage, .. }, .. })) = self;
+        (usage.live_bytes, usage.garbage_bytes)
+    }
+
+    pub(super) fn with_holders(mut self, usage: HolderUsage) -> ScopeReport {
+        *self.holders_mut() = Some(usage);
+        self
+    }
+
+    pub(super) fn into_frame(mut self, shard: ShardId) -> ShardFrame {
+        match (self.holders_mut().take(), self) {
+            (Some(holders), report) => ShardFrame::HolderUsage { shard, report: report.into(), holders },
+            (None, ScopeReport::Store(report)) => ShardFrame::Usage { shard, report: report.into() },
+            (None, ScopeReport::Quota(report)) => ShardFrame::QuotaUsage { shard, usage: report.usage.into() },
+        }
+    }
+
+    fn holders_mut(&mut self) -> &mut Option<HolderUsage> {
+        let (ScopeReport::Store(Report { holders, .. }) | ScopeReport::Quota(QuotaReport { holders, .. })) = self;
+        holders
+    }
 }
 
 impl Stores {
@@ -132,6 +189,9 @@ impl Stores {
         self.outrun_ticks = if self.is_outrun(io) { self.outrun_ticks.saturating_add(1) } else { 0 };
         self.has_news |= self.ticks_until_idle == 1;
         self.ticks_until_idle = self.ticks_until_idle.saturating_sub(1);
+        let floor = io.deps.directory.drop_floor();
+        self.has_news |= std::mem::replace(&mut self.floor, floor) != floor;
+        self.quotas.set_floor(floor);
         self.quotas.tick();
         self.quotas.check_version(&*io.deps.directory);
     }
@@ -142,7 +202,11 @@ impl Stores {
         self.has_news = true;
     }
 
-    pub(super) fn reported(&mut self, leader: NodeId, shard: ShardId, report: Report) {
+    pub(super) fn reported(&mut self, leader: NodeId, shard: ShardId, report: ScopeReport) {
+        let report = match report {
+            ScopeReport::Store(report) => report,
+            ScopeReport::Quota(report) => return self.quotas.reported(shard, report),
+        };
         let Usage { publishes, live_bytes, .. } = report.usage;
         let has_new_data = |last: &Report| publishes != last.usage.publishes && live_bytes > last.usage.live_bytes;
         if self.report_by(leader, shard).is_some_and(has_new_data) {
@@ -165,20 +229,54 @@ impl Stores {
         self.has_news = true;
     }
 
-    /// Makes new plans if there is news, and says whether it has.
-    pub(super) fn plan(&mut self) -> bool {
-        if !std::mem::take(&mut self.has_news) {
-            return false;
+    /// Makes new plans where there is news, and returns the scopes that the leaders have to look at.
+    pub(super) fn plan(&mut self) -> Vec<Scope> {
+        let mut scopes = Vec::from_iter(self.quotas.plan().into_iter().map(Scope::Quota));
+        if std::mem::take(&mut self.has_news) {
+            self.plan_stores();
+            scopes.push(Scope::Store);
         }
+        scopes
+    }
+
+    /// What the plans ask of a shard that this node leads, among so many. `None` while they lack its report, or news.
+    pub(super) fn instructions(
+        &self,
+        scope: &Scope,
+        me: NodeId,
+        shard: ShardId,
+        shards: u16,
+    ) -> Option<Instructions<'_>> {
+        match scope {
+            Scope::Quota(name) => self.quotas.instructions(name, shard, shards),
+            Scope::Store if self.has_news || self.report_by(me, shard).is_none() => None,
+            Scope::Store => Some(Instructions {
+                limits: self.limits(shard).filter(|_| self.reports.len() >= shards.into()),
+                orders: self.orders(shard),
+                unreported_bytes_max: self.unreported_bytes_max(shard),
+            }),
+        }
+    }
+
+    /// Whether the plans have this report of this node, but for the sizes of the sessions in a store.
+    pub(super) fn has_report(&self, me: NodeId, shard: ShardId, report: &ScopeReport) -> bool {
+        match report {
+            ScopeReport::Quota(report) => self.quotas.has_report(shard, report),
+            ScopeReport::Store(Report { voters, usage, holders, .. }) => self
+                .report_by(me, shard)
+                .is_some_and(|known| (&known.voters, &known.usage, &known.holders) == (voters, usage, holders)),
+        }
+    }
+
+    fn plan_stores(&mut self) {
         let mut capacities: Vec<_> = self.stores.values().map(|store| store.capacity.now_bytes).collect();
         capacities.sort_unstable();
         let traffic = self.traffic();
         for (node, store) in &mut self.stores {
             let reports = self.reports.iter().map(|(shard, (_, report))| (*shard, report));
             let reports: Vec<_> = reports.filter(|(_, report)| report.voters.contains(node)).collect();
-            store.plan(capacities[capacities.len() / 2], traffic, &reports);
+            store.plan(capacities[capacities.len() / 2], traffic, self.floor, &reports);
         }
-        true
     }
 
     fn traffic(&self) -> Traffic {
@@ -194,11 +292,6 @@ impl Stores {
         self.has_news
     }
 
-    /// Whether all of so many shards have been reported. Until then, the limits of the plans are too high.
-    pub(super) fn knows_all(&self, shards: u16) -> bool {
-        self.reports.len() >= shards.into()
-    }
-
     /// The last report on a shard, if this node has sent it.
     pub(super) fn report_by(&self, node: NodeId, shard: ShardId) -> Option<&Report> {
         self.reports.get(&shard).filter(|(leader, _)| *leader == node).map(|(_, report)| report)
@@ -206,25 +299,31 @@ impl Stores {
 
     /// Whether the reports on a shard need the sizes of its sessions.
     pub(super) fn needs_sessions(&self, shard: ShardId) -> bool {
-        self.plans_for(shard).any(|plan| plan.is_filling)
+        self.plans_for(shard).any(|plan| plan.admission.limits.is_filling)
     }
 
-    /// By how much a shard may change before it needs a report.
-    pub(super) fn unreported_bytes_max(&self, shard: ShardId) -> u64 {
+    fn unreported_bytes_max(&self, shard: ShardId) -> u64 {
         let of_store = |plan: &Plan| {
-            (plan.outlook.left_bytes.min(plan.headroom.max(0) as u64) / 8)
-                .max(plan.outlook.limit_bytes / UNREPORTED_PARTS)
+            (plan.admission.outlook.left_bytes.min(plan.headroom.max(0) as u64) / 8)
+                .max(plan.admission.outlook.limit_bytes / UNREPORTED_PARTS)
         };
         self.plans_for(shard).map(of_store).min().unwrap_or(u64::MAX) / self.reports.len().max(1) as u64
     }
 
-    /// The strictest limits among the stores of a shard; `None` while the sizes of some sessions are missing.
-    pub(super) fn limits(&self, shard: ShardId) -> Option<Limits> {
-        self.plans_for(shard).map(|plan| plan.limits.clone()).reduce(|one, other| Some(strictest(one?, other?)))?
+    /// The strictest limits among the stores of a shard; `None` while a report is incomplete.
+    fn limits(&self, shard: ShardId) -> Option<ShardLimits> {
+        let (_, report) = self.reports.get(&shard)?;
+        let of_store = |Plan { admission, is_incomplete, .. }: &Plan| {
+            (!is_incomplete).then(|| ShardLimits::of_store(admission.limits.clone(), admission.holder_limits(report)))
+        };
+        let limits = self.plans_for(shard).map(of_store).reduce(|one, other| Some(one?.strictest(other?)))??;
+        // A group has to know that its dead-letter queue is full, in whatever store that lies.
+        let of_holders = self.plans().map(|plan| &plan.admission).filter(|admission| admission.holders.is_some());
+        Some(of_holders.fold(limits, |limits, admission| limits.with_full_queues_of(&admission.limits)))
     }
 
     /// What a shard has to do for its stores.
-    pub(super) fn orders(&self, shard: ShardId) -> &[Command] {
+    fn orders(&self, shard: ShardId) -> &[Order] {
         let ordering = self.plans_for(shard).filter_map(|plan| Some((plan.headroom, plan.orders.get(&shard)?)));
         ordering.min_by_key(|(headroom, _)| *headroom).map_or(&[], |(_, orders)| orders)
     }
@@ -234,7 +333,11 @@ impl Stores {
     }
 
     pub(super) fn outlook(&self, node: NodeId) -> Option<Outlook> {
-        Some(self.stores.get(&node)?.plan.as_ref()?.outlook.clone())
+        Some(self.stores.get(&node)?.plan.as_ref()?.admission.outlook.clone())
+    }
+
+    pub(super) fn contents(&self, node: NodeId) -> Option<Contents> {
+        self.stores.get(&node)?.plan.as_ref()?.admission.contents.clone()
     }
 
     /// Whether the publishers of this node have to wait, with so many bytes in flight.
@@ -242,7 +345,8 @@ impl Stores {
         let is_outrun = self.is_outrun(io);
         self.outrun_ticks *= u32::from(is_outrun);
         let is_too_much = |plan: &Plan| {
-            bytes_in_flight as u64 > (plan.headroom.max(0) as u64 / 8).max(plan.outlook.limit_bytes / UNREPORTED_PARTS)
+            bytes_in_flight as u64
+                > (plan.headroom.max(0) as u64 / 8).max(plan.admission.outlook.limit_bytes / UNREPORTED_PARTS)
         };
         (is_outrun && self.outrun_ticks < PAUSE_TICKS_MAX) || self.plans().any(is_too_much)
     }
@@ -269,7 +373,7 @@ impl Stores {
 
 impl Store {
     /// Plans for the shards in this store. Foreign files leave a majority of the stores no more than `majority_bytes`.
-    fn plan(&mut self, majority_bytes: u64, traffic: Traffic, reports: &[(ShardId, &Report)]) {
+    fn plan(&mut self, majority_bytes: u64, traffic: Traffic, floor: DropFloor, reports: &[(ShardId, &Report)]) {
         let Capacity { now_bytes, alone_bytes, .. } = self.capacity;
         let limit = alone_bytes.min(now_bytes.max(majority_bytes));
         let live: u64 = reports.iter().map(|(_, report)| report.usage.live_bytes).sum();
@@ -281,23 +385,11 @@ impl Store {
         let kept_max = (limit / KEPT_HEADROOM_PARTS) as i64;
         let kept = self.plan.as_ref().map_or(kept_max, |plan| kept_max.min(plan.headroom - growth));
         let kept = if traffic == Traffic::Refused { kept.min(alone_bytes as i64 - live as i64) } else { kept };
-        self.plan = Some(match faults::has(Bug::DropForForeignFiles) {
-            true => Plan::of(now_bytes, now_bytes as i64 - live as i64, true, reports),
-            false => Plan::of(limit, kept.max(limit as i64 - live as i64), traffic != Traffic::Idle, reports),
-        });
-    }
-}
-
-fn strictest(mut one: Limits, other: Limits) -> Limits {
-    let lower = |one: Option<u64>, other| one.into_iter().chain(other).min();
-    one.full_queues.extend(other.full_queues);
-    Limits {
-        store_bytes: one.store_bytes.min(other.store_bytes),
-        is_filling: one.is_filling || other.is_filling,
-        share_bytes: lower(one.share_bytes, other.share_bytes),
-        protected_bytes_max: one.protected_bytes_max.min(other.protected_bytes_max),
-        droppable_bytes_max: lower(one.droppable_bytes_max, other.droppable_bytes_max),
-        full_queues: one.full_queues,
+        let (room, has_new_data) = match faults::has(Bug::DropForForeignFiles) {
+            true => ((now_bytes, now_bytes as i64 - live as i64), true),
+            false => ((limit, kept.max(limit as i64 - live as i64)), traffic != Traffic::Idle),
+        };
+        self.plan = Some(Plan::of(&Rule::of(ScopeKind::Store, room, floor, reports), has_new_data));
     }
 }
 

@@ -63,7 +63,11 @@ impl Directory for ClusterNode {
     }
 
     fn quotas(&self) -> Quotas {
-        self.quotas.borrow().clone()
+        self.space_settings.quotas.borrow().clone()
+    }
+
+    fn drop_floor(&self) -> super::api::DropFloor {
+        *self.space_settings.drop_floor.borrow()
     }
 
     fn catalog_after(&self, revision: u64) -> Option<Catalog> {

@@ -19,7 +19,7 @@ use crate::control::state::{ControlAnswer, Member};
 use crate::control::status::Status;
 use crate::limits::MEMBER_ANSWER_WAIT;
 use crate::node::ClusterNode;
-use crate::node::api::{ClusterRequest, FactorError, Inquiry, LeaveError, MemberAnswer};
+use crate::node::api::{ClusterRequest, Contents, FactorError, Inquiry, LeaveError, MemberAnswer};
 use crate::node::network::NetworkStatus;
 
 /// The node's end of its administration.
@@ -27,6 +27,7 @@ pub(super) struct Admin {
     status: watch::Sender<Status>,
     version: watch::Sender<ExactVersion>,
     network: watch::Sender<NetworkStatus>,
+    contents: watch::Sender<Option<Contents>>,
     /// Takes the questions of other members.
     inquiries: RefCell<Option<mpsc::Sender<Inquiry>>>,
     recovering: Cell<bool>,
@@ -37,14 +38,22 @@ impl Admin {
         status: watch::Sender<Status>,
         version: watch::Sender<ExactVersion>,
         network: watch::Sender<NetworkStatus>,
+        contents: watch::Sender<Option<Contents>>,
     ) -> Admin {
-        Admin { status, version, network, inquiries: RefCell::default(), recovering: Cell::default() }
+        Admin { status, version, network, contents, inquiries: RefCell::default(), recovering: Cell::default() }
     }
 
-    pub(super) fn publish(&self, status: Status, version: ExactVersion, network: NetworkStatus) {
+    pub(super) fn publish(
+        &self,
+        status: Status,
+        version: ExactVersion,
+        network: NetworkStatus,
+        contents: Option<Contents>,
+    ) {
         // The version goes first, so whoever reads it after the status does not get an older one.
         self.version.send_replace(version);
         self.network.send_replace(network);
+        self.contents.send_replace(contents);
         self.status.send_if_modified(|known| std::mem::replace(known, status) != *known);
     }
 

@@ -28,6 +28,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use crate::control::status::Status;
 use crate::host::ShardHost;
 pub use crate::host::session_queues::{LedSessions, Peek, SessionRequest};
+pub use crate::host::{Contents, DropFloor, Holder};
 use crate::limits::PAUSE_MAX_DEFAULT;
 use crate::links::net::Net;
 use crate::node::ClusterNode;
@@ -112,6 +113,10 @@ pub struct Additions {
     pub version: watch::Sender<ExactVersion>,
     /// Receives the state of the links with each [`Status`].
     pub network: watch::Sender<NetworkStatus>,
+    /// Receives what takes the space of the store with each [`Status`].
+    pub contents: watch::Sender<Option<Contents>>,
+    /// The part of a store or a quota below which no queue loses a message.
+    pub drop_floor: watch::Receiver<DropFloor>,
 }
 
 impl Default for Additions {
@@ -121,6 +126,8 @@ impl Default for Additions {
             initial_version: ExactVersion::NEWEST,
             version: watch::Sender::default(),
             network: watch::Sender::default(),
+            contents: watch::Sender::default(),
+            drop_floor: watch::Sender::default().subscribe(),
         }
     }
 }

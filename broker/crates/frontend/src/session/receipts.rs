@@ -3,7 +3,7 @@
 //! Acknowledgements are sent in the order of the PUBLISH packets ([MQTT-4.6.0-2], [MQTT-4.6.0-3]): a publish that is
 //! complete waits for those before it.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use mqtt_model::identity::keyed_hash;
 use mqtt_model::message::QoS;
@@ -37,6 +37,8 @@ struct Pending {
     matches: u32,
     /// The shards of some of them have slow readers.
     awaits_readers: bool,
+    /// The Reason Strings of refused messages, by token.
+    reason_strings: BTreeMap<u64, String>,
 }
 
 impl EmptyValue for Pending {
@@ -48,6 +50,7 @@ impl EmptyValue for Pending {
         stored: 0,
         matches: 0,
         awaits_readers: false,
+        reason_strings: BTreeMap::new(),
     };
 }
 
@@ -203,6 +206,25 @@ impl Receipts {
             }
             _ => false,
         }
+    }
+
+    /// Notes why the message of a pending receipt is refused.
+    pub(crate) fn explain(&mut self, token: u64, reason_string: String) {
+        if (self.first..self.next_token()).contains(&token) {
+            self.pending.reason_strings.insert(token, reason_string);
+        }
+    }
+
+    /// Whether there is such a note.
+    pub(crate) fn is_explained(&self, token: u64) -> bool {
+        self.pending.reason_strings.contains_key(&token)
+    }
+
+    /// Takes the note of the next receipt, if that can be sent.
+    pub(crate) fn take_reason_string(&mut self) -> Option<String> {
+        let pending = self.pending.if_any().filter(|pending| !pending.reason_strings.is_empty())?;
+        pending.receipts.front().filter(|receipt| receipt.outstanding == 0)?;
+        pending.reason_strings.remove(&self.first)
     }
 
     /// Removes and returns the next receipt that can be sent.

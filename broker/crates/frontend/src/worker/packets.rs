@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use mqtt_model::protocol::{
     Disconnect, Explained, Packet, Properties, PropertyId, ProtocolError, ReasonCode, ReasonString, Version,
-    encode_explained,
+    encode_explained, encode_with_text,
 };
 
 use super::{Core, Ending};
@@ -92,6 +92,27 @@ impl Core {
             let buffer = connection.output.buffer(&mut self.connections.buffer_pool);
             encode_explained(buffer, words, params.packet_bytes_max, |properties, out| {
                 encode(params.version, properties, out);
+            });
+            self.connections.mark_dirty(slot);
+        }
+    }
+
+    /// The same with any text as the Reason String.
+    #[cold]
+    pub(crate) fn send_with_text(
+        &mut self,
+        slot: u32,
+        text: &str,
+        encode: impl Fn(Version, Properties<'_>, &mut Vec<u8>),
+    ) {
+        if let Some(connection) = self.connections.slab.get_mut(slot as usize)
+            && let State::Open(session) = &connection.state
+        {
+            let params = &session.params;
+            let text = if params.wants_reason_strings { text } else { "" };
+            let buffer = connection.output.buffer(&mut self.connections.buffer_pool);
+            encode_with_text(buffer, text, params.packet_bytes_max, |properties, out| {
+                encode(params.version, properties, out)
             });
             self.connections.mark_dirty(slot);
         }

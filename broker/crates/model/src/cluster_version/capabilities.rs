@@ -99,6 +99,12 @@ capabilities! {
     has_fitness: V6..;
     /// A node soon reports all bytes that it has processed, however few. Ask the version of the link.
     has_exact_link_progress: V6..;
+    /// Only the largest holder of a store or a quota loses messages, and other new data is refused: `docs/internals/space.md`.
+    has_holder_rule: V6..;
+    /// A QoS 2 exchange remembers which of its copies were refused, and a retransmission repeats only those.
+    has_refused_copies: V6..;
+    /// No queue shrinks by a message in the middle of a QoS 2 exchange.
+    has_whole_exchanges: V6..;
 }
 
 impl ClusterVersion {

@@ -103,11 +103,28 @@ pub fn encode_explained(
     encode: impl Fn(Properties<'_>, &mut Vec<u8>),
 ) {
     let mut raw = [0; 3 + WORDS_BYTES_MAX];
-    if let Some(length) = words.write(&mut raw[3..]).filter(|length| *length > 0) {
+    let length = words.write(&mut raw[3..]).unwrap_or(0);
+    encode_with_reason_string(out, &mut raw[..3 + length], bytes_max, encode);
+}
+
+/// The same with any text that is a valid string of MQTT.
+pub fn encode_with_text(out: &mut Vec<u8>, text: &str, bytes_max: u32, encode: impl Fn(Properties<'_>, &mut Vec<u8>)) {
+    let text = &text[..text.floor_char_boundary(u16::MAX.into())];
+    encode_with_reason_string(out, &mut [&[0; 3], text.as_bytes()].concat(), bytes_max, encode);
+}
+
+/// `raw` has the text behind three bytes for the head of its property.
+fn encode_with_reason_string(
+    out: &mut Vec<u8>,
+    raw: &mut [u8],
+    bytes_max: u32,
+    encode: impl Fn(Properties<'_>, &mut Vec<u8>),
+) {
+    if let length @ 1.. = raw.len() - 3 {
         raw[0] = PropertyId::ReasonString as u8;
-        raw[2] = length as u8;
+        raw[1..3].copy_from_slice(&(length as u16).to_be_bytes());
         let start = out.len();
-        encode(Properties::built(&raw[..3 + length]), out);
+        encode(Properties::built(raw), out);
         if out.len() - start <= bytes_max as usize {
             return;
         }

@@ -3,10 +3,12 @@
 //!
 //! Nothing is recorded at an acknowledgement: a message is finished if every group has read it and none has it in its window or parked.
 
+use mqtt_model::cluster_version::ExactVersion;
 use mqtt_model::flow::Amount;
 
 use super::offsets::Offsets;
 use super::partition::Partition;
+use crate::backlog::run::Run;
 use crate::limits;
 use crate::queue::QueueTotals;
 
@@ -96,12 +98,17 @@ impl Partition {
         self.remove_finished(bytes, totals);
     }
 
-    /// Shrinks by so much: by finished messages, and then by the oldest runs, whose messages count as dropped.
-    pub(super) fn drop_oldest(&mut self, bytes: usize, totals: &mut QueueTotals) {
+    /// Shrinks by so much: by finished messages, and then by the oldest, which count as dropped. Before version 6 these are whole runs.
+    pub(super) fn drop_oldest(&mut self, bytes: usize, version: ExactVersion, totals: &mut QueueTotals) {
         let (unfinished, left) = (self.unfinished().items, self.log.amount().bytes.saturating_sub(bytes));
         self.remove_finished(self.held().bytes.saturating_sub(left), totals);
         while self.held().bytes > left {
-            self.drop_below(self.log.oldest_run().map_or(self.log.first() + 1, |run| run.span().end), totals);
+            let excess = if version.has_holder_rule() { self.held().bytes - left } else { usize::MAX };
+            let first_kept = |run: &Run| {
+                let Amount { items, bytes } = run.amount();
+                run.offsets().nth((excess.min(bytes) * items / bytes.max(1)).max(1)).unwrap_or(run.span().end)
+            };
+            self.drop_below(self.log.oldest_run().map_or(self.log.first() + 1, first_kept), totals);
         }
         self.state.dropped += (unfinished - self.unfinished().items) as u64;
     }

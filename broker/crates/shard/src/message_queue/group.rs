@@ -68,6 +68,13 @@ pub(super) struct Job {
     pub lease: Option<LeaseKey>,
 }
 
+impl Job {
+    /// Whether it is due for the dead-letter queue of its group.
+    pub(super) fn has_failed_for_good(&self, group: &GroupDeclaration) -> bool {
+        self.failures >= group.deliveries_max && group.dead_letter_queue.is_some()
+    }
+}
+
 /// A member in a group.
 pub(super) struct Seat {
     pub filter: Arc<str>,
@@ -231,11 +238,12 @@ impl Group {
     }
 
     /// Leases waiting messages to members with room, the oldest first. `lease` sends one, or returns `None` if it cannot now; then the
-    /// result is false.
+    /// result is false. With `held`, it notes the messages that have failed for good instead of leasing them.
     pub(super) fn assign(
         &mut self,
         declaration: &GroupDeclaration,
         work: &mut usize,
+        mut held: Option<&mut Vec<u64>>,
         mut lease: impl FnMut(MemberKey, u64, &Job) -> Option<LeaseKey>,
     ) -> bool {
         let has_room = |seat: &Seat| seat.in_flight < seat.leases_max(declaration);
@@ -251,6 +259,10 @@ impl Group {
         {
             after = Bound::Excluded(offset);
             *work += 1;
+            if let Some(held) = held.as_mut().filter(|_| job.has_failed_for_good(declaration)) {
+                held.push(offset);
+                continue;
+            }
             if waiting_topic.as_ref() == Some(&job.topic) {
                 continue;
             }

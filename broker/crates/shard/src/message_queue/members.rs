@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::NodeIncarnation;
-use mqtt_model::message::Message;
 use serde::{Deserialize, Serialize};
 
 use super::MessageQueues;
@@ -12,7 +11,6 @@ use super::address::PartitionId;
 use super::command::{MemberCommand, Membership, Verdict};
 use super::declaration::DEAD_LETTER_PREFIX;
 use super::group::intersects;
-use super::metadata::Origin;
 use super::partition::Partition;
 use crate::command::Effect;
 use crate::state_machine::Shard;
@@ -140,40 +138,31 @@ impl MessageQueues {
         }
     }
 
-    /// Ends a lease. Returns the message if it has to move to a dead-letter queue.
-    fn settle(&mut self, key: LeaseKey, verdict: Verdict) -> Option<DeadLetter> {
-        let Lease { membership, partition: id, group: name, offset, topic } = self.leases.remove(&key)?;
-        let Partition { queue, groups, state, .. } = self.partitions.get_mut(&id)?;
-        let (group, declaration) = (groups.get_mut(&name)?, queue.declaration.group(&name)?);
+    /// Ends a lease, and returns it if its message has failed for good in a group with a dead-letter queue. The message is still in
+    /// the window then.
+    fn settle(&mut self, key: LeaseKey, verdict: Verdict) -> Option<Lease> {
+        let lease = self.leases.remove(&key)?;
+        let Partition { queue, groups, .. } = self.partitions.get_mut(&lease.partition)?;
+        let (group, declaration) = (groups.get_mut(&lease.group)?, queue.declaration.group(&lease.group)?);
         group.wake();
-        self.changed.insert(id);
-        let job = group.end_lease(key, (key.0, membership), &topic, offset)?;
-        job.failures = job.failures.saturating_add(u16::from(verdict == Verdict::Failed));
-        let has_failed_enough = job.failures >= declaration.deliveries_max && declaration.dead_letter_queue.is_some();
+        self.changed.insert(lease.partition);
+        let job = group.end_lease(key, (key.0, lease.membership), &lease.topic, lease.offset)?;
+        job.failures = match verdict {
+            Verdict::Rejected => job.failures.max(declaration.deliveries_max),
+            _ => job.failures.saturating_add(u16::from(verdict == Verdict::Failed)),
+        };
+        let is_dead_letter = job.has_failed_for_good(declaration);
         group.state.failed += u64::from(matches!(verdict, Verdict::Failed | Verdict::Rejected));
-        let counter = match (verdict, &declaration.dead_letter_queue) {
-            (Verdict::Denied, _) => return None,
-            (Verdict::Failed, _) if !has_failed_enough => return None,
-            (Verdict::Done, _) => &mut group.state.acknowledged,
-            (_, None) => &mut group.state.discarded,
-            (_, Some(_)) => &mut group.state.dead_lettered,
+        let counter = match verdict {
+            Verdict::Failed | Verdict::Rejected if is_dead_letter => return Some(lease),
+            Verdict::Denied | Verdict::Failed => return None,
+            Verdict::Done => &mut group.state.acknowledged,
+            Verdict::Rejected => &mut group.state.discarded,
         };
         *counter += 1;
-        let job = group.finish(offset, &mut self.totals)?;
-        let to = declaration.dead_letter_queue.clone().filter(|_| verdict != Verdict::Done)?;
-        let message = job.queued.message.message();
-        let origin = Origin::of(&message, state.message_id(queue, id, offset), job.stored_at_ms);
-        Some(DeadLetter { message, origin, to, queue: queue.declaration.name.clone(), group: name })
+        group.finish(lease.offset, &mut self.totals);
+        None
     }
-}
-
-/// A message that has failed in a group of a queue, and the name of its dead-letter queue.
-struct DeadLetter {
-    message: Message,
-    origin: Origin,
-    to: Arc<str>,
-    queue: Arc<str>,
-    group: Arc<str>,
 }
 
 impl Shard {
@@ -216,10 +205,11 @@ impl Shard {
                     {
                         continue;
                     }
-                    if let Some(DeadLetter { message, origin, to, queue, group }) =
+                    if let Some(Lease { partition, group, offset, .. }) =
                         self.message_queues.settle((member.0, number), verdict)
+                        && !self.is_dead_letter_queue_full(partition, &group)
                     {
-                        self.send_to_queue(&to, message, origin, (&queue, &group), None, effects);
+                        self.move_dead_letter(partition, &group, offset, effects);
                     }
                 }
             }

@@ -1,9 +1,13 @@
 //! The message queues of a shard under the [space rule](crate::space).
 
+use mqtt_model::cluster_version::ExactVersion;
+
 use super::partition::Partition;
-use super::{Declaration, MessageQueues, PartitionId};
+use super::{Declaration, MessageQueues, PartitionId, QueueId};
 use crate::queue_policy::Overflow;
 use crate::space::PartitionUsage;
+use crate::space::holders::holder_limits;
+use crate::state_machine::Shard;
 
 impl MessageQueues {
     /// The windows of groups have only copies, and do not count.
@@ -36,6 +40,10 @@ impl MessageQueues {
         Some(&self.partitions.get(&id)?.queue.declaration)
     }
 
+    pub(crate) fn name_of(&self, id: QueueId) -> Option<&str> {
+        Some(&self.catalog.queues.values().find(|queue| queue.id == id)?.declaration.name)
+    }
+
     /// The partitions, and the names of their queues.
     pub(crate) fn names(&self) -> impl Iterator<Item = (PartitionId, &str)> {
         self.partitions.values().map(|partition| (partition.id, &*partition.queue.declaration.name))
@@ -48,18 +56,40 @@ impl MessageQueues {
     }
 
     /// Returns the number of dropped messages.
-    pub(crate) fn shrink(&mut self, id: PartitionId, kept_bytes: usize) -> u64 {
+    pub(crate) fn shrink(&mut self, id: PartitionId, kept_bytes: usize, version: ExactVersion) -> u64 {
         let may_drop = |partition: &&mut Partition| partition.queue.declaration.overflow == Overflow::DropOldest;
         let Some(partition) = self.partitions.get_mut(&id).filter(may_drop) else { return 0 };
         let before = partition.state.dropped;
-        partition.drop_oldest(partition.log.amount().bytes.saturating_sub(kept_bytes), &mut self.totals);
+        partition.drop_oldest(partition.log.amount().bytes.saturating_sub(kept_bytes), version, &mut self.totals);
         let dropped = partition.state.dropped - before;
         self.wake(id);
         dropped
     }
 }
 
+impl Shard {
+    /// What becomes of a new message of this size, if the store has no room for it in a partition.
+    pub(crate) fn store_overflow(&self, id: PartitionId, bytes: usize) -> Option<Overflow> {
+        let outgrows_limit = || {
+            let (limits, partition) = (self.space.limits()?, self.message_queues.partitions.get(&id)?);
+            // That is an upper bound, and the history takes longer to measure.
+            let holders = holder_limits(self, None)
+                .filter(|_| (partition.log.amount().bytes + bytes) as u64 > limits.protected_bytes_max)?;
+            let unread_bytes = partition.usage().map_or(0, |usage| usage.unread_bytes);
+            let queue = (id.queue, partition.queue.declaration.overflow);
+            let sizes = (unread_bytes, unread_bytes + bytes as u64);
+            (!holders.admits_partition(limits, queue, sizes, partition.has_readers())).then_some(Overflow::Refuse)
+        };
+        self.space.overflow_of(id.queue).or_else(outgrows_limit)
+    }
+}
+
 impl Partition {
+    /// Whether each of its groups has a member, or a reader of pages.
+    fn has_readers(&self) -> bool {
+        self.groups.values().all(|group| group.has_seats() || group.reader.is_some())
+    }
+
     /// With the size of its backlog as its live bytes; `None` if that is empty. Removed messages stay in the tail until it is sealed,
     /// but are not unread: a queue that is refused for them would never seal it.
     fn usage(&self) -> Option<PartitionUsage> {

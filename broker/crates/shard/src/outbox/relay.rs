@@ -1,13 +1,15 @@
 //! How QoS 2 commands change a shard: exchanges begin and end, and messages and wills leave and arrive, each exactly
 //! once.
 
+use std::sync::Arc;
+
 use mqtt_model::identity::{ClientId, NodeIncarnation, ShardId};
 use mqtt_model::message::{EncodedMessage, Message};
 
 use crate::command::*;
 use crate::limits;
 use crate::message_queue::PartitionAddress;
-use crate::outbox::{Digest, Exchange, OnBehalfOf, OutboxEntry, Pending, Requester, Source};
+use crate::outbox::{Digest, Exchange, OnBehalfOf, OutboxEntry, Pending, RefusedCopy, Requester, Source};
 use crate::publish::Publisher;
 use crate::queue::stored::Stored;
 use crate::recovery::begins_anew;
@@ -38,7 +40,11 @@ impl Shard {
         if session.durable.exchanges.get(&packet_id).is_some_and(|exchange| !exchange.is_repeated_by(&message)) {
             abandon(&session.durable.exchanges.remove(&packet_id), effects);
         }
-        if let Some(exchange) = session.durable.exchanges.get_mut(&packet_id) {
+        // Before MQTT 5 no PUBREC can refuse a message, so it comes again. Those who have it must not get it twice.
+        let refused = session.durable.exchanges.get(&packet_id).filter(|exchange| exchange.is_refused());
+        let refused = refused.and_then(|exchange| exchange.refused.clone());
+        let (is_new, fanout) = (refused.is_none(), refused.map_or(fanout, |refused| *refused));
+        if let Some(exchange) = session.durable.exchanges.get_mut(&packet_id).filter(|_| is_new) {
             // The client has sent it again, and the shard has the message already ([MQTT-4.3.3-10]).
             let Some(pending) = &mut exchange.pending else { return Some(Outcome::Stored(1)) };
             let (origin, seq) = std::mem::replace(&mut pending.requester, requester);
@@ -46,7 +52,7 @@ impl Shard {
             return None;
         }
         let bytes = message.size() * (fanout.destinations.len() + fanout.recipients.len());
-        if session.durable.exchanges.len() >= limits::SESSION_EXCHANGES_MAX
+        if (is_new && session.durable.exchanges.len() >= limits::SESSION_EXCHANGES_MAX)
             || self.traffic.bytes() + bytes > limits::SHARD_OUTBOX_BYTES_MAX
         {
             return Some(Outcome::Refused(Refusal::Quota));
@@ -55,11 +61,12 @@ impl Shard {
         let behalf = OnBehalfOf::Exchange { client_id: client_id.clone(), packet_id, number };
         let digest = self.version.has_exchange_digests().then(|| Digest::of(&message));
         let sent = self.fanout(message, fanout, &behalf, effects);
-        let pending = Pending { requester, outstanding: sent.outstanding, stored: sent.stored, refused: None };
+        let stored = sent.stored + u32::from(!is_new);
+        let pending = Pending { requester, outstanding: sent.outstanding, stored, refused: None };
         let settled = (pending.outstanding == 0).then(|| pending.outcome());
         if let Some(session) = self.sessions.get_mut(&client_id) {
             let pending = settled.is_none().then_some(pending);
-            session.durable.exchanges.insert(packet_id, Exchange { number, pending, digest });
+            session.durable.exchanges.insert(packet_id, Exchange { number, pending, digest, refused: None });
         }
         settled
     }
@@ -105,10 +112,10 @@ impl Shard {
             copies.extend(destinations.into_iter().map(|to| (to, stored.clone())));
         }
         for (to, recipient) in recipients {
-            let copy = message.clone().with_recipient(recipient);
+            let copy = message.clone().with_recipient(recipient.clone());
             match to {
                 Some(to) => copies.push((to, Stored::new(&self.spill_buffer, &copy, self.now_ms))),
-                None => local_copies.push(copy.into()),
+                None => local_copies.push((copy.into(), Some(recipient))),
             }
         }
         let mut sent = RelayResult::default();
@@ -122,7 +129,7 @@ impl Shard {
             // The subscribers of an ended incarnation are no longer connected.
             if matches!(to, Destination::Node(node) if !self.may_act(node)) {
                 if message.is_for_one() {
-                    local_copies.push(message.encoded());
+                    local_copies.push((message.encoded(), recipient_of(&message)));
                 }
                 continue;
             }
@@ -130,11 +137,11 @@ impl Shard {
             self.traffic.put(to, OutboxEntry { message, behalf: behalf.clone() }, self.recoveries());
             effects.push(Effect::Relayable(to));
         }
-        local_copies.extend(here.then(|| EncodedMessage::from(&message)));
+        local_copies.extend(here.then(|| (EncodedMessage::from(&message), None)));
         // They arrive in the next steps, the first one first.
-        for message in local_copies.into_iter().rev() {
+        for (message, recipient) in local_copies.into_iter().rev() {
             sent.outstanding += 1;
-            self.defer(Rest::Publish(message, Publisher::Copy(behalf.clone())));
+            self.defer(Rest::Publish(message, Publisher::Copy(behalf.clone(), recipient)));
         }
         sent
     }
@@ -151,10 +158,10 @@ impl Shard {
         }
     }
 
-    /// The open exchange that has the message of a PUBLISH.
+    /// The open exchange that has the message of a PUBLISH, unless it was refused.
     fn exchange_of(&self, publish: &PublishOnce) -> Option<&Exchange> {
         let exchange = self.sessions.get(&publish.client_id)?.durable.exchanges.get(&publish.packet_id);
-        exchange.filter(|exchange| exchange.is_repeated_by(&publish.message))
+        exchange.filter(|exchange| exchange.is_repeated_by(&publish.message) && !exchange.is_refused())
     }
 
     /// Handles a PUBREL.
@@ -209,7 +216,10 @@ impl Shard {
             if refused.is_some() && !waited_for && is_for_member(&leaving.message) {
                 self.unassigned.put(leaving.message.message());
             }
-            self.arrived(leaving.behalf, 1, refused, effects);
+            let refused =
+                refused.map(|why| RefusedCopy { why, to: Some(to), recipient: recipient_of(&leaving.message) });
+            let stored = u32::from(refused.is_none() || !self.exact_version.has_refused_copies());
+            self.arrived(leaving.behalf, stored, refused, effects);
         }
         if self.traffic.outboxes.get(&to).is_some_and(|outbox| !outbox.leaving.is_empty()) {
             effects.push(Effect::Relayable(to));
@@ -233,7 +243,7 @@ impl Shard {
         &mut self,
         behalf: OnBehalfOf,
         stored: u32,
-        refused: Option<Refusal>,
+        refused: Option<RefusedCopy>,
         effects: &mut Vec<Effect>,
     ) {
         let (client_id, packet_id, number) = match behalf {
@@ -249,14 +259,18 @@ impl Shard {
         let Some(pending) = exchange.pending.as_mut().filter(|_| exchange.number == number) else { return };
         pending.outstanding -= 1;
         pending.stored += stored;
-        pending.refused = pending.refused.or(refused);
-        if pending.outstanding > 0 {
+        pending.refused = pending.refused.or(refused.as_ref().map(|copy| copy.why));
+        let Pending { requester: (origin, seq), outstanding, stored, .. } = *pending;
+        let outcome = pending.outcome();
+        if let Some(copy) = refused.filter(|_| self.exact_version.has_refused_copies()) {
+            exchange.note_refused(copy);
+        }
+        if outstanding > 0 {
             return;
         }
-        let ((origin, seq), outcome) = (pending.requester, pending.outcome());
         exchange.pending = None;
-        if let Outcome::Refused(_) = outcome {
-            // PUBREC with an error ends the exchange and frees the packet id (section 4.3.3).
+        // PUBREC with an error frees the packet id (section 4.3.3). If some have the message, the client's node ends the exchange then.
+        if matches!(outcome, Outcome::Refused(_)) && (stored == 0 || exchange.refused.is_none()) {
             session.durable.exchanges.remove(&packet_id);
         }
         effects.push(Effect::Reply { origin, seq, outcome });
@@ -269,7 +283,7 @@ impl Shard {
     /// receivers.
     pub fn exchange(&self, client_id: &ClientId, packet_id: u16) -> Option<bool> {
         let exchange = self.sessions.get(client_id)?.durable.exchanges.get(&packet_id)?;
-        Some(exchange.pending.is_none())
+        (!exchange.is_refused()).then_some(exchange.pending.is_none())
     }
 
     /// The same for the message of a PUBLISH; `None` also if its packet id stands for another message.
@@ -334,4 +348,8 @@ pub(crate) fn abandon<'e>(exchanges: impl IntoIterator<Item = &'e Exchange>, eff
 /// Whether a message is for a member of a shared subscription, in whose place another one can get it.
 fn is_for_member(message: &Stored) -> bool {
     message.is_for_one() && message.encoded().view().recipient.and_then(PartitionAddress::parse).is_none()
+}
+
+fn recipient_of(message: &Stored) -> Option<Arc<str>> {
+    message.encoded().view().recipient.map(Into::into)
 }

@@ -102,7 +102,9 @@ impl Shrink {
 enum Loses {
     /// Messages that were not sent.
     Waiting,
-    /// Messages that may be in flight at QoS 1.
+    /// Messages that may be in flight at QoS 1, from this number on. The later losses are only those of older cluster versions.
+    Unacknowledged(u64),
+    /// Messages that may be in flight, unless an earlier connection has begun their QoS 2 exchange.
     InFlight,
     /// The content of the messages in the middle of a QoS 2 exchange, from this number on. The client is still sent PUBREL.
     Contents(u64),
@@ -191,10 +193,22 @@ impl Shard {
                     self.dropped_queue_full += dropped;
                     self.work += usize::from(dropped > 0);
                     shrink.has_dropped |= dropped > 0;
-                    shrink.loses = if dropped > 0 { Loses::Waiting } else { Loses::InFlight };
+                    shrink.loses = match dropped {
+                        1.. => Loses::Waiting,
+                        0 if self.exact_version.has_whole_exchanges() => {
+                            Loses::Unacknowledged(session.durable.queue.first())
+                        }
+                        0 => Loses::InFlight,
+                    };
                     self.backlogs.check(session);
                     continue;
                 }
+                Loses::Unacknowledged(number) if number < queue.next() => {
+                    self.work += 1;
+                    shrink.loses = Loses::Unacknowledged(number + 1);
+                    (queue.take_unless_exactly_once(number), Some(shrink.loses))
+                }
+                Loses::Unacknowledged(_) => break,
                 Loses::InFlight => (queue.take_oldest(queue.first(), sent_to), Some(Loses::Contents(queue.first()))),
                 _ if queue.bytes() <= limits::EXCHANGES_KEPT_BYTES => break,
                 Loses::Contents(number) if number < queue.next() => {

@@ -14,6 +14,7 @@ use crate::broadcasts::Broadcasts;
 use crate::message_queue::PartitionRecord;
 use crate::outbox::leases::LeaseRecord;
 use crate::queue::stored::Stored;
+use crate::space::holders::HolderRecord;
 use crate::state_machine::Shard;
 
 /// The copy while it is being made.
@@ -39,6 +40,7 @@ pub(super) struct Frozen {
     pub space: Option<SpaceRecord>,
     pub broadcasts: Broadcasts<usize>,
     pub scarce_bytes_max: Option<usize>,
+    pub holder_limits: HolderRecord,
 }
 
 impl Freezing {
@@ -76,6 +78,7 @@ impl Freezing {
             space,
             broadcasts,
             scarce_bytes_max: shard.session_shares.scarce_bytes_max,
+            holder_limits: shard.holder_record(),
         }
     }
 }

@@ -8,11 +8,13 @@ use mqtt_model::identity::ClientId;
 use mqtt_model::message::QoS;
 use mqtt_model::shared_subscription::shared_filter;
 use mqtt_model::steps::{StepBudget, Steps};
+use serde::de::DeserializeOwned;
 
 use super::reader::{Reader, invalid};
 use super::records::{Header, OutboxesRecord, SessionRecord};
 use super::{STEP_WORK_MAX, WORK_BYTES, format};
 use crate::broadcasts::Broadcasts;
+use crate::outbox::Exchange;
 use crate::outbox::leases::MessageLeases;
 use crate::presence::Presence;
 use crate::queue::stored::{Stored, StoredRecord};
@@ -75,7 +77,7 @@ impl Shard {
         self.publisher_epochs = PublisherEpochs::read(reader).await?;
         self.leases = MessageLeases::restored(reader.collect().await?, &messages).ok_or_else(missing)?;
         if self.version.has_exchange_digests() {
-            self.load_digests(reader).await?;
+            self.load_exchange_parts(reader, |exchange, digest| exchange.digest = Some(digest)).await?;
         }
         if self.version.has_long_queues() {
             self.load_backlogs(reader, &messages).await?;
@@ -102,6 +104,12 @@ impl Shard {
         }
         if self.exact_version.has_scarce_sessions_bound() {
             self.session_shares.scarce_bytes_max = reader.value().await?;
+        }
+        if self.exact_version.has_holder_rule() {
+            self.restore_holder_limits(reader.value().await?);
+        }
+        if self.exact_version.has_refused_copies() {
+            self.load_exchange_parts(reader, |exchange, to| exchange.refused = Some(to)).await?;
         }
         reader.budget.drop_all(messages).await;
         Ok(client_ids)
@@ -135,12 +143,17 @@ impl Shard {
         Ok(client_ids)
     }
 
-    async fn load_digests(&mut self, reader: &mut Reader<'_>) -> io::Result<()> {
+    /// Reads a section that has one more part of some exchanges.
+    async fn load_exchange_parts<T: DeserializeOwned>(
+        &mut self,
+        reader: &mut Reader<'_>,
+        set: impl Fn(&mut Exchange, T),
+    ) -> io::Result<()> {
         for _ in 0..reader.value::<usize>().await? {
-            let (client_id, packet_id, digest): (ClientId, u16, _) = reader.value().await?;
+            let (client_id, packet_id, part): (ClientId, u16, T) = reader.value().await?;
             let exchange =
                 self.sessions.get_mut(&client_id).and_then(|session| session.durable.exchanges.get_mut(&packet_id));
-            exchange.ok_or_else(|| invalid("an exchange is missing"))?.digest = Some(digest);
+            set(exchange.ok_or_else(|| invalid("an exchange is missing"))?, part);
         }
         Ok(())
     }

@@ -54,6 +54,7 @@ struct Sections {
     messages: Messages,
     sessions: Sequence,
     digests: Sequence,
+    refused_copies: Sequence,
     backlogs: Sequence,
     departures_ms: Sequence,
     sweeps_seconds: Sequence,
@@ -200,6 +201,12 @@ impl Writer {
         if frozen.version.has_scarce_sessions_bound() {
             head.push(&frozen.scarce_bytes_max);
         }
+        if frozen.version.has_holder_rule() {
+            head.push(&frozen.holder_limits);
+        }
+        if frozen.version.has_refused_copies() {
+            out.refused_copies.append_to(&mut head);
+        }
         Image { head: head.finish(), kept: out.messages.places.all }
     }
 }
@@ -225,6 +232,7 @@ impl Sections {
         let mut work = SESSION_WORK + durable.subscriptions.len();
         for (packet_id, exchange) in durable.exchanges.iter() {
             work += exchange.digest.map_or(0, |digest| self.digests.push(&(client_id, packet_id, digest)));
+            work += exchange.refused.as_ref().map_or(0, |to| self.refused_copies.push(&(client_id, packet_id, to)));
         }
         if session.is_absent_without_expiry() {
             self.departures_ms.push(&durable.left_at_ms);

@@ -56,6 +56,8 @@ pub(crate) enum Reclaim {
     ShrinkSessions(Levelling),
     /// The retained messages after this topic have to be counted for their quotas.
     CountRetained(Option<Arc<str>>),
+    /// The presence states of offline clients have to shrink to this size.
+    DropOfflineStates(u64),
 }
 
 /// The queues above a level.
@@ -74,6 +76,9 @@ impl Shard {
         match command {
             _ if !self.version.has_space_rule() => {}
             SpaceCommand::SetLimits(of_store) => {
+                if self.space.limits.as_ref().is_some_and(|old| old.full_queues != of_store.full_queues) {
+                    self.note_other_full_queues();
+                }
                 self.budget_bytes = Some(of_store.store_bytes);
                 self.space.limits = Some(*of_store);
             }
@@ -91,7 +96,7 @@ impl Shard {
                 self.message_queues.shorten_history(partition, bytes as usize)
             }
             SpaceCommand::ShrinkPartition { partition, bytes } => {
-                _ = self.message_queues.shrink(partition, bytes as usize)
+                _ = self.message_queues.shrink(partition, bytes as usize, self.exact_version)
             }
             SpaceCommand::ShrinkSessions { level_bytes, live_bytes } => {
                 let place = Some(SessionPlace::default());
@@ -124,6 +129,11 @@ impl Shard {
             Reclaim::ShrinkSessions(levelling) => return self.level(levelling),
             Reclaim::CountRetained(after) => {
                 self.retained.count_some(after.as_deref()).map(|last| Reclaim::CountRetained(Some(last)))
+            }
+            Reclaim::DropOfflineStates(bytes) => {
+                let mut drop_one =
+                    || self.retained.offline_state_bytes() as u64 > bytes && self.retained.remove_oldest_state();
+                (0..limits::APPLY_WORK_MAX / 8).all(|_| drop_one()).then_some(Reclaim::DropOfflineStates(bytes))
             }
         };
         self.work += limits::APPLY_WORK_MAX / 2;

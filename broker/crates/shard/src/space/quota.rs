@@ -15,10 +15,10 @@ pub use self::orders::{QuotaCommand, QuotaOrder};
 use self::settings::Prefixes;
 pub use self::settings::{Quota, Quotas};
 pub use self::usage::{QuotaOutlook, QuotaUsage};
-use super::{Limits, NoRoom};
-use crate::command::Effect;
+use super::holders::HolderLimits;
+use super::{Limits, NoRoom, Shortage};
 use crate::limits;
-use crate::message_queue::PartitionId;
+use crate::message_queue::{PartitionId, QueueId};
 use crate::queue_policy::Overflow;
 use crate::state_machine::Shard;
 
@@ -55,13 +55,16 @@ pub(crate) struct QuotaRecord {
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Standing {
     limits: Option<QuotaLimits>,
+    /// A snapshot has them in its part for cluster version 6.
+    #[serde(skip)]
+    holder_limits: Option<HolderLimits>,
     dropped_messages: u64,
     refused_messages: u64,
 }
 
 impl QuotaLimits {
-    fn ceiling_bytes(&self, overflow: Overflow) -> u64 {
-        if overflow == Overflow::DropOldest { self.droppable_ceiling_bytes } else { self.protected_ceiling_bytes }
+    fn ceiling_bytes(&self, can_shrink: bool) -> u64 {
+        if can_shrink { self.droppable_ceiling_bytes } else { self.protected_ceiling_bytes }
     }
 }
 
@@ -91,24 +94,52 @@ impl QuotaState {
     fn limits(&self, number: usize) -> Option<&QuotaLimits> {
         self.record.standings.get(number)?.limits.as_ref()
     }
+
+    pub(super) fn holder_limits(&self, number: usize) -> Option<&HolderLimits> {
+        self.record.standings.get(number)?.holder_limits.as_ref()
+    }
+
+    pub(super) fn set_holder_limits(&mut self, name: &str, limits: HolderLimits) {
+        if let Some(standing) = self.record.quotas.number_of(name).and_then(|at| self.record.standings.get_mut(at)) {
+            standing.holder_limits = Some(limits);
+        }
+    }
+
+    pub(super) fn holder_record(&self) -> Vec<Option<HolderLimits>> {
+        self.record.standings.iter().map(|standing| standing.holder_limits.clone()).collect()
+    }
+
+    pub(super) fn restore_holder_limits(&mut self, record: Vec<Option<HolderLimits>>) {
+        self.record.standings.iter_mut().zip(record).for_each(|(standing, limits)| standing.holder_limits = limits);
+    }
+
+    /// What becomes of the new messages of a message queue in any shard, if its quota has no room for them.
+    pub(crate) fn overflow_of(&self, queue: QueueId, name: &str) -> Option<Overflow> {
+        self.limits(self.number_of_queue(name)?)?.queues.full_queues.get(&queue).copied()
+    }
+
+    /// The number of the quota of a message queue.
+    pub(crate) fn number_of_queue(&self, name: &str) -> Option<usize> {
+        self.queue_prefixes.number_of(name)
+    }
 }
 
 impl Shard {
-    /// Checks that the quota of a session has room for a new message in its queue, and counts the message if not.
-    pub(super) fn check_quota(&mut self, client_id: &str, effects: &mut Vec<Effect>) -> Result<(), NoRoom> {
+    /// Whether the quota of a session has room for a new message of this size in its queue.
+    pub(super) fn find_room_in_quota(&self, client_id: &str, bytes: usize) -> Result<(), Shortage> {
         let Some(number) = self.queued.quotas.number_of(client_id) else { return Ok(()) };
         let Some((limits, session)) = self.space.quotas.limits(number).zip(self.sessions.get(client_id)) else {
             return Ok(());
         };
-        let overflow = self.queue_policy.limits(session.class).overflow;
-        let no_room = match limits.queues.admit(session, overflow) {
-            Ok(()) if self.quota_bytes(number) < limits.ceiling_bytes(overflow) => return Ok(()),
-            Ok(()) => NoRoom::BelowShare,
-            Err(no_room) => no_room,
-        };
-        let fate = if let NoRoom::Overflow(overflow) = no_room { overflow } else { Overflow::Refuse };
-        self.space.quotas.count(number, fate, 1);
-        self.turn_away(client_id, no_room, effects)
+        let (overflow, holders) =
+            (self.queue_policy.limits(session.class).overflow, self.space.quotas.holder_limits(number));
+        let can_shrink =
+            holders.map_or(overflow == Overflow::DropOldest, |holders| holders.is_dropping(session, overflow));
+        match limits.queues.admit(holders, session, overflow, bytes) {
+            Ok(()) if self.quota_bytes(number) < limits.ceiling_bytes(can_shrink) => Ok(()),
+            Ok(()) => Err((NoRoom::Refused, Some(number))),
+            Err(no_room) => Err((no_room, Some(number))),
+        }
     }
 
     /// Whether a quota could refuse a message with so many matching subscriptions, once the pending broadcasts and the message itself,
@@ -140,7 +171,8 @@ impl Shard {
         let declaration = self.message_queues.declaration_of(id)?;
         let number = quotas.queue_prefixes.number_of(&declaration.name)?;
         let limits = quotas.limits(number)?;
-        let is_outrun = || self.quota_bytes(number) >= limits.ceiling_bytes(declaration.overflow);
+        let is_outrun =
+            || self.quota_bytes(number) >= limits.ceiling_bytes(declaration.overflow == Overflow::DropOldest);
         let overflow = limits.queues.full_queues.get(&id.queue).copied();
         Some((number, overflow.or_else(|| is_outrun().then_some(Overflow::Refuse))?))
     }

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::message_queue::PartitionId;
 use crate::queue_policy::Overflow;
-use crate::session::SessionPlace;
+use crate::session::{Session, SessionPlace};
 use crate::state_machine::Shard;
 
 /// Sessions and their filters take about one part in so many of their memory in a snapshot.
@@ -207,6 +207,16 @@ impl Shard {
 
     /// Adds some sessions from a place on to `sizes`; returns the next place, if there is one.
     pub fn measure_sessions(&self, place: SessionPlace, sizes: &mut SessionSizes) -> Option<SessionPlace> {
+        self.measure_sessions_with(place, sizes, |_| {})
+    }
+
+    /// The same, and visits those that have messages.
+    pub(super) fn measure_sessions_with(
+        &self,
+        place: SessionPlace,
+        sizes: &mut SessionSizes,
+        mut visit: impl FnMut(&Session),
+    ) -> Option<SessionPlace> {
         if self.queued.bytes == 0 || self.sessions.restarts(place) {
             *sizes = SessionSizes::default();
         }
@@ -216,6 +226,7 @@ impl Shard {
         self.sessions.visit_some(place, |session| {
             let bytes = session.durable.queue.bytes() as u64;
             if bytes > 0 {
+                visit(session);
                 let overflow = self.queue_policy.limits(session.class).overflow;
                 if overflow == Overflow::DropOldest {
                     sizes.droppable.add(bytes)

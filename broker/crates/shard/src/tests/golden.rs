@@ -12,6 +12,7 @@ fn golden_bytes_of_entries() {
 #[test]
 fn golden_bytes_of_version_6() {
     check_golden_bytes::<crate::broadcasts::Broadcasts<usize>>("shard-broadcasts");
+    check_golden_bytes::<crate::space::holders::AddedCommand>("shard-added-command");
     let shard = super::Given::fleet(0).shard;
     assert_eq!(mqtt_model::state_machine::StateMachine::snapshot(&shard).to_bytes()[0], 11);
 }

@@ -286,6 +286,60 @@ fn a_message_that_fails_too_often_is_a_dead_letter_and_is_redriven_to_its_group_
 }
 
 #[test]
+fn k14_a_rejected_message_stays_in_its_source_while_the_dead_letter_queue_is_full() {
+    let failed = Declaration { dead_letters: true, partitions: 1, ..Declaration::named("failed") };
+    let mut queues =
+        Queues::of(&[failed, jobs(&[GroupDeclaration { dead_letter_queue: Some("failed".into()), ..group("a") }])]);
+    let (mut limits, holders) = super::holders::roomy();
+    limits.full_queues.insert(queues.partition("failed").queue, Overflow::Refuse);
+    super::holders::limit(&mut queues.replicas, (limits, holders));
+    queues.join(1, "$share/a/jobs/#", 2);
+    queues.publish(0..4, 1);
+    let rejected = queues.leases();
+    queues.settle(&rejected, Verdict::Rejected);
+    assert_eq!(numbers(&queues.work()), [2, 3], "the others go on, and nobody gets these again");
+    queues.relay();
+    assert_eq!((queues.status("jobs").backlog, queues.status("failed").backlog), (2, 0));
+
+    super::holders::limit(&mut queues.replicas, super::holders::roomy());
+    queues.relay();
+    assert_eq!((queues.status("jobs").backlog, queues.status("failed").backlog), (0, 2));
+    assert_eq!((queues.status("jobs").groups[0].dead_lettered, queues.leases().len()), (2, 0));
+}
+
+#[test]
+fn k14_a_burst_does_not_outrun_the_limit_of_a_partition() {
+    for (overflow, is_dropping, stored) in
+        [(Overflow::Refuse, false, 24), (Overflow::DropOldest, false, 24), (Overflow::DropOldest, true, 100)]
+    {
+        let mut queues = Queues::of(&[Declaration { overflow, ..jobs(&[group("a")]) }]);
+        let (limits, mut holders) = super::holders::short(100_000);
+        holders.dropping_queues.extend(is_dropping.then_some(queues.partition("jobs").queue));
+        super::holders::limit(&mut queues.replicas, (limits, holders));
+        assert_eq!(queues.publish(0..100, 1).iter().filter(|outcome| **outcome == Outcome::Stored(1)).count(), stored);
+    }
+}
+
+#[test]
+fn k14_the_reserve_of_readers_is_not_for_a_forgotten_group() {
+    let mut queues = Queues::of(&[jobs(&[group("a")])]);
+    super::holders::limit(&mut queues.replicas, super::holders::short(0));
+    assert_eq!(queues.publish(0..1, 1), [Outcome::Refused(Refusal::Quota)]);
+    queues.join(1, "$share/a/jobs/#", 2);
+    assert_eq!(queues.publish(1..2, 1), [Outcome::Stored(1)]);
+}
+
+#[test]
+fn k14_a_partition_shrinks_no_further_than_it_is_told() {
+    let mut queues = Queues::of(&[Declaration { overflow: Overflow::DropOldest, ..jobs(&[group("a")]) }]);
+    super::holders::limit(&mut queues.replicas, super::holders::roomy());
+    queues.publish(0..1_000, 1);
+    let (partition, bytes) = (queues.partition("jobs"), queues.status("jobs").bytes * 9 / 10);
+    queues.replicas.say(NODE_A, Command::Space(crate::space::SpaceCommand::ShrinkPartition { partition, bytes }));
+    assert!((899..=900).contains(&queues.status("jobs").backlog), "{}", queues.status("jobs").backlog);
+}
+
+#[test]
 fn dead_letters_obey_the_limit_of_their_queue_and_are_redriven_after_a_change_of_filters() {
     let (dead_letters, messages_max, overflow) = (true, Some(2), Overflow::DropOldest);
     let failed = Declaration { dead_letters, partitions: 1, messages_max, overflow, ..Declaration::named("failed") };

@@ -36,6 +36,18 @@ impl Replicas {
         [&mut self.leader, &mut self.follower].into_iter().for_each(upgrade);
     }
 
+    /// Applies a command of the leader, from cluster version 6 on.
+    pub(super) fn add(&mut self, command: crate::space::holders::AddedCommand) {
+        let entry = Entry { now_ms: self.now_ms, commands: Vec::new() };
+        let entry = crate::encode_entry(&self.leader, &entry, self.leader.exact_version, &[command]);
+        for shard in [&mut self.leader, &mut self.follower] {
+            shard.apply(1, &entry, &mut Vec::new()).unwrap();
+            while shard.is_applying() {
+                shard.go_on(&mut Vec::new());
+            }
+        }
+    }
+
     pub(super) fn say(&mut self, origin: NodeIncarnation, command: Command) -> Outcome {
         self.say_all(origin, vec![command]).pop().expect("answered")
     }

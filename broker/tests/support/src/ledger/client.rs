@@ -185,6 +185,12 @@ impl Sender {
         self.send(&Packet::PubAck(success(packet_id))).await
     }
 
+    /// PUBACK with an error.
+    pub async fn reject(&mut self, packet_id: u16) -> Result<()> {
+        self.send(&Packet::PubAck(Acknowledgement { reason: ReasonCode::UNSPECIFIED_ERROR, ..success(packet_id) }))
+            .await
+    }
+
     /// PUBREC.
     pub async fn receive(&mut self, packet_id: u16) -> Result<()> {
         self.send(&Packet::PubRec(success(packet_id))).await

@@ -7,7 +7,7 @@ import { live, read, Slopes } from "../live.js";
 import { card, facts, heading, meter, note, quiet } from "../parts.js";
 import { list } from "../table.js";
 
-/** @import { Cluster, Health, Member, NodeFigures, Shard, Space } from "../answers.js" */
+/** @import { Cluster, Contents, Health, Member, NodeFigures, Shard, Space } from "../answers.js" */
 /** @typedef {{ member: Member, state: string, isCurrent: boolean, figures?: NodeFigures }} Row */
 
 /** From this fill level on, a store is worth a warning. */
@@ -17,6 +17,7 @@ export function nodesPage() {
   return [
     heading("Nodes", "The brokers of this cluster, and where its data is."),
     card("Nodes", null, nodeList().element),
+    card("What the stores hold", null, live(() => read("nodes"), holdings, { seconds: 5 }).element),
     card("Where the copies are", null, live(() => Promise.all([read("cluster"), read("shards"), read("health")]), copies, { seconds: 5 }).element),
     card("Cluster", null, live(() => read("cluster"), describe, { seconds: 5 }).element),
   ];
@@ -81,6 +82,29 @@ function store(space) {
     meter(space.fill_percent / 100),
     h("small", {}, `${size(space.used_bytes)} used, ${size(space.free_bytes)} free`),
   ];
+}
+
+/** @param {{ nodes: NodeFigures[] }} answer */
+function holdings({ nodes }) {
+  /** @type {[string, (contents: Contents) => number][]} */
+  const kinds = [
+    ["Room", (of) => of.room_bytes],
+    ["Session queues", (of) => of.session_bytes],
+    ["Message queues", (of) => of.message_queue_bytes],
+    ["Retained", (of) => of.retained_bytes],
+    ["History", (of) => of.history_bytes],
+    ["Offline states", (of) => of.offline_state_bytes],
+    ["Other", (of) => of.other_bytes],
+  ];
+  const rows = nodes.flatMap(({ node, outlook }) => (outlook?.contents ? [{ node, contents: outlook.contents }] : []));
+  if (!rows.length) return quiet("No node tells this. It needs a store, and cluster version 6.");
+  const largest = (/** @type {Contents} */ { largest_holders: holders }) =>
+    holders.map(({ kind, name, bytes }) => h("small", {}, `${kind.replace("_", " ")} ${name} (${size(bytes)})`));
+  const names = ["Node", ...kinds.map(([name]) => name), "Largest holders"];
+  return h("div", { class: "scroll", tabindex: 0 }, h("table", {},
+    h("thead", {}, h("tr", {}, names.map((name) => h("th", { scope: "col" }, name)))),
+    h("tbody", {}, rows.map(({ node, contents }) => h("tr", {},
+      h("th", { scope: "row" }, node), kinds.map(([, bytes]) => h("td", {}, size(bytes(contents)))), h("td", {}, largest(contents)))))));
 }
 
 /** @param {[Cluster, { shards: Shard[] }, Health]} answers */

@@ -1,13 +1,14 @@
 //! The findings about the store of one node.
 
+use std::cmp::Reverse;
+
 use mqtt_admin_api::monitoring::Finding;
 use mqtt_admin_api::monitoring::Severity::{self, Critical, Warning};
-use mqtt_admin_api::node::{FillCause, LargeQueue, Outlook, QueueKind};
+use mqtt_admin_api::node::{FillCause, HolderKind, LargeHolder, Outlook};
 use mqtt_runtime::progress::size;
 
 use crate::monitoring::facts::{NodeFacts, Store};
 use crate::monitoring::limits::FILL_WARNING_PERCENT;
-use crate::monitoring::outlook::queue_words;
 
 const UNAVAILABLE: &str = "storage_unavailable";
 
@@ -79,16 +80,34 @@ fn shortage(kind: &'static str, severity: Severity, state: &str, outlook: &Outlo
             "End the long transaction or the replication slot that holds back VACUUM; the node goes on by itself.",
         ),
     };
-    let describe = |queue: &LargeQueue| format!("{} {} ({})", queue_words(queue.kind), queue.name, size(queue.bytes));
-    let queues = outlook.largest_queues.iter().map(describe).collect::<Vec<_>>().join(", ");
-    let queues = if queues.is_empty() { queues } else { format!(" Largest queues: {queues}.") };
-    let largest = outlook.largest_queues.first().filter(|_| outlook.cause == FillCause::Queues);
-    let named = |kind| largest.filter(|queue| queue.kind == kind).map(|queue| queue.name.clone());
+    let holders = outlook.largest_holders();
+    let largest = holders.first().filter(|_| outlook.cause == FillCause::Queues);
+    let named = |kind| largest.filter(|holder| holder.kind == kind).map(|holder| holder.name.clone());
     Finding {
-        client_id: named(QueueKind::Session),
-        queue: named(QueueKind::MessageQueue),
-        ..Finding::new(kind, severity, format!("{state}{cause}{queues}"), next_step)
+        client_id: named(HolderKind::Session),
+        queue: named(HolderKind::MessageQueue),
+        ..Finding::new(kind, severity, format!("{state}{cause}{}{}", kinds(outlook), largest_of(&holders)), next_step)
     }
+}
+
+/// A sentence with the kinds that take a hundredth of the room, the largest first.
+fn kinds(outlook: &Outlook) -> String {
+    let Some(contents) = &outlook.contents else { return String::new() };
+    let mut kinds =
+        Vec::from_iter(contents.by_kind().into_iter().filter(|(_, bytes)| *bytes > contents.room_bytes / 100));
+    kinds.sort_by_key(|(_, bytes)| Reverse(*bytes));
+    let kinds = Vec::from_iter(kinds.into_iter().map(|(kind, bytes)| format!("{kind} {}", size(bytes)))).join(", ");
+    if kinds.is_empty() { kinds } else { format!(" Of its room of {}: {kinds}.", size(contents.room_bytes)) }
+}
+
+fn largest_of(holders: &[LargeHolder]) -> String {
+    let describe = |holder: &LargeHolder| match holder.kind {
+        HolderKind::RetainedMessages => format!("{} ({})", holder.kind.words(), size(holder.bytes)),
+        _ => format!("{} {} ({})", holder.kind.words(), holder.name, size(holder.bytes)),
+    };
+    let (plural, names) =
+        (HolderKind::plural(holders.iter().map(|holder| holder.kind)), Vec::from_iter(holders.iter().map(describe)));
+    if names.is_empty() { String::new() } else { format!(" Largest {plural}: {}.", names.join(", ")) }
 }
 
 fn duration(seconds: u64) -> String {

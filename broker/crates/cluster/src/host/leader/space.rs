@@ -1,21 +1,37 @@
-//! A leader's part in the space rule: it reports on its shard, and writes the limits and orders of the plans to the log.
+//! A leader's part in the space rule. For the store and for each quota alike, it reports on its shard, and writes the limits and orders
+//! of the plans to the log. It also brings the quotas of its node into that log.
 
-mod quotas;
+mod survey;
 
-use mqtt_shard::space::{Limits, SessionSizes, SpaceCommand};
-use mqtt_shard::{Command, SessionPlace, Shard};
+use mqtt_shard::space::holders::{AddedCommand, Scope, has_holder_rule, holder_usage};
+use mqtt_shard::space::quota::{QuotaCommand, Quotas};
+use mqtt_shard::space::{SessionSizes, SpaceCommand};
+use mqtt_shard::{Command, Shard};
 
-use self::quotas::QuotaReporting;
+use self::survey::Survey;
 use super::Leader;
-use crate::host::frames::ShardFrame;
 use crate::host::origin::{LeaderRequest, ReplyTo};
-use crate::host::space::Report;
+use crate::host::space::quotas::{QuotaReport, REPEAT_TICKS};
+use crate::host::space::rule::Order;
+use crate::host::space::{Instructions, Report, ScopeReport, ShardLimits};
 
-/// A limit is written to the log when it has changed by one part in so many.
-const CHANGE_PARTS: u64 = 64;
+/// The index of the store's watch.
+const STORE: usize = 0;
 
-#[derive(Default)]
 pub(super) struct Reporting {
+    /// That of the store, and then one for each of `quotas`.
+    watches: Vec<Watch>,
+    quotas: Quotas,
+    ticks: u32,
+    survey: Survey,
+    /// They follow the next entry.
+    added_commands: Vec<AddedCommand>,
+}
+
+/// The reports and commands for one scope.
+#[derive(Default)]
+struct Watch {
+    scope: Scope,
     /// A report is being made, or has not reached this node's plans yet.
     is_under_way: bool,
     /// The shard has followed orders since the last report began, or a node may lack that.
@@ -24,181 +40,201 @@ pub(super) struct Reporting {
     reported: (u64, u64),
     /// By how much those may change without a report; `None` without a plan.
     unreported_bytes_max: Option<u64>,
-    unanswered_commands: usize,
+    has_unanswered_commands: bool,
     /// Orders that have changed nothing so far. They are repeated only after a tick.
-    fruitless: Vec<Command>,
-    survey: Survey,
-    quotas: QuotaReporting,
+    fruitless: Vec<Order>,
 }
 
-/// The last walk through the sessions. Later reports repeat its sizes for a tick for each further step that it took, so that steady
-/// traffic costs a step in a tick, however many sessions there are.
-#[derive(Default)]
-struct Survey {
-    /// The sum of the sizes when it began.
-    session_bytes: u64,
-    ticks_left: u32,
-    is_repeated: bool,
+impl Default for Reporting {
+    fn default() -> Reporting {
+        let (quotas, ticks, survey, added_commands) = Default::default();
+        Reporting { watches: vec![Watch::default()], quotas, ticks, survey, added_commands }
+    }
 }
 
-impl Survey {
-    /// Whether its sizes will do for queues that have this sum now.
-    fn holds_for(&self, session_bytes: u64, change_bytes_max: u64) -> bool {
-        self.ticks_left > 0 && self.session_bytes.abs_diff(session_bytes) <= change_bytes_max
+impl Reporting {
+    pub(super) fn take_added_commands(&mut self) -> Vec<AddedCommand> {
+        std::mem::take(&mut self.added_commands)
     }
 
-    /// Returns whether the last report has to be corrected now.
-    fn tick(&mut self) -> bool {
-        self.ticks_left = self.ticks_left.saturating_sub(1);
-        self.ticks_left == 0 && self.is_repeated
+    fn index_of(&self, scope: &Scope) -> Option<usize> {
+        match scope {
+            Scope::Store => Some(STORE),
+            Scope::Quota(name) => Some(self.quotas.number_of(name)? + 1),
+        }
     }
+}
+
+/// The number of the quota whose watch has this index; `None` for the store.
+fn quota_of(index: usize) -> Option<usize> {
+    index.checked_sub(1)
 }
 
 impl Leader {
-    /// Reports any change, however small.
+    /// Proposes this node's quotas if the shard has others, and reports any change, however small.
     pub(super) fn tick_space(&mut self) {
         if !self.read(Shard::version).max(self.io.deps.directory.cluster_version()).has_space_rule() {
             return;
         }
-        self.tick_quotas();
-        let Report { voters, usage, .. } = self.report(None);
-        let is_current = |report: &Report| report.voters == voters && report.usage == usage;
-        self.space.is_due |=
-            !self.shared.borrow().stores.report_by(self.io.me().node, self.shard).is_some_and(is_current);
-        self.space.is_due |= self.space.survey.tick();
-        self.space.fruitless.clear();
-        self.follow_plans();
+        let quotas = self.io.deps.directory.quotas();
+        if self.read(|state| state.version().has_quotas() && *state.quotas() != quotas) {
+            self.submit(Command::Space(SpaceCommand::Quota(QuotaCommand::Set(quotas))));
+        }
+        self.watch_quotas();
+        self.space.ticks = (self.space.ticks + 1) % REPEAT_TICKS;
+        for index in 0..self.space.watches.len() {
+            let is_known = |report| self.shared.borrow().stores.has_report(self.io.me().node, self.shard, &report);
+            let has_changed = !self.report(index, None).is_some_and(is_known);
+            let is_repeated = if index == STORE { self.space.survey.tick() } else { self.space.ticks == 0 };
+            let watch = &mut self.space.watches[index];
+            watch.is_due |= has_changed || is_repeated;
+            watch.fruitless.clear();
+            self.follow_plan(index);
+        }
     }
 
     /// A node has been linked anew.
-    pub(super) fn repeat_report(&mut self) {
-        self.repeat_quota_reports();
-        self.space.is_due |= self.read(Shard::version).has_space_rule();
-        self.follow_plans();
+    pub(super) fn repeat_reports(&mut self) {
+        self.watch_quotas();
+        for index in 0..self.space.watches.len() {
+            self.space.watches[index].is_due |= self.read(Shard::version).has_space_rule();
+            self.follow_plan(index);
+        }
     }
 
-    /// Reports a large change at once.
+    /// Reports large changes at once.
     pub(super) fn report_if_changed(&mut self) {
-        self.report_changed_quotas();
-        let Reporting { reported: (live, garbage), unreported_bytes_max: Some(bytes_max), .. } = self.space else {
-            return;
-        };
-        if self.read(|state| state.live_bytes().abs_diff(live).max(state.garbage_bytes().abs_diff(garbage))) > bytes_max
-        {
-            self.begin_report();
+        self.watch_quotas();
+        for index in 0..self.space.watches.len() {
+            let Watch { is_due, reported: (live, garbage), unreported_bytes_max, .. } = self.space.watches[index];
+            let change = |state: &Shard| match quota_of(index) {
+                Some(number) => state.quota_bytes(number).abs_diff(live),
+                None => state.live_bytes().abs_diff(live).max(state.garbage_bytes().abs_diff(garbage)),
+            };
+            if is_due || unreported_bytes_max.is_some_and(|bytes_max| self.read(change) > bytes_max) {
+                self.begin_report(index);
+            }
         }
     }
 
     /// The plans of this node will have the last report.
-    pub(in crate::host) fn report_arrived(&mut self) {
-        self.space.is_under_way = false;
-    }
-
-    pub(super) fn space_command_answered(&mut self, is_order: bool) {
-        self.space.unanswered_commands = self.space.unanswered_commands.saturating_sub(1);
-        if is_order {
-            self.space.is_due = true;
-            self.space.survey = Survey::default();
+    pub(in crate::host) fn report_arrived(&mut self, scope: &Scope) {
+        if let Some(index) = self.space.index_of(scope) {
+            self.space.watches[index].is_under_way = false;
         }
-        self.follow_plans();
     }
 
-    /// Proposes what the plans ask of the shard, once they know the results of the last orders.
-    pub(in crate::host) fn follow_plans(&mut self) {
-        let shared = self.shared.clone();
+    pub(super) fn space_commands_answered(&mut self, scope: &Scope, has_orders: bool) {
+        self.watch_quotas();
+        let Some(index) = self.space.index_of(scope) else { return };
+        let watch = &mut self.space.watches[index];
+        (watch.has_unanswered_commands, watch.is_due) = (false, watch.is_due || has_orders);
+        if has_orders && index == STORE {
+            self.space.survey.expire();
+        }
+        self.follow_plan(index);
+    }
+
+    /// These scopes have new plans.
+    pub(in crate::host) fn follow_plans(&mut self, scopes: &[Scope]) {
+        self.watch_quotas();
+        for scope in scopes {
+            self.space.index_of(scope).into_iter().for_each(|index| self.follow_plan(index));
+        }
+    }
+
+    /// Proposes what the plan of a scope asks of the shard, once it knows the results of the last orders.
+    fn follow_plan(&mut self, index: usize) {
+        let (shared, me) = (self.shared.clone(), self.io.me().node);
         let stores = &shared.borrow().stores;
-        let report = stores.report_by(self.io.me().node, self.shard);
-        if self.space.is_due
-            || (stores.needs_sessions(self.shard) && report.is_some_and(|report| report.sessions.is_none()))
-        {
-            return self.begin_report();
+        let lacks_sessions = || stores.report_by(me, self.shard).is_some_and(|report| report.sessions.is_none());
+        let watch = &self.space.watches[index];
+        if watch.is_due || (index == STORE && lacks_sessions() && self.needs_survey()) {
+            return self.begin_report(index);
         }
-        if report.is_none() || self.space.is_under_way || self.space.unanswered_commands > 0 || stores.has_news() {
+        if watch.is_under_way || watch.has_unanswered_commands {
             return;
         }
-        self.space.unreported_bytes_max = Some(stores.unreported_bytes_max(self.shard));
-        let is_news = |new: &Limits| self.read(|state| state.space_limits().is_none_or(|old| differ(old, new)));
-        let limits =
-            stores.limits(self.shard).filter(|_| stores.knows_all(self.io.deps.directory.shards())).filter(is_news);
-        let mut commands = Vec::from_iter(limits.map(|limits| Command::Space(SpaceCommand::SetLimits(limits.into()))));
-        if stores.orders(self.shard) != self.space.fruitless {
-            self.space.fruitless = stores.orders(self.shard).to_vec();
-            commands.extend_from_slice(&self.space.fruitless);
+        let instructions = stores.instructions(&watch.scope, me, self.shard, self.io.deps.directory.shards());
+        let Some(Instructions { limits, orders, unreported_bytes_max }) = instructions else { return };
+        let in_force = || self.read(|state| ShardLimits::in_force(state, quota_of(index)));
+        let limits = limits.filter(|new| in_force().is_none_or(|old| new.differ_from(&old)));
+        let mut commands = Vec::from_iter(limits.into_iter().flat_map(|limits| limits.into_commands(&watch.scope)));
+        let watch = &mut self.space.watches[index];
+        watch.unreported_bytes_max = Some(unreported_bytes_max);
+        let has_orders = orders != watch.fruitless && !orders.is_empty();
+        watch.fruitless = orders.to_vec();
+        commands.extend(orders.iter().filter(|_| has_orders).cloned());
+        if !commands.is_empty() {
+            self.propose_space_commands(index, commands, has_orders);
         }
-        self.space.unanswered_commands = commands.len();
+    }
+
+    /// The answer to the last command stands for all. Added commands have no answer, and are applied before it.
+    fn propose_space_commands(&mut self, index: usize, commands: Vec<Order>, has_orders: bool) {
+        let mut released = Vec::new();
         for command in commands {
-            let is_order = !matches!(command, Command::Space(SpaceCommand::SetLimits(_)));
-            self.origin.submit(self.shard, command, ReplyTo::Leader(self.shard, LeaderRequest::Space { is_order }));
-        }
-    }
-
-    fn begin_report(&mut self) {
-        if std::mem::replace(&mut self.space.is_under_way, true) {
-            return;
-        }
-        self.space.is_due = false;
-        let needs_sessions = self.shared.borrow().stores.needs_sessions(self.shard);
-        let session_bytes = self.read(Shard::session_bytes);
-        if needs_sessions && let Some(sizes) = self.recent_sizes(session_bytes) {
-            self.space.survey.is_repeated = true;
-            self.spawn(async move |leader| _ = leader.with(|leader| leader.send_report(Some(sizes))));
-            return;
-        }
-        self.space.survey = Survey { session_bytes, ..Survey::default() };
-        let mut sessions = needs_sessions.then(SessionSizes::default);
-        let step = move |leader: &mut Leader, place| {
-            let next = sessions.as_mut().and_then(|sizes| leader.read(|state| state.measure_sessions(place, sizes)));
-            match next {
-                Some(_) => leader.space.survey.ticks_left += 1,
-                None => leader.send_report(sessions.take()),
+            match command {
+                Order::Released(command) => released.push(command),
+                Order::Added(command) => self.space.added_commands.push(command),
             }
-            next
-        };
-        self.spawn(async move |leader| leader.in_steps(SessionPlace::default(), step).await);
-    }
-
-    fn recent_sizes(&self, session_bytes: u64) -> Option<SessionSizes> {
-        let holds = self.space.survey.holds_for(session_bytes, self.space.unreported_bytes_max?);
-        self.shared.borrow().stores.report_by(self.io.me().node, self.shard).filter(|_| holds)?.sessions.clone()
-    }
-
-    fn send_report(&mut self, sessions: Option<SessionSizes>) {
-        let report = self.report(sessions);
-        let reported = (report.usage.live_bytes, report.usage.garbage_bytes);
-        if std::mem::replace(&mut self.space.reported, reported) != reported {
-            self.space.fruitless.clear();
         }
-        self.io.broadcast(&ShardFrame::Usage { shard: self.shard, report: report.into() });
+        let last = released.pop().unwrap_or(Command::Tick);
+        released.into_iter().for_each(|command| self.origin.submit(self.shard, command, ReplyTo::Nobody));
+        let watch = &mut self.space.watches[index];
+        watch.has_unanswered_commands = true;
+        let request = LeaderRequest::Space { scope: watch.scope.clone(), has_orders };
+        self.origin.submit(self.shard, last, ReplyTo::Leader(self.shard, request));
     }
 
-    fn report(&self, sessions: Option<SessionSizes>) -> Report {
-        let usage = self.read(|state| state.usage(self.io.deps.clock.cluster_ms()));
-        Report { voters: self.group.replication_status().voters, usage, sessions }
+    /// Begins anew with the quotas if the shard has others than before.
+    fn watch_quotas(&mut self) {
+        let known = &self.space.quotas;
+        let Some(quotas) = self.read(|state| (!state.quotas().is_same(known)).then(|| state.quotas().clone())) else {
+            return;
+        };
+        let watch = |name: &str| Watch { scope: Scope::Quota(name.into()), is_due: true, ..Watch::default() };
+        self.space.watches.splice(STORE + 1.., quotas.iter().map(|quota| watch(&quota.name)));
+        (self.space.quotas, self.space.survey) = (quotas, Survey::default());
+        self.space.watches[STORE].is_due |= self.space.watches.len() > 1;
     }
-}
 
-/// Whether new limits are worth an entry.
-fn differ(old: &Limits, new: &Limits) -> bool {
-    let sizes =
-        |of: &Limits| [Some(of.store_bytes), Some(of.protected_bytes_max), of.share_bytes, of.droppable_bytes_max];
-    let differ = |(old, new): (Option<u64>, Option<u64>)| {
-        old.zip(new).map_or(old != new, |(old, new)| old.abs_diff(new) > old / CHANGE_PARTS)
-    };
-    old.is_filling != new.is_filling
-        || old.full_queues != new.full_queues
-        || sizes(old).into_iter().zip(sizes(new)).any(differ)
-}
+    fn begin_report(&mut self, index: usize) {
+        let watch = &mut self.space.watches[index];
+        if std::mem::replace(&mut watch.is_under_way, true) {
+            return;
+        }
+        watch.is_due = false;
+        if index == STORE { self.survey_and_report() } else { self.send_report(index, None) }
+    }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+    fn send_report(&mut self, index: usize, sessions: Option<SessionSizes>) {
+        let (report, watch) = (self.report(index, sessions), &mut self.space.watches[index]);
+        let Some(report) = report else {
+            (watch.is_under_way, watch.is_due) = (false, true);
+            return;
+        };
+        if std::mem::replace(&mut watch.reported, report.sizes()) != report.sizes() {
+            watch.fruitless.clear();
+        }
+        self.io.broadcast(&report.into_frame(self.shard));
+    }
 
-    #[test]
-    fn k9_a_long_walk_is_repeated_only_after_a_large_change_or_a_rest() {
-        let mut survey = Survey { session_bytes: 1_000, ticks_left: 3, is_repeated: true };
-        assert_eq!([899, 900, 1_100, 1_101].map(|bytes| survey.holds_for(bytes, 100)), [false, true, true, false]);
-        assert_eq!([survey.tick(), survey.tick(), survey.tick()], [false, false, true]);
-        assert!(!survey.holds_for(1_000, 100));
-        assert!(!Survey::default().tick(), "an idle shard is not walked");
+    /// `None` for a quota while the shard counts anew. Only the report on the store needs `sessions`.
+    fn report(&self, index: usize, sessions: Option<SessionSizes>) -> Option<ScopeReport> {
+        let (quota, now_ms) = (quota_of(index), self.io.deps.clock.cluster_ms());
+        let has_holders = self.read(has_holder_rule) || self.io.deps.directory.exact_version().has_holder_rule();
+        let holders =
+            has_holders.then(|| self.read(|state| holder_usage(state, quota, self.space.survey.users(quota))));
+        Some(match quota {
+            Some(number) => ScopeReport::Quota(QuotaReport {
+                usage: self.read(|state| state.quota_usage(number, now_ms))?,
+                holders,
+            }),
+            None => {
+                let (voters, usage) = (self.group.replication_status().voters, self.read(|state| state.usage(now_ms)));
+                ScopeReport::Store(Report { voters, usage, sessions, holders })
+            }
+        })
     }
 }

@@ -3,7 +3,6 @@
 //! Deliberately absent: time and the network. `origin` decides when to send and where.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::Arc;
 
 use mqtt_model::encoding::encoded_bytes;
 use mqtt_model::flow::Window;
@@ -11,6 +10,7 @@ use mqtt_model::identity::{ClientId, ConnectionId, NodeId, ShardId};
 use mqtt_model::message::Message;
 use mqtt_shard::limits::ANSWER_WITHIN;
 use mqtt_shard::presence::PresenceCommand;
+use mqtt_shard::space::holders;
 use mqtt_shard::{ClientEpoch, Command, Destination, Outcome, Refusal};
 
 use super::publishes::Receipt;
@@ -66,10 +66,8 @@ pub(crate) enum LeaderRequest {
     Presence { term: u64 },
     /// Messages of shared subscriptions go to other members.
     Redistribution { term: u64 },
-    /// The shard takes space back, or else gets new limits.
-    Space { is_order: bool },
-    /// The last of some commands for the quota with this name.
-    Quota(Arc<str>),
+    /// The last of some commands for a store or a quota, and whether they take space back.
+    Space { scope: holders::Scope, has_orders: bool },
 }
 
 impl ReplyTo {

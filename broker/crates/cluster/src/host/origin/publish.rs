@@ -8,7 +8,7 @@ use mqtt_shard::bus::{Fallback, Recipient, Recipients, RouteOwner, Targets, ToWo
 use mqtt_shard::{Command, Outcome, PublishOnce, Refusal};
 
 use super::publishes::Receipt;
-use super::{Origin, Publisher, ReplyTo, SlowShards};
+use super::{Origin, Publisher, ReplyTo, SlowShards, refusal_cause};
 use crate::host::fanout::{destination, fanout, selection_request};
 use crate::host::frames::ShardFrame;
 use crate::limits::MEMBER_COPIES_BYTES_MAX;
@@ -220,6 +220,21 @@ impl Origin {
             self.refusals.add(&receipt, refusal);
         }
         self.published(receipt.publisher, outcome);
+    }
+
+    /// Tells the worker of a publisher why a shard has refused its message, ahead of the answer.
+    #[cold]
+    pub(super) fn explain_refusal(&self, shard: ShardId, command: &Command, reply_to: &ReplyTo) {
+        let receipt = match reply_to {
+            ReplyTo::Publish(key) => self.publishes.unrefused(*key),
+            ReplyTo::PublishOnce(receipt) => Some(receipt),
+            _ => None,
+        };
+        if let Some(receipt) = receipt
+            && let Some(note) = refusal_cause::note(command, shard, &self.replicas)
+        {
+            self.published(receipt.publisher, note.to_outcome());
+        }
     }
 
     pub(crate) fn heard_refusal(&mut self, publisher: Publisher) {

@@ -72,6 +72,11 @@ impl Publishes {
         Some(Span { parent, start, end: now(), what })
     }
 
+    /// The receipt of a publish, unless one of its parts was refused.
+    pub(super) fn unrefused(&self, key: u64) -> Option<&Receipt> {
+        self.pending.get(key).filter(|pending| pending.result.is_ok()).map(|pending| &pending.receipt)
+    }
+
     pub(super) fn set_held(&mut self, key: u64, is_held: bool) {
         if let Some(Pending { held, .. }) = self.pending.get_mut(key) {
             *held = if is_held { *held + 1 } else { held.saturating_sub(1) };

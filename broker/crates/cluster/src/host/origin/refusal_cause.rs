@@ -1,9 +1,12 @@
-//! Finds out whether a shard has refused a session or a subscription because the memory of its leader is full.
+//! Finds out why a shard has refused a command: a session or a subscription for memory, or a message for a full queue.
+
+use std::collections::BTreeSet;
 
 use mqtt_model::identity::ShardId;
+use mqtt_model::message::{EncodedMessage, MessageView};
 use mqtt_model::protocol::ReasonCode;
-use mqtt_shard::refusal_cause::{NO_MEMORY, refuses_only_for_memory};
-use mqtt_shard::{Outcome, Refusal};
+use mqtt_shard::refusal_cause::{NO_MEMORY, RefusalNote, Refuser, describe, refuses_only_for_memory};
+use mqtt_shard::{Command, Destination, Fanout, Outcome, PublishOnce, Refusal};
 
 use super::ReplyTo;
 use crate::host::replicas::Replicas;
@@ -33,4 +36,50 @@ fn is_memory(shard: ShardId, replicas: &Replicas) -> bool {
             groups.iter().filter(|group| group.with(refuses_only_for_memory)).count() > groups.len() / 2
         }
     }
+}
+
+/// Why a shard has refused the message of a command with [`Refusal::Quota`]; `None` on a node without replicas.
+pub(super) fn note(command: &Command, shard: ShardId, replicas: &Replicas) -> Option<RefusalNote> {
+    let ask = |shard, refuser: Refuser<'_>, message: &MessageView<'_>| {
+        let group = replicas.group(shard).or_else(|| replicas.groups().pop())?;
+        Some(group.with(|state| describe(state, refuser, message)))
+    };
+    let encoded = match command {
+        Command::Publish(message) => message.clone(),
+        Command::Retain { message, .. } | Command::PublishOnce(PublishOnce { message, .. }) => {
+            EncodedMessage::from(message)
+        }
+        _ => return None,
+    };
+    let message = encoded.view();
+    let cause = match command {
+        Command::Retain { .. } => ask(shard, Refuser::Retained, &message)?.0,
+        Command::PublishOnce(publish) => {
+            // The answer does not say which copy was refused.
+            let causes =
+                Vec::from_iter(copies(&publish.fanout, shard).filter_map(|(to, refuser)| ask(to, refuser, &message)));
+            match causes.iter().find(|(_, is_short)| *is_short) {
+                Some((cause, _)) => cause.clone(),
+                None => Vec::from_iter(BTreeSet::from_iter(causes.into_iter().map(|(cause, _)| cause))).join(", or "),
+            }
+        }
+        _ => ask(shard, message.recipient.map_or(Refuser::Sessions, Refuser::Recipient), &message)?.0,
+    };
+    (!cause.is_empty()).then(|| RefusalNote { topic: message.topic.into(), cause })
+}
+
+/// The shards that store a message from the outboxes of `own`, and for whom.
+fn copies(fanout: &Fanout, own: ShardId) -> impl Iterator<Item = (ShardId, Refuser<'_>)> {
+    let here = fanout.here.then_some((own, Refuser::Sessions));
+    let elsewhere = fanout.destinations.iter().filter_map(|to| match *to {
+        Destination::Shard(shard) => Some((shard, Refuser::Sessions)),
+        Destination::RetainedShard(shard) => Some((shard, Refuser::Retained)),
+        Destination::Node(_) | Destination::LeaseHolder(_) => None,
+    });
+    let recipients =
+        fanout.recipients.iter().filter_map(move |(to, recipient)| match to.unwrap_or(Destination::Shard(own)) {
+            Destination::Shard(shard) => Some((shard, Refuser::Recipient(recipient))),
+            _ => None,
+        });
+    recipients.chain(here).chain(elsewhere)
 }

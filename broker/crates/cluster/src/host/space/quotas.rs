@@ -6,8 +6,12 @@ use std::time::Duration;
 
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::identity::ShardId;
+use mqtt_shard::space::holders::HolderUsage;
 use mqtt_shard::space::quota::{Quota, QuotaOutlook, QuotaUsage};
+use serde::{Deserialize, Serialize};
 
+use super::Instructions;
+use super::rule::DropFloor;
 use super::rule::quota::QuotaPlan;
 use crate::host::ports::Directory;
 use crate::host::ticks_of;
@@ -23,6 +27,15 @@ const LOSING_TICKS: u32 = ticks_of(Duration::from_secs(60));
 /// From this percentage on, a quota is logged as nearly used up.
 const WARNING_PERCENT: u64 = 80;
 
+/// A leader's report on a quota.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::host) struct QuotaReport {
+    pub usage: QuotaUsage,
+    /// From cluster version 6 on. They are sent beside the report.
+    #[serde(skip)]
+    pub holders: Option<HolderUsage>,
+}
+
 /// The quotas on which leaders report, by name.
 #[derive(Default)]
 pub(in crate::host) struct QuotaPlans {
@@ -31,11 +44,12 @@ pub(in crate::host) struct QuotaPlans {
     due: BTreeSet<Arc<str>>,
     /// Ticks for which the cluster version has been too old for the configured quotas.
     unsupported_ticks: u32,
+    floor: DropFloor,
 }
 
 #[derive(Default)]
 struct Reported {
-    usages: BTreeMap<ShardId, QuotaUsage>,
+    reports: BTreeMap<ShardId, QuotaReport>,
     /// `None` after news, until the turn ends.
     plan: Option<QuotaPlan>,
     /// The limit and the percentage in the last plan.
@@ -50,42 +64,52 @@ struct Reported {
 }
 
 impl QuotaPlans {
-    pub(in crate::host) fn reported(&mut self, shard: ShardId, usage: QuotaUsage) {
-        let quota = self.quotas.entry(usage.name.clone()).or_default();
-        let lost = |of: &QuotaUsage| of.dropped_messages + of.refused_messages;
-        let last = quota.usages.get(&shard);
-        if last.is_some_and(|last| lost(&usage) > lost(last)) {
+    pub(super) fn reported(&mut self, shard: ShardId, report: QuotaReport) {
+        let quota = self.quotas.entry(report.usage.name.clone()).or_default();
+        let lost = |of: &QuotaReport| of.usage.dropped_messages + of.usage.refused_messages;
+        let last = quota.reports.get(&shard);
+        if last.is_some_and(|last| lost(&report) > lost(last)) {
             quota.losing_ticks = LOSING_TICKS;
         }
-        if last != Some(&usage) {
+        if last != Some(&report) {
             quota.plan = None;
         }
         quota.silent_ticks = 0;
-        self.due.insert(usage.name.clone());
-        quota.usages.insert(shard, usage);
+        self.due.insert(report.usage.name.clone());
+        quota.reports.insert(shard, report);
     }
 
-    /// Has the leaders look at the plan of a quota again when the turn ends.
-    pub(in crate::host) fn revisit(&mut self, name: Arc<str>) {
-        self.due.insert(name);
+    pub(super) fn has_report(&self, shard: ShardId, report: &QuotaReport) -> bool {
+        self.quotas.get(&report.usage.name).and_then(|quota| quota.reports.get(&shard)) == Some(report)
+    }
+
+    /// A new floor holds from the next tick on.
+    pub(super) fn set_floor(&mut self, floor: DropFloor) {
+        if std::mem::replace(&mut self.floor, floor) != floor {
+            self.quotas.values_mut().for_each(|quota| quota.plan = None);
+        }
     }
 
     /// Makes new plans where there is news, and returns the quotas that the leaders have to look at.
-    pub(in crate::host) fn plan(&mut self) -> BTreeSet<Arc<str>> {
+    pub(super) fn plan(&mut self) -> BTreeSet<Arc<str>> {
         for name in &self.due {
-            if let Some(Reported { usages, plan, level, .. }) = self.quotas.get_mut(name) {
-                let outlook = &plan.get_or_insert_with(|| QuotaPlan::of(name, usages)).outlook;
-                *level = (outlook.limit_bytes, outlook.percent);
+            if let Some(Reported { reports, plan, level, .. }) = self.quotas.get_mut(name) {
+                *level = plan.get_or_insert_with(|| QuotaPlan::of(name, reports, self.floor)).level;
             }
         }
         std::mem::take(&mut self.due)
     }
 
-    /// The plan of a quota, and whether its limits are to be set in a cluster of so many shards. While reports are missing they are
-    /// too high, and would lift those from before a restart.
-    pub(in crate::host) fn plan_of(&self, name: &str, shards: u16) -> Option<(&QuotaPlan, bool)> {
+    /// What the plan of a quota asks of a shard, among so many. While reports are missing, its limits would lift those from before a
+    /// restart.
+    pub(super) fn instructions(&self, name: &str, shard: ShardId, shards: u16) -> Option<Instructions<'_>> {
         let quota = self.quotas.get(name)?;
-        Some((quota.plan.as_ref()?, quota.is_known(shards)))
+        let plan = quota.plan.as_ref()?;
+        Some(Instructions {
+            limits: plan.limits.get(&shard).filter(|_| quota.is_known(shards)).cloned(),
+            orders: plan.orders.get(&shard).map_or(&[], Vec::as_slice),
+            unreported_bytes_max: plan.unreported_bytes_max,
+        })
     }
 
     /// The usage of those configured quotas that are known.
@@ -115,11 +139,11 @@ impl QuotaPlans {
 
 impl Reported {
     fn is_known(&self, shards: u16) -> bool {
-        self.usages.len() >= shards.into() || self.age_ticks >= INCOMPLETE_TICKS_MAX
+        self.reports.len() >= shards.into() || self.age_ticks >= INCOMPLETE_TICKS_MAX
     }
 
     fn outlook(&self, name: &Arc<str>) -> QuotaOutlook {
-        let sum = |figure: fn(&QuotaUsage) -> u64| self.usages.values().map(figure).sum();
+        let sum = |figure: fn(&QuotaUsage) -> u64| self.reports.values().map(|report| figure(&report.usage)).sum();
         QuotaOutlook {
             name: name.clone(),
             bytes_max: self.level.0,

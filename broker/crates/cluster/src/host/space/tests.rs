@@ -1,6 +1,10 @@
-use mqtt_shard::Overflow;
+//! The plans for stores. The reports here are those of cluster version 5; `holders` has the rule of version 6.
+
+mod holders;
+
 use mqtt_shard::message_queue::{PartitionId, QueueId};
-use mqtt_shard::space::{PartitionUsage, SpaceCommand};
+use mqtt_shard::space::{Limits, PartitionUsage, SpaceCommand};
+use mqtt_shard::{Command, Overflow};
 
 use super::*;
 
@@ -26,7 +30,7 @@ impl Stores {
     /// The shard has this report after a publish.
     fn has(&mut self, shard: u16, mut report: Report) {
         report.usage.publishes = self.reports.get(&ShardId(shard)).map_or(0, |(_, last)| last.usage.publishes + 1);
-        self.reported(NODES[0], ShardId(shard), report);
+        self.reported(NODES[0], ShardId(shard), ScopeReport::Store(report));
         self.plan();
     }
 
@@ -38,19 +42,28 @@ impl Stores {
     }
 
     fn all_orders(&self) -> Vec<(u16, Command)> {
-        (0..4).flat_map(|shard| self.orders(ShardId(shard)).iter().map(move |order| (shard, order.clone()))).collect()
+        (0..4).flat_map(|shard| self.orders(ShardId(shard)).iter().map(move |order| (shard, released(order)))).collect()
+    }
+
+    fn queue_limits(&self, shard: u16) -> Limits {
+        self.limits(ShardId(shard)).unwrap().limits.queues
     }
 
     fn is_queue_full(&self) -> bool {
-        self.limits(ShardId(0)).unwrap().full_queues.contains_key(&PARTITION.queue)
+        self.queue_limits(0).full_queues.contains_key(&PARTITION.queue)
     }
+}
+
+pub(super) fn released(order: &Order) -> Command {
+    let Order::Released(command) = order else { panic!("{order:?}") };
+    command.clone()
 }
 
 fn sessions(sizes: &[u64]) -> Report {
     let (mut sessions, bytes) = (SessionSizes::default(), sizes.iter().sum::<u64>() * MIB);
     sizes.iter().for_each(|size| sessions.droppable.add(size * MIB));
     let usage = Usage { live_bytes: bytes, session_live_bytes: bytes, session_bytes: bytes, ..Usage::default() };
-    Report { voters: NODES.into(), usage, sessions: Some(sessions) }
+    Report { voters: NODES.into(), usage, sessions: Some(sessions), holders: None }
 }
 
 fn refusing_queue(unread: u64, history: u64) -> Report {
@@ -149,8 +162,8 @@ fn k14_neither_growth_nor_a_new_leader_drops_anything_before_a_publish_adds_data
     let mut stores = stores();
     stores.has(0, sessions(&[640]));
     stores.ticks_until_idle = 0;
-    stores.reported(NODES[0], ShardId(1), sessions(&[1]));
-    stores.reported(NODES[1], ShardId(0), sessions(&[640]));
+    stores.reported(NODES[0], ShardId(1), ScopeReport::Store(sessions(&[1])));
+    stores.reported(NODES[1], ShardId(0), ScopeReport::Store(sessions(&[640])));
     stores.plan();
     assert_eq!(stores.all_orders(), []);
     stores.has(1, sessions(&[1]));
@@ -195,13 +208,13 @@ fn k14_a_queue_below_the_equal_share_refuses_rather_than_drops() {
     stores.has(0, refusing_queue(480, 0));
     stores.has(1, sessions(&[160, 1]));
     assert_eq!(stores.all_orders(), []);
-    assert_eq!(stores.limits(ShardId(1)).unwrap().droppable_bytes_max, Some(139 * MIB * 19 / 20));
+    assert_eq!(stores.queue_limits(1).droppable_bytes_max, Some(139 * MIB * 19 / 20));
     for now in [LIMIT / 2, LIMIT] {
         NODES.into_iter().for_each(|node| stores.leave(node, now));
         assert_eq!(stores.all_orders(), []);
     }
     stores.has(1, sessions(&[160, 20]));
-    assert_eq!(stores.limits(ShardId(1)).unwrap().droppable_bytes_max, Some(20 * MIB / 3));
+    assert_eq!(stores.queue_limits(1).droppable_bytes_max, Some(20 * MIB / 3));
 }
 
 #[test]
@@ -209,11 +222,11 @@ fn k14_a_restart_or_a_restore_does_not_end_the_refusals_of_a_store() {
     let mut stores = stores();
     stores.has(0, refusing_queue(480, 0));
     stores.has(1, sessions(&[90, 90]));
-    assert_eq!(stores.limits(ShardId(1)).unwrap().droppable_bytes_max, Some(20 * MIB / 3));
-    assert_eq!(stores.restarted().limits(ShardId(1)).unwrap().droppable_bytes_max, Some(20 * MIB / 3));
+    assert_eq!(stores.queue_limits(1).droppable_bytes_max, Some(20 * MIB / 3));
+    assert_eq!(stores.restarted().queue_limits(1).droppable_bytes_max, Some(20 * MIB / 3));
 
     stores.has(1, sessions(&[100, 100]));
-    assert_eq!(stores.restarted().limits(ShardId(1)).unwrap().protected_bytes_max, 0);
+    assert_eq!(stores.restarted().queue_limits(1).protected_bytes_max, 0);
 }
 
 #[test]
@@ -221,7 +234,7 @@ fn k14_a_store_beyond_its_limit_refuses_nothing_while_queues_can_give_way() {
     let mut stores = stores();
     stores.has(0, sessions(&[600]));
     stores.has(3, sessions(&[100]));
-    assert_eq!(stores.limits(ShardId(3)).unwrap().droppable_bytes_max, None);
+    assert_eq!(stores.queue_limits(3).droppable_bytes_max, None);
 }
 
 #[test]
@@ -231,7 +244,7 @@ fn k14_expired_messages_go_before_a_refusal_unless_the_store_is_far_beyond_its_l
         expiring.usage.has_expired = true;
         stores.has(0, expiring);
         stores.has(1, sessions(&[size]));
-        assert_eq!(stores.limits(ShardId(1)).unwrap().droppable_bytes_max.is_some(), is_refusing);
+        assert_eq!(stores.queue_limits(1).droppable_bytes_max.is_some(), is_refusing);
     }
 }
 
@@ -241,7 +254,7 @@ fn k14_the_first_messages_of_many_queues_do_not_fill_a_store() {
         let mut stores = stores();
         stores.has(0, refusing_queue(480, 0));
         stores.has(1, sessions(&vec![1; queues]));
-        let limits = stores.limits(ShardId(1)).unwrap();
+        let limits = stores.queue_limits(1);
         assert_eq!((limits.droppable_bytes_max, limits.protected_bytes_max), (Some(bytes_max), bytes_max));
     }
 }

@@ -1,6 +1,7 @@
 //! Tells people what happens to clients, in the log and in the admin API.
 
 use std::fmt;
+use std::fmt::Display;
 use std::sync::atomic::Ordering;
 
 use mqtt_model::message::Message;
@@ -45,6 +46,17 @@ impl<'w> From<&'w ConnectParams> for Who<'w> {
 impl Core {
     /// Logs what has happened to the client at `slot`, with the topic or filter that it is about.
     pub(crate) fn log(&self, slot: u32, happened: Happened, who: Who<'_>, why: Explained, topic: &str) {
+        self.log_as(slot, happened, who, (why.reason, &why), topic);
+    }
+
+    fn log_as(
+        &self,
+        slot: u32,
+        happened: Happened,
+        who: Who<'_>,
+        (reason, why): (ReasonCode, &dyn Display),
+        topic: &str,
+    ) {
         let Some(connection) = self.connections.at(slot) else { return };
         let is_request = connection.listener_state.is_of_requests();
         // The audit of the admin API has a line for each request.
@@ -59,7 +71,7 @@ impl Core {
             address: connection.peer,
             listener: &connection.listener_state.url,
             version: who.version,
-            reason: why.reason,
+            reason,
             why: format_args!("{why}"),
             topic,
         });
@@ -69,17 +81,28 @@ impl Core {
     /// client can cause it with every packet.
     #[cold]
     pub(crate) fn log_denied(&mut self, key: ConnectionKey, happened: Happened, why: Explained, topic: &str) {
-        let now = self.now();
+        self.log_denied_as(key, happened, (why.reason, &why), topic);
+    }
+
+    /// The same with a reason code and any words.
+    #[cold]
+    pub(crate) fn log_denied_as(
+        &mut self,
+        key: ConnectionKey,
+        happened: Happened,
+        why: (ReasonCode, &dyn Display),
+        topic: &str,
+    ) {
+        let (now, (reason, _)) = (self.now(), why);
         let Some(connection) = self.connections.get(key) else { return };
         let last = &mut connection.extras.denied;
-        if last
-            .is_some_and(|(before, at)| before == (happened, why.reason) && now < at + ticks(CLIENT_DENIED_INTERVAL_MS))
+        if last.is_some_and(|(before, at)| before == (happened, reason) && now < at + ticks(CLIENT_DENIED_INTERVAL_MS))
         {
             return;
         }
-        *last = Some(((happened, why.reason), now));
+        *last = Some(((happened, reason), now));
         if let Some(session) = self.connections.session_at(key.slot) {
-            self.log(key.slot, happened, (&session.params).into(), why, topic);
+            self.log_as(key.slot, happened, (&session.params).into(), why, topic);
         }
     }
 

@@ -84,6 +84,16 @@ impl Core {
         }
     }
 
+    /// A PUBREC has refused a message, which frees its packet id. The shard would wait for the message to come again.
+    #[cold]
+    pub(super) fn end_refused_exchange(&mut self, key: ConnectionKey, packet_id: u16) {
+        let connection = self.id_of(key);
+        if let Some(session) = self.connections.session(key).filter(|session| session.params.persistent) {
+            let (client_id, epoch) = (session.params.client_id.clone(), session.params.epoch);
+            self.tell(ToCluster::EndExchange { connection, client_id, epoch, packet_id });
+        }
+    }
+
     /// The shard has released the packet id, or cannot.
     pub(crate) fn exchange_ended(&mut self, key: ConnectionKey, packet_id: u16, outcome: &Outcome) {
         if !self.connections.session(key).is_some_and(|session| session.extras.exchanges.end_release(packet_id)) {

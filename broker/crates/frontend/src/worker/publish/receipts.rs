@@ -3,6 +3,7 @@
 use mqtt_model::identity::ConnectionId;
 use mqtt_model::message::QoS;
 use mqtt_model::protocol::{Acknowledgement, PacketType, Properties, Publish, ReasonCode, ReasonString, Version};
+use mqtt_shard::refusal_cause::RefusalNote;
 use mqtt_shard::{Outcome, Refusal};
 
 use super::fanout::{Fanout, Routed};
@@ -13,6 +14,9 @@ use crate::session::{Digest, Session, Settled, Storing};
 use crate::worker::availability::Outage;
 use crate::worker::control_characters::{IN_PROPERTY, IN_TOPIC};
 use crate::worker::{Connections, Core};
+
+/// The part of a topic that a Reason String has.
+const NAMED_TOPIC_BYTES_MAX: usize = 256;
 
 impl Core {
     /// Acknowledges a PUBLISH above QoS 0 with `reason`, at once unless receivers or earlier receipts are outstanding.
@@ -71,10 +75,13 @@ impl Core {
             Outcome::Stored(_) | Outcome::Done => ReasonCode::SUCCESS,
             Outcome::Refused(Refusal::Quota) => {
                 self.connections.counters.refused_publish_quota += 1;
-                let words = "a publish found the queues or the retained messages full";
-                self.log_denied(key, Happened::LimitReached, ReasonCode::QUOTA_EXCEEDED.with_reason(words), "");
+                if !self.connections.session(key).is_some_and(|session| session.receipts.is_explained(token)) {
+                    let words = "a publish found the queues or the retained messages full";
+                    self.log_denied(key, Happened::LimitReached, ReasonCode::QUOTA_EXCEEDED.with_reason(words), "");
+                }
                 ReasonCode::QUOTA_EXCEEDED
             }
+            _ if let Some(note) = RefusalNote::of(outcome) => return self.explain_refusal(key, token, &note),
             _ => {
                 let is_shortage = *outcome == Outcome::Refused(Refusal::Shortage);
                 self.connections.counters.refused_publish_quota += u64::from(is_shortage);
@@ -98,6 +105,17 @@ impl Core {
         }
     }
 
+    /// Logs why a message is about to be refused, and keeps that for its receipt.
+    #[cold]
+    fn explain_refusal(&mut self, key: ConnectionKey, token: u64, RefusalNote { topic, cause }: &RefusalNote) {
+        let reason = ReasonCode::QUOTA_EXCEEDED;
+        self.log_denied_as(key, Happened::LimitReached, (reason, &format_args!("{}: {cause}", reason.words())), topic);
+        if let Some(session) = self.connections.session(key) {
+            let topic = &topic[..topic.floor_char_boundary(NAMED_TOPIC_BYTES_MAX)];
+            session.receipts.explain(token, format!("{cause}; topic {topic}"));
+        }
+    }
+
     /// Another worker has processed some batches of this one, and its subscribers have taken these messages.
     pub(crate) fn peer_took(&mut self, peer: u16, batches: u32, taken: Vec<(ConnectionId, u64)>) {
         if self.peers.get(peer).is_some_and(|peer| peer.confirmed(batches)) {
@@ -111,15 +129,23 @@ impl Core {
     /// Sends the acknowledgements that are complete, in order.
     fn send_receipts(&mut self, key: ConnectionKey) {
         while let Some(session) = self.connections.session(key)
+            && let reason_string = session.receipts.take_reason_string()
             && let Some(Settled { packet_id, qos, reason, read_us }) = session.receipts.next_complete()
         {
             let reason = ReasonCode(reason);
             let packet_type = begin_receipt(session, packet_id, qos, reason);
             self.observers.acknowledged(key, packet_id, reason, Some(read_us));
             // [MQTT-3.4.2-2], [MQTT-3.5.2-2]
-            self.send_explained(key.slot, receipt_reason(reason), |version, properties, out| {
+            let encode = |version, properties: Properties<'_>, out: &mut Vec<u8>| {
                 Acknowledgement { packet_id, reason, properties }.encode(packet_type, version, out);
-            });
+            };
+            match reason_string {
+                Some(text) => self.send_with_text(key.slot, &text, encode),
+                None => self.send_explained(key.slot, receipt_reason(reason), encode),
+            }
+            if qos == QoS::ExactlyOnce && reason == ReasonCode::QUOTA_EXCEEDED {
+                self.end_refused_exchange(key, packet_id);
+            }
         }
         self.resume_below_bound(key);
     }

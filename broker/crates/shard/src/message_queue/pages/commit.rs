@@ -55,7 +55,8 @@ impl Shard {
             unread.extend(offsets.into_iter().filter(|offset| left.contains(offset)).map(|at| (at, reason.clone())));
         }
         // The other half of the outboxes is larger than a page.
-        if !unread.is_empty() && self.traffic.bytes() >= limits::SHARD_OUTBOX_BYTES_MAX / 2 {
+        let is_crowded = self.traffic.bytes() >= limits::SHARD_OUTBOX_BYTES_MAX / 2;
+        if !unread.is_empty() && (is_crowded || self.is_dead_letter_queue_full(reader.partition, &reader.group)) {
             return Some(Outcome::Refused(Refusal::Quota));
         }
         self.commit(requester, Committing { reader, span, rejected: unread.len() as u64, unread }, effects)

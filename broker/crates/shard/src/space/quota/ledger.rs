@@ -70,7 +70,7 @@ impl SessionLedgers {
         self.ledgers.fill(Ledger::default());
     }
 
-    pub(super) fn number_of(&self, client_id: &str) -> Option<usize> {
+    pub(crate) fn number_of(&self, client_id: &str) -> Option<usize> {
         self.prefixes.number_of(client_id)
     }
 
@@ -156,11 +156,11 @@ impl RetainedLedgers {
         self.prefixes.is_empty()
     }
 
-    pub(super) fn number_of(&self, topic: &str) -> Option<usize> {
+    pub(crate) fn number_of(&self, topic: &str) -> Option<usize> {
         self.prefixes.number_of(topic)
     }
 
-    pub(super) fn bytes(&self, number: usize) -> u64 {
+    pub(crate) fn bytes(&self, number: usize) -> u64 {
         self.bytes.get(number).map_or(0, |bytes| *bytes as u64)
     }
 

@@ -66,6 +66,7 @@ impl Shard {
         let counts_alike = quotas.counts_like(&old.quotas);
         self.space.quotas.record = QuotaRecord { quotas, standings };
         if !counts_alike {
+            self.note_other_full_queues();
             self.follow_prefixes();
             self.begin_classifying();
             self.defer(Rest::Reclaim(Reclaim::CountRetained(None)));
@@ -76,14 +77,17 @@ impl Shard {
         let quotas = &mut self.space.quotas;
         match order {
             QuotaOrder::SetLimits(limits) => {
-                if let Some(standing) = quotas.record.standings.get_mut(number) {
-                    standing.limits = Some(*limits);
+                let Some(standing) = quotas.record.standings.get_mut(number) else { return };
+                let full_queues = limits.queues.full_queues.clone();
+                if standing.limits.replace(*limits).is_some_and(|old| old.queues.full_queues != full_queues) {
+                    self.note_other_full_queues();
                 }
             }
             _ if self.restore.is_open => {}
             QuotaOrder::ShrinkPartition { partition, bytes } => {
                 if quotas.partitions.get(number).is_some_and(|own| own.contains(&partition)) {
-                    quotas.count(number, Overflow::DropOldest, self.message_queues.shrink(partition, bytes as usize));
+                    let dropped = self.message_queues.shrink(partition, bytes as usize, self.exact_version);
+                    quotas.count(number, Overflow::DropOldest, dropped);
                 }
             }
             QuotaOrder::ShrinkSessions { level_bytes, live_bytes } => {

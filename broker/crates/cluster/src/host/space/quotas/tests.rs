@@ -4,6 +4,7 @@ use mqtt_shard::space::{PartitionUsage, SpaceCommand, Usage};
 use mqtt_shard::{Command, Overflow};
 
 use super::*;
+use crate::host::space::tests::released;
 
 const MIB: u64 = 1 << 20;
 const LIMIT: u64 = 640;
@@ -19,17 +20,21 @@ fn plans() -> QuotaPlans {
 
 impl QuotaPlans {
     fn has(&mut self, shard: u16, usage: QuotaUsage) {
-        self.reported(ShardId(shard), usage);
+        self.reported(ShardId(shard), QuotaReport { usage, holders: None });
         self.plan();
     }
 
     fn orders(&self) -> Vec<(u16, Command)> {
-        let orders = self.plan_of("a", SHARDS).unwrap().0.orders.iter();
-        orders.flat_map(|(shard, orders)| orders.iter().map(|order| (shard.0, order.clone()))).collect()
+        let orders = |shard| self.instructions("a", ShardId(shard), SHARDS).unwrap().orders;
+        (0..SHARDS).flat_map(|shard| orders(shard).iter().map(move |order| (shard, released(order)))).collect()
     }
 
-    fn limits(&self, shard: u16) -> &QuotaLimits {
-        &self.plan_of("a", SHARDS).unwrap().0.limits[&ShardId(shard)]
+    fn limits(&self, shard: u16) -> QuotaLimits {
+        self.instructions("a", ShardId(shard), SHARDS).unwrap().limits.unwrap().limits
+    }
+
+    fn has_limits(&self) -> bool {
+        self.instructions("a", ShardId(0), SHARDS).unwrap().limits.is_some()
     }
 
     fn shown(&self) -> Option<QuotaOutlook> {
@@ -95,7 +100,7 @@ fn a_refusing_queue_and_retained_messages_stop_together_and_go_on_by_themselves(
     for (size, is_full) in [(580, false), (601, true), (700, true), (580, false)] {
         plans.has(0, queue(Overflow::Refuse, size, 0));
         let QuotaLimits { queues, retained_bytes_max, .. } = plans.limits(1);
-        assert_eq!((queues.full_queues.contains_key(&PARTITION.queue), *retained_bytes_max == 0), (is_full, is_full));
+        assert_eq!((queues.full_queues.contains_key(&PARTITION.queue), retained_bytes_max == 0), (is_full, is_full));
         assert_eq!(plans.orders(), []);
         assert!(!is_full || plans.shown().unwrap().percent == 100);
     }
@@ -123,11 +128,25 @@ fn a_lower_limit_holds_once_all_leaders_have_it() {
 fn limits_wait_a_while_for_all_shards_and_a_silent_quota_is_forgotten() {
     let mut plans = QuotaPlans::default();
     plans.has(0, sessions(&[1]));
-    assert_eq!((plans.plan_of("a", SHARDS).unwrap().1, plans.shown()), (false, None));
+    assert_eq!((plans.has_limits(), plans.shown()), (false, None));
     plans.has(0, QuotaUsage { refused_messages: 2, ..sessions(&[1]) });
     (0..INCOMPLETE_TICKS_MAX).for_each(|_| plans.tick());
     let shown = plans.shown().unwrap();
-    assert_eq!((plans.plan_of("a", SHARDS).unwrap().1, shown.used_bytes, shown.is_losing), (true, MIB, true));
+    assert_eq!((plans.has_limits(), shown.used_bytes, shown.is_losing), (true, MIB, true));
     (0..SILENT_TICKS_MAX).for_each(|_| plans.tick());
     assert!(plans.quotas.is_empty());
+}
+
+#[test]
+fn from_version_6_on_a_quota_follows_the_rule_of_the_largest_holder() {
+    let (mut plans, mut retained) = (QuotaPlans::default(), sessions(&[]));
+    (retained.usage.live_bytes, retained.retained_bytes) = (600 * MIB, 600 * MIB);
+    for (shard, usage) in (0..).zip([retained, sessions(&[41]), sessions(&[1; 9])]) {
+        let holders = Some(HolderUsage { retained_bytes: usage.retained_bytes, ..HolderUsage::default() });
+        plans.reported(ShardId(shard), QuotaReport { usage, holders });
+    }
+    plans.plan();
+    assert_eq!(plans.orders(), []);
+    let QuotaLimits { queues, retained_bytes_max, .. } = plans.limits(1);
+    assert_eq!((queues.droppable_bytes_max, retained_bytes_max), (Some(MIB), 0));
 }

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use mqtt_model::identity::ShardId;
 use mqtt_shard::Overflow;
 use mqtt_shard::message_queue::QueueId;
-use mqtt_shard::space::{Histogram, LargeQueue, PartitionUsage, QueueName};
+use mqtt_shard::space::{Histogram, LargeQueue, PartitionUsage, QueueName, scaled};
 
 use crate::host::space::Report;
 
 #[derive(Default)]
-pub(super) struct Queues<'r> {
+pub(in crate::host) struct Queues<'r> {
     pub declared: BTreeMap<QueueId, MessageQueue<'r>>,
     pub largest: Vec<LargeQueue>,
     droppable: Vec<Pool>,
@@ -19,7 +19,7 @@ pub(super) struct Queues<'r> {
 
 /// The partitions of a message queue in the store.
 #[derive(Default)]
-pub(super) struct MessageQueue<'r> {
+pub(in crate::host) struct MessageQueue<'r> {
     pub overflow: Overflow,
     /// Its size, without history.
     pub bytes: u64,
@@ -35,13 +35,13 @@ struct Pool {
 }
 
 impl Report {
-    pub(super) fn follows_rule(&self) -> bool {
+    pub(in crate::host) fn follows_rule(&self) -> bool {
         !self.usage.is_exempt && !self.usage.is_restoring
     }
 }
 
 impl<'r> Queues<'r> {
-    pub(super) fn of(reports: &[(ShardId, &'r Report)]) -> Queues<'r> {
+    pub(in crate::host) fn of(reports: &[(ShardId, &'r Report)]) -> Queues<'r> {
         let mut queues = Queues::default();
         for &(shard, Report { usage, sessions, .. }) in reports.iter().filter(|(_, report)| report.follows_rule()) {
             if let Some(sessions) = sessions {
@@ -78,41 +78,45 @@ impl<'r> Queues<'r> {
         queues
     }
 
-    pub(super) fn partitions(&self) -> impl Iterator<Item = (ShardId, &PartitionUsage)> {
+    pub(in crate::host) fn partitions(&self) -> impl Iterator<Item = (ShardId, &PartitionUsage)> {
         self.declared.values().flat_map(|queue| queue.partitions.iter().copied())
     }
 
     /// The number of those with unread messages.
-    pub(super) fn count(&self) -> u64 {
+    pub(in crate::host) fn count(&self) -> u64 {
         self.droppable.iter().chain(&self.protected).map(|pool| pool.sizes.sum(|_| 1)).sum()
     }
 
     /// The live bytes of their unread messages.
-    pub(super) fn live_bytes(&self) -> u64 {
+    pub(in crate::host) fn live_bytes(&self) -> u64 {
         self.droppable_live_above(0) + self.protected_live_below(u64::MAX)
     }
 
-    pub(super) fn history_live_bytes(&self) -> u64 {
+    pub(in crate::host) fn history_live_bytes(&self) -> u64 {
         self.partitions().map(|(_, partition)| history_live_bytes(partition)).sum()
     }
 
     /// By how much the queues that may drop exceed a size.
-    pub(super) fn droppable_above(&self, level: u64) -> u64 {
+    pub(in crate::host) fn droppable_above(&self, level: u64) -> u64 {
         self.droppable.iter().map(|pool| pool.sizes.sum(|size| size.saturating_sub(level))).sum()
     }
 
     /// The same in live bytes.
-    pub(super) fn droppable_live_above(&self, level: u64) -> u64 {
+    pub(in crate::host) fn droppable_live_above(&self, level: u64) -> u64 {
         self.droppable.iter().map(|pool| pool.live_bytes(|size| size.saturating_sub(level))).sum()
     }
 
     /// The live bytes that the queues that cannot shrink have up to a size.
-    pub(super) fn protected_live_below(&self, level: u64) -> u64 {
+    pub(in crate::host) fn protected_live_below(&self, level: u64) -> u64 {
         self.protected.iter().map(|pool| pool.live_bytes(|size| size.min(level))).sum()
     }
 
-    pub(super) fn largest_protected(&self) -> u64 {
+    pub(in crate::host) fn largest_protected(&self) -> u64 {
         self.protected.iter().map(|pool| pool.sizes.largest()).max().unwrap_or(0)
+    }
+
+    pub(in crate::host) fn largest_droppable(&self) -> u64 {
+        self.droppable.iter().map(|pool| pool.sizes.largest()).max().unwrap_or(0)
     }
 }
 
@@ -126,9 +130,4 @@ impl Pool {
 
 fn history_live_bytes(partition: &PartitionUsage) -> u64 {
     scaled(partition.live_bytes, partition.history_bytes, partition.history_bytes + partition.unread_bytes)
-}
-
-/// `bytes` times `part` divided by `whole`.
-pub(super) fn scaled(bytes: u64, part: u64, whole: u64) -> u64 {
-    (u128::from(bytes) * u128::from(part) / u128::from(whole.max(1))) as u64
 }

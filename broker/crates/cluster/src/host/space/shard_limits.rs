@@ -1,0 +1,113 @@
+//! The limits that a plan gives to one shard, and their way into its log.
+
+use mqtt_shard::space::holders::{AddedCommand, HolderLimits, Scope, holder_limits};
+use mqtt_shard::space::quota::{QuotaCommand, QuotaLimits, QuotaOrder};
+use mqtt_shard::space::{Limits, SpaceCommand};
+use mqtt_shard::{Command, Overflow, Shard};
+
+use super::rule::Order;
+
+/// A limit is written to the log when it has changed by one part in so many.
+const CHANGE_PARTS: u64 = 64;
+
+/// The limits of a store or a quota in one shard.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::host) struct ShardLimits {
+    /// A store has only the limits of its queues here.
+    pub limits: QuotaLimits,
+    /// From cluster version 6 on.
+    pub holders: Option<HolderLimits>,
+}
+
+impl ShardLimits {
+    pub(super) fn of_store(queues: Limits, holders: Option<HolderLimits>) -> ShardLimits {
+        let limits =
+            QuotaLimits { queues, droppable_ceiling_bytes: 0, protected_ceiling_bytes: 0, retained_bytes_max: 0 };
+        ShardLimits { limits, holders }
+    }
+
+    /// Those that were set last: for the quota with this index, or else for the store.
+    pub(in crate::host) fn in_force(shard: &Shard, quota: Option<usize>) -> Option<ShardLimits> {
+        let holders = holder_limits(shard, quota).cloned();
+        Some(match quota {
+            Some(number) => ShardLimits { limits: shard.quota_limits(number)?.clone(), holders },
+            None => ShardLimits::of_store(shard.space_limits()?.clone(), holders),
+        })
+    }
+
+    /// The commands that set them.
+    pub(in crate::host) fn into_commands(self, scope: &Scope) -> impl Iterator<Item = Order> + use<> {
+        let command = match scope {
+            Scope::Store => SpaceCommand::SetLimits(self.limits.queues.into()),
+            Scope::Quota(name) => {
+                SpaceCommand::Quota(QuotaCommand::Order(name.clone(), QuotaOrder::SetLimits(self.limits.into())))
+            }
+        };
+        let added = self.holders.map(|holders| Order::Added(AddedCommand::SetHolderLimits(scope.clone(), holders)));
+        added.into_iter().chain([Command::Space(command).into()])
+    }
+
+    /// Whether these are worth an entry after `old`.
+    pub(in crate::host) fn differ_from(&self, old: &ShardLimits) -> bool {
+        let size_differs = |(old, new): (Option<u64>, Option<u64>)| {
+            old.zip(new).map_or(old != new, |(old, new)| old.abs_diff(new) > old / CHANGE_PARTS)
+        };
+        let change_max = self.limits.queues.store_bytes / (2 * CHANGE_PARTS);
+        let ceiling_differs = |(old, new): (u64, u64)| old.abs_diff(new) > change_max || (old == 0) != (new == 0);
+        let (queues, old_queues) = (&self.limits.queues, &old.limits.queues);
+        let [named, old_named] =
+            [self, old].map(|of| of.holders.as_ref().map(|holders| (&holders.full_users, &holders.dropping_queues)));
+        (queues.is_filling, &queues.full_queues) != (old_queues.is_filling, &old_queues.full_queues)
+            || named != old_named
+            || old.sizes().into_iter().zip(self.sizes()).any(size_differs)
+            || old.ceilings().into_iter().zip(self.ceilings()).any(ceiling_differs)
+    }
+
+    /// The limits of two stores as one. Who drops follows from the store that has less room.
+    pub(super) fn strictest(self, other: ShardLimits) -> ShardLimits {
+        let is_tighter = self.limits.queues.protected_bytes_max <= other.limits.queues.protected_bytes_max;
+        let (ShardLimits { limits, mut holders }, other) = if is_tighter { (self, other) } else { (other, self) };
+        let lower = |one: Option<u64>, other| one.into_iter().chain(other).min();
+        if let Some((holders, other)) = holders.as_mut().zip(other.holders) {
+            holders.reader_bytes_max = lower(holders.reader_bytes_max, other.reader_bytes_max);
+            holders.retained_bytes_max = holders.retained_bytes_max.min(other.retained_bytes_max);
+            holders.full_users.extend(other.full_users);
+        }
+        let (one, other) = (limits.queues, other.limits.queues);
+        let queues = Limits {
+            store_bytes: one.store_bytes.min(other.store_bytes),
+            is_filling: one.is_filling || other.is_filling,
+            share_bytes: lower(one.share_bytes, other.share_bytes),
+            droppable_bytes_max: lower(one.droppable_bytes_max, other.droppable_bytes_max),
+            ..one
+        };
+        ShardLimits::of_store(queues, holders).with_full_queues_of(&other)
+    }
+
+    /// Adds the message queues that are full under other limits. A refusal prevails over a drop.
+    pub(super) fn with_full_queues_of(mut self, other: &Limits) -> ShardLimits {
+        for (id, overflow) in &other.full_queues {
+            let known = self.limits.queues.full_queues.entry(*id).or_insert(*overflow);
+            *known = if *overflow == Overflow::Refuse { *overflow } else { *known };
+        }
+        self
+    }
+
+    fn sizes(&self) -> [Option<u64>; 6] {
+        let (queues, holders) = (&self.limits.queues, self.holders.as_ref());
+        [
+            Some(queues.store_bytes),
+            Some(queues.protected_bytes_max),
+            queues.share_bytes,
+            queues.droppable_bytes_max,
+            holders.map(|holders| holders.dropping_bytes_min),
+            holders.and_then(|holders| holders.reader_bytes_max),
+        ]
+    }
+
+    fn ceilings(&self) -> [u64; 3] {
+        let QuotaLimits { droppable_ceiling_bytes, protected_ceiling_bytes, retained_bytes_max, .. } = self.limits;
+        let retained_bytes_max = self.holders.as_ref().map_or(retained_bytes_max, |holders| holders.retained_bytes_max);
+        [droppable_ceiling_bytes, protected_ceiling_bytes, retained_bytes_max]
+    }
+}

@@ -1,0 +1,129 @@
+//! The rule of cluster version 6. The floor is 80 MiB, and a step 20.
+
+use mqtt_shard::space::holders::{AddedCommand, HolderLimits};
+
+use super::*;
+use crate::host::space::rule::Holder;
+
+/// Three stores whose shards have these reports.
+fn holding<const N: usize>(reports: [Report; N]) -> Stores {
+    let mut stores = stores();
+    (0..3).for_each(|shard| stores.holds(shard, sessions(&[])));
+    (0..).zip(reports).for_each(|(shard, report)| stores.holds(shard, report));
+    stores
+}
+
+impl Stores {
+    fn holds(&mut self, shard: u16, mut report: Report) {
+        report.holders.get_or_insert_default();
+        self.has(shard, report);
+    }
+
+    fn holder_limits(&self, shard: u16) -> HolderLimits {
+        self.limits(ShardId(shard)).unwrap().holders.unwrap()
+    }
+
+    fn percent(&self) -> u64 {
+        self.outlook(NODES[0]).unwrap().percent
+    }
+}
+
+fn retained(messages: u64, offline_states: u64) -> Report {
+    let holders =
+        HolderUsage { retained_bytes: messages * MIB, offline_state_bytes: offline_states * MIB, users: Vec::new() };
+    let usage = Usage { live_bytes: (messages + offline_states) * MIB, ..Usage::default() };
+    Report { usage, holders: Some(holders), ..sessions(&[]) }
+}
+
+fn of_user(name: &str, sizes: &[u64]) -> Report {
+    let users = vec![(name.into(), sizes.iter().sum::<u64>() * MIB)];
+    Report { holders: Some(HolderUsage { users, ..HolderUsage::default() }), ..sessions(sizes) }
+}
+
+#[test]
+fn k14_a_forgotten_session_makes_room_down_to_the_floor_and_no_further() {
+    let mut stores = holding([sessions(&[600]), sessions(&[1; 41])]);
+    assert_eq!((stores.all_orders(), stores.queue_limits(1).droppable_bytes_max), (vec![(0, shrink(579, 579))], None));
+    stores.holds(0, sessions(&[100]));
+    stores.holds(1, sessions(&[1; 545]));
+    assert_eq!(stores.all_orders(), [(0, shrink(85, 75))]);
+    stores.holds(0, sessions(&[85]));
+    stores.holds(1, sessions(&[1; 570]));
+    assert_eq!((stores.all_orders(), stores.holder_limits(0).dropping_bytes_min), (Vec::new(), 80 * MIB));
+    assert_eq!(stores.queue_limits(1).droppable_bytes_max, Some(5 * MIB / 571));
+}
+
+#[test]
+fn k14_a_lower_floor_lets_smaller_queues_drop() {
+    let mut stores = holding([sessions(&[41]), sessions(&[1; 600])]);
+    assert_eq!(stores.all_orders(), []);
+    stores.floor = DropFloor::from_percent(0.0).unwrap();
+    stores.holds(2, sessions(&[]));
+    assert_eq!(stores.all_orders(), [(0, shrink(20, 20))]);
+}
+
+#[test]
+fn k14_no_queue_drops_beside_a_larger_holder_that_cannot_shrink() {
+    for fixed in [refusing_queue(400, 0), retained(400, 0)] {
+        let stores = holding([fixed, sessions(&[230]), sessions(&[1; 11])]);
+        assert_eq!((stores.all_orders(), stores.holder_limits(1).dropping_bytes_min), (Vec::new(), 400 * MIB));
+        assert!(stores.queue_limits(1).droppable_bytes_max < Some(230 * MIB));
+    }
+}
+
+#[test]
+fn k14_the_largest_holder_is_refused_first_and_after_a_warning() {
+    for (size, percent, is_full) in [(365, 80, false), (479, 100, false), (481, 100, true)] {
+        let stores = holding([refusing_queue(size, 0)]);
+        assert_eq!((stores.percent(), stores.is_queue_full()), (percent, is_full));
+        let stores = holding([retained(size, 0)]);
+        assert_eq!((stores.percent(), stores.holder_limits(1).retained_bytes_max == 0), (percent, is_full));
+        assert!(stores.queue_limits(1).protected_bytes_max > 400 * MIB, "smaller ones go on");
+        assert_eq!(stores.contents(NODES[0]).unwrap().largest, [(Holder::Retained, size * MIB)]);
+    }
+}
+
+#[test]
+fn k14_the_sessions_of_a_user_are_refused_together() {
+    let mut stores = holding([of_user("fleet", &[1; 200]), of_user("fleet", &[1; 200]), of_user("back end", &[30])]);
+    assert_eq!(stores.holder_limits(2).full_users, BTreeSet::new());
+    stores.holds(1, of_user("fleet", &[1; 260]));
+    assert_eq!((stores.holder_limits(2).full_users, stores.percent()), (BTreeSet::from(["fleet".into()]), 100));
+    assert!(stores.queue_limits(2).droppable_bytes_max > Some(400 * MIB));
+    assert_eq!(stores.contents(NODES[0]).unwrap().largest[0], (Holder::User("fleet".into()), 460 * MIB));
+}
+
+#[test]
+fn k14_offline_states_go_before_messages_even_while_nobody_publishes() {
+    let mut stores = holding([retained(0, 500), sessions(&[100])]);
+    assert_eq!((stores.percent(), stores.queue_limits(1).droppable_bytes_max), (16, None));
+    stores.ticks_until_idle = 0;
+    stores.reported(NODES[0], ShardId(0), ScopeReport::Store(retained(0, 541)));
+    stores.plan();
+    assert_eq!(stores.orders(ShardId(0)), [Order::Added(AddedCommand::DropOfflineStates { bytes: 520 * MIB })]);
+    assert_eq!(stores.orders(ShardId(1)), []);
+}
+
+#[test]
+fn k14_readers_keep_some_room_and_cannot_fill_the_store() {
+    for (queues, bytes_max) in [(660, None), (661, Some(64 << 10)), (700, Some(16 << 10)), (710, Some(0))] {
+        assert_eq!(holding([sessions(&vec![1; queues])]).holder_limits(0).reader_bytes_max, bytes_max);
+    }
+}
+
+#[test]
+fn k14_nothing_is_dropped_while_only_some_leaders_have_the_new_rule() {
+    let mut stores = stores();
+    stores.holds(0, sessions(&[200]));
+    stores.has(1, Report { holders: None, ..retained(450, 0) });
+    assert_eq!((stores.all_orders(), stores.limits(ShardId(0))), (Vec::new(), None));
+}
+
+#[test]
+fn k14_every_shard_learns_of_a_full_queue_in_another_store() {
+    let stores = holding([
+        Report { voters: [NODES[0]].into(), ..sessions(&[]) },
+        Report { voters: [NODES[1]].into(), ..refusing_queue(481, 0) },
+    ]);
+    assert!(stores.is_queue_full());
+}

@@ -1,0 +1,72 @@
+//! The way of a message that has failed in a group to the group's dead-letter queue.
+//!
+//! From cluster version 6 on, it is *held* while that queue is full: it stays in the window with as many failures as the group allows,
+//! and no member gets it again. So the source queue fills, and only its publishers are refused.
+
+use std::sync::Arc;
+
+use mqtt_model::faults::{self, AddedBug};
+
+use super::MessageQueues;
+use super::address::PartitionId;
+use super::metadata::Origin;
+use super::partition::Partition;
+use crate::command::Effect;
+use crate::limits;
+use crate::queue_policy::Overflow;
+use crate::state_machine::Shard;
+
+impl Shard {
+    /// Whether a group has a dead-letter queue for which its store or its quota has no room.
+    pub(super) fn is_dead_letter_queue_full(&self, id: PartitionId, group: &str) -> bool {
+        let declared = self.message_queues.declaration_of(id).and_then(|declaration| declaration.group(group));
+        let name = declared.and_then(|group| group.dead_letter_queue.as_ref());
+        let Some(queue) = name.and_then(|name| self.message_queues.catalog.queues.get(name)) else { return false };
+        let overflows =
+            [self.space.overflow_of(queue.id), self.space.quotas.overflow_of(queue.id, &queue.declaration.name)];
+        overflows.contains(&Some(Overflow::Refuse))
+            && self.exact_version.has_holder_rule()
+            && !faults::has_added(AddedBug::OverfillDeadLetters)
+    }
+
+    /// Moves messages that were held to the group's dead-letter queue, as far as that and the outboxes have room.
+    pub(super) fn release_dead_letters(
+        &mut self,
+        id: PartitionId,
+        group: &Arc<str>,
+        held: Vec<u64>,
+        effects: &mut Vec<Effect>,
+    ) {
+        if held.is_empty() || self.is_dead_letter_queue_full(id, group) {
+            return;
+        }
+        for offset in held {
+            if self.traffic.bytes() >= limits::SHARD_OUTBOX_BYTES_MAX / 2 {
+                self.message_queues.blocked.insert(id);
+                return;
+            }
+            self.work += 1;
+            self.move_dead_letter(id, group, offset, effects);
+        }
+    }
+
+    /// Takes a message out of the window of a group, and sends it to the group's dead-letter queue.
+    pub(super) fn move_dead_letter(
+        &mut self,
+        id: PartitionId,
+        name: &str,
+        offset: u64,
+        effects: &mut Vec<Effect>,
+    ) -> Option<()> {
+        let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
+        let Partition { queue, groups, state, .. } = partitions.get_mut(&id)?;
+        let (queue, group) = (queue.clone(), groups.get_mut(name)?);
+        let to = queue.declaration.group(name)?.dead_letter_queue.as_ref()?;
+        let job = group.finish(offset, totals)?;
+        group.state.dead_lettered += 1;
+        let message = job.queued.message.message();
+        let origin = Origin::of(&message, state.message_id(&queue, id, offset), job.stored_at_ms);
+        self.send_to_queue(to, message, origin, (&queue.declaration.name, name), None, effects);
+        Some(())
+    }
+}

@@ -1,0 +1,182 @@
+//! What the space rule has from cluster version 6 on. A *holder* is the queue of a session, a message queue, or all retained messages.
+
+mod users;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+pub use self::users::{UserBytes, UserSurvey};
+use super::orders::Reclaim;
+use super::{Limits, NoRoom};
+use crate::limits;
+use crate::message_queue::QueueId;
+use crate::queue_policy::Overflow;
+use crate::session::Session;
+use crate::state_machine::Shard;
+use crate::steps::Rest;
+
+/// The size that a queue with a connected reader may have, however full the store is.
+pub const READER_BYTES_MIN: u64 = 1 << 10;
+
+/// What the rule is applied to.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Scope {
+    /// The stores of a shard's replicas.
+    #[default]
+    Store,
+    /// The quota with this name.
+    Quota(Arc<str>),
+}
+
+/// The part of a shard's usage for which [`Usage`](super::Usage) has no room.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HolderUsage {
+    /// The size of the retained messages, without the next.
+    pub retained_bytes: u64,
+    /// The size of the presence states of offline clients, which give way to messages.
+    pub offline_state_bytes: u64,
+    /// The users whose sessions hold most. They are measured only while the scope is filling.
+    pub users: UserBytes,
+}
+
+/// The part of a shard's limits for which [`Limits`] has no room. With these, [`Limits::protected_bytes_max`] holds for every queue, and
+/// [`Limits::share_bytes`] is the size from which a queue counts as the largest holder.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HolderLimits {
+    /// From this size on, a queue that drops its oldest messages is never refused: orders shrink it instead.
+    pub dropping_bytes_min: u64,
+    /// The message queues that drop their oldest messages and have that size, with all their partitions.
+    pub dropping_queues: BTreeSet<QueueId>,
+    /// Set while the limit is exceeded. A queue with a connected reader then gets a message if it is smaller than this, and stays within
+    /// [`limits::QUEUE_SHARE_BYTES_MIN`]. Otherwise only its size before the message counts.
+    pub reader_bytes_max: Option<u64>,
+    /// The users whose sessions together hold too much.
+    pub full_users: BTreeSet<Arc<str>>,
+    /// Once the retained messages of the shard have this size, they may not grow.
+    pub retained_bytes_max: u64,
+}
+
+/// A command of a shard's leader, for which [`Command`](crate::Command) has no room. It follows an entry of the log, and is applied
+/// before the commands in that. Each names the state that is to result, so it needs no number.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AddedCommand {
+    /// Sets the limits for new messages. Stored ones stay.
+    SetHolderLimits(Scope, HolderLimits),
+    /// Drops the presence states of offline clients, first those that would expire first.
+    DropOfflineStates {
+        /// The size of those that are kept.
+        bytes: u64,
+    },
+}
+
+/// The holder limits of the store and of each quota, as a snapshot has them.
+pub(crate) type HolderRecord = (Option<HolderLimits>, Vec<Option<HolderLimits>>);
+
+impl HolderLimits {
+    /// Whether a session whose queue has this policy gets a new message of this size.
+    pub(super) fn admit(
+        &self,
+        limits: &Limits,
+        session: &Session,
+        overflow: Overflow,
+        message_bytes: usize,
+    ) -> Result<(), NoRoom> {
+        let bytes = session.durable.queue.bytes() as u64;
+        let grown_bytes = bytes + message_bytes as u64;
+        let keeps_up = session.holder.is_some() && self.is_within_reader_reserve(bytes, grown_bytes);
+        let is_user_full = || session.user().is_some_and(|user| self.full_users.contains(user));
+        if keeps_up
+            || self.is_dropping(session, overflow)
+            || (grown_bytes <= limits.protected_bytes_max && !is_user_full())
+        {
+            return Ok(());
+        }
+        let is_largest = limits.share_bytes.is_some_and(|largest_bytes| bytes >= largest_bytes);
+        Err(if overflow == Overflow::DropNewest && is_largest { NoRoom::Overflow(overflow) } else { NoRoom::Refused })
+    }
+
+    /// Whether a partition of a queue with this policy may grow from one size to the other. Only the plans know the whole queue, and a
+    /// burst would outrun them.
+    pub(crate) fn admits_partition(
+        &self,
+        limits: &Limits,
+        (queue, overflow): (QueueId, Overflow),
+        (bytes, grown_bytes): (u64, u64),
+        has_readers: bool,
+    ) -> bool {
+        grown_bytes <= limits.protected_bytes_max
+            || (has_readers && self.is_within_reader_reserve(bytes, grown_bytes))
+            || (overflow == Overflow::DropOldest
+                && (bytes >= self.dropping_bytes_min || self.dropping_queues.contains(&queue)))
+    }
+
+    fn is_within_reader_reserve(&self, bytes: u64, grown_bytes: u64) -> bool {
+        let reserve_bytes = limits::QUEUE_SHARE_BYTES_MIN as u64;
+        match self.reader_bytes_max {
+            Some(bytes_max) => grown_bytes <= if bytes < bytes_max { reserve_bytes } else { READER_BYTES_MIN },
+            None => bytes < reserve_bytes,
+        }
+    }
+
+    /// Whether a session makes room for its new messages itself.
+    pub(super) fn is_dropping(&self, session: &Session, overflow: Overflow) -> bool {
+        overflow == Overflow::DropOldest && session.durable.queue.bytes() as u64 >= self.dropping_bytes_min
+    }
+}
+
+impl Shard {
+    pub(crate) fn added_command(&mut self, command: AddedCommand) {
+        match command {
+            _ if !self.exact_version.has_holder_rule() => {}
+            AddedCommand::SetHolderLimits(Scope::Store, limits) => self.space.holder_limits = Some(limits),
+            AddedCommand::SetHolderLimits(Scope::Quota(name), limits) => {
+                self.space.quotas.set_holder_limits(&name, limits)
+            }
+            AddedCommand::DropOfflineStates { .. } if self.restore.is_open => {}
+            AddedCommand::DropOfflineStates { bytes } => self.defer(Rest::Reclaim(Reclaim::DropOfflineStates(bytes))),
+        }
+    }
+
+    pub(crate) fn holder_record(&self) -> HolderRecord {
+        (self.space.holder_limits.clone(), self.space.quotas.holder_record())
+    }
+
+    pub(crate) fn restore_holder_limits(&mut self, (of_store, of_quotas): HolderRecord) {
+        self.space.holder_limits = of_store;
+        self.space.quotas.restore_holder_limits(of_quotas);
+    }
+}
+
+/// The holder limits that were set last: for the quota with this index, or else for the store.
+pub fn holder_limits(shard: &Shard, quota: Option<usize>) -> Option<&HolderLimits> {
+    match quota {
+        Some(number) => shard.space.quotas.holder_limits(number),
+        None => shard.space.holder_limits.as_ref(),
+    }
+}
+
+/// The usage of the quota with this index, or else of the whole shard, with the users of a survey.
+pub fn holder_usage(shard: &Shard, quota: Option<usize>, users: UserBytes) -> HolderUsage {
+    match quota {
+        Some(number) => {
+            HolderUsage { retained_bytes: shard.retained.quotas.bytes(number), offline_state_bytes: 0, users }
+        }
+        None => HolderUsage {
+            retained_bytes: shard.retained.lasting_bytes() as u64,
+            offline_state_bytes: shard.retained.offline_state_bytes() as u64,
+            users,
+        },
+    }
+}
+
+/// Whether a shard follows the rule of cluster version 6.
+pub fn has_holder_rule(shard: &Shard) -> bool {
+    shard.exact_version.has_holder_rule()
+}
+
+/// Whether a quota is full enough for its users to be worth a survey.
+pub fn is_quota_filling(shard: &Shard) -> bool {
+    has_holder_rule(shard) && shard.space.quotas.is_any_filling()
+}

@@ -1,0 +1,110 @@
+//! What the clients of a full store or queue see.
+
+use mqtt_test_support::cluster::Cluster;
+use serde_json::json;
+
+use super::quotas::{flood, numbers, retain};
+use super::scene::{declare, succeeds, until_figure};
+use super::*;
+
+const QUOTA_EXCEEDED: u8 = 0x97;
+/// Its room is about 1,000 messages.
+const SMALL_STORE: &str = "storage: { size_bytes: 33554432 }";
+
+fn leave_subscribed(address: SocketAddr, client_id: &str) {
+    let (mut client, _) = connected(address, &Connect::kept(V5, client_id));
+    assert_eq!(client.subscribe(client_id, 1), 1);
+    client.disconnect();
+}
+
+/// The Reason String with which a PUBLISH with these flags is refused.
+fn refusal(address: SocketAddr, flags: u8, topic: &str) -> String {
+    let (mut client, _) = connected(address, &Connect::clean(V5, "refused"));
+    client.publish_with(flags, topic, &[], &payload(0, 0));
+    let answer = client.next();
+    assert_eq!(answer.body[2], QUOTA_EXCEEDED);
+    answer.words(3)
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn retained_messages_that_fill_a_store_are_named_and_refused_and_cost_nobody_a_message() {
+    let cluster = Cluster::start(1, SMALL_STORE);
+    let (address, broker) = (cluster.addresses[0], &cluster.brokers[0]);
+    leave_subscribed(address, "backend");
+    assert_eq!(flood(address, "backend", 0..64).len(), 64);
+    let is_stored = |number: &usize| retain(address, &format!("r/{number}"), &payload(0, *number)) < 0x80;
+    assert!((500..1_200).contains(&(0..2_000).take_while(is_stored).count()));
+
+    broker.until("the finding names the cause", || {
+        let health = broker.ask("GET /api/v1/health");
+        health.contains("100 % full: messages are refused.") && health.contains("Largest holders: retained messages (")
+    });
+    assert!(broker.ask("GET /metrics").contains("mqtt_broker_storage_held_bytes{kind=\"retained messages\"} 1"));
+    let words = "the retained messages are full, because the store is short of space; topic r/new";
+    assert_eq!(refusal(address, 2 | 1, "r/new"), words);
+    assert!(retain(address, "r/0", "smaller") < 0x80 && retain(address, "r/1", "") < 0x80);
+    assert_eq!(flood(address, "backend", 64..128).len(), 64);
+    assert_eq!(numbers(&mut connected(address, &Connect::kept(V5, "backend")).0, 128), Vec::from_iter(0..128));
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn sessions_below_an_eighth_are_refused_unless_the_floor_is_lowered() {
+    const SESSIONS: usize = 16;
+    for (setting, drops) in [("", false), ("drop_floor_percent: 1", true)] {
+        let cluster = Cluster::start(1, &format!("{SMALL_STORE}\n{setting}"));
+        let (address, broker) = (cluster.addresses[0], &cluster.brokers[0]);
+        let names = Vec::from_iter((0..SESSIONS).map(|number| format!("device-{number}")));
+        names.iter().for_each(|name| leave_subscribed(address, name));
+        let rounds = (0..12).flat_map(|_| &names);
+        let stored: usize = rounds.map(|name| flood(address, name, 0..8).len()).sum();
+        let sessions = broker.call("GET /api/v1/sessions", "").1;
+        let dropped =
+            sessions["sessions"].as_array().unwrap().iter().filter(|session| session["dropped_messages"] != 0);
+        assert_eq!((stored == 12 * 8 * SESSIONS, dropped.count() > 0), (drops, drops), "{setting}: {stored} stored");
+    }
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn qos_2_stays_exactly_once_beside_a_full_queue() {
+    let cluster = Cluster::start(3, "");
+    cluster.until_replicated();
+    let (address, broker) = (cluster.addresses[0], &cluster.brokers[0]);
+    declare(
+        broker,
+        "archive",
+        json!({ "filters": ["pay/#"], "partitions": 1, "messages_max": 1, "groups": [{ "name": "away" }] }),
+    );
+    assert_eq!(flood(address, "pay/old", 0..2), [0]);
+    assert_eq!(refusal(address, 2, "pay/late"), "message queue archive is full; topic pay/late");
+    let log = std::fs::read_to_string(broker.path("log")).unwrap();
+    assert!(
+        log.lines().any(|line| line.contains("pay/late") && line.contains("message queue archive is full")),
+        "{log}"
+    );
+    let (mut reader, _) = connected(cluster.addresses[1], &Connect::kept(V5, "billing"));
+    assert_eq!(reader.subscribe("pay/#", 1), 1);
+
+    let charge = |version| {
+        let (mut till, _) = connected(address, &Connect::kept(version, &format!("till {version:?}")));
+        till.send(&publish(version, 0x34, "pay/till", 7, &[], format!("{version:?}")));
+        till
+    };
+    (0..3).for_each(|_| charge(V3).end());
+    // With MQTT 5 the refusal ends the exchange, so the same packet id and payload are a new message.
+    let mut till = charge(V5);
+    assert_eq!(till.answered(PUBREC, 7), QUOTA_EXCEEDED);
+    till.send(&publish(V5, 0x34, "pay/till", 7, &[], "V5"));
+    assert_eq!(till.answered(PUBREC, 7), QUOTA_EXCEEDED);
+    succeeds(broker, "POST", "archive/purge", "");
+    assert_eq!(charge(V3).answered(PUBREC, 7), 0);
+
+    until_figure(broker, "archive", "/backlog", 1);
+    let (mut last, _) = connected(address, &Connect::clean(V5, "last"));
+    last.publish(1, "pay/end", "end");
+    for payload in [format!("{V3:?}"), "V5".to_owned(), "V5".to_owned(), "end".to_owned()] {
+        reader.gets(&payload);
+    }
+}
