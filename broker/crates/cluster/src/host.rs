@@ -251,7 +251,7 @@ impl ShardHost {
             }
             ShardFrame::Attach { shard, term, connection, client_id, epoch } => {
                 // The answer goes to the known leader.
-                self.leader_known(shard, from.node, term);
+                self.origin().leader_known(shard, from.node, term);
                 io.to_worker(connection, ToWorker::Attach { connection, client_id, epoch });
             }
             ShardFrame::Relay { to, .. } | ShardFrame::LeaseOut { to, .. } if to != io.me().incarnation => {}
@@ -433,6 +433,7 @@ impl Shards for ShardHost {
 
     fn leader_known(&self, shard: ShardId, leader: NodeId, term: u64) {
         self.origin().leader_known(shard, leader, term);
+        self.receiver().ask_again(shard);
     }
 
     fn ended(&self, origins: &[NodeIncarnation]) {

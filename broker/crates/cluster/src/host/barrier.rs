@@ -132,6 +132,13 @@ impl Barriers {
         step
     }
 
+    /// The requests in flight to the leader of a shard.
+    pub(super) fn unanswered_by(&self, shard: ShardId) -> impl Iterator<Item = ShardFrame> {
+        let to = Target::Shard(shard);
+        let waiting = self.in_flight.iter().filter(move |(_, barrier)| barrier.outstanding.contains(&to));
+        waiting.map(move |(number, barrier)| barrier.request(*number, to))
+    }
+
     /// Called at intervals: repeats unanswered requests, and stops waiting for targets that have gone or timed out.
     pub(super) fn tick(&mut self, all: impl Fn() -> Everybody) -> Step {
         let (mut step, (members, _)) = (Step::default(), all());
@@ -183,12 +190,15 @@ impl Barriers {
 
 impl Barrier {
     fn ask(&self, number: u64, step: &mut Step) {
-        let frame = |to| match (to, self.stage) {
+        step.requests.extend(self.outstanding.iter().map(|to| (*to, self.request(number, *to))));
+    }
+
+    fn request(&self, number: u64, to: Target) -> ShardFrame {
+        match (to, self.stage) {
             (_, Stage::Arrivals) => ShardFrame::AskArrivals { number },
             (Target::Shard(shard), Stage::Outboxes(scope)) => ShardFrame::AskOutboxes { shard, number, scope },
             (_, Stage::Commands(scope) | Stage::Outboxes(scope)) => ShardFrame::AskUnderWay { number, scope },
-        };
-        step.requests.extend(self.outstanding.iter().map(|to| (*to, frame(*to))));
+        }
     }
 }
 
@@ -230,6 +240,8 @@ mod tests {
         assert_eq!(asked(&barriers.answered(number, NODES[1], everybody)), SHARDS);
         assert_eq!(barriers.answered(number + 1, SHARDS[1], everybody), Step::default(), "of another barrier");
         assert_eq!(barriers.answered(number, SHARDS[1], everybody), Step::default());
+        let again = ShardFrame::AskOutboxes { shard: ShardId(0), number, scope: None };
+        assert_eq!([0, 1].map(|shard| barriers.unanswered_by(ShardId(shard)).next()), [Some(again), None]);
         assert_eq!(barriers.answered(number, SHARDS[0], everybody).reads, [7]);
         assert_eq!(barriers.tick(everybody), Step::default());
     }

@@ -220,6 +220,14 @@ impl Receiver {
         self.reads.next_requests().into_iter().for_each(|request| self.ask(request));
     }
 
+    /// A shard has a new leader, which gets the requests that the last one has not answered.
+    pub(super) fn ask_again(&self, shard: ShardId) {
+        for frame in self.barriers.unanswered_by(shard).chain(self.surveys.unanswered_by(shard)) {
+            self.origin.send_to_leader(shard, frame);
+        }
+        self.reads.unanswered_by(shard).for_each(|request| self.ask(request));
+    }
+
     /// Repeats unanswered requests: they are lost without a leader or a link.
     pub(super) fn tick(&mut self) {
         self.ended_leases.tick();

@@ -180,6 +180,12 @@ impl Reads {
         Some(Answer { reader: read.reader, filter: read.filter, messages, next })
     }
 
+    /// The requests in flight to the leader of a shard.
+    pub(super) fn unanswered_by(&self, shard: ShardId) -> impl Iterator<Item = PageRequest> {
+        let in_flight = self.lanes.range((shard, false)..=(shard, true)).flat_map(|(_, lane)| lane.in_flight.keys());
+        in_flight.filter_map(|number| Some(self.waiting.get(number)?.request(*number)))
+    }
+
     /// Called at intervals: returns the requests that were not answered since before the last call, and drops those of administrators
     /// that have gone.
     pub(super) fn tick(&mut self) -> Vec<PageRequest> {

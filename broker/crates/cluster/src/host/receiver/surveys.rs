@@ -75,6 +75,11 @@ impl Surveys {
         self.in_flight.take_if(|survey| survey.outstanding.is_empty()).map_or_else(Vec::new, |survey| survey.reads)
     }
 
+    /// The request in flight to the leader of a shard.
+    pub(super) fn unanswered_by(&self, shard: ShardId) -> Option<ShardFrame> {
+        self.in_flight.as_ref().filter(|survey| survey.outstanding.contains(&shard)).map(|survey| survey.request(shard))
+    }
+
     /// Called at intervals: returns the requests to repeat.
     pub(super) fn tick(&mut self) -> Vec<(ShardId, ShardFrame)> {
         let Some(survey) = &mut self.in_flight else { return Vec::new() };
@@ -84,8 +89,11 @@ impl Surveys {
 
 impl Survey {
     fn requests(&self) -> Vec<(ShardId, ShardFrame)> {
-        let frame = |shard| ShardFrame::Survey { shard, number: self.number, filters: self.filters.clone() };
-        self.outstanding.iter().map(|shard| (*shard, frame(*shard))).collect()
+        self.outstanding.iter().map(|shard| (*shard, self.request(*shard))).collect()
+    }
+
+    fn request(&self, shard: ShardId) -> ShardFrame {
+        ShardFrame::Survey { shard, number: self.number, filters: self.filters.clone() }
     }
 }
 
