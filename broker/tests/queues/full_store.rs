@@ -17,13 +17,13 @@ fn leave_subscribed(address: SocketAddr, client_id: &str) {
     client.disconnect();
 }
 
-/// The Reason String with which a PUBLISH with these flags is refused.
-fn refusal(address: SocketAddr, flags: u8, topic: &str) -> String {
+/// The Reason String with which a PUBLISH with these flags is refused; `None` if it is accepted.
+fn refusal(address: SocketAddr, flags: u8, topic: &str) -> Option<String> {
     let (mut client, _) = connected(address, &Connect::clean(V5, "refused"));
     client.publish_with(flags, topic, &[], &payload(0, 0));
     let answer = client.next();
-    assert_eq!(answer.body[2], QUOTA_EXCEEDED);
-    answer.words(3)
+    assert_eq!(*answer.body.get(2).filter(|code| **code >= 0x80)?, QUOTA_EXCEEDED);
+    Some(answer.words(3))
 }
 
 #[test]
@@ -41,8 +41,13 @@ fn retained_messages_that_fill_a_store_are_named_and_refused_and_cost_nobody_a_m
         health.contains("100 % full: messages are refused.") && health.contains("Largest holders: retained messages (")
     });
     assert!(broker.ask("GET /metrics").contains("mqtt_broker_storage_held_bytes{kind=\"retained messages\"} 1"));
-    let words = "the retained messages are full, because the store is short of space; topic r/new";
-    assert_eq!(refusal(address, 2 | 1, "r/new"), words);
+    // The first refusal was that of one shard, and the others may have some room left.
+    let refused = |number| Some((number, refusal(address, 2 | 1, &format!("r/new/{number}"))?));
+    let (number, words) = (0..200).find_map(refused).expect("a refusal");
+    assert_eq!(
+        words,
+        format!("the retained messages are full, because the store is short of space; topic r/new/{number}")
+    );
     assert!(retain(address, "r/0", "smaller") < 0x80 && retain(address, "r/1", "") < 0x80);
     assert_eq!(flood(address, "backend", 64..128).len(), 64);
     assert_eq!(numbers(&mut connected(address, &Connect::kept(V5, "backend")).0, 128), Vec::from_iter(0..128));
@@ -78,7 +83,7 @@ fn qos_2_stays_exactly_once_beside_a_full_queue() {
         json!({ "filters": ["pay/#"], "partitions": 1, "messages_max": 1, "groups": [{ "name": "away" }] }),
     );
     assert_eq!(flood(address, "pay/old", 0..2), [0]);
-    assert_eq!(refusal(address, 2, "pay/late"), "message queue archive is full; topic pay/late");
+    assert_eq!(refusal(address, 2, "pay/late").unwrap(), "message queue archive is full; topic pay/late");
     let log = std::fs::read_to_string(broker.path("log")).unwrap();
     assert!(
         log.lines().any(|line| line.contains("pay/late") && line.contains("message queue archive is full")),
