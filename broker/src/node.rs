@@ -97,6 +97,8 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         Some(asked) => Some((mqtt_admin::bind(asked.listen, asked.probe_listen).await?, AdminTokens::read(asked)?)),
     };
     let (policy, auth) = start_auth(&config)?;
+    let in_force = policy.subscribe();
+    let additions = Additions { acl: Box::new(move || Some(in_force.borrow().acl.clone()?)), ..additions };
     let (to_cluster, from_workers) = mpsc::unbounded_channel();
     let workers: Vec<(worker::WorkerChannels, WorkerHandle)> =
         worker::channels_with(config.workers, &to_cluster, &added.workers.subscribe());

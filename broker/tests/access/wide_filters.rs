@@ -104,6 +104,39 @@ fn a_subscription_follows_rules_that_become_narrower_and_wider() {
 
 #[test]
 #[ignore = "e2e/test processes"]
+fn unreadable_messages_displace_none_in_a_queue_and_new_rights_hold_while_the_client_is_away() {
+    let (broker, address) = start(RULES, "");
+    assert_eq!(
+        broker
+            .call("PUT /api/v1/queues", r#"{"classes": [{"name": "short", "client_id": "reader", "messages_max": 4}]}"#)
+            .0,
+        200
+    );
+    let mut root = connected(address, &Connect::clean(V5, "root"));
+    let mut publish = |topics: &[&str]| topics.iter().for_each(|topic| root.publishes(2, topic, &[], topic));
+    let takes = |topics: &[&str]| {
+        let mut reader = connected(address, &Connect::kept(V5, "reader"));
+        topics.iter().for_each(|topic| _ = reader.gets(topic));
+        reader.nothing();
+        reader.disconnect();
+    };
+    let mut reader = connected(address, &Connect::kept(V5, "reader"));
+    assert_eq!(reader.subscribe("#", 1), 1);
+    reader.disconnect();
+    // First with the rules of the SUBSCRIBE, then with those of a CONNECT.
+    for _ in 0..2 {
+        publish(&["a/1", "a/2", "a/3", "a/4"]);
+        publish(&["b", "a/secret"].repeat(10));
+        takes(&["a/1", "a/2", "a/3", "a/4"]);
+    }
+    reload(&broker, address, "client root\ntopic #\nclient reader\ntopic read b");
+    publish(&["b"]);
+    publish(&["a/1"; 10]);
+    takes(&["b"]);
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
 fn a_new_token_with_fewer_rights_narrows_a_subscription() {
     let (address, folder, key) = (free_address(), tempfile::tempdir().unwrap(), TokenKey::new("one"));
     std::fs::write(folder.path().join("keys"), key_set(&[&key])).unwrap();

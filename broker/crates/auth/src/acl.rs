@@ -20,6 +20,7 @@ mod confinement;
 mod devices;
 mod file;
 mod ordered;
+mod read_rules;
 mod rule;
 
 use std::collections::BTreeMap;
@@ -32,6 +33,7 @@ pub use self::confinement::Confinement;
 use self::confinement::Confinements;
 pub use self::devices::DeviceRules;
 pub(crate) use self::ordered::{Effect, OrderedRules};
+pub use self::read_rules::read_rules;
 pub(crate) use self::rule::Access;
 use self::rule::Rule;
 use super::lines::Warning;

@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 pub use acl::{Acl, AclError, AclMode, Client, Grant, Granted};
 #[doc(hidden)]
-pub use acl::{Confinement, DeviceRules};
+pub use acl::{Confinement, DeviceRules, read_rules};
 pub use authenticate::{AuthResult, Claim, exchange};
 pub use checking::{Checked, PasswordChecker, Verdict};
 #[doc(hidden)]

@@ -34,6 +34,7 @@ use bytes::Bytes;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::{Message, QoS};
+use mqtt_model::read_rules::ReadRules;
 use mqtt_replication::Stepping;
 use mqtt_runtime::latency::Latencies;
 use mqtt_shard::backup::{CaptureAnswer, CaptureRequest, Failure, RestoreBatch, Restored, ShardPosition};
@@ -312,6 +313,15 @@ impl Shards for ShardHost {
             ToCluster::FoundReceivers { token, receivers } => {
                 if let Some(leader) = self.leaders.awaiting(token) {
                     leader.borrow_mut().presence_routed(receivers);
+                }
+            }
+            ToCluster::Subscribe { client_id, epoch, subscriptions, .. } if ReadRules::are_in(&subscriptions) => {
+                if self.io.deps.directory.exact_version().has_read_rules() {
+                    request(
+                        shard_of(&client_id),
+                        Command::Subscribe { client_id, epoch, subscriptions },
+                        ReplyTo::Nobody,
+                    );
                 }
             }
             ToCluster::Subscribe { connection, token, client_id, epoch, subscriptions } => {

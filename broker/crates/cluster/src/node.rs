@@ -113,13 +113,14 @@ struct ClusterNode {
 struct SpaceSettings {
     quotas: watch::Receiver<Quotas>,
     drop_floor: watch::Receiver<api::DropFloor>,
+    acl: api::CurrentAcl,
 }
 
 impl ClusterNode {
     /// Builds a node. Nothing runs before [`ClusterNode::start`].
     fn new(
         config: ClusterConfig,
-        Additions { pause_max, initial_version, version, network, contents, drop_floor }: Additions,
+        Additions { pause_max, initial_version, version, network, contents, drop_floor, acl }: Additions,
         world: &ClusterWorld,
         status: watch::Sender<Status>,
         quotas: watch::Receiver<Quotas>,
@@ -140,7 +141,7 @@ impl ClusterNode {
             config,
             initial_version,
             pause_max: pauses::PauseMax(pause_max),
-            space_settings: SpaceSettings { quotas, drop_floor },
+            space_settings: SpaceSettings { quotas, drop_floor, acl },
             me: me.clone(),
             tasks,
             log: world.log.clone(),

@@ -17,6 +17,7 @@ pub mod pattern;
 pub mod presence;
 pub mod protocol;
 pub mod queue_segment;
+pub mod read_rules;
 pub mod shared_subscription;
 pub mod sparse;
 pub mod spill_buffer;

@@ -9,6 +9,7 @@ use mqtt_model::encoding::encoded;
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{ClientId, Incarnation, NodeIncarnation};
 use mqtt_model::queue_segment::{Segment, SegmentRead};
+use mqtt_model::read_rules::ReadRules;
 use mqtt_model::state_machine::{Image, StateMachine};
 
 use crate::command::*;
@@ -214,6 +215,9 @@ impl Shard {
             Command::Open(open) => return self.open(origin, seq, open, None, effects),
             Command::Close(close) => self.close(close, Reason::ConnectionLost, effects),
             Command::Presence(command) => return self.presence_command((origin, seq), *command, effects),
+            Command::Subscribe { client_id, epoch, subscriptions } if ReadRules::are_in(&subscriptions) => {
+                self.set_read_rules(&client_id, epoch, ReadRules::from_subscriptions(&subscriptions))
+            }
             Command::Subscribe { client_id, epoch, subscriptions } => {
                 let request = Request { origin, seq, client_id, epoch, codes: Vec::with_capacity(subscriptions.len()) };
                 return self.subscribe(request, subscriptions.into_iter(), effects);

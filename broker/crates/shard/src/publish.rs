@@ -138,6 +138,7 @@ impl Shard {
         while let Some(Match { client_id, .. }) = unchecked.next(&self.matching, &mut self.work) {
             if let Err(shortage @ (NoRoom::Refused, _)) =
                 self.find_room(&client_id, broadcast.message.size() + QUEUE_ENTRY_BYTES)
+                && self.read_rules.allow(&client_id, &broadcast.message)
             {
                 self.turn_away(&client_id, shortage, effects);
                 self.published(broadcast.publisher?, Outcome::Refused(Refusal::Quota), effects);
@@ -186,7 +187,7 @@ impl Shard {
         }
     }
 
-    /// Queues a message for a session, if there is space for it. One that `is_promised` to its publisher is not refused.
+    /// Queues a message for a session, if it may read it and there is space for it. One that `is_promised` to its publisher is not refused.
     pub(crate) fn queue_for(
         &mut self,
         receiver: Match,
@@ -196,7 +197,8 @@ impl Shard {
         effects: &mut Vec<Effect>,
     ) -> Result<(), NoRoom> {
         let Match { client_id, qos, retain, mut identifiers } = receiver;
-        let Some(session) = self.sessions.get_mut(&client_id) else {
+        let Some(session) = self.sessions.get_mut(&client_id).filter(|_| self.read_rules.allow(&client_id, message))
+        else {
             return Err(NoRoom::Overflow(Overflow::DropNewest));
         };
         if let Some(topic) = retained_topic

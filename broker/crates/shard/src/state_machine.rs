@@ -27,6 +27,7 @@ use crate::retained::publisher_epochs::PublisherEpochs;
 use crate::retained::recent_pages::RecentPages;
 use crate::retained::{Page, Retained};
 use crate::session::evictions::Evictions;
+use crate::session::read_rules::SessionReadRules;
 use crate::session::session_shares::SessionShares;
 use crate::session::shared_subscriptions::Strays;
 use crate::session::subscriptions::filter_work;
@@ -74,6 +75,7 @@ pub struct Shard {
     /// Sessions with shared subscriptions.
     pub(crate) sharing: BTreeSet<ClientId>,
     pub(crate) matching: Matching,
+    pub(crate) read_rules: SessionReadRules,
     pub(crate) broadcasts: Broadcasts,
     /// All filters that this shard wants, in order.
     pub(crate) wanted: FilterSet,

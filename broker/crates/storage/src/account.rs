@@ -31,6 +31,8 @@ pub(super) struct Account {
     /// `None`: the log has no budget.
     budget: Cell<Option<Budget>>,
     is_full: Cell<bool>,
+    /// The largest snapshot in the demand for that budget.
+    pub largest_bytes: Cell<u64>,
     /// The dead rows that count, as of the last measurement.
     dead_bytes: Cell<u64>,
     /// Size of the segments, as of the last change of their number.
@@ -132,6 +134,7 @@ impl Account {
             _ => {}
         }
         self.budget.set(Some(budget));
+        self.largest_bytes.set(demand.largest_bytes);
         budget
     }
 

@@ -49,7 +49,10 @@ pub use disk::database::redis::RedisPlace;
 pub use disk::{Crash, Faults, SimulatedDisk};
 pub use disk::{Disk, FileDisk, MemoryDisk, Space};
 pub use format::{Sample, newer_format};
-pub use log::{Damage, ExclusiveGroup, GroupLog, Health, Limits, Log, Options, PurgeHold, Recovered, Torn, Usage};
+pub use log::{
+    Damage, ExclusiveGroup, GroupLog, Health, Limits, Log, Options, PurgeHold, Recovered, Torn, Usage,
+    queue_room_beside,
+};
 pub use place::{Place, Store};
 pub use queue_segment::SegmentFiles;
 pub use size_limit::SizeLimit;

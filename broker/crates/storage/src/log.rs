@@ -370,6 +370,13 @@ impl Log {
     }
 }
 
+/// [`Log::queue_room`] if the largest snapshot has grown to this size since the last measurement.
+pub fn queue_room_beside(log: &Log, largest_bytes: u64) -> Option<QueueRoom> {
+    let growth = largest_bytes.saturating_sub(log.hold.shared.account.largest_bytes.get());
+    let QueueRoom { now_bytes, alone_bytes } = log.queue_room()?;
+    Some(QueueRoom { now_bytes: now_bytes.saturating_sub(growth), alone_bytes: alone_bytes.saturating_sub(growth) })
+}
+
 /// Reads all segments and truncates a torn end.
 async fn replay(
     disk: &Rc<dyn Disk>,

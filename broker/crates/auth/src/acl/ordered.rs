@@ -62,6 +62,11 @@ impl OrderedRules {
         self.about(Access::Read).filter(|one| one.effect == Effect::Allow).map(|one| &one.rule)
     }
 
+    /// The rules that decide whether a message may be read, in order.
+    pub(super) fn about_reading(&self) -> impl Iterator<Item = &Rule> {
+        self.about(Access::Read).filter(|one| one.effect != Effect::DenyFilter).map(|one| &one.rule)
+    }
+
     fn about(&self, wanted: Access) -> impl Iterator<Item = &OrderedRule> {
         self.0.iter().filter(move |one| one.action.allows(wanted))
     }

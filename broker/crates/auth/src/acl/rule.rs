@@ -96,7 +96,7 @@ impl Rule {
 
     /// The rule's filter for this client. `None` if the rule does not apply: an anonymous client has no `%u`, and a name with `/` or a
     /// wildcard must not be allowed more than its level. It is denied more.
-    fn filter_for(&self, client: Client<'_>) -> Option<Cow<'_, str>> {
+    pub(super) fn filter_for(&self, client: Client<'_>) -> Option<Cow<'_, str>> {
         if !self.substitutes {
             return Some(Cow::Borrowed(&self.filter));
         }

@@ -14,6 +14,7 @@ mod partitions;
 mod presence;
 pub(super) mod proposals;
 mod queries;
+mod read_rules;
 mod redistribution;
 mod search_throttle;
 mod session_reader;
@@ -44,6 +45,7 @@ use self::pages::PageQueries;
 use self::partitions::Partitions;
 use self::proposals::{Accepted, Proposals};
 use self::queries::Queries;
+use self::read_rules::RuleRefresh;
 use self::redistribution::Redistribution;
 use self::search_throttle::SearchThrottle;
 pub(super) use self::session_reader::SessionReader;
@@ -80,6 +82,7 @@ pub(super) struct Leader {
     partitions: Partitions,
     page_queries: PageQueries,
     space: Reporting,
+    read_rules: RuleRefresh,
 }
 
 /// The counters of the leaders on one thread, and their shares of its time and of the links.
@@ -153,6 +156,7 @@ impl Leader {
                 partitions: Partitions::default(),
                 page_queries: PageQueries::default(),
                 space: Reporting::default(),
+                read_rules: RuleRefresh::default(),
             })
         });
         leader.borrow_mut().start_term();
@@ -255,7 +259,8 @@ impl Leader {
 
     fn propose(&mut self, entry: &Entry) {
         let (io, shared, me, group) = (self.io.clone(), self.shared.clone(), self.me.clone(), self.group.clone());
-        let (version, added) = (io.deps.directory.exact_version(), self.space.take_added_commands());
+        let (version, mut added) = (io.deps.directory.exact_version(), self.space.take_added_commands());
+        added.append(&mut self.take_rule_corrections());
         let bytes = self.read(|state| mqtt_shard::encode_entry(state, entry, version, &added));
         let (shard, commands) = (self.shard, entry.commands.len());
         self.io.deps.tasks.spawn(async move {
@@ -414,6 +419,7 @@ impl Leader {
         self.deliveries.ask_again().into_iter().for_each(|ask| self.act(ask));
         self.retry_wills();
         self.retry_presence();
+        self.tick_read_rules();
         self.group.with(|state| self.relays.tick(state)).into_iter().for_each(|to| self.relay(to));
     }
 

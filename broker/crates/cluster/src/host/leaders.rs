@@ -205,6 +205,9 @@ impl Leaders {
 
     pub(super) fn reported(&self, from: NodeIncarnation, shard: ShardId, report: ScopeReport) {
         let scope = report.scope();
+        if self.shared().stores.adds_retained(shard, &report) {
+            self.shared().stores.measure(&self.io, &self.replicas);
+        }
         self.shared().stores.reported(from.node, shard, report);
         if from.node == self.io.me().node {
             self.with(shard, |leader| leader.report_arrived(&scope));

@@ -14,6 +14,7 @@ use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
 use mqtt_model::filter_set::Digest;
 use mqtt_model::identity::{ClientId, Incarnation, NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::Message;
+use mqtt_model::read_rules::ReadRuleSource;
 use mqtt_model::shared_subscription::MessageLease;
 pub(crate) use mqtt_replication::LocalFuture;
 use mqtt_replication::{Settings, Transport};
@@ -76,6 +77,11 @@ pub(crate) trait Directory {
     /// The part of a store or a quota below which no queue loses a message, by this node's configuration.
     fn drop_floor(&self) -> super::DropFloor {
         super::DropFloor::default()
+    }
+
+    /// The access control list of this node.
+    fn acl(&self) -> Option<Arc<dyn ReadRuleSource>> {
+        None
     }
 
     /// The declared message queues, if this node knows a later revision than this.

@@ -12,7 +12,7 @@ use mqtt_model::identity::{NodeId, ShardId};
 use mqtt_shard::space::holders::{HolderUsage, Scope};
 use mqtt_shard::space::quota::QuotaUsage;
 use mqtt_shard::space::{Outlook, SessionSizes, Usage};
-use mqtt_storage::{Fill, QueueRoom};
+use mqtt_storage::{Fill, QueueRoom, queue_room_beside};
 use serde::{Deserialize, Serialize};
 
 use self::quotas::{QuotaPlans, QuotaReport};
@@ -155,17 +155,26 @@ impl ScopeReport {
 }
 
 impl Stores {
+    /// Whether a report has more retained messages than the last. They are in snapshots, which take from the capacity as they grow.
+    pub(super) fn adds_retained(&self, shard: ShardId, report: &ScopeReport) -> bool {
+        let retained = |report: &Report| report.holders.as_ref().map(|holders| holders.retained_bytes);
+        let last = self.reports.get(&shard).and_then(|(_, last)| retained(last));
+        matches!(report, ScopeReport::Store(report) if retained(report) > last)
+    }
+
     /// Called at intervals, and when a setting changes: announces this node's capacity if it has changed.
     pub(super) fn measure(&mut self, io: &Io, replicas: &Replicas) {
-        let room = io.deps.log.queue_room().filter(|_| io.deps.directory.cluster_version().has_space_rule());
-        let Some(room) = room else { return };
-        let room = if faults::has(Bug::DropForForeignFiles) { room } else { usable(room) };
+        if !io.deps.directory.cluster_version().has_space_rule() {
+            return;
+        }
         let (mut overhead, mut largest) = (0, 0);
         for group in replicas.groups() {
             let counted = group.with(|shard| shard.live_bytes().saturating_sub(shard.sealed_live_bytes()));
             let snapshot_bytes = group.state_size().live_bytes;
             (overhead, largest) = (overhead + snapshot_bytes.saturating_sub(counted), largest.max(snapshot_bytes));
         }
+        let Some(room) = queue_room_beside(&io.deps.log, largest) else { return };
+        let room = if faults::has(Bug::DropForForeignFiles) { room } else { usable(room) };
         let limit = |room: u64| {
             // The room excludes a second copy of the largest snapshot. In a small store, its growth alone would take all slack.
             let room = room - USUAL_SNAPSHOT_BYTES.saturating_sub(largest).min(room / SLACK_PARTS);

@@ -1,12 +1,14 @@
 //! The node as the shard host and the replicas see it. `forwarding` and `routes` implement the two remaining interfaces.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
 use mqtt_model::identity::{GroupId, Incarnation, NodeId, NodeIncarnation, ShardId};
 use mqtt_model::message::Message;
+use mqtt_model::read_rules::ReadRuleSource;
 use mqtt_model::shared_subscription::MessageLease;
 use mqtt_replication::{Transport, TransportError, Urgency};
 use mqtt_shard::QueuePolicy;
@@ -68,6 +70,10 @@ impl Directory for ClusterNode {
 
     fn drop_floor(&self) -> super::api::DropFloor {
         *self.space_settings.drop_floor.borrow()
+    }
+
+    fn acl(&self) -> Option<Arc<dyn ReadRuleSource>> {
+        (self.space_settings.acl)()
     }
 
     fn catalog_after(&self, revision: u64) -> Option<Catalog> {

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
 use mqtt_model::identity::NodeIncarnation;
 use mqtt_model::message::Message;
+use mqtt_model::read_rules::ReadRuleSource;
 use mqtt_replication::{LocalFuture, Settings};
 use mqtt_runtime::clock::Clock;
 use mqtt_runtime::spans::Spans;
@@ -117,7 +118,12 @@ pub struct Additions {
     pub contents: watch::Sender<Option<Contents>>,
     /// The part of a store or a quota below which no queue loses a message.
     pub drop_floor: watch::Receiver<DropFloor>,
+    /// Decides which messages stay out of the queues of sessions.
+    pub acl: CurrentAcl,
 }
+
+/// Returns the access control list in force.
+pub type CurrentAcl = Box<dyn Fn() -> Option<Arc<dyn ReadRuleSource>> + Send>;
 
 impl Default for Additions {
     fn default() -> Additions {
@@ -128,6 +134,7 @@ impl Default for Additions {
             network: watch::Sender::default(),
             contents: watch::Sender::default(),
             drop_floor: watch::Sender::default().subscribe(),
+            acl: Box::new(|| None),
         }
     }
 }

@@ -1,9 +1,10 @@
 //! What an authenticated client may publish and subscribe to, and what follows from a new policy. `mqtt_auth` makes the decisions.
 
-use mqtt_auth::{Grant, PARTLY_READABLE, Policy, is_reserved};
+use mqtt_auth::{Grant, PARTLY_READABLE, Policy, is_reserved, read_rules};
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::Subscription;
 use mqtt_model::protocol::{ReasonCode, parse_filter};
+use mqtt_model::read_rules::ReadRules;
 use mqtt_pages::Partition;
 use mqtt_shard::bus::ToCluster;
 
@@ -46,9 +47,23 @@ impl Core {
         if grant == Grant::Part
             && let Some(connection) = self.connections.get(key)
         {
-            connection.extras.read_rules.clone_from(&self.policy.acl);
+            let was_checked = std::mem::replace(&mut connection.extras.read_rules, self.policy.acl.clone()).is_some();
+            if !was_checked {
+                self.store_read_rules(key);
+            }
         }
         grant != Grant::Nothing
+    }
+
+    /// Tells the shard of a persistent session which messages to keep out of its queue. The shard forgets that at the next CONNECT.
+    pub(crate) fn store_read_rules(&mut self, key: ConnectionKey) {
+        let Some(connection) = self.connections.get(key).filter(|_| self.policy.acl.is_some()) else { return };
+        let Some(session) = connection.session().filter(|session| session.params.persistent) else { return };
+        let (client_id, epoch) = (session.params.client_id.clone(), session.params.epoch);
+        let rules =
+            connection.extras.read_rules.as_ref().and_then(|acl| read_rules(acl, connection.client_with(&client_id)));
+        let subscriptions = ReadRules::to_subscriptions(rules.as_ref());
+        self.tell(ToCluster::Subscribe { connection: self.id_of(key), token: 0, client_id, epoch, subscriptions });
     }
 
     /// Counts and logs a refused subscription.
@@ -93,7 +108,7 @@ impl Core {
         self.connections.limits = self.policy.limits.clone();
         self.connections.copy_per_identifier = self.policy.copy_per_subscription_identifier;
         let policy = self.policy.clone();
-        let mut closed = Vec::new();
+        let (mut closed, mut narrowed) = (Vec::new(), Vec::new());
         for (slot, connection) in &mut self.connections.slab {
             let mut will_topic = None;
             if let Some(extras) = connection.extras.if_any() {
@@ -103,7 +118,11 @@ impl Core {
                 }
                 will_topic = extras.will_topic.clone();
             }
+            let was_checked = connection.extras.read_rules.is_some();
             let denied = !keeps_subscriptions(&policy, connection);
+            if !was_checked && connection.extras.read_rules.is_some() {
+                narrowed.push(ConnectionKey { slot: slot as u32, generation: connection.generation });
+            }
             let Some(client) = connection.client() else { continue };
             let lost = lost_access(&policy, connection, client.client_id);
             // The node that publishes the will may not have loaded the new rules yet.
@@ -117,6 +136,7 @@ impl Core {
             };
             closed.push((slot as u32, words, ending));
         }
+        narrowed.into_iter().for_each(|key| self.store_read_rules(key));
         for (slot, words, ending) in closed {
             let why = ReasonCode::NOT_AUTHORIZED.with_reason(words);
             self.close(slot, Some(why), ending);

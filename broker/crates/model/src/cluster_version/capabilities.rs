@@ -101,6 +101,8 @@ capabilities! {
     has_exact_link_progress: V6..;
     /// Only the largest holder of a store or a quota loses messages, and other new data is refused: `docs/internals/space.md`.
     has_holder_rule: V6..;
+    /// A shard keeps messages out of the queue of a session whose client may not read them.
+    has_read_rules: V6..;
     /// A QoS 2 exchange remembers which of its copies were refused, and a retransmission repeats only those.
     has_refused_copies: V6..;
     /// No queue shrinks by a message in the middle of a QoS 2 exchange.

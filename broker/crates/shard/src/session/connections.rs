@@ -57,6 +57,7 @@ impl Shard {
         }
         self.wills.fall_due(&client_id, self.now_ms, effects);
         self.wills.cancel(&client_id);
+        self.read_rules.by_client.remove(&client_id);
         self.epochs += 1;
         let was_present = self.sessions.contains_key(&client_id);
         let session = self.sessions.get_or_create(&client_id);
@@ -228,6 +229,7 @@ impl Shard {
     pub(crate) fn delete(&mut self, client_id: &ClientId, effects: &mut Vec<Effect>) {
         self.wills.hasten(client_id, self.now_ms);
         let Some(mut session) = self.sessions.remove(client_id) else { return };
+        self.read_rules.by_client.remove(client_id);
         abandon(session.durable.exchanges.values(), effects);
         self.end_memberships(&session, effects);
         if let Some(at) = session.durable.expires_at_ms {

@@ -14,6 +14,7 @@ use crate::broadcasts::Broadcasts;
 use crate::message_queue::PartitionRecord;
 use crate::outbox::leases::LeaseRecord;
 use crate::queue::stored::Stored;
+use crate::session::read_rules::ReadRulesRecord;
 use crate::space::holders::HolderRecord;
 use crate::state_machine::Shard;
 
@@ -41,6 +42,7 @@ pub(super) struct Frozen {
     pub broadcasts: Broadcasts<usize>,
     pub scarce_bytes_max: Option<usize>,
     pub holder_limits: HolderRecord,
+    pub read_rules: ReadRulesRecord,
 }
 
 impl Freezing {
@@ -79,6 +81,7 @@ impl Freezing {
             broadcasts,
             scarce_bytes_max: shard.session_shares.scarce_bytes_max,
             holder_limits: shard.holder_record(),
+            read_rules: shard.read_rules.by_client.clone(),
         }
     }
 }

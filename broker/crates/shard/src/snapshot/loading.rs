@@ -111,6 +111,9 @@ impl Shard {
         if self.exact_version.has_refused_copies() {
             self.load_exchange_parts(reader, |exchange, to| exchange.refused = Some(to)).await?;
         }
+        if self.exact_version.has_read_rules() {
+            self.read_rules.by_client = reader.collect().await?;
+        }
         reader.budget.drop_all(messages).await;
         Ok(client_ids)
     }

@@ -207,6 +207,9 @@ impl Writer {
         if frozen.version.has_refused_copies() {
             out.refused_copies.append_to(&mut head);
         }
+        if frozen.version.has_read_rules() {
+            head.push(&frozen.read_rules);
+        }
         Image { head: head.finish(), kept: out.messages.places.all }
     }
 }

@@ -5,6 +5,8 @@ mod users;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use mqtt_model::identity::ClientId;
+use mqtt_model::read_rules::RuleList;
 use serde::{Deserialize, Serialize};
 
 pub use self::users::{UserBytes, UserSurvey};
@@ -68,6 +70,15 @@ pub enum AddedCommand {
     DropOfflineStates {
         /// The size of those that are kept.
         bytes: u64,
+    },
+    /// Replaces the read rules that a session has from the access control list.
+    SetAclRules {
+        /// The client id of the session.
+        client_id: ClientId,
+        /// The epoch of its last connection.
+        epoch: u64,
+        /// `None` removes all its read rules.
+        rules: Option<RuleList>,
     },
 }
 
@@ -134,6 +145,7 @@ impl Shard {
             AddedCommand::SetHolderLimits(Scope::Quota(name), limits) => {
                 self.space.quotas.set_holder_limits(&name, limits)
             }
+            AddedCommand::SetAclRules { client_id, epoch, rules } => self.set_acl_rules(&client_id, epoch, rules),
             AddedCommand::DropOfflineStates { .. } if self.restore.is_open => {}
             AddedCommand::DropOfflineStates { bytes } => self.defer(Rest::Reclaim(Reclaim::DropOfflineStates(bytes))),
         }

@@ -2,6 +2,7 @@
 
 use mqtt_model::cluster_version::ClusterVersion;
 use mqtt_model::presence;
+use mqtt_model::read_rules::{ReadRules, RuleList};
 
 use super::replicas::{Replicas, numbered};
 use super::*;
@@ -204,4 +205,36 @@ fn a_refused_message_of_qos_2_comes_again_and_reaches_each_receiver_once() {
         (replicas.queued("full"), replicas.queued("a healthy one"), replicas.leader.destinations()),
         (11, 1, Vec::new())
     );
+}
+
+#[test]
+fn messages_that_a_session_may_not_read_are_neither_queued_nor_refused_for_it() {
+    let list = |filter: &str| RuleList::of([(true, filter)].into_iter()).unwrap();
+    let mut replicas = replicas();
+    let epoch = subscribe(&mut replicas, "c", "ann", "#");
+    subscribe(&mut replicas, "other", "bob", "secret");
+    let rules = ReadRules { of_acl: list("open"), of_login: list("granted") };
+    let subscriptions = ReadRules::to_subscriptions(Some(&rules));
+    replicas.say(NODE_A, Command::Subscribe { client_id: "c".into(), epoch, subscriptions });
+    replicas.say(NODE_A, close("c", epoch, CloseCause::Normal));
+    replicas.restart();
+    let queued = |replicas: &mut Replicas| {
+        ["open", "granted", "secret"].map(|topic| {
+            let length = |replicas: &Replicas| replicas.leader.sessions.get("c").unwrap().durable.queue.len();
+            let before = length(replicas);
+            assert_ne!(replicas.say(NODE_A, Command::Publish(exactly_once(topic, 0).into())), REFUSED);
+            length(replicas) > before
+        })
+    };
+    assert_eq!(queued(&mut replicas), [true, true, false]);
+
+    // The list changes while the client is away. A correction for another connection does nothing.
+    replicas.add(AddedCommand::SetAclRules { client_id: "c".into(), epoch, rules: Some(list("secret")) });
+    replicas.add(AddedCommand::SetAclRules { client_id: "c".into(), epoch: epoch + 9, rules: None });
+    assert_eq!(queued(&mut replicas), [false, true, true]);
+
+    // The next connection may have other rights.
+    leave(&mut replicas, "c", "ann", "#");
+    assert_eq!(queued(&mut replicas), [true; 3]);
+    replicas.restart();
 }

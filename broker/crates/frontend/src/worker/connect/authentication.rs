@@ -370,6 +370,7 @@ impl Core {
                 self.keep_token(key, *login);
                 self.connections.check_at(key, self.now() + 1);
                 if self.connections.get(key).is_none_or(|connection| keeps_subscriptions(&self.policy, connection)) {
+                    self.store_read_rules(key);
                     return self.send_auth(key.slot, TOKEN_METHOD, ReasonCode::SUCCESS, None);
                 }
                 LOST_SUBSCRIPTION

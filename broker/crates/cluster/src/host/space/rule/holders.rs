@@ -30,6 +30,8 @@ const READER_HALF_STEPS: u64 = 5;
 const READER_HALVINGS_MAX: u64 = 4;
 /// The holders that are named.
 const NAMED_HOLDERS_MAX: usize = 5;
+/// Each has at least one part in so many of the largest.
+const NAMED_PARTS: u64 = 1_000;
 
 /// The part of a store or a quota below which no queue loses a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -228,6 +230,8 @@ impl Rule<'_> {
         // The broker's own messages are always there.
         largest.extend((retained_bytes > self.step()).then_some((Holder::Retained, retained_bytes)));
         largest.sort_by_key(|(_, bytes)| Reverse(*bytes));
+        let named_bytes_min = largest.first().map_or(0, |(_, bytes)| bytes / NAMED_PARTS);
+        largest.retain(|(_, bytes)| *bytes >= named_bytes_min);
         largest.truncate(NAMED_HOLDERS_MAX);
 
         // One that has most of what is stored will be above the floor by the time that the store is full.

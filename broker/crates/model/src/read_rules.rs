@@ -1,0 +1,115 @@
+//! The topics that the client of a persistent session may read, in a form that its shard can store and evaluate.
+//!
+//! They only keep unreadable messages out of a queue. Access is still decided by the worker that delivers a message.
+
+use serde::{Deserialize, Serialize};
+
+use crate::message::{Subscription, SubscriptionOptions};
+use crate::protocol::parse_filter;
+use crate::trie::levels::matches;
+
+/// The most bytes of a [`RuleList`].
+pub const RULE_LIST_BYTES_MAX: usize = 16 << 10;
+
+/// No topic filter contains it ([MQTT-4.7.3-2]).
+const SEPARATOR: char = '\0';
+const ALLOW: char = '+';
+const DENY: char = '-';
+
+/// Rules of which the first that matches a topic decides.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RuleList(Box<str>);
+
+/// A topic is readable if one of the lists allows it and neither denies it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReadRules {
+    /// The rules of the access control list. The leader of the shard keeps them up to date.
+    pub of_acl: RuleList,
+    /// The rules of the client's token, or of the login server.
+    pub of_login: RuleList,
+}
+
+/// An access control list, for those who only need its read rules.
+pub trait ReadRuleSource {
+    /// The rules for a client; `None` if they are too large.
+    fn read_rules(&self, user: Option<&str>, client_id: &str) -> Option<RuleList>;
+}
+
+impl RuleList {
+    /// The list of these filters, each with whether it allows. `None` if it would exceed [`RULE_LIST_BYTES_MAX`].
+    pub fn of<F: AsRef<str>>(rules: impl Iterator<Item = (bool, F)>) -> Option<RuleList> {
+        let mut text = String::new();
+        for (allows, filter) in rules {
+            let filter = filter.as_ref();
+            // A name with a wildcard can make a pattern invalid. Without that rule, the list only denies less.
+            if !filter.contains(SEPARATOR) && (allows || parse_filter(filter).is_some()) {
+                text.extend([SEPARATOR, if allows { ALLOW } else { DENY }]);
+                text.push_str(filter);
+            }
+            if text.len() > RULE_LIST_BYTES_MAX {
+                return None;
+            }
+        }
+        Some(RuleList(text.into()))
+    }
+
+    /// Whether the first rule that matches allows the topic; `None` if none matches.
+    fn allows(&self, topic: &str) -> Option<bool> {
+        let mut rules = self.0.split(SEPARATOR).filter_map(|rule| rule.split_at_checked(1));
+        let (effect, _) = rules.find(|(_, filter)| matches(filter.as_bytes(), topic.as_bytes()))?;
+        Some(effect.starts_with(ALLOW))
+    }
+}
+
+impl ReadRules {
+    /// Whether the client may read a topic.
+    pub fn allow(&self, topic: &str) -> bool {
+        let verdicts = [self.of_acl.allows(topic), self.of_login.allows(topic)];
+        verdicts.contains(&Some(true)) && !verdicts.contains(&Some(false))
+    }
+
+    /// The exported commands have no room for rules, so they travel as subscriptions that no client can make. `None` removes them.
+    pub fn to_subscriptions(rules: Option<&ReadRules>) -> Vec<Subscription> {
+        let lists = rules.map_or(vec![""], |rules| vec![&rules.of_acl.0, &rules.of_login.0]);
+        let carrier = |list| Subscription {
+            filter: format!("{SEPARATOR}{list}").into(),
+            options: SubscriptionOptions::default(),
+        };
+        lists.into_iter().map(carrier).collect()
+    }
+
+    /// Whether these are the result of [`ReadRules::to_subscriptions`].
+    pub fn are_in(subscriptions: &[Subscription]) -> bool {
+        subscriptions.first().is_some_and(|first| first.filter.starts_with(SEPARATOR))
+    }
+
+    /// The reverse of [`ReadRules::to_subscriptions`].
+    pub fn from_subscriptions(subscriptions: &[Subscription]) -> Option<ReadRules> {
+        let list = |index: usize| Some(RuleList(subscriptions.get(index)?.filter.strip_prefix(SEPARATOR)?.into()));
+        Some(ReadRules { of_acl: list(0)?, of_login: list(1)? })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn list(rules: &[(bool, &str)]) -> RuleList {
+        RuleList::of(rules.iter().copied()).unwrap()
+    }
+
+    #[test]
+    fn rules_survive_the_way_as_subscriptions() {
+        let rules = ReadRules { of_acl: list(&[(false, "a/b"), (true, "a/#")]), of_login: list(&[]) };
+        for rules in [Some(rules), None] {
+            let subscriptions = ReadRules::to_subscriptions(rules.as_ref());
+            assert!(ReadRules::are_in(&subscriptions));
+            assert_eq!(ReadRules::from_subscriptions(&subscriptions), rules);
+        }
+    }
+
+    #[test]
+    fn a_list_is_bounded() {
+        assert_eq!(RuleList::of(std::iter::repeat((true, "a"))), None);
+    }
+}

@@ -1,0 +1,79 @@
+//! The read rules of sessions whose subscriptions match more than their clients may read, from cluster version 6 on. A message that the
+//! rules do not allow stays out of the queue, so it displaces no other.
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+use std::sync::Arc;
+
+use mqtt_model::identity::ClientId;
+use mqtt_model::read_rules::{ReadRuleSource, ReadRules, RuleList};
+
+use crate::command::Outcome;
+use crate::queue::stored::Stored;
+use crate::space::holders::AddedCommand;
+use crate::state_machine::Shard;
+
+/// The rules by client id, as a snapshot has them.
+pub(crate) type ReadRulesRecord = BTreeMap<ClientId, Arc<ReadRules>>;
+
+/// The rules of a shard's sessions.
+#[derive(Default)]
+pub(crate) struct SessionReadRules {
+    pub by_client: ReadRulesRecord,
+    /// How often a worker has set rules since this replica started.
+    changes: u64,
+}
+
+impl SessionReadRules {
+    /// Whether a session gets a message that matches one of its subscriptions.
+    pub(crate) fn allow(&self, client_id: &str, message: &Stored) -> bool {
+        self.by_client.get(client_id).is_none_or(|rules| rules.allow(message.encoded().view().topic))
+    }
+}
+
+impl Shard {
+    /// Sets or removes the rules that the connection with this epoch has.
+    pub(crate) fn set_read_rules(&mut self, client_id: &ClientId, epoch: u64, rules: Option<ReadRules>) -> Outcome {
+        let Some(session) = self.sessions.get(client_id).filter(|session| session.epoch == epoch) else {
+            return Outcome::Stale;
+        };
+        match rules.filter(|_| self.exact_version.has_read_rules()) {
+            Some(rules) => self.read_rules.by_client.insert(session.client_id.clone(), Arc::new(rules)),
+            None => self.read_rules.by_client.remove(client_id),
+        };
+        self.read_rules.changes += 1;
+        Outcome::Done
+    }
+
+    /// Replaces the part that comes from the access control list, if the session has rules.
+    pub(crate) fn set_acl_rules(&mut self, client_id: &ClientId, epoch: u64, of_acl: Option<RuleList>) {
+        if let Some(of_login) = self.read_rules.by_client.get(client_id).map(|rules| rules.of_login.clone()) {
+            self.set_read_rules(client_id, epoch, of_acl.map(|of_acl| ReadRules { of_acl, of_login }));
+        }
+    }
+}
+
+/// A number that changes whenever the rules of a session are set; `None` while no session has any.
+pub fn read_rules_revision(shard: &Shard) -> Option<u64> {
+    (!shard.read_rules.by_client.is_empty()).then_some(shard.read_rules.changes)
+}
+
+/// Compares the rules of up to `count` sessions after a client id with an access control list. Returns the commands that correct them,
+/// and the last client id if more may follow.
+pub fn outdated_read_rules(
+    shard: &Shard,
+    acl: Option<&dyn ReadRuleSource>,
+    after: Option<&str>,
+    count: usize,
+) -> (Vec<AddedCommand>, Option<ClientId>) {
+    let from = after.map_or(Bound::Unbounded, Bound::Excluded);
+    let batch = shard.read_rules.by_client.range::<str, _>((from, Bound::Unbounded)).take(count);
+    let correction = |(client_id, stored): (&ClientId, &Arc<ReadRules>)| {
+        let session = shard.sessions.get(client_id)?;
+        let rules = acl.and_then(|acl| acl.read_rules(session.user().map(|user| &**user), client_id));
+        let is_outdated = rules.as_ref() != Some(&stored.of_acl);
+        is_outdated.then(|| AddedCommand::SetAclRules { client_id: client_id.clone(), epoch: session.epoch, rules })
+    };
+    let last = batch.clone().nth(count - 1).map(|(client_id, _)| client_id.clone());
+    (batch.filter_map(correction).collect(), last)
+}
