@@ -113,3 +113,44 @@ fn qos_2_stays_exactly_once_beside_a_full_queue() {
         reader.gets(&payload);
     }
 }
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn large_wills_are_refused_and_named_before_they_fill_a_store() {
+    let cluster = Cluster::start(1, SMALL_STORE);
+    let (address, broker) = (cluster.addresses[0], &cluster.brokers[0]);
+    leave_subscribed(address, "backend");
+    assert_eq!(flood(address, "backend", 0..64).len(), 64);
+    let connect = |client_id: &str, will_bytes: usize| {
+        let mut client =
+            mqtt_test_support::client::dial(address, &Connect::clean(V5, client_id).will("w", &"x".repeat(will_bytes)));
+        (client.next().body[1] == 0).then_some(client)
+    };
+    let clients = Vec::from_iter((0..500).filter_map(|number| connect(&format!("large-{number}"), 60_000)));
+    assert!((100..300).contains(&clients.len()), "{} were admitted", clients.len());
+    broker.until("the finding names them", || broker.ask("GET /api/v1/health").contains("Largest holders: wills ("));
+    assert!(connect("small", 100).is_some());
+    assert_eq!(flood(address, "backend", 64..80).len(), 16);
+    drop(clients);
+    assert_eq!(numbers(&mut connected(address, &Connect::kept(V5, "backend")).0, 80), Vec::from_iter(0..80));
+}
+
+#[test]
+#[ignore = "e2e/test processes"]
+fn finished_messages_behind_waiting_ones_leave_a_quota() {
+    let cluster = Cluster::start(1, "quotas: [{ name: a, bytes_max: 2000000, queue_prefixes: [a-] }]");
+    let (address, broker) = (cluster.addresses[0], &cluster.brokers[0]);
+    declare(broker, "a-jobs", json!({"filters": ["jobs/#"], "partitions": 1, "groups": [{"name": "g"}]}));
+    assert_eq!(refusal(address, 2, "jobs/waits"), None);
+    let (mut member, _) = connected(address, &Connect::clean(V5, "member"));
+    assert_eq!(member.subscribe("$share/g/jobs/done", 1), 1);
+    for number in 0..60 {
+        assert_eq!(flood(address, "jobs/done", number..number + 1).len(), 1);
+        assert_eq!(numbers(&mut member, 1), [number]);
+    }
+    broker.until("the finished messages count no more", || {
+        let metrics = broker.ask("GET /metrics");
+        let used = metrics.lines().find_map(|line| line.strip_prefix("mqtt_broker_quota_used_bytes{quota=\"a\"} "));
+        used.is_some_and(|bytes| bytes.parse::<u64>().unwrap() < 500_000)
+    });
+}

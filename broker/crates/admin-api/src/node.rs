@@ -222,7 +222,7 @@ pub struct Contents {
 pub struct LargeHolder {
     /// What it is.
     pub kind: HolderKind,
-    /// The client id, or the name of the message queue or user; empty for the retained messages.
+    /// The client id, or the name of the message queue or user; empty for the retained messages and the wills.
     pub name: String,
     /// Its size.
     pub bytes: u64,
@@ -237,6 +237,8 @@ enumeration! {
         MessageQueue = "message_queue",
         /// All retained messages.
         RetainedMessages = "retained_messages",
+        /// All wills.
+        Wills = "wills",
         /// The sessions of a user together.
         User = "user",
     }
@@ -290,7 +292,7 @@ enumeration! {
     FillCause {
         /// Its live data, of which the largest queues meet their policy at the limit.
         Queues = "queues",
-        /// Its live data is beyond the limit: shards have moved in or were restored, or the store has shrunk.
+        /// Its live data is beyond the limit: it came in a burst, shards have moved in or were restored, or the room has shrunk.
         OverLimit = "over_limit",
         /// What other programs store there.
         ForeignData = "foreign_data",

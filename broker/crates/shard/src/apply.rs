@@ -47,7 +47,7 @@ impl StateMachine for Shard {
         if self.version.has_space_rule() {
             queued = queued - self.queued.resident_bytes() + self.queued.snapshot_bytes();
         }
-        (queued + self.retained.bytes() + self.traffic.bytes()) as u64
+        (queued + self.retained.bytes() + self.traffic.bytes()) as u64 + self.will_bytes()
     }
 
     fn segments(&self) -> Vec<Rc<Segment>> {
@@ -256,6 +256,11 @@ impl Shard {
             }
             Command::FireWill { client_id, epoch, fanout } => self.fire_will(&client_id, epoch, fanout, effects),
             Command::Tick => {
+                self.space.ticked_ms = self.now_ms;
+                let wasteful = Vec::from_iter(self.wasteful_tails());
+                if !wasteful.is_empty() {
+                    self.seal_tails(wasteful);
+                }
                 self.message_queues.tick(self.now_ms, self.version, &mut self.work);
                 self.recent_pages.expire(self.now_ms);
                 self.begin_sweep();

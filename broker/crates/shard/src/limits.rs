@@ -200,6 +200,12 @@ pub const SEGMENT_ITEMS_MAX: usize = 32_768;
 /// A smaller tail stays in memory. The head of an absent client's queue has about as much.
 pub const RUN_BYTES_MIN: usize = 16 << 10;
 
+/// The pause between two ticks that seal tails of mostly finished messages.
+pub(crate) const WASTEFUL_TAIL_CHECK_MS: u64 = 400;
+
+/// A will up to this size is never refused for a full store, like the session itself.
+pub(crate) const SMALL_WILL_BYTES_MAX: usize = 1 << 10;
+
 /// A run ends with the message that makes it so large.
 pub const RUN_BYTES_MAX: usize = 256 << 10;
 

@@ -52,6 +52,8 @@ pub(crate) struct Space {
     applies: bool,
     /// See [`Usage::publishes`]. It is in no snapshot.
     pub publishes: u64,
+    /// The time of the last tick. It only paces the leader, and is in no snapshot either.
+    pub ticked_ms: u64,
     pub quotas: QuotaState,
 }
 

@@ -264,6 +264,8 @@ impl Shard {
         let expiry = self.expiries.first().map(|(at, _)| *at);
         let of_parts = [
             (!self.broadcasts.is_empty()).then_some(0),
+            // Not at once, or a busy group would have its tail sealed without a pause.
+            self.wasteful_tails().next().map(|_| self.space.ticked_ms + limits::WASTEFUL_TAIL_CHECK_MS),
             self.wills.next_due_ms(),
             self.evictions.next_due_ms(),
             self.presence.next_due_ms(),

@@ -120,9 +120,7 @@ pub(super) fn cause(outlook: Option<&Outlook>) -> &'static str {
         Some(FillCause::DeadRows) => {
             "; dead rows take space there, which a long transaction or a replication slot may keep"
         }
-        Some(FillCause::OverLimit) => {
-            "; it holds more than its limit, because shards have moved there or it has become smaller"
-        }
+        Some(FillCause::OverLimit) => "; it holds more than its room, as after a burst, a restore or a move of shards",
         _ => "",
     }
 }

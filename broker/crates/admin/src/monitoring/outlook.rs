@@ -58,6 +58,7 @@ fn shown_contents(contents: &Contents, room_bytes: u64) -> node::Contents {
         let (kind, name) = match holder {
             Holder::Queue(QueueName::Session(client_id)) => (HolderKind::Session, &**client_id),
             Holder::Queue(QueueName::MessageQueue(name)) => (HolderKind::MessageQueue, &**name),
+            Holder::Wills => (HolderKind::Wills, ""),
             Holder::Retained => (HolderKind::RetainedMessages, ""),
             Holder::User(name) => (HolderKind::User, &**name),
         };

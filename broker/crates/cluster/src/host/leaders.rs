@@ -205,7 +205,7 @@ impl Leaders {
 
     pub(super) fn reported(&self, from: NodeIncarnation, shard: ShardId, report: ScopeReport) {
         let scope = report.scope();
-        if self.shared().stores.adds_retained(shard, &report) {
+        if self.shared().stores.enlarges_snapshot(shard, &report) {
             self.shared().stores.measure(&self.io, &self.replicas);
         }
         self.shared().stores.reported(from.node, shard, report);

@@ -155,9 +155,10 @@ impl ScopeReport {
 }
 
 impl Stores {
-    /// Whether a report has more retained messages than the last. They are in snapshots, which take from the capacity as they grow.
-    pub(super) fn adds_retained(&self, shard: ShardId, report: &ScopeReport) -> bool {
-        let retained = |report: &Report| report.holders.as_ref().map(|holders| holders.retained_bytes);
+    /// Whether a report has more retained messages and wills than the last. They are in snapshots, which take from the capacity as they grow.
+    pub(super) fn enlarges_snapshot(&self, shard: ShardId, report: &ScopeReport) -> bool {
+        let retained =
+            |report: &Report| report.holders.as_ref().map(|holders| holders.retained_bytes + holders.will_bytes);
         let last = self.reports.get(&shard).and_then(|(_, last)| retained(last));
         matches!(report, ScopeReport::Store(report) if retained(report) > last)
     }

@@ -121,9 +121,16 @@ impl Shard {
     }
 
     fn seal_partitions(&mut self) -> bool {
-        let MessageQueues { partitions, candidates, totals, .. } = &mut self.message_queues;
+        let MessageQueues { partitions, candidates, .. } = &mut self.message_queues;
+        let chosen = candidates.select(|id| partitions.get(id).map_or(0, |partition| partition.log.tail_bytes()));
+        self.seal_tails(chosen);
+        true
+    }
+
+    pub(crate) fn seal_tails(&mut self, chosen: Vec<PartitionId>) {
+        let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
         let (mut sealing, mut were_read) = (Sealing::begin(&self.segment_io, self.version), Vec::new());
-        for id in candidates.select(|id| partitions.get(id).map_or(0, |partition| partition.log.tail_bytes())) {
+        for id in chosen {
             let Some(partition) = partitions.get_mut(&id) else { continue };
             let was_read = partition.log.tail().next().is_some_and(|(first, _)| first < partition.read_to());
             were_read.extend((was_read && self.version.has_backlog_gaps()).then_some(id));
@@ -134,7 +141,6 @@ impl Shard {
         were_read
             .into_iter()
             .for_each(|id| _ = partitions.entry(id).and_modify(|partition| partition.discard_finished(totals)));
-        true
     }
 }
 

@@ -4,9 +4,10 @@ use mqtt_model::cluster_version::ExactVersion;
 
 use super::partition::Partition;
 use super::{Declaration, MessageQueues, PartitionId, QueueId};
+use crate::limits::RUN_BYTES_MIN;
 use crate::queue_policy::Overflow;
 use crate::space::PartitionUsage;
-use crate::space::holders::holder_limits;
+use crate::space::holders::{HolderLimits, holder_limits};
 use crate::state_machine::Shard;
 
 impl MessageQueues {
@@ -34,6 +35,14 @@ impl MessageQueues {
     /// The live bytes in that usage.
     pub(crate) fn bytes_of(&self, id: PartitionId) -> u64 {
         self.partitions.get(&id).map_or(0, |partition| partition.log.amount().bytes as u64)
+    }
+
+    /// Whether each group of a partition has a reader, and it is within the reserve of those that keep up.
+    pub(crate) fn keeps_up(&self, id: PartitionId, holders: &HolderLimits, message_bytes: usize) -> bool {
+        self.partitions.get(&id).filter(|partition| partition.has_readers()).is_some_and(|partition| {
+            let bytes = partition.usage().map_or(0, |usage| usage.unread_bytes);
+            holders.is_within_reader_reserve(bytes, bytes + message_bytes as u64)
+        })
     }
 
     pub(crate) fn declaration_of(&self, id: PartitionId) -> Option<&Declaration> {
@@ -68,6 +77,16 @@ impl MessageQueues {
 }
 
 impl Shard {
+    /// While a store or a quota is filling: the partitions whose tails have mostly finished or expired messages behind an unfinished
+    /// one. Those leave only from a run.
+    pub(crate) fn wasteful_tails(&self) -> impl Iterator<Item = PartitionId> {
+        let is_filling =
+            self.space.limits().is_some_and(|limits| limits.is_filling) || self.space.quotas.is_any_filling();
+        let partitions =
+            (is_filling && self.exact_version.has_holder_rule()).then(|| self.message_queues.partitions.values());
+        partitions.into_iter().flatten().filter(|partition| partition.has_wasteful_tail()).map(|partition| partition.id)
+    }
+
     /// What becomes of a new message of this size, if the store has no room for it in a partition.
     pub(crate) fn store_overflow(&self, id: PartitionId, bytes: usize) -> Option<Overflow> {
         let outgrows_limit = || {
@@ -85,6 +104,15 @@ impl Shard {
 }
 
 impl Partition {
+    fn has_wasteful_tail(&self) -> bool {
+        let waste_bytes = || {
+            let finished = if self.keeps_history() { 0 } else { self.finished_at_most().bytes };
+            finished + self.sweep.removed.amount().bytes
+        };
+        let tail_bytes = self.log.tail_bytes();
+        tail_bytes >= RUN_BYTES_MIN && waste_bytes() >= RUN_BYTES_MIN.max(tail_bytes / 2)
+    }
+
     /// Whether each of its groups has a member, or a reader of pages.
     fn has_readers(&self) -> bool {
         self.groups.values().all(|group| group.has_seats() || group.reader.is_some())

@@ -72,7 +72,9 @@ pub fn describe(shard: &Shard, refuser: Refuser<'_>, message: &MessageView<'_>) 
             ) {
                 (Some(number), _) if shard.space.quotas.overflow_of(queue, name).is_some() => Limit::Quota(number),
                 (_, Some(_)) => Limit::Store,
-                _ => shard.quota_overflow(address.partition).map_or(Limit::Own, |(number, _)| Limit::Quota(number)),
+                _ => shard
+                    .quota_overflow(address.partition, crate::limits::QUEUE_SHARE_BYTES_MIN)
+                    .map_or(Limit::Own, |(number, _)| Limit::Quota(number)),
             };
             (format!("message queue {name} is full"), limit)
         }

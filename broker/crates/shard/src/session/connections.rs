@@ -48,7 +48,8 @@ impl Shard {
             }
         }
         let has = known.and_then(|session| session.durable.will.as_deref());
-        if full || open.will.as_ref().is_some_and(|will| !self.wills.admits(&client_id, will, has)) {
+        let has_room = |will| self.wills.admits(&client_id, will, has) && self.has_room_for_will(will, has);
+        if full || !open.will.as_deref().is_none_or(has_room) {
             return Some(Outcome::Refused(Refusal::Quota));
         }
         self.evict(&client_id, Evicted::TakenOver, effects);
@@ -80,6 +81,7 @@ impl Shard {
         self.queued.add_protected(session.account(), session.durable.queue.amount());
         if let Some(will) = &open.will {
             self.wills.hold(will, self.epochs, origin);
+            self.space.publishes += u64::from(will.message.size() > crate::limits::SMALL_WILL_BYTES_MAX);
         }
         session.set_will(open.will.map(|will| *will));
         self.session_shares.add(session);

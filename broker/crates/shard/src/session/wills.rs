@@ -73,6 +73,11 @@ impl Wills {
         self.shares.admit(new.author.user.as_ref(), amount(&new.message), old, MOST).is_ok()
     }
 
+    /// The size of all wills, also those of connected clients.
+    pub(crate) fn bytes(&self) -> usize {
+        self.shares.all().bytes
+    }
+
     /// A session has this will now.
     pub(crate) fn hold(&mut self, will: &Will, epoch: u64, node: NodeIncarnation) {
         self.index.connect(epoch, &will.message.topic, node);

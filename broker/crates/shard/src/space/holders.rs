@@ -1,4 +1,5 @@
-//! What the space rule has from cluster version 6 on. A *holder* is the queue of a session, a message queue, or all retained messages.
+//! What the space rule has from cluster version 6 on. A *holder* is the queue of a session, a message queue, all retained messages, or
+//! all wills.
 
 mod users;
 
@@ -12,6 +13,7 @@ use serde::{Deserialize, Serialize};
 pub use self::users::{UserBytes, UserSurvey};
 use super::orders::Reclaim;
 use super::{Limits, NoRoom};
+use crate::command::Will;
 use crate::limits;
 use crate::message_queue::QueueId;
 use crate::queue_policy::Overflow;
@@ -39,6 +41,8 @@ pub struct HolderUsage {
     pub retained_bytes: u64,
     /// The size of the presence states of offline clients, which give way to messages.
     pub offline_state_bytes: u64,
+    /// The size of the wills. A quota has none.
+    pub will_bytes: u64,
     /// The users whose sessions hold most. They are measured only while the scope is filling.
     pub users: UserBytes,
 }
@@ -58,6 +62,8 @@ pub struct HolderLimits {
     pub full_users: BTreeSet<Arc<str>>,
     /// Once the retained messages of the shard have this size, they may not grow.
     pub retained_bytes_max: u64,
+    /// The same for its wills, except small ones.
+    pub will_bytes_max: u64,
 }
 
 /// A command of a shard's leader, for which [`Command`](crate::Command) has no room. It follows an entry of the log, and is applied
@@ -96,9 +102,8 @@ impl HolderLimits {
     ) -> Result<(), NoRoom> {
         let bytes = session.durable.queue.bytes() as u64;
         let grown_bytes = bytes + message_bytes as u64;
-        let keeps_up = session.holder.is_some() && self.is_within_reader_reserve(bytes, grown_bytes);
         let is_user_full = || session.user().is_some_and(|user| self.full_users.contains(user));
-        if keeps_up
+        if self.keeps_up(session, message_bytes)
             || self.is_dropping(session, overflow)
             || (grown_bytes <= limits.protected_bytes_max && !is_user_full())
         {
@@ -123,7 +128,13 @@ impl HolderLimits {
                 && (bytes >= self.dropping_bytes_min || self.dropping_queues.contains(&queue)))
     }
 
-    fn is_within_reader_reserve(&self, bytes: u64, grown_bytes: u64) -> bool {
+    /// Whether a session is connected, and within the reserve of readers with a new message of this size.
+    pub(super) fn keeps_up(&self, session: &Session, message_bytes: usize) -> bool {
+        let bytes = session.durable.queue.bytes() as u64;
+        session.holder.is_some() && self.is_within_reader_reserve(bytes, bytes + message_bytes as u64)
+    }
+
+    pub(crate) fn is_within_reader_reserve(&self, bytes: u64, grown_bytes: u64) -> bool {
         let reserve_bytes = limits::QUEUE_SHARE_BYTES_MIN as u64;
         match self.reader_bytes_max {
             Some(bytes_max) => grown_bytes <= if bytes < bytes_max { reserve_bytes } else { READER_BYTES_MIN },
@@ -151,6 +162,24 @@ impl Shard {
         }
     }
 
+    /// The size of the wills, from the version on in which they count as live data.
+    pub(crate) fn will_bytes(&self) -> u64 {
+        if self.exact_version.has_holder_rule() { self.wills.bytes() as u64 } else { 0 }
+    }
+
+    /// Whether the store has room for the will of a connecting client, in place of the one that its session has.
+    pub(crate) fn has_room_for_will(&self, new: &Will, old: Option<&Will>) -> bool {
+        let limits = self.space.holder_limits.as_ref().filter(|_| self.space.applies);
+        new.message.size() <= old.map_or(0, |old| old.message.size()).max(limits::SMALL_WILL_BYTES_MAX)
+            || limits.is_none_or(|limits| self.will_bytes() < limits.will_bytes_max)
+    }
+
+    /// The size up to which the store refuses nothing to a connected reader.
+    pub(crate) fn reader_reserve_bytes(&self) -> u64 {
+        let of_limits = |limits: &HolderLimits| limits.reader_bytes_max.unwrap_or(limits::QUEUE_SHARE_BYTES_MIN as u64);
+        self.space.holder_limits.as_ref().map_or(0, of_limits)
+    }
+
     pub(crate) fn holder_record(&self) -> HolderRecord {
         (self.space.holder_limits.clone(), self.space.quotas.holder_record())
     }
@@ -173,11 +202,12 @@ pub fn holder_limits(shard: &Shard, quota: Option<usize>) -> Option<&HolderLimit
 pub fn holder_usage(shard: &Shard, quota: Option<usize>, users: UserBytes) -> HolderUsage {
     match quota {
         Some(number) => {
-            HolderUsage { retained_bytes: shard.retained.quotas.bytes(number), offline_state_bytes: 0, users }
+            HolderUsage { retained_bytes: shard.retained.quotas.bytes(number), users, ..HolderUsage::default() }
         }
         None => HolderUsage {
             retained_bytes: shard.retained.lasting_bytes() as u64,
             offline_state_bytes: shard.retained.offline_state_bytes() as u64,
+            will_bytes: shard.will_bytes(),
             users,
         },
     }

@@ -137,6 +137,7 @@ impl Shard {
             holders.map_or(overflow == Overflow::DropOldest, |holders| holders.is_dropping(session, overflow));
         match limits.queues.admit(holders, session, overflow, bytes) {
             Ok(()) if self.quota_bytes(number) < limits.ceiling_bytes(can_shrink) => Ok(()),
+            Ok(()) if holders.is_some_and(|holders| holders.keeps_up(session, bytes)) => Ok(()),
             Ok(()) => Err((NoRoom::Refused, Some(number))),
             Err(no_room) => Err((no_room, Some(number))),
         }
@@ -165,14 +166,17 @@ impl Shard {
         Some(self.space.quotas.limits(self.queued.quotas.number_of(client_id)?)?.queues.safe_bytes(overflow))
     }
 
-    /// If the quota of a partition has no room for new messages: its number, and what becomes of them.
-    pub(crate) fn quota_overflow(&self, id: PartitionId) -> Option<(usize, Overflow)> {
+    /// If the quota of a partition has no room for a new message of this size: its number, and what becomes of the message.
+    pub(crate) fn quota_overflow(&self, id: PartitionId, bytes: usize) -> Option<(usize, Overflow)> {
         let quotas = Some(&self.space.quotas).filter(|quotas| !quotas.is_empty())?;
         let declaration = self.message_queues.declaration_of(id)?;
         let number = quotas.queue_prefixes.number_of(&declaration.name)?;
         let limits = quotas.limits(number)?;
-        let is_outrun =
-            || self.quota_bytes(number) >= limits.ceiling_bytes(declaration.overflow == Overflow::DropOldest);
+        let keeps_up = |holders| self.message_queues.keeps_up(id, holders, bytes);
+        let is_outrun = || {
+            self.quota_bytes(number) >= limits.ceiling_bytes(declaration.overflow == Overflow::DropOldest)
+                && !quotas.holder_limits(number).is_some_and(keeps_up)
+        };
         let overflow = limits.queues.full_queues.get(&id.queue).copied();
         Some((number, overflow.or_else(|| is_outrun().then_some(Overflow::Refuse))?))
     }

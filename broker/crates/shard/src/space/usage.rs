@@ -26,7 +26,7 @@ const BUCKET_BITS: u32 = 4;
 /// The usage of a shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Usage {
-    /// Of its queues, sessions and retained messages.
+    /// Of its queues, sessions and retained messages, and from cluster version 6 on of its wills.
     pub live_bytes: u64,
     /// The part of them in the queues of sessions.
     pub session_live_bytes: u64,
@@ -187,7 +187,9 @@ impl Shard {
     pub fn live_bytes(&self) -> u64 {
         let messages =
             self.message_queues.live_bytes() + self.unassigned.bytes() + self.leases.bytes() + self.retained.bytes();
-        self.session_live_bytes() + (messages + self.session_shares.bytes() / SESSION_MEMORY_PARTS) as u64
+        self.session_live_bytes()
+            + self.will_bytes()
+            + (messages + self.session_shares.bytes() / SESSION_MEMORY_PARTS) as u64
     }
 
     /// See [`Usage::session_bytes`].

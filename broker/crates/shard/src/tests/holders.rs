@@ -31,6 +31,7 @@ pub(super) fn roomy() -> (Limits, HolderLimits) {
             reader_bytes_max: None,
             full_users,
             retained_bytes_max,
+            will_bytes_max: 12 * MIB,
         },
     )
 }

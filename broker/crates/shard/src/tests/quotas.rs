@@ -6,6 +6,7 @@ use mqtt_model::shared_subscription::{Kind, Member};
 use super::replicas::{Replicas, numbered};
 use super::*;
 use crate::message_queue::{Catalog, Declaration, PartitionAddress, PartitionId, QueueCommand};
+use crate::space::holders::{AddedCommand, Scope};
 use crate::space::quota::{Quota, QuotaCommand, QuotaLimits, QuotaOrder, QuotaUsage, Quotas};
 use crate::space::{Limits, SpaceCommand};
 
@@ -243,4 +244,23 @@ fn k13_a_broadcast_holds_up_its_shard_only_for_a_quota_that_may_refuse_it() {
     assert_eq!(is_pending(&mut given, "full", full.clone()), (true, false), "none of its sessions gets the message");
     given.add_device("full");
     assert_eq!(is_pending(&mut given, "full", full), (false, true));
+}
+
+#[test]
+fn a_reader_that_keeps_up_is_served_beyond_the_ceiling() {
+    let mut replicas = replicas(&["a"]);
+    replicas.upgrade();
+    let Outcome::Opened { epoch, .. } = replicas.say(NODE_A, Command::Open(durable("a-reader", 1))) else {
+        panic!("not opened")
+    };
+    let subscriptions = vec![Subscription {
+        filter: "t".into(),
+        options: SubscriptionOptions { qos: QoS::AtLeastOnce, ..Default::default() },
+    }];
+    replicas.say(NODE_A, Command::Subscribe { client_id: "a-reader".into(), epoch, subscriptions });
+    replicas.add(AddedCommand::SetHolderLimits(Scope::Quota("a".into()), super::holders::roomy().1));
+    replicas.limit_quota("a", QuotaLimits { droppable_ceiling_bytes: 0, protected_ceiling_bytes: 0, ..roomy() });
+    assert_eq!(replicas.say(NODE_A, Command::Publish(numbered("t", 0).into())), Outcome::Stored(1));
+    replicas.say(NODE_A, close("a-reader", epoch, CloseCause::Normal));
+    assert_eq!(replicas.say(NODE_A, Command::Publish(numbered("t", 1).into())), REFUSED);
 }

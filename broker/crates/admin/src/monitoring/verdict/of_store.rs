@@ -68,7 +68,7 @@ fn shortage(kind: &'static str, severity: Severity, state: &str, outlook: &Outlo
     let (cause, next_step) = match outlook.cause {
         FillCause::Queues | FillCause::OwnData | FillCause::Unknown => ("", make_room),
         FillCause::OverLimit => (
-            " It holds more than its limit, because shards have moved there or were restored, or it has become smaller.",
+            " It holds more than its room, as after a burst, with many messages in flight, or after a restore or a move of shards.",
             make_room,
         ),
         FillCause::ForeignData => (
@@ -102,7 +102,7 @@ fn kinds(outlook: &Outlook) -> String {
 
 fn largest_of(holders: &[LargeHolder]) -> String {
     let describe = |holder: &LargeHolder| match holder.kind {
-        HolderKind::RetainedMessages => format!("{} ({})", holder.kind.words(), size(holder.bytes)),
+        HolderKind::RetainedMessages | HolderKind::Wills => format!("{} ({})", holder.kind.words(), size(holder.bytes)),
         _ => format!("{} {} ({})", holder.kind.words(), holder.name, size(holder.bytes)),
     };
     let (plural, names) =

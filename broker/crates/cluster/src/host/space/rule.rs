@@ -53,7 +53,7 @@ pub(super) struct Plan {
 /// What a store or a quota admits.
 pub(in crate::host) struct Admission {
     pub limits: Limits,
-    /// From cluster version 6 on. In these, the limit of the retained messages is the room that they have in any one shard.
+    /// From cluster version 6 on. In these, the limits of retained messages and wills are the room that they have in any one shard.
     pub holders: Option<HolderLimits>,
     pub outlook: Outlook,
     /// From cluster version 6 on.
@@ -111,6 +111,9 @@ impl Admission {
         let mut limits = self.holders.clone()?;
         if limits.retained_bytes_max > 0 {
             limits.retained_bytes_max += report.holders.as_ref()?.retained_bytes;
+        }
+        if limits.will_bytes_max > 0 {
+            limits.will_bytes_max += report.holders.as_ref()?.will_bytes;
         }
         Some(limits)
     }

@@ -71,6 +71,7 @@ impl ShardLimits {
         if let Some((holders, other)) = holders.as_mut().zip(other.holders) {
             holders.reader_bytes_max = lower(holders.reader_bytes_max, other.reader_bytes_max);
             holders.retained_bytes_max = holders.retained_bytes_max.min(other.retained_bytes_max);
+            holders.will_bytes_max = holders.will_bytes_max.min(other.will_bytes_max);
             holders.full_users.extend(other.full_users);
         }
         let (one, other) = (limits.queues, other.limits.queues);
@@ -93,7 +94,7 @@ impl ShardLimits {
         self
     }
 
-    fn sizes(&self) -> [Option<u64>; 6] {
+    fn sizes(&self) -> [Option<u64>; 7] {
         let (queues, holders) = (&self.limits.queues, self.holders.as_ref());
         [
             Some(queues.store_bytes),
@@ -102,6 +103,7 @@ impl ShardLimits {
             queues.droppable_bytes_max,
             holders.map(|holders| holders.dropping_bytes_min),
             holders.and_then(|holders| holders.reader_bytes_max),
+            holders.map(|holders| holders.will_bytes_max),
         ]
     }
 

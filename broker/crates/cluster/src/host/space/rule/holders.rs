@@ -52,7 +52,7 @@ pub struct Contents {
     pub history_bytes: u64,
     /// The presence states of offline clients.
     pub offline_state_bytes: u64,
-    /// The sessions themselves, and messages on their way to members of shared subscriptions.
+    /// The sessions themselves, their wills, and messages on their way to members of shared subscriptions.
     pub other_bytes: u64,
     /// The largest holders and their sizes, in order.
     pub largest: Vec<(Holder, u64)>,
@@ -67,6 +67,8 @@ pub enum Holder {
     Queue(QueueName),
     /// All retained messages.
     Retained,
+    /// All wills.
+    Wills,
     /// The sessions of a user together.
     User(Arc<str>),
 }
@@ -104,7 +106,8 @@ impl Rule<'_> {
 
         // Smaller holders are refused only when the whole is within a step of its limit.
         let of_users = users.values().copied().filter(|bytes| *bytes > self.level_min);
-        let first_refused = of_users.chain([self.largest_fixed()]).max().filter(|bytes| *bytes >= self.step());
+        let first_refused =
+            of_users.chain([self.largest_fixed(), self.wills()]).max().filter(|bytes| *bytes >= self.step());
         let outlook = self.outlook(first_refused.map_or(i64::MAX, |bytes| self.room_of(bytes, free)));
 
         let largest_bytes_min = self.largest_bytes_min(floor);
@@ -124,6 +127,8 @@ impl Rule<'_> {
             reader_bytes_max,
             full_users: full_users.map(|(user, _)| Arc::clone(user)).collect(),
             retained_bytes_max: self.room_of(self.retained(), free).max(small_retained_room).max(0) as u64,
+            // No CONNECT waits for a plan, so the shards share this room.
+            will_bytes_max: (self.room_of(self.wills(), free).max(0) as u64).div_ceil(self.reports.len().max(1) as u64),
         };
         let may_refuse_droppable = holder_bytes_max < drop_level + self.step() || !holders.full_users.is_empty();
         let reserve_bytes = reader_bytes_max.unwrap_or(QUEUE_SHARE_BYTES_MIN as u64).max(READER_BYTES_MIN);
@@ -206,6 +211,10 @@ impl Rule<'_> {
         self.holder_usages().map(|usage| usage.retained_bytes).sum()
     }
 
+    fn wills(&self) -> u64 {
+        self.holder_usages().map(|usage| usage.will_bytes).sum()
+    }
+
     fn users(&self) -> BTreeMap<&Arc<str>, u64> {
         let mut users = BTreeMap::new();
         self.holder_usages()
@@ -229,6 +238,7 @@ impl Rule<'_> {
         largest.extend(of_several.map(|(user, bytes)| (Holder::User(Arc::clone(user)), *bytes)));
         // The broker's own messages are always there.
         largest.extend((retained_bytes > self.step()).then_some((Holder::Retained, retained_bytes)));
+        largest.extend((self.wills() > self.step()).then(|| (Holder::Wills, self.wills())));
         largest.sort_by_key(|(_, bytes)| Reverse(*bytes));
         let named_bytes_min = largest.first().map_or(0, |(_, bytes)| bytes / NAMED_PARTS);
         largest.retain(|(_, bytes)| *bytes >= named_bytes_min);

@@ -29,8 +29,11 @@ impl Stores {
 }
 
 fn retained(messages: u64, offline_states: u64) -> Report {
-    let holders =
-        HolderUsage { retained_bytes: messages * MIB, offline_state_bytes: offline_states * MIB, users: Vec::new() };
+    let holders = HolderUsage {
+        retained_bytes: messages * MIB,
+        offline_state_bytes: offline_states * MIB,
+        ..HolderUsage::default()
+    };
     let usage = Usage { live_bytes: (messages + offline_states) * MIB, ..Usage::default() };
     Report { usage, holders: Some(holders), ..sessions(&[]) }
 }
