@@ -101,7 +101,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let additions = Additions { acl: Box::new(move || Some(in_force.borrow().acl.clone()?)), ..additions };
     let (to_cluster, from_workers) = mpsc::unbounded_channel();
     let workers: Vec<(worker::WorkerChannels, WorkerHandle)> =
-        worker::channels_with(config.workers, &to_cluster, &added.workers.subscribe());
+        worker::channels_with(config.workers, &to_cluster, &added.workers.subscribe(), &cluster_version);
     drop(to_cluster);
     let handles: Vec<WorkerHandle> = workers.iter().map(|(_, handle)| handle.clone()).collect();
     let client_log = Arc::new(ClientLog::default());

@@ -112,7 +112,7 @@ fn a_wrong_declaration_names_its_field_and_changes_nothing() {
         (json!({"overflow": "explode"}), 400, "overflow"),
         (json!({"keep": {"seconds": -1}}), 400, "keep.seconds"),
         (json!({"groups": [{"name": "workers"}, {"name": "a/b"}]}), 400, "groups[1].name"),
-        (json!({"groups": [{"name": "workers", "prefetch": 0}]}), 400, "groups[0].prefetch"),
+        (json!({"groups": [{"name": "workers", "prefetch": 1025}]}), 400, "groups[0].prefetch"),
         (json!({"groups": [{"name": "workers", "dead_letter_queue": "none"}]}), 400, "groups[0].dead_letter_queue"),
         (json!({"partitions": 2}), 409, "partitions"),
         (json!({"owner": "somebody"}), 409, "owner"),

@@ -117,7 +117,7 @@ fn a_refusal_names_the_thing_and_a_group_has_members_or_a_reader() {
     assert_eq!(scene.connect(&Connect::clean(V3, "old")).subscribe(TOPIC, 1), 0x80);
     assert_eq!(scene.connect(&clean).subscribe(TOPIC, 0), 0x80);
 
-    reader(address, "bridge", None).disconnect();
+    reader(address, "bridge-jobs.sql-0", None).disconnect();
     let refused = refusal(address, &clean, "$share/sql/jobs/#", None);
     assert!(refused.0 == 0x80 && refused.1.contains("read in pages"), "{refused:?}");
     assert_eq!(scene.connect(&clean).subscribe("$share/sql/other/#", 1), 1);
@@ -155,7 +155,8 @@ fn a_reader_that_peeks_commits_nothing_and_disturbs_neither_members_nor_the_read
 fn a_reader_gets_user_names_and_never_a_message_that_it_may_not_read() {
     let (address, folder) = (free_address(), tempfile::tempdir().unwrap());
     ["ann", "sql"].iter().for_each(|name| passwd(&folder.path().join("users"), name, "secret", &[]));
-    let rules = |readable: &str| format!("user ann\ntopic #\nuser sql\ntopic read {readable}\n");
+    let rules =
+        |readable: &str| format!("user ann\ntopic #\nuser sql\ntopic read {readable}\ntopic write $bridges/jobs.sql\n");
     fs::write(folder.path().join("acl"), rules("jobs/a")).unwrap();
     let auth = "auth: { password_file: FOLDER/users, acl_file: FOLDER/acl }";
     let broker =
@@ -169,6 +170,9 @@ fn a_reader_gets_user_names_and_never_a_message_that_it_may_not_read() {
     declare(&broker, "jobs", jobs());
     let refused = refusal(address, &login("sql"), TOPIC, None);
     assert!(refused.0 == 0x87 && refused.1.contains("jobs/#"), "{refused:?}");
+
+    let refused = refusal(address, &login("ann"), TOPIC, None);
+    assert!(refused.0 == 0x87 && refused.1.contains("only a bridge"), "{refused:?}");
 
     allow("jobs/#");
     let (mut client, ..) = subscribed(address, &login("sql"), TOPIC, None);

@@ -13,7 +13,8 @@ const POSITION: &str = "^(earliest|latest|([0-9]{1,19}[smhd])+|[0-9a-f]{16}-(0|[
 
 schemas! {
     QueueName: { "type": "string", "pattern": "^[A-Za-z0-9][A-Za-z0-9._-]{0,319}$", "examples": ["orders"] }
-    QueuePosition: { "type": "string", "anyOf": [{ "pattern": POSITION }, { "format": "date-time", "pattern": "^[0-8][0-9]{3}-" }] }
+    QueueMessageId: { "type": "string", "pattern": "^[0-9a-f]{16}-(0|[1-9][0-9]{0,3})-(0|[1-9][0-9]{0,18})$" }
+    QueuePosition: { "type": "string", "anyOf": [{ "pattern": POSITION }, { "format": "date-time", "pattern": "^[0-8][0-9]{3}-" }, { "const": "current" }] }
 }
 
 operations! {
@@ -90,7 +91,16 @@ operations! {
         answer: 200 Redriven,
     }
 
-    /// Sets the position of a group: `{"to": "1h"}`, or any other value of `since`.
+    /// Moves one message that a group has not finished to its dead-letter queue: `{"id": "5f0c6e1a9b3d7c42-1-7"}`.
+    ///
+    /// 409 if the group has no dead-letter queue, or has members and has not read the message yet. It needs cluster version 6.
+    reject_message_queue_message: POST "/message-queues/{name}/groups/{group}/reject" {
+        path: [name: QueueName, group: QueueGroupName],
+        body: Reject,
+        answer: 200 MessageQueue,
+    }
+
+    /// Sets the position of a group: `{"to": "1h"}`, any other value of `since`, or `current`.
     ///
     /// `discard` gives up the unfinished messages before it; the default is false for an id, otherwise true.
     seek_message_queue_group: POST "/message-queues/{name}/groups/{group}/seek" {
@@ -280,11 +290,20 @@ pub struct Redriven {
     pub until: String,
 }
 
+/// The message that is to become a dead letter.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, expecting = "an object with the key id")]
+pub struct Reject {
+    /// Its id.
+    #[schemars(with = "QueueMessageId")]
+    pub id: String,
+}
+
 /// The position that a group is to have.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with the key to")]
 pub struct Seek {
-    /// A duration, an RFC 3339 time, the id of a message, `earliest` or `latest`.
+    /// A duration, an RFC 3339 time, the id of a message, `earliest`, `latest`, or `current`: where the group is.
     #[schemars(with = "QueuePosition")]
     pub to: String,
     /// The group gives up the unfinished messages before the position.

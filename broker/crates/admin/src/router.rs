@@ -51,6 +51,7 @@ pub(super) fn for_all(shared: Arc<Shared>) -> Router {
         .route("/message-queues/{name}/purge", post(message_queues::changes::purge))
         .route("/message-queues/{name}/redrive", post(message_queues::changes::redrive))
         .route("/message-queues/{name}/groups/{group}/seek", post(message_queues::changes::seek))
+        .route("/message-queues/{name}/groups/{group}/reject", post(message_queues::changes::reject))
         .route("/bridges", get(message_queues::bridges::list))
         .route("/replication", put(cluster::set_factor))
         .route("/recovery", get(recovery::plan).post(recovery::begin))

@@ -31,6 +31,7 @@ pub use self::monitoring::*;
 #[doc(hidden)]
 pub use self::presence::PresenceArguments;
 pub use self::publish::*;
+pub(crate) use self::queue::Rejection;
 pub use self::queue::{DeclarationFlags, DeclareArguments, QueueQuestion, Replay};
 
 #[doc(hidden)]
@@ -78,16 +79,20 @@ struct CtlFlags {
 
 impl Args for CtlArguments {
     fn augment_args(command: clap::Command) -> clap::Command {
-        CtlFlags::augment_args(command)
+        CtlFlags::augment_args(command).mut_subcommand("queue", |queue| queue.subcommand(Rejection::command()))
     }
 
     fn augment_args_for_update(command: clap::Command) -> clap::Command {
-        CtlFlags::augment_args(command)
+        CtlArguments::augment_args(command)
     }
 }
 
 impl FromArgMatches for CtlArguments {
     fn from_arg_matches(matches: &ArgMatches) -> Result<CtlArguments, clap::Error> {
+        if let Some((question, output)) = Rejection::asked_by(matches).zip(matches.get_one("output").copied()) {
+            let broker = AdminAccess::from_arg_matches(matches)?;
+            return Ok(CtlArguments { question: Question::Queue(question), broker, output });
+        }
         let CtlFlags { question, broker, output } = CtlFlags::from_arg_matches(matches)?;
         let question = RetainedDeletion::asked_by(matches).unwrap_or(question);
         let question = confirmation::wrap_if_given(question, matches);

@@ -8,16 +8,16 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use mqtt_admin_api::Verbatim;
 use mqtt_admin_api::limits::ADMIN_BODY_BYTES_MAX;
 use mqtt_admin_api::message_queues::{
-    Declaration, Discard, GroupDeclaration, Keep, MessageQueue, OfGroup, ReadQuery, Seek, Until, declare_message_queue,
-    delete_message_queue, get_message_queue, list_message_queues, purge_message_queue, read_message_queue,
-    redrive_message_queue, seek_message_queue_group,
+    Declaration, Discard, GroupDeclaration, Keep, MessageQueue, OfGroup, ReadQuery, Reject, Seek, Until,
+    declare_message_queue, delete_message_queue, get_message_queue, list_message_queues, purge_message_queue,
+    read_message_queue, redrive_message_queue, reject_message_queue_message, seek_message_queue_group,
 };
 use mqtt_runtime::{bounded_file, note, yaml_limits};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::admin_client::{AdminClient, page_limit};
-use crate::flags::{CtlArguments, DeclarationFlags, DeclareArguments, QueueQuestion, variant};
+use crate::flags::{CtlArguments, DeclarationFlags, DeclareArguments, QueueQuestion, Rejection, variant};
 use crate::output::answer;
 use crate::replay::OUTAGE_MAX;
 
@@ -49,8 +49,10 @@ pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &QueueQu
         }
         QueueQuestion::Seek { name, group, to, discard } => {
             ensure!(!group.is_empty(), "--group is empty; give the name of a group");
-            let seek = Seek { to: to.clone(), discard: *discard };
-            let queue = broker.verbatim(seek_message_queue_group(checked(name)?, group, &seek))?;
+            let queue = broker.verbatim(match Rejection::id_in(to) {
+                Some(id) => reject_message_queue_message(checked(name)?, group, &Reject { id: id.to_owned() }),
+                None => seek_message_queue_group(checked(name)?, group, &Seek { to: to.clone(), discard: *discard }),
+            })?;
             answer(asked, &queue.json, || tables::groups(&queue.groups))
         }
     })

@@ -12,7 +12,10 @@ mod properties;
 use std::fmt;
 
 pub use page::{Entry, Id, Page, PageError};
-pub use properties::{HISTORIES_MAX, PARTITIONS_PROPERTY, PEEK_PROPERTY, REASON_BYTES_MAX, Rejection, Resume};
+pub use properties::{
+    BRIDGE_ID_PREFIX, DEAD_LETTERS_PROPERTY, HISTORIES_MAX, PARTITIONS_PROPERTY, PEEK_PROPERTY, REASON_BYTES_MAX,
+    Rejection, Resume, STRICT_PROPERTY,
+};
 
 /// What the topic of every partition begins with.
 pub const TOPIC_PREFIX: &str = "$pages/";

@@ -6,6 +6,13 @@ use serde::{Deserialize, Serialize};
 pub const PARTITIONS_PROPERTY: &str = "partitions";
 /// In SUBSCRIBE, with the value `true`: the reader gets the messages that the group has not finished, and changes nothing.
 pub const PEEK_PROPERTY: &str = "peek";
+/// In SUBSCRIBE: a [`Resume`] that is refused unless it shares a history with the partition, or is empty while the group has no commits.
+/// A broker that knows it ignores [`Resume::PROPERTY`] beside it, and repeats it in SUBACK with the value `true`.
+pub const STRICT_PROPERTY: &str = "strict";
+/// In SUBACK, `true` or `false`: whether the group has a dead-letter queue.
+pub const DEAD_LETTERS_PROPERTY: &str = "dead-letters";
+/// What the client id of a bridge begins with. Its name, a hyphen and the index of the partition follow.
+pub const BRIDGE_ID_PREFIX: &str = "bridge-";
 /// Histories in a [`Resume`].
 pub const HISTORIES_MAX: usize = 8;
 /// Bytes of the reason of a dead letter. A longer one is cut.

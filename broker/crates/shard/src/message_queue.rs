@@ -24,6 +24,7 @@ mod partition;
 mod queries;
 mod reading;
 mod record;
+mod rejections;
 mod restore;
 mod space;
 mod status;
@@ -53,10 +54,12 @@ pub use address::LeaseKind;
 pub use address::{LeaseAddress, MessageId, PartitionAddress, PartitionId, QueueId, QueueRoute};
 pub use catalog::{Catalog, CatalogError, DeclaredQueue};
 pub use command::{Change, MemberCommand, Membership, QueueCommand, Start, Verdict};
-pub use declaration::{Declaration, GroupDeclaration, Order};
+pub use declaration::{Declaration, GroupDeclaration, Order, is_for_bridge};
 #[doc(hidden)]
 pub use metadata::Origin;
 pub use queries::PageRead;
+pub(crate) use rejections::RejectionsRecord;
+pub use rejections::reject_by_hand;
 pub use status::{GroupStatus, MessagePage, PartitionStatus, Query, QueryAnswer, QueuedMessage};
 
 /// The partitions of a shard, and the members of their groups.
@@ -200,7 +203,7 @@ impl Shard {
     /// it back while this queue is full. Only a dead-letter queue that may drop applies its limits to it.
     pub(crate) fn append(&mut self, id: PartitionId, message: EncodedMessage, is_moved: bool) -> Outcome {
         let (free, recoveries, outline) = (self.unprotected_bytes(), self.recoveries(), Outline::of(&message.view()));
-        let (quota, of_quota) = self.quota_overflow(id).unzip();
+        let (quota, of_quota) = self.quota_overflow(id, message.bytes().len()).unzip();
         let of_store = self.store_overflow(id, message.bytes().len());
         let MessageQueues { partitions, totals, candidates, .. } = &mut self.message_queues;
         let Some(partition) = partitions.get_mut(&id) else { return Outcome::Stored(0) };

@@ -93,8 +93,8 @@ pub struct GroupDeclaration {
     #[schemars(range(min = 1, max = 86400), extend("default" = 30))]
     pub ack_timeout_seconds: Option<u32>,
     /// Messages in flight from each partition to one member. Left out, it follows the pace of each member; before cluster version 5 it
-    /// is 32.
-    #[schemars(range(min = 1, max = 1024))]
+    /// is 32. From version 6 on, 0 reserves the group for a bridge, and it takes no members.
+    #[schemars(range(min = 0, max = 1024))]
     pub prefetch: Option<u16>,
     /// Failed deliveries until a message moves to the dead-letter queue.
     #[schemars(range(min = 1, max = 1000), extend("default" = 5))]

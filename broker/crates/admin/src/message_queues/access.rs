@@ -6,11 +6,12 @@ use axum::http::StatusCode;
 use futures_util::future::join_all;
 use mqtt_admin_api::message_queues::MessageQueue;
 use mqtt_cluster::node::api::{ClusterRequest, QueueError, QueueRequest};
-use mqtt_shard::Outcome;
+use mqtt_model::cluster_version::ExactVersion;
 use mqtt_shard::message_queue::{
     Catalog, Change, DeclaredQueue, MessagePage, PartitionId, PartitionStatus, Query, QueryAnswer,
 };
 use mqtt_shard::space::QueueName;
+use mqtt_shard::{Outcome, Refusal};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
@@ -50,6 +51,15 @@ impl<'s> Access<'s> {
 
     pub(super) fn times(&self) -> Times {
         Times::of(&self.shared.node.clock)
+    }
+
+    /// Fails unless the cluster has a capability, which `what` needs.
+    pub(super) fn require(&self, capability: fn(ExactVersion) -> bool, what: &str) -> Result<(), Failure> {
+        let version = *self.shared.node.cluster_version.borrow();
+        let remedy = "finish the upgrade with `mqtt-broker ctl finalize`";
+        let needed = ExactVersion::ALL.into_iter().find(|one| capability(*one)).unwrap_or(ExactVersion::NEWEST);
+        let what = format!("{what} needs cluster version {needed}, and this cluster has {version}; {remedy}");
+        if capability(version) { Ok(()) } else { Err(Failure(StatusCode::CONFLICT, what)) }
     }
 
     /// The number of the cluster's last recovery.
@@ -111,6 +121,7 @@ impl<'s> Access<'s> {
             Some(Outcome::Stored(count)) => Ok(count.into()),
             Some(Outcome::Done) => Ok(0),
             Some(Outcome::NotFound) => Err(Unanswered::absent(partition)),
+            Some(Outcome::Refused(Refusal::Quota)) => Err(Unanswered("the dead-letter queue has no room".to_owned())),
             _ => Err(Unanswered::silent(partition)),
         }
     }

@@ -1,4 +1,4 @@
-//! Purge, seek and redrive. Each partition changes on its own, so after an error some may have changed; the request can be repeated.
+//! Purge, seek, reject and redrive. Each partition changes on its own, so after an error some may have changed; the request can be repeated.
 
 use std::sync::Arc;
 
@@ -8,12 +8,15 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use futures_util::future::join_all;
-use mqtt_admin_api::message_queues::{MessageQueue, OfGroup, Purged, Redriven, Seek, Until};
-use mqtt_shard::message_queue::{Change, DeclaredQueue, PartitionId, PartitionStatus, Query as PartitionQuery, Start};
+use mqtt_admin_api::message_queues::{MessageQueue, OfGroup, Purged, Redriven, Reject, Seek, Until};
+use mqtt_model::cluster_version::ExactVersion;
+use mqtt_shard::message_queue::{
+    Change, DeclaredQueue, MessageId, PartitionId, PartitionStatus, Query as PartitionQuery, Start, reject_by_hand,
+};
 use tokio::time::sleep;
 
 use super::access::{Access, Unanswered, partitions};
-use super::position::{Cursor, Position};
+use super::position::{Cursor, Position, find};
 use super::{Failure, Parameters, group_of};
 use crate::limits::{QUEUE_POLL_INTERVAL, QUEUE_WORK_TIME};
 use crate::{Name, Shared};
@@ -26,7 +29,8 @@ pub(crate) async fn purge(
     let (Path(name), Query(OfGroup { group }), access) = (name?, parameters?, Access::open(&shared).await?);
     let queue = access.queue(&name)?;
     let group = group.map(|group| group_of(queue, &group)).transpose()?;
-    let purged = change_all(&access, queue, partitions(queue).map(|_| Change::Purge(group.clone())).collect()).await?;
+    let purged =
+        change_all(&access, queue, partitions(queue).map(|_| Some(Change::Purge(group.clone()))).collect()).await?;
     Ok(Json(Purged { purged }))
 }
 
@@ -39,34 +43,74 @@ pub(crate) async fn seek(
     let access = Access::open(&shared).await?;
     let queue = access.queue(&name)?;
     let group = group_of(queue, &group)?;
-    let position = Position::parse("to", &to, access.times())?;
-    let mut starts = position.starts(&access, queue).await?;
+    let (position, discard) = match to.as_str() {
+        "current" => (Position::All(Start::Offset(u64::MAX)), Some(false)),
+        _ => (Position::parse("to", &to, access.times())?, discard),
+    };
     // A time says which messages are unwanted. An id does not: members get partitions and topics in no common order.
-    if !discard.unwrap_or(matches!(position, Position::All(_))) {
-        let kept =
-            partitions(queue).zip(starts).map(|(partition, start)| keep_unfinished(&access, partition, &group, start));
-        starts = join_all(kept).await.into_iter().collect::<Result<_, _>>()?;
-    }
-    change_all(&access, queue, starts.into_iter().map(|start| Change::Seek(group.clone(), start)).collect()).await?;
+    let discard = discard.unwrap_or(matches!(position, Position::All(_)));
+    let starts = position.starts(&access, queue).await?;
+    let changes: Vec<_> = match position {
+        Position::All(_) if discard => starts.into_iter().map(Some).collect(),
+        _ => {
+            let found =
+                partitions(queue).zip(&starts).map(|(partition, start)| offsets(&access, partition, &group, *start));
+            let found: Vec<_> = join_all(found).await.into_iter().collect::<Result<_, _>>()?;
+            // Who skips to a message that still waits wants nothing again.
+            let mut of_message = starts.iter().zip(&found).filter(|(start, _)| matches!(start, Start::Offset(_)));
+            let skips = discard && of_message.all(|(_, (wanted, unfinished))| wanted >= unfinished);
+            let start = |(start, (wanted, unfinished)): (Start, (u64, u64))| match discard {
+                true => (!skips || wanted > unfinished).then_some(start),
+                false => Some(Start::Offset(wanted.min(unfinished))),
+            };
+            starts.iter().copied().zip(found.iter().copied()).map(start).collect()
+        }
+    };
+    change_all(&access, queue, changes.into_iter().map(|start| Some(Change::Seek(group.clone(), start?))).collect())
+        .await?;
     Ok(Json(access.describe(queue).await))
 }
 
-/// `start`, or the oldest message that the group has not finished if that comes first. What it finishes meanwhile is only repeated.
-async fn keep_unfinished(
+/// The offset of `start`, and that of the oldest message that the group has not finished. What it finishes meanwhile is only repeated.
+async fn offsets(
     access: &Access<'_>,
     partition: PartitionId,
     group: &Arc<str>,
     start: Start,
-) -> Result<Start, Unanswered> {
+) -> Result<(u64, u64), Unanswered> {
     let find = |from, group| access.read(partition, PartitionQuery::Read { from, group, count: 0 });
-    let wanted = find(start, None).await?.next;
-    let unfinished = find(Start::Offset(0), Some(group.clone())).await?.next;
-    Ok(Start::Offset(wanted.min(unfinished)))
+    Ok((find(start, None).await?.next, find(Start::Offset(0), Some(group.clone())).await?.next))
 }
 
-/// Makes one change in each partition; returns the number of messages.
-async fn change_all(access: &Access<'_>, queue: &DeclaredQueue, changes: Vec<Change>) -> Result<u64, Failure> {
-    let changed = partitions(queue).zip(changes).map(|(partition, change)| access.change(partition, change));
+pub(crate) async fn reject(
+    State(shared): State<Arc<Shared>>,
+    names: Result<Path<(String, String)>, PathRejection>,
+    body: Bytes,
+) -> Result<Json<MessageQueue>, Failure> {
+    let (Path((name, group)), Json(Reject { id })) = (names?, Json::from_bytes(&body)?);
+    let wrong = || Failure::wrong(format!("id: {id:?}: write the id of a message, such as 5f0c6e1a9b3d7c42-1-7"));
+    let (id, access) = (MessageId::parse(&id).ok_or_else(wrong)?, Access::open(&shared).await?);
+    let queue = access.queue(&name)?;
+    let group = group_of(queue, &group)?;
+    access.require(ExactVersion::has_rejection_marks, "rejecting a message")?;
+    if queue.declaration.group(&group).is_none_or(|group| group.dead_letter_queue.is_none()) {
+        let what = format!("group {group} has no dead-letter queue, so the message would be lost; give it one");
+        return Err(Failure(StatusCode::CONFLICT, what));
+    }
+    let place = find(&access, queue, id, Some(&group)).await?.id;
+    let partition = PartitionId { queue: queue.id, index: place.partition };
+    if access.change(partition, reject_by_hand(&group, place.offset)).await? == 0 {
+        let what =
+            format!("message {id} is finished or rejected, or the members of group {group} have not come to it yet");
+        return Err(Failure(StatusCode::CONFLICT, what));
+    }
+    Ok(Json(access.describe(queue).await))
+}
+
+/// Makes up to one change in each partition; returns the number of messages.
+async fn change_all(access: &Access<'_>, queue: &DeclaredQueue, changes: Vec<Option<Change>>) -> Result<u64, Failure> {
+    let changed =
+        partitions(queue).zip(changes).filter_map(|(partition, change)| Some(access.change(partition, change?)));
     let count: Result<u64, _> = join_all(changed).await.into_iter().sum();
     count.map_err(|Unanswered(why)| Failure::unavailable(&format!("{why}, while others may have changed")))
 }

@@ -1,6 +1,7 @@
 //! Places in a queue: a position as people write it, and the cursor with which a reader continues.
 
 use std::fmt;
+use std::sync::Arc;
 
 use axum::http::StatusCode;
 use jiff::Timestamp;
@@ -74,7 +75,7 @@ impl Position {
             Position::All(start) => return Ok(partitions(queue).map(|_| start).collect()),
             Position::Message(id) => id,
         };
-        let QueuedMessage { id: place, stored_at_ms, .. } = find(access, queue, id).await?;
+        let QueuedMessage { id: place, stored_at_ms, .. } = find(access, queue, id, None).await?;
         let start = |partition: PartitionId| {
             if partition.index == place.partition { Start::Offset(place.offset) } else { Start::Time(stored_at_ms) }
         };
@@ -82,11 +83,17 @@ impl Position {
     }
 }
 
-/// The message with an id. A dead letter keeps its id, also when it is redriven, so its place has to be searched.
-async fn find(access: &Access<'_>, queue: &DeclaredQueue, id: MessageId) -> Result<QueuedMessage, Failure> {
+/// The message with an id, among all or among those that a group has not finished. A dead letter keeps its id, also when it is redriven,
+/// so its place has to be searched.
+pub(super) async fn find(
+    access: &Access<'_>,
+    queue: &DeclaredQueue,
+    id: MessageId,
+    group: Option<&Arc<str>>,
+) -> Result<QueuedMessage, Failure> {
     let Declaration { name, dead_letters, groups, .. } = &queue.declaration;
     let read = |partition, offset, count| {
-        access.read(partition, Query::Read { from: Start::Offset(offset), group: None, count })
+        access.read(partition, Query::Read { from: Start::Offset(offset), group: group.cloned(), count })
     };
     if let Some(own) = partitions(queue).nth(id.partition.into()) {
         let mut page = read(own, id.offset, 1).await?;
@@ -114,7 +121,12 @@ async fn find(access: &Access<'_>, queue: &DeclaredQueue, id: MessageId) -> Resu
             }
         }
     }
-    Err(Failure::gone(format!("queue {name} does not keep message {id}; give a time, or earliest")))
+    Err(Failure::gone(match group {
+        Some(group) => format!(
+            "no message {id} waits for group {group}; `mqtt-broker ctl queue peek {name} --group {group}` shows those that do"
+        ),
+        None => format!("queue {name} does not keep message {id}; give a time, or earliest"),
+    }))
 }
 
 /// Reads a duration such as `1h30m`.

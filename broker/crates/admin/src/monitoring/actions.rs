@@ -72,6 +72,9 @@ impl Action<'_> {
             ("POST", ["message-queues", name, "groups", group, "seek"]) => {
                 ("move", "moved", format!("the position of the group {} in the queue {}", named(group), named(name)))
             }
+            ("POST", ["message-queues", name, "groups", group, "reject"]) => {
+                ("reject", "rejected", format!("a message of the group {} in the queue {}", named(group), named(name)))
+            }
             ("POST", ["cluster", "bootstrap"]) => ("begin", "began", "a new cluster".to_owned()),
             ("POST", ["cluster", "finalize"]) => ("finalize", "finalized", "the upgrade".to_owned()),
             ("POST", ["cluster", "members", name, "leave"]) => {

@@ -189,7 +189,7 @@ async fn an_id_begins_at_its_message_and_at_its_time_in_other_partitions() {
     assert_eq!(replay(&cluster, &format!("since={id}"), "").await.0, [5, 6, 7]);
     cluster.ok("POST", "/orders/groups/mail/seek", &json!({ "to": id, "discard": true }).to_string()).await;
     let seek = |index, start| (index, Change::Seek("mail".into(), start));
-    assert_eq!(cluster.queues().changes, [seek(0, Start::Offset(2)), seek(1, Start::Time(5)), seek(2, Start::Time(5))]);
+    assert_eq!(cluster.queues().changes, [seek(0, Start::Offset(2)), seek(1, Start::Time(5))], "2 has nothing to skip");
 
     cluster.queues().status("orders", 0).first = 3;
     for gone in [id, "00000000000000ac-0-3", "00000000000000ab-0-4", "00000000000000ab-3-0"] {
@@ -287,9 +287,14 @@ async fn reading_needs_a_token_and_changing_the_one_that_writes() {
         assert_eq!(ask(address, &format!("GET /api/v1/message-queues{path}"), "").await.0, 401, "{path}");
     }
     assert_eq!(ask(address, "GET /api/v1/message-queues", reads).await.0, 200);
-    for (method, path) in
-        [("PUT", ""), ("DELETE", ""), ("POST", "/purge"), ("POST", "/redrive"), ("POST", "/groups/g/seek")]
-    {
+    for (method, path) in [
+        ("PUT", ""),
+        ("DELETE", ""),
+        ("POST", "/purge"),
+        ("POST", "/redrive"),
+        ("POST", "/groups/g/seek"),
+        ("POST", "/groups/g/reject"),
+    ] {
         assert_eq!(ask(address, &format!("{method} /api/v1/message-queues/q{path}"), reads).await.0, 403, "{path}");
     }
 }

@@ -79,6 +79,11 @@ pub(crate) trait Directory {
         super::DropFloor::default()
     }
 
+    /// How far the wall clocks of a majority are ahead of the cluster's time.
+    fn wall_offset_ms(&self) -> i64 {
+        0
+    }
+
     /// The access control list of this node.
     fn acl(&self) -> Option<Arc<dyn ReadRuleSource>> {
         None

@@ -64,6 +64,10 @@ impl Directory for ClusterNode {
         self.control.borrow().view().current().map(|control| control.queues.clone())
     }
 
+    fn wall_offset_ms(&self) -> i64 {
+        self.control().map_or(0, |control| control.wall_offset_ms)
+    }
+
     fn quotas(&self) -> Quotas {
         self.space_settings.quotas.borrow().clone()
     }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use mqtt_model::identity::ShardId;
-use mqtt_pages::{Rejection, Resume};
+use mqtt_pages::Rejection;
 use mqtt_shard::message_queue::pages::{self, Span};
 
 use crate::limits::{READER_BYTES_IN_FLIGHT_MAX, READER_PAGES_IN_FLIGHT_MAX, READER_RETRY_TICKS};
@@ -20,8 +20,8 @@ pub(crate) struct Reader {
     pub packet_id: u16,
     /// The subscription identifier.
     pub identifier: Option<u32>,
-    /// How far its target is, until the shard is told.
-    pub resume: Option<Resume>,
+    /// What it asks of its group.
+    pub terms: pages::Terms,
     /// It opens and commits nothing, so a PUBACK only makes room for the next page.
     pub peeks: bool,
     /// `None` until the catalog has come.
@@ -41,6 +41,8 @@ pub(crate) struct ReaderSource {
     pub partitions: u16,
     /// The client must be allowed to read all that these match.
     pub filters: Vec<Arc<str>>,
+    /// Whether the group has a dead-letter queue.
+    pub has_dead_letters: bool,
 }
 
 /// The pages that were sent and are not committed.

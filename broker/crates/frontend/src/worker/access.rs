@@ -1,17 +1,18 @@
 //! What an authenticated client may publish and subscribe to, and what follows from a new policy. `mqtt_auth` makes the decisions.
 
-use mqtt_auth::{Grant, PARTLY_READABLE, Policy, is_reserved, read_rules};
+use mqtt_auth::{Client, Grant, PARTLY_READABLE, Policy, is_reserved, read_rules};
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::Subscription;
 use mqtt_model::protocol::{ReasonCode, parse_filter};
 use mqtt_model::read_rules::ReadRules;
-use mqtt_pages::Partition;
+use mqtt_pages::{BRIDGE_ID_PREFIX, Partition};
 use mqtt_shard::bus::ToCluster;
 
 use super::observe::events::Who;
 use super::{Core, Ending};
 use crate::client_log::Happened;
 use crate::connection::{Connection, ConnectionKey, State};
+use crate::session::Reader;
 
 impl Core {
     /// Whether the client of a session may publish to a topic. Costs one comparison without an access control list, and
@@ -169,6 +170,18 @@ pub(crate) fn may_read_pages(policy: &Policy, user: Option<&str>, filter: &str) 
     confinement.is_none_or(|one| Partition::parse(filter).is_some_and(|partition| one.has_queue(partition.queue)))
 }
 
+/// Whether a client may take the messages of a group, beyond peeking at them. That needs the right to publish the status of a bridge,
+/// which its client id names or which has the default name, or else a rule for the pages themselves.
+pub(crate) fn may_commit_pages(policy: &Policy, client: Client<'_>, filter: &str) -> bool {
+    let (Some(acl), Some(Partition { queue, group, .. })) = (&policy.acl, Partition::parse(filter)) else {
+        return true;
+    };
+    let named = client.client_id.strip_prefix(BRIDGE_ID_PREFIX).and_then(|rest| rest.rsplit_once('-'));
+    let mut names = named.map(|(name, _)| name.to_owned()).into_iter().chain([format!("{queue}.{group}")]);
+    names.any(|name| !name.contains(['/', '+', '#']) && acl.may_publish(client, &format!("$bridges/{name}")))
+        || acl.may_receive(client, filter)
+}
+
 /// Applies changed rules to the subscriptions of a client. False if they no longer allow one of them, or a message that waits; then the
 /// connection must be closed.
 pub(crate) fn keeps_subscriptions(policy: &Policy, connection: &mut Connection) -> bool {
@@ -182,7 +195,11 @@ pub(crate) fn keeps_subscriptions(policy: &Policy, connection: &mut Connection) 
                 Grant::All => {}
             }
         }
-        if session.extras.reader.as_ref().is_some_and(|reader| !may_read_pages(policy, client.user, &reader.topic)) {
+        let may_go_on = |reader: &Reader| {
+            may_read_pages(policy, client.user, &reader.topic)
+                && (reader.peeks || may_commit_pages(policy, client, &reader.topic))
+        };
+        if !session.extras.reader.as_deref().is_none_or(may_go_on) {
             return false;
         }
         let source = session.extras.reader.as_ref().and_then(|reader| reader.source.as_ref());

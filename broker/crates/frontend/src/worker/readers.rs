@@ -190,7 +190,7 @@ impl Core {
     }
 
     fn disconnect_reset(&mut self, key: ConnectionKey) {
-        let words = "an administrator has moved or removed the group; connect and subscribe again";
+        let words = "an administrator has changed the group, or it has members now; connect and subscribe again";
         self.disconnect(key.slot, ReasonCode::ADMINISTRATIVE_ACTION.with_reason(words));
     }
 }

@@ -103,6 +103,10 @@ capabilities! {
     has_holder_rule: V6..;
     /// A shard keeps messages out of the queue of a session whose client may not read them.
     has_read_rules: V6..;
+    /// A group that is read in pages remembers its dead letters, and a replay leaves them out. An administrator can reject a message.
+    has_rejection_marks: V6..;
+    /// A reader of pages can demand proof of its position, and only a bridge or a declaration reserves a group.
+    has_opening_terms: V6..;
     /// A QoS 2 exchange remembers which of its copies were refused, and a retransmission repeats only those.
     has_refused_copies: V6..;
     /// No queue shrinks by a message in the middle of a QoS 2 exchange.

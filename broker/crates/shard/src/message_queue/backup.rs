@@ -9,6 +9,7 @@ use super::address::PartitionAddress;
 use super::catalog::Catalog;
 use super::metadata::{Origin, append_reason, reason_in};
 use super::partition::Partition;
+use super::rejections::marked;
 use crate::backlog::run::Item;
 use crate::backup::{PartitionRecord, Piece, Record, StoredRecord};
 use crate::limits::PAST_HISTORIES_MAX;
@@ -65,6 +66,8 @@ impl Partition {
                 None => finished_by.push(name.clone()),
             }
         }
+        let rejecting = self.groups.iter().filter(|(_, group)| group.rejected.contains(item.offset));
+        finished_by.extend(rejecting.map(|(name, _)| marked(name)));
         let record = StoredRecord {
             queue: self.queue.declaration.name.clone(),
             index: self.id.index,

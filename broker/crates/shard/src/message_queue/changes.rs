@@ -5,6 +5,7 @@ use super::address::{PartitionAddress, PartitionId};
 use super::command::{Change, Start};
 use super::metadata::Origin;
 use super::partition::Partition;
+use super::rejections::unmarked;
 use crate::backlog::run::Item;
 use crate::command::{Effect, Outcome};
 use crate::limits;
@@ -21,6 +22,15 @@ impl Shard {
         change: Change,
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
+        if let Change::Seek(name, Start::Offset(offset)) = &change
+            && let Some(name) = unmarked(name)
+        {
+            let outcome = self.reject(id, name, *offset, effects);
+            if outcome.is_none() {
+                self.defer(Rest::Change(requester, id, change));
+            }
+            return outcome;
+        }
         let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
         let Some(partition) = partitions.get_mut(&id) else { return Some(Outcome::NotFound) };
         let (first, end) = (partition.log.first(), partition.log.end());

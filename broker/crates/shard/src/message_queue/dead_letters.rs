@@ -46,7 +46,7 @@ impl Shard {
                 return;
             }
             self.work += 1;
-            self.move_dead_letter(id, group, offset, effects);
+            self.move_dead_letter(id, group, offset, None, effects);
         }
     }
 
@@ -56,6 +56,7 @@ impl Shard {
         id: PartitionId,
         name: &str,
         offset: u64,
+        reason: Option<&str>,
         effects: &mut Vec<Effect>,
     ) -> Option<()> {
         let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
@@ -66,7 +67,7 @@ impl Shard {
         group.state.dead_lettered += 1;
         let message = job.queued.message.message();
         let origin = Origin::of(&message, state.message_id(&queue, id, offset), job.stored_at_ms);
-        self.send_to_queue(to, message, origin, (&queue.declaration.name, name), None, effects);
+        self.send_to_queue(to, message, origin, (&queue.declaration.name, name), reason, effects);
         Some(())
     }
 }

@@ -52,7 +52,7 @@ pub struct GroupDeclaration {
     pub order: Order,
     /// For how long a message may be the oldest that a member has not acknowledged.
     pub ack_timeout_seconds: u32,
-    /// Most messages in flight from each partition to one member.
+    /// Most messages in flight from each partition to one member. From cluster version 6 on, 0 reserves the group for a bridge.
     pub prefetch: u16,
     /// After so many failed deliveries a message moves to the dead-letter queue, if there is one.
     pub deliveries_max: u16,
@@ -195,9 +195,14 @@ impl GroupDeclaration {
             Some(self.ack_timeout_seconds.into()),
             1..=limits::ACK_TIMEOUT_SECONDS_MAX,
         )?;
-        within(&key("prefetch"), Some(self.prefetch.into()), 1..=limits::GROUP_PREFETCH_MAX)?;
+        within(&key("prefetch"), Some(self.prefetch.into()), 0..=limits::GROUP_PREFETCH_MAX)?;
         within(&key("deliveries_max"), Some(self.deliveries_max.into()), 1..=limits::GROUP_DELIVERIES_MAX)
     }
+}
+
+/// Whether a group is declared to take no members.
+pub fn is_for_bridge(group: &GroupDeclaration) -> bool {
+    group.prefetch == 0
 }
 
 fn within(key: &str, value: Option<u64>, range: RangeInclusive<u64>) -> Result<(), PolicyError> {

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use self::look_ahead::HotTopics;
 use super::declaration::{GroupDeclaration, Order};
 use super::members::{LeaseKey, MemberKey};
+use super::offsets::Offsets;
 use super::pages::Progress;
 use super::parked::Parked;
 use crate::limits;
@@ -41,6 +42,8 @@ pub(super) struct Group {
     pub progress: Progress,
     /// The only reader that gets pages and commits them: the last to open the group.
     pub reader: Option<MemberKey>,
+    /// The kept messages that became its dead letters while it was read in pages. No page has them again.
+    pub rejected: Offsets,
 }
 
 /// The plain part of a group.

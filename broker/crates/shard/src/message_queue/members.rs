@@ -41,7 +41,7 @@ pub(super) struct Lease {
 
 impl Partition {
     /// Seats a member if the partition has its group and may have messages for it. Other queues may have a group of the same name.
-    /// A group that is read in pages seats none.
+    /// A group that is reserved for a bridge seats none, and any other loses its reader of pages.
     fn seat(&mut self, key: MemberKey, Member { group, filter, receive_maximum, credit }: &Member) -> bool {
         let Some(group) = self.groups.get_mut(group).filter(|group| !group.progress.is_paged) else { return false };
         let is_reader = match self.queue.declaration.dead_letters {
@@ -49,6 +49,7 @@ impl Partition {
             false => self.state.filters.iter().any(|stored| intersects(filter, stored)),
         };
         if is_reader {
+            group.reader = None;
             group.seat(key, filter, *receive_maximum, *credit);
         }
         is_reader
@@ -209,7 +210,7 @@ impl Shard {
                         self.message_queues.settle((member.0, number), verdict)
                         && !self.is_dead_letter_queue_full(partition, &group)
                     {
-                        self.move_dead_letter(partition, &group, offset, effects);
+                        self.move_dead_letter(partition, &group, offset, None, effects);
                     }
                 }
             }

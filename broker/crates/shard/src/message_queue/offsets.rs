@@ -12,7 +12,7 @@ const WORD_BITS: u64 = u64::BITS as u64;
 const WORD_MEMORY_BYTES: usize = 48;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(super) struct Offsets {
+pub(crate) struct Offsets {
     /// By their lowest offset. None is empty.
     words: BTreeMap<u64, Word>,
     items: usize,

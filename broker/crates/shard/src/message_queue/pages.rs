@@ -7,6 +7,7 @@ mod commit;
 mod opening;
 mod progress;
 mod reading;
+mod terms;
 
 use std::sync::Arc;
 
@@ -17,7 +18,8 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::commit::Committing;
 pub use self::progress::{Progress, Surplus};
-pub use self::reading::{NextPage, UnreadPage};
+pub use self::reading::{NextPage, UnreadPage, with_wall_offset};
+pub use self::terms::Terms;
 use super::address::PartitionId;
 use super::catalog::Catalog;
 use super::command::Membership;

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::address::{MessageId, PartitionId, QueueRoute};
 use super::catalog::DeclaredQueue;
+use super::declaration::is_for_bridge;
 use super::group::Group;
 use super::sweep::Sweep;
 use crate::backlog::Backlog;
@@ -95,12 +96,22 @@ impl Partition {
         }
         for group in &declaration.groups {
             self.groups.entry(group.name.clone()).or_insert_with(|| Group::at(self.log.first()));
+            if is_for_bridge(group) {
+                self.reserve(&group.name);
+            }
         }
         if declaration.keep_seconds != self.queue.declaration.keep_seconds {
             self.state.marks.clear();
             self.sweep.mark = None;
         }
         self.queue = queue;
+    }
+
+    /// Has a group take no members from now on.
+    fn reserve(&mut self, name: &str) -> Option<()> {
+        let group = self.groups.get(name).filter(|group| !group.progress.is_paged)?;
+        self.groups.get_mut(name)?.progress = self.progress_at(group.finished_to(), group.progress.sought_at_ms);
+        Some(())
     }
 
     pub(super) fn delete(mut self, totals: &mut QueueTotals) {
@@ -242,7 +253,12 @@ impl Partition {
             }
             removed.remove(0..self.log.first());
         }
-        self.groups.values_mut().for_each(|group| group.forget_below(self.log.first(), totals));
+        for group in self.groups.values_mut() {
+            group.forget_below(self.log.first(), totals);
+            if !group.rejected.is_empty() {
+                group.rejected.remove(0..self.log.first());
+            }
+        }
     }
 
     /// The groups may have moved: drops the oldest messages if all have finished them. A history, and finished messages behind an

@@ -90,7 +90,11 @@ impl Partition {
         let of_messages = messages_max.saturating_sub(needed.items as u64).saturating_mul(mean);
         let is_filling = shard.space.limits().is_some_and(|limits| limits.is_filling);
         let of_disk = match shard.space.protected_bytes_max() {
-            _ if shard.space.overflow_of(self.id.queue).is_some() || shard.quota_overflow(self.id).is_some() => 0,
+            _ if shard.space.overflow_of(self.id.queue).is_some()
+                || shard.quota_overflow(self.id, crate::limits::QUEUE_SHARE_BYTES_MIN).is_some() =>
+            {
+                0
+            }
             // Only the store says that the queue is full.
             Some(queue_bytes_max) => self.room_within(queue_bytes_max, is_filling, needed.bytes as u64).max(mean),
             None => protected_room(needed.bytes, shard.unprotected_bytes() + history) as u64,

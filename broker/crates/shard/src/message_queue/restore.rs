@@ -8,6 +8,7 @@ use super::dispatch::delivered_topic;
 use super::group::Job;
 use super::metadata::{Origin, append_reason};
 use super::parked::Deliveries;
+use super::rejections::unmarked;
 use crate::backlog::sealing::Sealing;
 use crate::backup::{PartitionRecord, StoredRecord};
 use crate::limits;
@@ -99,6 +100,11 @@ impl Shard {
         let message =
             message.with_recipient(Origin::append(origin.filter(|_| version.has_message_metadata()), address));
         let queued = queued(Stored::new(&self.spill_buffer, &message, at_ms));
+        for name in
+            finished_by.iter().filter_map(|name| unmarked(name)).filter(|_| self.exact_version.has_rejection_marks())
+        {
+            partition.groups.get_mut(name).into_iter().for_each(|group| group.rejected.insert(offset, 0));
+        }
         let (bytes, readers) = (queued.size(), finished_by.into_iter().map(|name| (name, None)));
         for (name, failures) in readers.chain(begun_by.into_iter().map(|(name, failures)| (name, Some(failures)))) {
             let Some(group) = partition.groups.get_mut(&name).filter(|group| group.state.next == offset) else {

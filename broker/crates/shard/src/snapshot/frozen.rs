@@ -11,7 +11,7 @@ use super::records::{Header, OutboxesRecord};
 use super::space::SpaceRecord;
 use crate::backlog::BacklogRecord;
 use crate::broadcasts::Broadcasts;
-use crate::message_queue::PartitionRecord;
+use crate::message_queue::{PartitionRecord, RejectionsRecord};
 use crate::outbox::leases::LeaseRecord;
 use crate::queue::stored::Stored;
 use crate::session::read_rules::ReadRulesRecord;
@@ -43,6 +43,7 @@ pub(super) struct Frozen {
     pub scarce_bytes_max: Option<usize>,
     pub holder_limits: HolderRecord,
     pub read_rules: ReadRulesRecord,
+    pub rejections: RejectionsRecord,
 }
 
 impl Freezing {
@@ -82,6 +83,7 @@ impl Freezing {
             scarce_bytes_max: shard.session_shares.scarce_bytes_max,
             holder_limits: shard.holder_record(),
             read_rules: shard.read_rules.by_client.clone(),
+            rejections: shard.message_queues.rejections_record(),
         }
     }
 }

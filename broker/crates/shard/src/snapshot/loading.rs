@@ -114,6 +114,9 @@ impl Shard {
         if self.exact_version.has_read_rules() {
             self.read_rules.by_client = reader.collect().await?;
         }
+        if self.exact_version.has_rejection_marks() {
+            self.message_queues.restore_rejections(reader.collect().await?);
+        }
         reader.budget.drop_all(messages).await;
         Ok(client_ids)
     }

@@ -210,6 +210,9 @@ impl Writer {
         if frozen.version.has_read_rules() {
             head.push(&frozen.read_rules);
         }
+        if frozen.version.has_rejection_marks() {
+            head.push(&frozen.rejections);
+        }
         Image { head: head.finish(), kept: out.messages.places.all }
     }
 }

@@ -492,7 +492,7 @@ fn a_wrong_declaration_names_its_field_and_changes_nothing() {
         ("owner", Declaration { owner: Some("other".into()), ..jobs(&[]) }),
         ("groups", jobs(&vec![group("a"); limits::QUEUE_GROUPS_MAX + 1])),
         ("groups[1].name", jobs(&[group("a"), group("a")])),
-        ("groups[0].prefetch", jobs(&[GroupDeclaration { prefetch: 0, ..group("a") }])),
+        ("groups[0].prefetch", jobs(&[GroupDeclaration { prefetch: 1_025, ..group("a") }])),
         (
             "groups[0].dead_letter_queue",
             jobs(&[GroupDeclaration { dead_letter_queue: Some("jobs".into()), ..group("a") }]),

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use mqtt_model::identity::{ConnectionId, NodeIncarnation};
-use mqtt_shard::message_queue::pages::{NextPage, PageAnswer, PageQuery};
+use mqtt_shard::message_queue::pages::{NextPage, PageAnswer, PageQuery, with_wall_offset};
 use mqtt_shard::message_queue::{Membership, PartitionId};
 
 use super::{Handle, Leader};
@@ -107,6 +107,7 @@ impl Handle {
             NextPage::Never(answer) => return Some(answer),
             NextPage::NotYet => return None,
         };
+        let page = with_wall_offset(page, self.with(|leader| leader.io.deps.directory.wall_offset_ms())?);
         let parts = match page.needs() {
             Some(read) => replica.read_segment(read).await,
             None => Ok(Vec::new()),

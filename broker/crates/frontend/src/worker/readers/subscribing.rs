@@ -7,11 +7,14 @@ use mqtt_model::message::QoS;
 use mqtt_model::protocol::{
     PacketType, Properties, PropertiesBuilder, PropertyId, ReasonCode, SubAck, Subscribe, Version,
 };
-use mqtt_pages::{HISTORIES_MAX, PARTITIONS_PROPERTY, PEEK_PROPERTY, Partition, Resume, TOPIC_PREFIX};
+use mqtt_pages::{
+    BRIDGE_ID_PREFIX, DEAD_LETTERS_PROPERTY, HISTORIES_MAX, PARTITIONS_PROPERTY, PEEK_PROPERTY, Partition, Resume,
+    STRICT_PROPERTY, TOPIC_PREFIX,
+};
 use mqtt_runtime::memory::Pressure;
 use mqtt_shard::Outcome;
 use mqtt_shard::limits::FILTER_BYTES_MAX;
-use mqtt_shard::message_queue::pages::{self, Opened, ReaderCommand, ReaderRequest};
+use mqtt_shard::message_queue::pages::{self, Opened, ReaderCommand, ReaderRequest, Terms};
 use mqtt_shard::message_queue::{Catalog, Membership, PartitionId};
 
 use super::user_properties;
@@ -20,7 +23,7 @@ use crate::connection::ConnectionKey;
 use crate::limits::READERS_MAX;
 use crate::session::{Pages, Reader, ReaderSource, Session};
 use crate::worker::Core;
-use crate::worker::access::may_read_pages;
+use crate::worker::access::{may_commit_pages, may_read_pages};
 use crate::worker::availability::Outage;
 
 /// A final refusal: the reason code and the Reason String of SUBACK.
@@ -100,6 +103,18 @@ impl Core {
             Some("true") if resume.is_none() => true,
             Some(_) => return Err(unfit("the user property \"peek\" must be \"true\", and come without \"resume\"")),
         };
+        let client = self.connections.get(key).and_then(|connection| connection.client());
+        let is_bridge = resume.is_some() || client.is_some_and(|client| client.client_id.starts_with(BRIDGE_ID_PREFIX));
+        if !peeks && !client.is_some_and(|client| may_commit_pages(&self.policy, client, topic)) {
+            self.connections.counters.subscriptions_denied += 1;
+            let words = "only a bridge may take the messages of a group; allow its user to publish on $bridges/NAME";
+            return Err((ReasonCode::NOT_AUTHORIZED, words.to_owned()));
+        }
+        let has_terms = self.exact_version.borrow().has_opening_terms();
+        let strict = user_properties(subscribe.properties, STRICT_PROPERTY).next().filter(|_| has_terms);
+        let strict = strict.map(|value| Resume::parse(value).ok_or_else(wrong_resume)).transpose()?;
+        let terms =
+            Terms { is_strict: strict.is_some(), resume: strict.or(resume), is_transient: !is_bridge && has_terms };
         if self.readers.len() >= READERS_MAX.div_ceil(self.peers.workers()) {
             self.connections.counters.refused_subscriptions_max += 1;
             let words =
@@ -111,7 +126,7 @@ impl Core {
             number: self.ids.serial(),
             packet_id: subscribe.packet_id,
             identifier: subscribe.properties.int(PropertyId::SubscriptionIdentifier),
-            resume,
+            terms,
             peeks,
             source: None,
             pages: None,
@@ -124,7 +139,7 @@ impl Core {
     pub(super) fn open_group(&mut self, key: ConnectionKey, catalog: &Catalog, shards: u16) {
         let worker = self.index;
         let Some(reader) = self.reader(key) else { return };
-        let (number, resume, peeks) = (reader.number, reader.resume.take(), reader.peeks);
+        let (number, terms, peeks) = (reader.number, reader.terms.clone(), reader.peeks);
         let source = match find(catalog, shards, &reader.topic, Membership { worker, number }) {
             Ok(source) => source,
             Err(words) => return self.refuse_reader(key, (ReasonCode::TOPIC_FILTER_INVALID, words)),
@@ -137,7 +152,7 @@ impl Core {
             let words = format!("the queue stores {filter:?}, and the user may not read all of that; allow it");
             return self.refuse_reader(key, (ReasonCode::NOT_AUTHORIZED, words));
         }
-        let request = ReaderRequest::Command(source.shard, source.reader.clone(), ReaderCommand::Open(resume));
+        let request = ReaderRequest::Command(source.shard, source.reader.clone(), ReaderCommand::Open(terms.encode()));
         self.reader(key).into_iter().zip([source]).for_each(|(reader, source)| reader.source = Some(source));
         match peeks {
             // No page begins below the group's position.
@@ -148,18 +163,32 @@ impl Core {
 
     /// The shard has answered.
     pub(super) fn group_opened(&mut self, key: ConnectionKey, outcome: &Outcome) {
-        let Some(Reader { topic, packet_id, source: Some(source), pages, .. }) = self.reader(key) else { return };
+        let Some(Reader { topic, packet_id, terms, source: Some(source), pages, .. }) = self.reader(key) else {
+            return;
+        };
         let Some(Partition { queue, group, index }) = Partition::parse(topic) else { return };
         let refused = match *outcome {
             Outcome::Reading(Opened::At(offset)) => {
                 *pages = Some(Pages::beginning_at(offset));
                 let properties = PropertiesBuilder::new().user(PARTITIONS_PROPERTY, &source.partitions.to_string());
+                let properties = properties.user(DEAD_LETTERS_PROPERTY, &source.has_dead_letters.to_string());
+                let properties = if terms.is_strict { properties.user(STRICT_PROPERTY, "true") } else { properties };
                 let packet_id = *packet_id;
                 return self.send_suback(key, packet_id, &[QoS::AtLeastOnce as u8], properties.properties());
             }
             Outcome::Reading(Opened::HasMembers) => (
                 ReasonCode::UNSPECIFIED_ERROR,
                 format!("group {group:?} of queue {queue:?} has members; give the reader a group of its own"),
+            ),
+            Outcome::Reading(Opened::Gap { from, kept_from }) if terms.is_strict => (
+                ReasonCode::IMPLEMENTATION_SPECIFIC_ERROR,
+                format!(
+                    "the target has no position for partition {index} of queue {queue:?}, although group {group:?} has committed \
+                     offsets {from} to {}; nothing is written until the position is back, as after a restore. Otherwise run \
+                     `mqtt-broker ctl queue seek {queue} --group {group} --to current` if the target has those messages, or \
+                     `--to earliest` to write them again",
+                    kept_from.saturating_sub(1)
+                ),
             ),
             Outcome::Reading(Opened::Gap { from, kept_from }) => (
                 ReasonCode::IMPLEMENTATION_SPECIFIC_ERROR,
@@ -237,13 +266,14 @@ fn find(catalog: &Catalog, shards: u16, topic: &str, membership: Membership) -> 
     let Partition { queue: name, group, index } = Partition::parse(topic).ok_or("the filter names no partition")?;
     let queue = catalog.queues.get(name).ok_or_else(|| format!("there is no message queue {name:?}; declare it"))?;
     let (declaration, partitions) = (&queue.declaration, queue.declaration.partitions);
-    if declaration.group(group).is_none() {
+    let Some(declared) = declaration.group(group) else {
         return Err(format!("queue {name:?} has no group {group:?}; add it to the queue's groups"));
-    }
+    };
     if index >= partitions {
         return Err(format!("queue {name:?} has no partition {index}; choose from 0 to {}", partitions - 1));
     }
     let (partition, group) = (PartitionId { queue: queue.id, index }, Arc::from(group));
     let (reader, filters) = (pages::Reader { partition, group, membership }, catalog.delivered_filters(declaration));
-    Ok(ReaderSource { shard: queue.shard(index, shards), reader, partitions, filters })
+    let has_dead_letters = declared.dead_letter_queue.is_some();
+    Ok(ReaderSource { shard: queue.shard(index, shards), reader, partitions, filters, has_dead_letters })
 }

@@ -11,8 +11,7 @@ use mqtt_shard::bus::{ToCluster, ToWorker};
 use super::fixture::*;
 
 const USER: &str = "a.greedy";
-const CONFINEMENT: &str =
-    "confinement a\nprefix user a.\nprefix client a.\nprefix group a.\nprefix queue a.\nprefix topic a/\n";
+const CONFINEMENT: &str = "confinement a\nprefix user a.\nprefix client a.\nprefix group a.\nprefix queue a.\nprefix topic a/\nprefix topic $bridges/a.\n";
 
 /// A node with one user.
 struct Stage {
@@ -32,7 +31,9 @@ impl Stage {
     }
 
     async fn reload(&self, confinement: &str) {
-        let acl = Some(Arc::new(Acl::parse(&format!("{confinement}user {USER}\ntopic #\n")).unwrap()));
+        let acl = Some(Arc::new(
+            Acl::parse(&format!("{confinement}user {USER}\ntopic #\ntopic $pages/#\ntopic $bridges/#\n")).unwrap(),
+        ));
         self.node.policy.send_replace(Arc::new(Policy {
             acl,
             passwords: Some(self.passwords.clone()),

@@ -118,7 +118,9 @@ impl Node {
         let (to_cluster, mut from_workers) = mpsc::unbounded_channel();
         let settings = watch::Sender::default();
         let (channels, handles): (Vec<_>, Vec<_>) =
-            channels_with(workers, &to_cluster, &settings.subscribe()).into_iter().unzip();
+            channels_with(workers, &to_cluster, &settings.subscribe(), &watch::Sender::default().subscribe())
+                .into_iter()
+                .unzip();
         let (clock, memory) = (clock_for_test(), Arc::<MemoryUse>::default());
         let (policy, followed) = watch::channel(Arc::new(Policy { limits, ..Policy::default() }));
         for (index, channels) in channels.into_iter().enumerate() {

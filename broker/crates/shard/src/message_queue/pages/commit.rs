@@ -7,7 +7,6 @@ use mqtt_pages::Rejection;
 
 use super::{Reader, Span};
 use crate::command::{Effect, Outcome, Refusal};
-use crate::limits;
 use crate::message_queue::MessageQueues;
 use crate::message_queue::command::Start;
 use crate::message_queue::metadata::Origin;
@@ -54,9 +53,7 @@ impl Shard {
             self.work += offsets.len();
             unread.extend(offsets.into_iter().filter(|offset| left.contains(offset)).map(|at| (at, reason.clone())));
         }
-        // The other half of the outboxes is larger than a page.
-        let is_crowded = self.traffic.bytes() >= limits::SHARD_OUTBOX_BYTES_MAX / 2;
-        if !unread.is_empty() && (is_crowded || self.is_dead_letter_queue_full(reader.partition, &reader.group)) {
+        if !unread.is_empty() && !self.has_room_for_dead_letters(reader.partition, &reader.group) {
             return Some(Outcome::Refused(Refusal::Quota));
         }
         self.commit(requester, Committing { reader, span, rejected: unread.len() as u64, unread }, effects)
@@ -94,6 +91,9 @@ impl Shard {
         // A message that has expired meanwhile was counted as such.
         for item in items.iter().filter(|item| !partition.sweep.removed.contains(item.offset)) {
             let Some(reason) = reasons.get(&item.offset) else { continue };
+            if self.exact_version.has_rejection_marks() {
+                partition.groups.get_mut(name)?.rejected.insert(item.offset, 0);
+            }
             let message = item.message.decode();
             letters.push((Origin::of(&message, partition.message_id(item.offset), item.at_ms), message, reason));
         }

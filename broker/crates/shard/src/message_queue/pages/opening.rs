@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use mqtt_model::identity::NodeIncarnation;
 use mqtt_pages::Resume;
 
-use super::{Opened, Progress, Reader, ReaderCommand, Surplus};
+use super::{Opened, Progress, Reader, ReaderCommand, Surplus, Terms};
 use crate::command::{Effect, Outcome, Refusal};
 use crate::message_queue::group::Group;
 use crate::message_queue::members::MemberKey;
@@ -26,7 +26,7 @@ impl Shard {
         match command {
             _ if !self.version.has_pages() => Some(Outcome::Refused(Refusal::Unavailable)),
             ReaderCommand::Open(ref resume) => {
-                self.open_group((requester.0, reader.membership), &reader, resume.as_ref(), effects);
+                self.open_group((requester.0, reader.membership), &reader, &Terms::decode(resume.as_ref()), effects);
                 Some(self.reader_outcome(requester.0, &reader, &command))
             }
             ReaderCommand::Commit(span, rejections) => self.begin_commit(requester, reader, span, rejections, effects),
@@ -39,7 +39,7 @@ impl Shard {
         match (command, group.check_reader((node, reader.membership))) {
             (ReaderCommand::Open(_), Ok(())) => Outcome::Reading(Opened::At(group.state.next)),
             (ReaderCommand::Open(resume), Err(fenced)) => {
-                partition.plan_opening(group, resume.as_ref()).map_or_else(Outcome::Reading, |_| fenced)
+                partition.plan_opening(group, &Terms::decode(resume.as_ref())).map_or_else(Outcome::Reading, |_| fenced)
             }
             (ReaderCommand::Commit(..), Err(fenced)) => fenced,
             (ReaderCommand::Commit(span, _), Ok(())) if span.next <= group.progress.committed => Outcome::Done,
@@ -47,20 +47,14 @@ impl Shard {
         }
     }
 
-    fn open_group(
-        &mut self,
-        key: MemberKey,
-        reader: &Reader,
-        resume: Option<&Resume>,
-        effects: &mut Vec<Effect>,
-    ) -> Option<()> {
+    fn open_group(&mut self, key: MemberKey, reader: &Reader, terms: &Terms, effects: &mut Vec<Effect>) -> Option<()> {
         let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
         let partition = partitions.get_mut(&reader.partition)?;
         self.work += partition.log.work();
         // Going back must not bring finished messages back.
         partition.discard_finished(totals);
         partition.end_restored_ids();
-        let (position, progress) = partition.plan_opening(partition.groups.get(&reader.group)?, resume).ok()?;
+        let (position, progress) = partition.plan_opening(partition.groups.get(&reader.group)?, terms).ok()?;
         let group = partition.groups.get_mut(&reader.group)?;
         group.seek(position, totals);
         group.reader = Some(key);
@@ -89,7 +83,7 @@ impl Group {
 
 impl Partition {
     /// The position and the progress of a group once a reader with this target has opened it, or the refusal.
-    fn plan_opening(&self, group: &Group, resume: Option<&Resume>) -> Result<(u64, Progress), Opened> {
+    fn plan_opening(&self, group: &Group, terms: &Terms) -> Result<(u64, Progress), Opened> {
         if group.has_seats() {
             return Err(Opened::HasMembers);
         }
@@ -97,7 +91,10 @@ impl Partition {
         // A group that has no commits, such as one that was declared again, counts as committed up to its position. So a target that
         // is behind it is never skipped.
         let known = if group.progress.is_paged { group.progress } else { self.progress_at(position, sought_at_ms) };
-        let (wanted, surplus) = match resume {
+        let (wanted, surplus) = match &terms.resume {
+            Some(resume) if terms.is_strict && !self.is_proven(known, resume) => {
+                return Err(Opened::Gap { from: known.began, kept_from: known.committed });
+            }
             Some(resume) => self.compare_target(known, resume)?,
             None => (known.committed, known.surplus),
         };
@@ -109,7 +106,14 @@ impl Partition {
         }
         let committed = known.committed.min(wanted).min(position);
         let (began, kept_from) = (known.began.min(committed), known.kept_from.min(committed));
-        Ok((position, Progress { began, committed, kept_from, surplus, ..known }))
+        let is_paged = group.progress.is_paged || !terms.is_transient;
+        Ok((position, Progress { is_paged, began, committed, kept_from, surplus, ..known }))
+    }
+
+    /// Whether a target has been written from this partition, or nothing has been committed that it could have.
+    fn is_proven(&self, known: Progress, resume: &Resume) -> bool {
+        let Resume::After { histories, .. } = resume else { return known.committed <= known.began };
+        self.histories(usize::MAX).iter().any(|(_, own)| histories.iter().any(|(history, _)| history == own))
     }
 
     /// The first offset that a target lacks, and its surplus. It fails if the target has lost its known surplus.

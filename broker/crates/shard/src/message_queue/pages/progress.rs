@@ -11,7 +11,7 @@ use crate::message_queue::partition::Partition;
 /// The progress of a group in one partition. Before cluster version 5 it stays at its default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
-    /// A reader has opened the group, so it takes no members. Until then the three offsets mean nothing.
+    /// A bridge has opened the group, or it is declared for one, so it takes no members. Until then the three offsets mean nothing.
     pub is_paged: bool,
     /// Its position when it was first opened, or at the last seek or purge since.
     pub began: u64,
@@ -38,7 +38,7 @@ pub struct Surplus {
 
 impl Partition {
     /// The progress of a group that begins at an offset.
-    pub(super) fn progress_at(&self, offset: u64, sought_at_ms: u64) -> Progress {
+    pub(in crate::message_queue) fn progress_at(&self, offset: u64, sought_at_ms: u64) -> Progress {
         let (first, older) = (self.log.first(), self.held().items - self.held_from(offset).items);
         // Why an older message has left is not known.
         let kept_from = if first + older as u64 == offset { first } else { offset };
@@ -65,7 +65,8 @@ impl Partition {
     /// A restored partition ends with its last message, and so before the commits of finished ones. Its new messages reuse those offsets.
     pub(in crate::message_queue) fn note_early_end(&mut self) {
         let (end, Partition { groups, state, queue, id, .. }) = (self.log.end(), self);
-        for Group { progress, .. } in groups.values_mut() {
+        for Group { progress, rejected, .. } in groups.values_mut() {
+            rejected.remove(end..u64::MAX);
             let Progress { began, committed, kept_from: next, surplus, .. } = *progress;
             if next > end.max(began) && surplus.is_none_or(|known| known.before < next) {
                 let history = state.message_id(queue, *id, next - 1).history;

@@ -45,6 +45,15 @@ pub struct UnreadPage {
     query: PageQuery,
     is_dead_letter: bool,
     now_ms: u64,
+    wall_offset_ms: i64,
+}
+
+/// Up to this difference from the wall clocks, the cluster's time follows them by itself.
+const WALL_OFFSET_IGNORED_MS: u64 = 10_000;
+
+/// Gives a page the times of wall clocks that are so far ahead of the cluster's time, if they were set.
+pub fn with_wall_offset(page: UnreadPage, offset_ms: i64) -> UnreadPage {
+    UnreadPage { wall_offset_ms: if offset_ms.unsigned_abs() > WALL_OFFSET_IGNORED_MS { offset_ms } else { 0 }, ..page }
 }
 
 impl Shard {
@@ -75,6 +84,7 @@ impl Shard {
         let offsets = run.iter().flat_map(|(run, _)| run.offsets()).chain(tail.iter().map(|item| item.offset));
         // Members finish messages in any order, and a reader may peek at their group.
         let wanted = offsets.filter(|at| *at >= from && group.needs(*at) && !partition.sweep.removed.contains(*at));
+        let wanted = wanted.filter(|at| !group.rejected.contains(*at));
         let (sought_at_ms, committed) = (group.progress.sought_at_ms, group.progress.committed);
         Some(UnreadPage {
             places: wanted.map(|offset| partition.message_id(offset)).collect(),
@@ -85,6 +95,7 @@ impl Shard {
             tail,
             query,
             now_ms,
+            wall_offset_ms: 0,
         })
     }
 }
@@ -117,6 +128,8 @@ impl UnreadPage {
                 expired += 1;
                 continue;
             }
+            let of_wall = |cluster_ms: u64| cluster_ms.saturating_add_signed(self.wall_offset_ms);
+            (entry.stored_at_ms, entry.expires_at_ms) = (of_wall(entry.stored_at_ms), entry.expires_at_ms.map(of_wall));
             bytes += encoded_bytes(&entry);
             if !entries.is_empty() && (entries.len() == PAGE_ENTRIES_MAX || bytes > bytes_max.min(PAGE_BYTES_MAX)) {
                 last = self.places[index - 1];

@@ -7,6 +7,7 @@ use mqtt_pages::{Entry, Page, Rejection, Resume};
 use super::version_5::{REFUSED, expiring, with_dead_letters};
 use super::*;
 use crate::message_queue::pages::*;
+use crate::message_queue::reject_by_hand;
 
 /// What a test keeps of a page.
 #[derive(Debug)]
@@ -109,6 +110,19 @@ fn a_reader_gets_everything_in_order_and_its_commits_free_the_space() {
     assert_eq!(queues.open(1, Some(Resume::Empty)), at(0));
     assert_eq!(queues.read_all(1, 0), Vec::from_iter(0..6_000));
     assert_eq!((queues.counts(), queues.replicas.leader.queue_usage().bytes), ([0, 6_000, 0, 0], 0));
+}
+
+#[test]
+fn a_page_has_the_times_of_wall_clocks_that_were_set() {
+    let mut queues = keeping(None);
+    queues.publish(0..1, 1);
+    let stored_at_ms = |offset_ms| {
+        let query = PageQuery { reader: queues.reader(1), from: 0, bytes_max: u32::MAX, peeks: true };
+        let page = with_wall_offset(queues.replicas.leader.read_page(query, 0).unwrap(), offset_ms);
+        let Some(PageAnswer::Page(_, payload)) = page.finish(&[]) else { panic!("there is no page") };
+        Page::decode(&payload).unwrap().entries[0].stored_at_ms
+    };
+    assert_eq!([9_000, 3_600_000].map(|offset_ms| stored_at_ms(offset_ms) - stored_at_ms(0)), [0, 3_600_000]);
 }
 
 #[test]
@@ -302,4 +316,78 @@ fn version_4_has_no_readers_and_remembers_no_seek() {
     assert_eq!(queues.open(1, None), Outcome::Refused(Refusal::Unavailable));
     let mut queues = queues.upgraded();
     assert_eq!((queues.open(1, Some(Resume::Empty)), queues.page(1, 1).unwrap().sought_at_ms), (at(1), 0));
+}
+
+fn at_version_6(declarations: &[Declaration]) -> Queues {
+    let mut queues = Queues::of(declarations).upgraded();
+    queues.replicas.upgrade();
+    queues
+}
+
+fn keeping_with_dead_letters() -> Queues {
+    at_version_6(&with_dead_letters(group("a")).map(|queue| Declaration { keep_seconds: Some(60), ..queue }))
+}
+
+#[test]
+fn a_replay_has_a_dead_letter_only_where_it_was_redriven_also_after_a_restore() {
+    let mut queues = keeping_with_dead_letters();
+    queues.publish(0..4, 1);
+    queues.open(1, None);
+    let span = queues.page(1, 0).unwrap().span;
+    queues.commit(1, span, rejected([1, 2]));
+    queues.relay();
+    queues.replicas.restart();
+    assert_eq!((queues.open(1, after(0)), queues.read_all(1, 0)), (at(0), vec![0, 3]));
+    queues.change("failed", Change::Redrive(2));
+    queues.relay();
+    queues.change("jobs", Change::Seek("a".into(), Start::Offset(0)));
+    assert_eq!((queues.open(1, None), queues.read_all(1, 0)), (at(0), vec![0, 3, 1, 2]));
+    let mut queues = queues.restored(0);
+    assert_eq!((queues.open(1, Some(Resume::Empty)), queues.read_all(1, 0)), (at(0), vec![0, 3, 1, 2]));
+}
+
+#[test]
+fn a_message_that_is_rejected_by_hand_is_one_dead_letter_and_in_no_further_page() {
+    let mut queues = keeping_with_dead_letters();
+    queues.publish(0..600, 1);
+    queues.open(1, None);
+    let span = queues.page(1, 0).unwrap().span;
+    let answers = [1, 1, 600].map(|offset| queues.change("jobs", reject_by_hand("a", offset)));
+    assert_eq!(answers, [1, 0, 0].map(Outcome::Stored));
+    assert_eq!(queues.commit(1, span, rejected([1])), Outcome::NotFound, "the reader is fenced");
+    queues.relay();
+    assert_eq!(queues.dead_letters(), [(1, Some("rejected by an administrator".to_owned()))]);
+    queues.open(1, None);
+    assert_eq!(queues.read_all(1, 0), Vec::from_iter((0..600).filter(|number| *number != 1)));
+    assert_eq!(queues.counts(), [0, 599, 1, 0]);
+}
+
+#[test]
+fn a_strict_reader_is_refused_unless_its_position_is_proven_or_nothing_is_committed() {
+    let strict = |resume| Terms { resume, is_strict: true, is_transient: false }.encode();
+    let mut queues = keeping_with_dead_letters();
+    queues.publish(0..4, 1);
+    assert_eq!((queues.open(1, strict(Some(Resume::Empty))), queues.read_all(1, 0).len()), (at(0), 4));
+    let opened =
+        [Some(Resume::Empty), having(0, &[(8, 2)]), after(4), after(2)].map(|resume| queues.open(2, strict(resume)));
+    assert_eq!(opened, [gap(0, 4), gap(0, 4), at(4), at(2)]);
+    queues.change("jobs", Change::Seek("a".into(), Start::Offset(3)));
+    assert_eq!(queues.open(1, strict(Some(Resume::Empty))), at(3));
+}
+
+#[test]
+fn a_declaration_reserves_a_group_and_a_transient_reader_does_not() {
+    let mut queues = at_version_6(&[jobs(&[GroupDeclaration { prefetch: 0, ..group("a") }])]);
+    queues.join(1, "$share/a/#", 9);
+    queues.publish(0..3, 1);
+    assert_eq!((queues.leases().len(), queues.open(2, None)), (0, at(0)));
+
+    let mut queues = at_version_6(&[jobs(&[group("a")])]);
+    queues.publish(0..3, 1);
+    assert_eq!(queues.open(2, Terms { is_transient: true, ..Terms::default() }.encode()), at(0));
+    assert_eq!(queues.read_all(2, 0), [0, 1, 2]);
+    queues.publish(3..5, 1);
+    queues.join(1, "$share/a/#", 9);
+    assert_eq!(numbers(&queues.work()), [3, 4]);
+    assert_eq!(queues.ask(2, 3, 99), Some(PageAnswer::Reset));
 }

@@ -76,6 +76,9 @@ impl Queues {
         }
         records.push(Record::Complete);
         let mut other = Queues::of(&[]).upgraded();
+        if self.replicas.leader.exact_version.has_rejection_marks() {
+            other.replicas.upgrade();
+        }
         other.replicas.now_ms = now_ms;
         for queue in self.catalog.queues.values() {
             other.catalog.declare(queue.declaration.clone(), queue.history + step, 0).unwrap();
