@@ -1,14 +1,20 @@
 //! Consecutive pages of one partition on their way into the target, and what becomes of each of their messages.
 
 use std::collections::HashSet;
+use std::fmt;
 use std::rc::Rc;
 
 use bytes::Bytes;
 use mqtt_pages::{Entry, Id, Page, PageError, REASON_BYTES_MAX};
 
+use crate::evidence::{Evidence, Refusal};
 use crate::limits::{BATCH_MESSAGES_MAX, REASONS_MAX};
-use crate::mapping::{Expression, Message, text_of};
+use crate::mapping::{Message, Selection, text_of};
 use crate::position::Position;
+use crate::target::Failure;
+
+/// Bytes of a topic that an error quotes.
+const TOPIC_BYTES_MAX: usize = 200;
 
 pub(crate) struct Batch<'a> {
     pub partition: u16,
@@ -21,9 +27,16 @@ pub(crate) struct Batch<'a> {
     pub messages_max: usize,
     /// Whether the partition had messages beyond the pages that it has taken.
     pub is_followed: bool,
+    /// The place of a message before which it ends. A batch that fails for a message sets it, if others come before that.
+    pub end: Option<Id>,
+    pub evidence: &'a Evidence,
     pages: &'a [Bytes],
-    condition: Option<&'a Expression>,
+    selection: &'a Selection,
     reasons: HashSet<Rc<str>>,
+    /// The place of its first message.
+    first: Option<Id>,
+    /// The messages that were refused, and are not rejected so far.
+    doubted: Vec<(Ticket<'a>, Refusal)>,
 }
 
 /// What a batch has done, if its target commits it.
@@ -40,21 +53,23 @@ pub(crate) struct Tally {
 }
 
 /// Names a message that was handed to a target.
-#[derive(Clone, Copy)]
-pub(crate) struct Ticket {
-    place: Id,
-    id: Id,
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Ticket<'a> {
+    pub place: Id,
+    pub id: Id,
+    pub stored_at_ms: u64,
+    pub topic: &'a str,
 }
 
 /// Hands a message to `take` if it meets the condition. `None`: it does not. An error is the reason of a dead letter.
 pub(crate) fn map_entry<T>(
     entry: &Entry<'_>,
-    condition: Option<&Expression>,
+    selection: &Selection,
     take: impl FnOnce(&Message<'_>) -> Result<T, String>,
 ) -> Result<Option<T>, String> {
     let text = text_of(entry.payload);
-    let message = Message::new(entry, text.as_deref());
-    let holds = condition.map_or(Ok(true), |condition| condition.holds(&message));
+    let message = Message::new(entry, text.as_deref(), selection.each.as_ref());
+    let holds = selection.condition.as_ref().map_or(Ok(true), |condition| condition.holds(&message));
     holds.map_err(|error| format!("where: {error}"))?.then(|| take(&message)).transpose()
 }
 
@@ -63,38 +78,65 @@ impl<'a> Batch<'a> {
         partition: u16,
         before: Option<&'a Position>,
         pages: &'a [Bytes],
-        condition: Option<&'a Expression>,
+        selection: &'a Selection,
+        evidence: &'a Evidence,
     ) -> Batch<'a> {
-        let (after, tally, reasons) = (before.cloned().unwrap_or_default(), Tally::default(), HashSet::new());
-        let (messages_max, is_followed) = (BATCH_MESSAGES_MAX, false);
-        Batch { partition, before, after, tally, messages_max, is_followed, pages, condition, reasons }
+        Batch {
+            partition,
+            before,
+            after: before.cloned().unwrap_or_default(),
+            tally: Tally::default(),
+            // The elements of a message may be far larger than it is.
+            messages_max: if selection.each.is_some() { 1 } else { BATCH_MESSAGES_MAX },
+            is_followed: false,
+            end: None,
+            evidence,
+            pages,
+            selection,
+            reasons: HashSet::new(),
+            first: None,
+            doubted: Vec::new(),
+        }
     }
 
     /// Hands the messages that the target is to write to `take`, in order, and returns a ticket for each that it has taken. An error of
-    /// `take` rejects its message. It is called once, and may leave pages for the next batch.
+    /// `take` refuses its message. It is called once, and may leave pages for the next batch.
     pub(crate) fn map(
         &mut self,
         mut take: impl FnMut(&Message<'_>) -> Result<(), String>,
-    ) -> Result<Vec<Ticket>, PageError> {
-        let (mut tickets, mut messages) = (Vec::new(), 0);
+    ) -> Result<Vec<Ticket<'a>>, PageError> {
+        let (mut tickets, mut messages, end) = (Vec::new(), 0, self.end.take());
+        // The evidence against a message lies behind it.
+        let messages_max = if self.evidence.has_doubts(self.partition) { usize::MAX } else { self.messages_max };
         for payload in self.pages {
             let mut page = Page::decode(payload)?;
             // A seek forgets the rejections of the pages before it.
             let follows_seek = self.tally.pages > 0 && page.sought_at_ms != self.after.sought_at_ms;
-            if follows_seek || messages >= self.messages_max {
+            let cut = end.and_then(|end| page.entries.iter().position(|entry| entry.place == end));
+            if follows_seek || messages >= messages_max || cut == Some(0) {
                 break;
+            }
+            if let Some(cut) = cut {
+                let last = page.entries[cut - 1].place;
+                (page.next, page.history) = (last.offset + 1, last.history);
+                page.entries.truncate(cut);
             }
             let all = page.entries.len();
             self.is_followed = page.next < page.end;
             self.after.pass(&mut page);
             self.tally.skipped += (all - page.entries.len()) as u64;
             for entry in &page.entries {
-                let ticket = Ticket { place: entry.place, id: entry.id() };
-                match map_entry(entry, self.condition, &mut take) {
+                let Entry { place, stored_at_ms, topic, .. } = *entry;
+                let ticket = Ticket { place, id: entry.id(), stored_at_ms, topic };
+                self.first.get_or_insert(place);
+                match map_entry(entry, self.selection, &mut take) {
                     Ok(Some(())) => tickets.push(ticket),
                     Ok(None) => self.tally.filtered += 1,
-                    Err(reason) => self.record(ticket, &reason),
+                    Err(reason) => self.judge(ticket, Refusal::of_content(reason)),
                 }
+            }
+            if cut.is_some() {
+                break;
             }
             (self.tally.pages, messages) = (self.tally.pages + 1, messages + all);
         }
@@ -102,8 +144,14 @@ impl<'a> Batch<'a> {
         Ok(tickets)
     }
 
-    /// Rejects a message that was taken, because the target refuses its content.
-    pub(crate) fn reject(&mut self, ticket: Ticket, reason: &str) {
+    /// The target refuses a message that was taken. That is rejected, or doubted until the batch [concludes](Batch::conclude).
+    pub(crate) fn refuse(&mut self, ticket: Ticket<'a>, refusal: Refusal) {
+        self.tally.written -= 1;
+        self.judge(ticket, refusal);
+    }
+
+    /// Rejects a message that was taken, and that the evidence has rejected.
+    pub(crate) fn reject(&mut self, ticket: Ticket<'_>, reason: &str) {
         self.tally.written -= 1;
         self.record(ticket, reason);
     }
@@ -114,7 +162,44 @@ impl<'a> Batch<'a> {
         self.tally.filtered += count as u64;
     }
 
-    fn record(&mut self, Ticket { place, id }: Ticket, reason: &str) {
+    /// The messages that are doubted so far.
+    pub(crate) fn doubted(&self) -> impl ExactSizeIterator<Item = &Ticket<'a>> {
+        self.doubted.iter().map(|(ticket, _)| ticket)
+    }
+
+    /// Rejects the doubted messages, or fails for the first that has to wait. The target has taken the `accepted` ones, if only in a
+    /// transaction that is still open. Nothing may be committed before this.
+    pub(crate) fn conclude<'t>(&mut self, accepted: impl Iterator<Item = &'t Ticket<'t>>) -> Result<(), Failure> {
+        if let Some(newest) = accepted.map(|ticket| ticket.stored_at_ms).max() {
+            self.evidence.accepted(newest);
+        }
+        let mut doubted = std::mem::take(&mut self.doubted);
+        doubted.sort_by_key(|(ticket, _)| ticket.place.offset);
+        let mut waiting = None;
+        for (ticket, refusal) in doubted {
+            match self.evidence.rejects(&ticket, &refusal.cause) {
+                true => self.record(ticket, &refusal.words),
+                false => _ = waiting.get_or_insert((ticket, refusal)),
+            }
+        }
+        let Some((ticket, refusal)) = waiting else { return Ok(()) };
+        self.end_before(&ticket);
+        Err(Failure::Refused(self.evidence.explain(&ticket, &refusal)))
+    }
+
+    /// Has the reader try the messages before this one without it.
+    pub(crate) fn end_before(&mut self, ticket: &Ticket<'_>) {
+        self.end = Some(ticket.place).filter(|place| self.first != Some(*place));
+    }
+
+    fn judge(&mut self, ticket: Ticket<'a>, refusal: Refusal) {
+        match !self.evidence.doubt(&ticket, &refusal.cause) && self.evidence.rejects(&ticket, &refusal.cause) {
+            true => self.record(ticket, &refusal.words),
+            false => self.doubted.push((ticket, refusal)),
+        }
+    }
+
+    fn record(&mut self, Ticket { place, id, .. }: Ticket<'_>, reason: &str) {
         let mut reason = &reason[..reason.floor_char_boundary(REASON_BYTES_MAX)];
         if self.reasons.len() >= REASONS_MAX && !self.reasons.contains(reason) {
             // What comes before the first colon names the column or the condition, and quotes no value.
@@ -124,5 +209,11 @@ impl<'a> Batch<'a> {
         self.reasons.insert(reason.clone());
         self.after.reject(place, reason.clone());
         self.tally.rejected.push((id, reason));
+    }
+}
+
+impl fmt::Display for Ticket<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "message {} on {}", self.id, &self.topic[..self.topic.floor_char_boundary(TOPIC_BYTES_MAX)])
     }
 }

@@ -9,6 +9,7 @@ use mqtt_client::{Address, Connection, Credentials, Options, ReasonCode, Transpo
 use mqtt_runtime::pem;
 use rustls::ClientConfig;
 use rustls::sign::SingleCertAndKey;
+use tokio::net::TcpStream;
 
 use crate::config::Credential;
 use crate::limits::{BROKER_SILENCE_MAX, BROKER_TIMEOUT};
@@ -17,13 +18,15 @@ use crate::limits::{BROKER_SILENCE_MAX, BROKER_TIMEOUT};
 pub(crate) struct Broker {
     /// The name of the section.
     key: &'static str,
-    /// With a port, and without credentials.
+    /// One address, or several with commas between them. Each has a port, and no credentials.
     pub url: String,
     user: Option<String>,
     password: Option<Credential>,
     tls: TlsFiles,
     /// Chooses among the addresses of the host.
     attempts: Cell<usize>,
+    /// The index of the address that has answered last.
+    preferred: Cell<usize>,
 }
 
 pub(crate) struct TlsFiles {
@@ -41,35 +44,76 @@ impl Broker {
         tls: TlsFiles,
     ) -> Result<Broker> {
         ensure!(!url.contains('@'), "{key}.url has credentials: put them into {key}.user and {key}.password");
-        let form = || anyhow!("{key}.url: write mqtt://HOST:PORT or mqtts://HOST:PORT");
-        let (scheme, authority) = url.trim().trim_end_matches('/').split_once("://").ok_or_else(form)?;
-        let (scheme, default_port) = match scheme.to_lowercase().as_str() {
-            "mqtt" | "tcp" => ("mqtt", 1883),
-            "mqtts" | "ssl" => ("mqtts", 8883),
-            _ => return Err(form()),
-        };
-        let with_port = authority.rsplit_once(':').filter(|_| !authority.ends_with(']'));
-        let (host, port) = with_port.map_or((authority, Ok(default_port)), |(host, port)| (host, port.parse::<u16>()));
-        let port = port.ok().filter(|_| !host.is_empty() && !host.contains(['/', '?', ' '])).ok_or_else(form)?;
+        let addresses = url.split(',').map(|address| {
+            normalized(address).with_context(|| format!("{key}.url: write mqtt://HOST:PORT or mqtts://HOST:PORT"))
+        });
+        let addresses = addresses.collect::<Result<Vec<_>>>()?;
         let has_files = tls.ca_file.is_some() || tls.client.is_some();
         ensure!(
-            scheme == "mqtts" || !has_files,
+            addresses.iter().all(|address| address.starts_with("mqtts:")) || !has_files,
             "{key}.caFile and {key}.certFile need TLS: write mqtts:// in {key}.url"
         );
-        Ok(Broker { key, url: format!("{scheme}://{host}:{port}"), user, password, tls, attempts: Cell::new(0) })
+        Ok(Broker {
+            key,
+            url: addresses.join(","),
+            user,
+            password,
+            tls,
+            attempts: Cell::new(0),
+            preferred: Cell::new(0),
+        })
     }
 
-    /// Connects. `wrap` may put something between the client and its stream.
+    /// Connects to the first address that takes the client. `wrap` may put something between the client and its stream.
     pub(crate) async fn connect<S: Transport, T>(
         &self,
         options: Options,
+        wrap: impl Fn(Box<dyn Transport>) -> S,
+    ) -> Result<Connection<T>> {
+        self.connect_and_inspect(options, wrap, |_| ()).await
+    }
+
+    /// The same, and shows the socket to `inspect`.
+    pub(crate) async fn connect_and_inspect<S: Transport, T>(
+        &self,
+        options: Options,
+        wrap: impl Fn(Box<dyn Transport>) -> S,
+        mut inspect: impl FnMut(&TcpStream),
+    ) -> Result<Connection<T>> {
+        let (addresses, mut failure) = (Vec::from_iter(self.url.split(',')), None);
+        let first = self.preferred.get();
+        for index in (first..addresses.len()).chain(0..first) {
+            match self.connect_to(addresses[index], options.clone(), &wrap, &mut inspect).await {
+                Ok(connection) => {
+                    self.preferred.set(index);
+                    return Ok(connection);
+                }
+                // A refusal says more than a node that is away.
+                Err(error) if failure.as_ref().is_none_or(anyhow::Error::is::<std::io::Error>) => failure = Some(error),
+                Err(_) => {}
+            }
+        }
+        Err(failure.unwrap_or_else(|| anyhow!("{}.url has no address", self.key)))
+    }
+
+    /// A node that has ended a connection may take the next one and end it too.
+    pub(crate) fn prefer_another(&self) {
+        self.preferred.set((self.preferred.get() + 1) % self.url.split(',').count());
+    }
+
+    async fn connect_to<S: Transport, T>(
+        &self,
+        url: &str,
+        options: Options,
         wrap: impl FnOnce(Box<dyn Transport>) -> S,
+        inspect: impl FnOnce(&TcpStream),
     ) -> Result<Connection<T>> {
         let options = Options { timeout: BROKER_TIMEOUT, silence_max: BROKER_SILENCE_MAX, ..options };
         let password = self.password.as_ref().map(Credential::read).transpose()?.map(String::into_bytes);
         let credentials = Credentials { user_name: self.user.clone(), password, authentication: None };
-        let address = Address::parse(&self.url, || self.tls.config(self.key))?;
-        let stream = address.dial(self.attempts.replace(self.attempts.get() + 1), BROKER_TIMEOUT).await;
+        let address = Address::parse(url, || self.tls.config(self.key))?;
+        let stream =
+            address.dial_and_inspect(self.attempts.replace(self.attempts.get() + 1), BROKER_TIMEOUT, inspect).await;
         let stream = stream.map_err(mqtt_http::tls::explain)?;
         Connection::open(wrap(stream), &options, &credentials).await.map_err(|error| match error {
             mqtt_client::Error::Refused(ref reason) if reason.code == ReasonCode::UNSUPPORTED_PROTOCOL_VERSION => {
@@ -90,6 +134,20 @@ impl Broker {
     pub(crate) fn blame(&self, error: impl Into<anyhow::Error>) -> String {
         format!("broker {}: {:#}", self.url, error.into())
     }
+}
+
+/// An address with the usual name of its scheme, and with a port.
+fn normalized(address: &str) -> Option<String> {
+    let (scheme, authority) = address.trim().trim_end_matches('/').split_once("://")?;
+    let (scheme, default_port) = match scheme.to_lowercase().as_str() {
+        "mqtt" | "tcp" => ("mqtt", 1883),
+        "mqtts" | "ssl" => ("mqtts", 8883),
+        _ => return None,
+    };
+    let with_port = authority.rsplit_once(':').filter(|_| !authority.ends_with(']'));
+    let (host, port) = with_port.map_or((authority, Ok(default_port)), |(host, port)| (host, port.parse::<u16>()));
+    let port = port.ok().filter(|_| !host.is_empty() && !host.contains(['/', '?', ' ']))?;
+    Some(format!("{scheme}://{host}:{port}"))
 }
 
 impl TlsFiles {

@@ -18,8 +18,8 @@ use mqtt_runtime::{bounded_file, yaml_limits};
 pub(crate) use self::credential::Credential;
 pub(crate) use self::error::suggestion;
 use crate::broker::{Broker, TlsFiles};
-use crate::mapping::Expression;
-use crate::postgres::{self, TableName};
+use crate::mapping::{Expression, Selection};
+use crate::postgres::{self, OnConflict, TableName};
 
 /// What every bridge has, whatever its target.
 pub(crate) struct Config {
@@ -28,8 +28,7 @@ pub(crate) struct Config {
     /// Empty in an inbound bridge, as is `group`.
     pub queue: String,
     pub group: String,
-    /// The key `where`.
-    pub condition: Option<Expression>,
+    pub selection: Selection,
     pub metrics: Option<SocketAddr>,
 }
 
@@ -56,12 +55,13 @@ impl Config {
     /// Relative paths begin at `folder`.
     fn parse(text: &str, folder: &Path) -> Result<(Config, Destination)> {
         yaml_limits::check(text).map_err(|excess| anyhow!(excess.what))?;
-        let file::File { name, broker, from, condition, to, metrics } =
+        let file::File { name, broker, from, condition, each, to, metrics } =
             serde_yaml::from_str(text).map_err(|failure| anyhow!(error::explain(&failure, text)))?;
         let name = name.map(|name| level("name", name)).transpose()?;
         let (name, queue, group, destination) = if from.is_inbound() {
             ensure!(to.is_none(), "to: an inbound bridge publishes to `broker`: remove `to`");
             ensure!(condition.is_none(), "where: only a bridge from a queue has a condition: remove it");
+            ensure!(each.is_none(), "each: only a bridge from a queue splits messages: remove it");
             let name = name.context("missing key `name`; an inbound bridge needs one")?;
             let destination = source(from, &name, folder)?;
             (name, String::new(), String::new(), destination)
@@ -72,15 +72,37 @@ impl Config {
             let destination = target(to, &name, &queue, folder)?;
             (name, queue, group, destination)
         };
+        let compile = |key: &'static str, source: Option<String>| {
+            let expression = source.map(|source| Expression::compile(&source).context(key)).transpose()?;
+            ensure!(
+                !expression.as_ref().is_some_and(Expression::needs_element),
+                "{key}: it is about the whole message, so it has no `item` or `index`"
+            );
+            Ok(expression)
+        };
+        ensure!(
+            each.is_none() || destination.takes_elements(),
+            "each: it needs a table, Kafka, or the format jsonLines or lineProtocol"
+        );
         let config = Config {
             name,
             broker: broker_settings("broker", "broker.password", broker, folder)?,
-            condition: condition.map(|source| Expression::compile(&source).context("where")).transpose()?,
+            selection: Selection { condition: compile("where", condition)?, each: compile("each", each)? },
             metrics: metrics.map(|metrics| listen_address(&metrics.listen)).transpose()?,
             queue,
             group,
         };
         Ok((config, destination))
+    }
+}
+
+impl Destination {
+    fn takes_elements(&self) -> bool {
+        match self {
+            Destination::Postgres(_) | Destination::Kafka(_) => true,
+            Destination::Http(settings) => !matches!(settings.format, crate::http::Format::Single(_)),
+            _ => false,
+        }
     }
 }
 
@@ -142,7 +164,8 @@ fn broker_settings(
 }
 
 fn postgres_settings(postgres: file::Postgres, queue: &str, folder: &Path) -> Result<postgres::Settings> {
-    let file::Postgres { url, url_file, password_file, ca_file, table, columns } = postgres;
+    let file::Postgres { url, url_file, password_file, ca_file, table, columns, on_conflict, conflict_key, latest_by } =
+        postgres;
     let beside = |path: PathBuf| folder.join(path);
     let url = Credential::either("to.postgres.url", url, url_file.map(beside))?;
     let login = postgres::Login {
@@ -156,7 +179,15 @@ fn postgres_settings(postgres: file::Postgres, queue: &str, folder: &Path) -> Re
     }
     let table = table.map(|table| TableName::parse(&table).context("to.postgres.table")).transpose()?;
     let columns = columns.map(columns::Columns::compile).transpose()?;
-    Ok(postgres::Settings { login, table: table.unwrap_or_else(|| TableName::exactly(queue)), columns })
+    let on_conflict = match on_conflict {
+        Some(file::OnConflict::Update) => OnConflict::Update { key: conflict_key.unwrap_or_default(), latest_by },
+        _ if conflict_key.is_some() || latest_by.is_some() => {
+            bail!("to.postgres: conflictKey and latestBy need `onConflict: update`")
+        }
+        Some(file::OnConflict::Ignore) => OnConflict::Ignore,
+        Some(file::OnConflict::Reject) | None => OnConflict::Reject,
+    };
+    Ok(postgres::Settings { login, table: table.unwrap_or_else(|| TableName::exactly(queue)), columns, on_conflict })
 }
 
 #[cfg(test)]

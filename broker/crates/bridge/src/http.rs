@@ -1,19 +1,17 @@
 //! An HTTP server as the target: at least once, and one request at a time for each partition.
 //!
-//! A [`format`] makes a record of each message, [`delivery`] decides which records a request gets and what its [`answer`] means, and
-//! the [`endpoint`] sends it. The server stores no position. The bridge remembers one while it runs, so that only its own end makes
-//! it send a page again.
+//! A [`format`] makes a record of each message, the [delivery](crate::delivery) decides which records a request gets, the [`endpoint`]
+//! sends it, and [`answer`] says what came of it.
 
 mod answer;
-mod delivery;
 mod endpoint;
+mod field_types;
 mod format;
 mod json_lines;
 mod line_protocol;
 mod single;
 
 use std::cell::{Cell, RefCell};
-use std::collections::HashMap;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -22,19 +20,22 @@ use mqtt_runtime::clock::Clock;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 
-use self::answer::Answer;
-use self::delivery::{Delivery, Progress, Trust};
 use self::endpoint::Endpoint;
 pub(crate) use self::endpoint::Login;
+pub(crate) use self::field_types::FieldTypes;
 pub(crate) use self::format::Format;
 use self::format::Record;
 pub(crate) use self::line_protocol::Points;
 pub(crate) use self::single::Single;
 use crate::batch::Batch;
-use crate::limits::{BACKOFF, HTTP_ENDPOINT_AGE_MAX, HTTP_PROBE_INTERVAL};
+use crate::delivery::{Answer, Bounds, Deliveries, Outcome};
+use crate::limits::{BACKOFF, HTTP_BODY_BYTES_MAX, HTTP_ENDPOINT_AGE_MAX, HTTP_PROBE_INTERVAL, HTTP_TIMEOUT_SECONDS};
 use crate::mapping::Message;
 use crate::position::Position;
 use crate::target::{Failure, Target};
+
+/// A smaller message does not time out for its size.
+const SLOW_MESSAGE_BYTES_MIN: usize = 16 << 10;
 
 /// The section `to.http`.
 pub(crate) struct Settings {
@@ -50,9 +51,9 @@ pub(crate) struct Http {
     settings: Settings,
     /// What the files said, and when.
     endpoint: RefCell<Option<(Rc<Endpoint>, Instant)>>,
-    /// That of a partition is absent while it is written.
-    progress: RefCell<HashMap<u16, Progress>>,
-    trust: Trust,
+    deliveries: Deliveries,
+    /// The size of a large message whose request has timed out, and how often. It may be too slow, and cannot be halved.
+    slow_message: Cell<(usize, u32)>,
     /// Until when the server has asked all partitions to wait, and its words.
     pause: RefCell<Option<(Instant, String)>>,
     /// When the server was last known to be there.
@@ -64,8 +65,8 @@ pub(crate) struct Http {
 
 impl Http {
     pub(crate) fn new(settings: Settings) -> Http {
-        let (endpoint, progress, trust, pause, reached_at, probe) = Default::default();
-        Http { settings, endpoint, progress, trust, pause, reached_at, probe, clock: Clock::system() }
+        let (endpoint, deliveries, slow_message, pause, reached_at, probe) = Default::default();
+        Http { settings, endpoint, deliveries, slow_message, pause, reached_at, probe, clock: Clock::system() }
     }
 
     fn endpoint(&self) -> Result<Rc<Endpoint>, String> {
@@ -108,18 +109,35 @@ impl Http {
         found
     }
 
-    async fn send(&self, records: &[Record]) -> Result<Answer, String> {
+    async fn send(&self, records: &[&Record]) -> Result<Answer, String> {
         while let Some(end) = self.pause_end()? {
             sleep_until(end).await;
         }
         let (endpoint, Settings { method, format, timeout, .. }) = (self.endpoint()?, &self.settings);
-        let sent = endpoint.send(method, format.request(records), *timeout).await;
+        let (bytes, (slow_bytes, timeouts)) = (records[0].body.len(), self.slow_message.get());
+        let timeouts = if bytes == slow_bytes { timeouts } else { 0 };
+        let timeout =
+            timeout.saturating_mul(2_u32.saturating_pow(timeouts)).min(Duration::from_secs(HTTP_TIMEOUT_SECONDS.1));
+        let begun_at = Instant::now();
+        let sent = endpoint.send(method, format.request(records), timeout).await;
+        if records.len() == 1 && bytes >= SLOW_MESSAGE_BYTES_MIN && begun_at.elapsed() >= timeout {
+            self.slow_message.set((bytes, timeouts + 1));
+        }
         self.reached_at.set(sent.is_ok().then(Instant::now));
         let response = match sent {
             Ok(response) => response,
             Err(error) => return Ok(Answer::Missing(error)),
         };
-        let answer = Answer::of(&response, |body| endpoint.without_secrets(body));
+        if response.status().is_client_error()
+            && let Format::LineProtocol(points) = format
+            && let Some(field) = points.types.learn(&String::from_utf8_lossy(response.body()))
+        {
+            return Err(format!(
+                "the server has another type for the field {field}, which the bridge uses from now on"
+            ));
+        }
+        let lines = Vec::from_iter(records.iter().map(|record| record.lines));
+        let answer = answer::meaning(&response, &lines, |body| endpoint.without_secrets(body));
         if let (Answer::Unavailable(words), Some(pause)) = (&answer, answer::pause(&response, self.clock.wall_ms())) {
             self.pause.replace(Some((Instant::now() + pause, words.clone())));
         }
@@ -137,24 +155,31 @@ impl Target for Http {
     async fn position(&self, partition: u16) -> Result<Option<Position>, Failure> {
         self.pause_end().map_err(Failure::Unavailable)?;
         self.reach().await.map_err(|error| self.fail(error))?;
-        Ok(self.progress.borrow().get(&partition).and_then(|progress| progress.position.clone()))
+        Ok(self.deliveries.position(partition))
     }
 
     async fn write(&self, batch: &mut Batch<'_>) -> Result<(), Failure> {
         let Settings { format, timeout, batch_size, .. } = &self.settings;
         let mut records = Vec::new();
-        batch.messages_max = *batch_size;
+        batch.messages_max = batch.messages_max.min(*batch_size);
         let tickets = batch.map(|message| format.record(message).map(|record| records.push(record)))?;
-        let mut progress = self.progress.borrow_mut().remove(&batch.partition).unwrap_or_default();
-        progress.follow_seek(batch.after.sought_at_ms);
-        let (trust, is_followed, batch_size, timeout) = (&self.trust, batch.is_followed, *batch_size, *timeout);
-        let delivery = Delivery { records: &records, is_followed, batch_size, timeout, trust, progress: &mut progress };
-        let delivered = delivery.run(async |records| self.send(records).await).await.map(|rejections| {
-            rejections.iter().for_each(|(index, reason)| batch.reject(tickets[*index], reason));
-            progress.finish(&batch.after);
-        });
-        self.progress.borrow_mut().insert(batch.partition, progress);
-        delivered.map_err(|error| self.fail(error))
+        let bytes_of = |index: usize| records[index].body.len();
+        let bounds = Bounds {
+            messages_max: *batch_size,
+            bytes_max: HTTP_BODY_BYTES_MAX,
+            bytes_of: &bytes_of,
+            timeout: *timeout,
+        };
+        let send = async |indexes: &[usize]| {
+            let request = Vec::from_iter(indexes.iter().map(|index| &records[*index]));
+            // A message with an empty list has no line.
+            if request.iter().all(|record| record.lines == 0) {
+                Ok(Answer::Each(vec![Some(Outcome::Skipped); request.len()]))
+            } else {
+                self.send(&request).await
+            }
+        };
+        self.deliveries.deliver(batch, &tickets, bounds, send).await.inspect_err(|_| _ = self.endpoint.take())
     }
 
     async fn check(&self) -> Result<String, Failure> {

@@ -33,6 +33,34 @@ pub(crate) const REASONS_MAX: usize = 1_000;
 /// Bytes of a value that a reason quotes.
 pub(crate) const QUOTED_BYTES_MAX: usize = 60;
 
+/// Messages that are likely at fault and are rejected without evidence, until the target accepts one.
+pub(crate) const REJECTIONS_IN_A_ROW_MAX: usize = 100;
+/// From so many rejections in a row on, the status says that every message is rejected.
+pub(crate) const REJECTIONS_IN_A_ROW_NOTED: usize = 20;
+/// Messages that one attempt offers to a target that refuses all.
+pub(crate) const DOUBTS_MAX: usize = 50;
+/// How often a target has to refuse a message with an unknown code, after it has taken a later one.
+pub(crate) const CONFIRMATIONS_MIN: u32 = 3;
+/// For how long it has to do that.
+pub(crate) const CONFIRMATION_TIME_MIN: Duration = Duration::from_secs(2);
+/// The longest pause between those attempts.
+pub(crate) const CONFIRMATION_PAUSE_MAX: Duration = Duration::from_secs(1);
+/// For how long an accepted message and a confirmed code are evidence against further messages.
+pub(crate) const EVIDENCE_AGE_MAX: Duration = Duration::from_secs(30);
+/// How long a reader with a doubted message waits for the pages behind it.
+pub(crate) const LOOK_AHEAD_TIME: Duration = Duration::from_millis(100);
+/// Positions under other names that a reader tries when its own is missing.
+pub(crate) const EARLIER_POSITIONS_MAX: usize = 8;
+
+/// Bytes of the rows or records of one message: the largest payload, as text and as bytes.
+pub(crate) const OUTPUT_BYTES_MAX: usize = 33 << 20;
+/// Bytes of a text as JSON, in which a control character takes six.
+pub(crate) const ESCAPED_BYTES_MAX: usize = 20 << 20;
+/// Elements of the list of `each`.
+pub(crate) const ELEMENTS_MAX: usize = 10_000;
+/// The rows or records of those elements may have so many times the bytes of their message, and so many more.
+pub(crate) const ELEMENTS_GROWTH_MAX: (usize, usize) = (64, 8 << 10);
+
 /// Bytes of an expression.
 pub(crate) const EXPRESSION_BYTES_MAX: usize = 4_096;
 /// Steps of all loops in one evaluation of an expression.
@@ -77,6 +105,10 @@ pub(crate) const DEAD_LETTER_BYTES_MAX: usize = 64 << 10;
 pub(crate) const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 /// That timeout grows by a second for so many bytes in flight.
 pub(crate) const LINK_BYTES_PER_SECOND_MIN: usize = 4 << 10;
+/// How often a link with messages in flight looks whether their bytes are leaving.
+pub(crate) const FLOW_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// Filters in one SUBSCRIBE. Some brokers take no more.
+pub(crate) const SUBSCRIBE_FILTERS_MAX: usize = 8;
 /// How much of a timer's lateness a rate makes up for.
 pub(crate) const RATE_SLACK: Duration = Duration::from_millis(5);
 
@@ -98,10 +130,8 @@ pub(crate) const HTTP_ENDPOINT_AGE_MAX: Duration = Duration::from_secs(60);
 pub(crate) const HTTP_PROBE_INTERVAL: Duration = Duration::from_secs(10);
 /// The longest Retry-After that is obeyed.
 pub(crate) const HTTP_RETRY_AFTER_MAX: Duration = Duration::from_secs(300);
-/// Messages that are rejected without one that the server accepts between them.
-pub(crate) const HTTP_REJECTIONS_IN_A_ROW_MAX: usize = 100;
-/// Messages that one attempt offers to a server that refuses all.
-pub(crate) const HTTP_DOUBTS_MAX: usize = 50;
+/// Fields of points whose type the bridge remembers.
+pub(crate) const FIELD_TYPES_MAX: usize = 10_000;
 /// Fields of a point in line protocol.
 pub(crate) const POINT_FIELDS_MAX: usize = 1_000;
 /// Bytes of a field's name.

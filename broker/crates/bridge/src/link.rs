@@ -2,6 +2,7 @@
 //! rejected for its content. It reports what holds it up to the bridge's health.
 
 mod pace;
+mod send_queue;
 mod window;
 
 use std::num::NonZeroU32;
@@ -19,11 +20,15 @@ use mqtt_model::protocol::{PropertiesBuilder, PropertyId};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use self::pace::Pace;
+use self::send_queue::SendQueue;
 use self::window::Window;
 pub(crate) use self::window::{Outcome, Outgoing};
 use crate::broker::Broker;
+use crate::evidence::{Cause, Refusal};
 use crate::health::{Health, Part};
-use crate::limits::{ACKNOWLEDGEMENT_TIMEOUT, BACKOFF, LINK_BYTES_PER_SECOND_MIN};
+use crate::limits::{
+    ACKNOWLEDGEMENT_TIMEOUT, BACKOFF, FLOW_CHECK_INTERVAL, LINK_BYTES_PER_SECOND_MIN, SUBSCRIBE_FILTERS_MAX,
+};
 
 /// `T` is the token by which the caller recognizes a message.
 pub(crate) struct Link<'a, T> {
@@ -62,17 +67,20 @@ pub(crate) enum Report<T> {
 
 enum Phase<'a> {
     /// The attempt is kept here, so that it goes on where a dropped `next` has left it.
-    Connecting(LocalBoxFuture<'a, Result<Connection<u64>>>),
+    Connecting(LocalBoxFuture<'a, Result<(Connection<u64>, Option<SendQueue>)>>),
     Connected(Box<Connected>),
 }
 
 struct Connected {
     /// Its tokens are the numbers of the window.
     connection: Connection<u64>,
+    send_queue: Option<SendQueue>,
     since: Instant,
-    /// The last answer, or the last message that was sent while none was in flight.
+    /// The last answer or progress of the socket, or the last message that was sent while none was in flight.
     answered_at: Instant,
-    is_subscribing: bool,
+    flow_checked_at: Instant,
+    /// The SUBSCRIBE packets without an answer.
+    subscribes: usize,
     /// The last answer was a refusal. If the broker closes the connection now, that is the reason.
     has_refused: bool,
 }
@@ -150,8 +158,8 @@ impl<'a, T> Link<'a, T> {
     async fn step(&mut self) -> Result<Option<Report<T>>> {
         let connected = match &mut self.phase {
             Phase::Connecting(attempt) => {
-                let connection = attempt.await?;
-                return self.begin(connection).map(|()| None);
+                let (connection, send_queue) = attempt.await?;
+                return self.begin(connection, send_queue).map(|()| None);
             }
             Phase::Connected(connected) => connected,
         };
@@ -172,7 +180,8 @@ impl<'a, T> Link<'a, T> {
             }
             Event::Subscribed { granted, .. } => {
                 let granted = granted.map_err(Error::from)?;
-                (connected.is_subscribing, self.has_subscribed) = (false, true);
+                connected.subscribes = connected.subscribes.saturating_sub(1);
+                self.has_subscribed |= connected.subscribes == 0;
                 if granted.contains(&QoS::AtMostOnce) {
                     self.health
                         .note(&self.broker.blame(anyhow!("it grants only QoS 0, at which messages may be lost")));
@@ -184,7 +193,7 @@ impl<'a, T> Link<'a, T> {
         Ok(None)
     }
 
-    fn begin(&mut self, mut connection: Connection<u64>) -> Result<()> {
+    fn begin(&mut self, mut connection: Connection<u64>, send_queue: Option<SendQueue>) -> Result<()> {
         let Settings { subscriptions, options, .. } = &self.settings;
         let session_present = connection.accepted().session_present;
         if self.has_subscribed && !session_present {
@@ -195,15 +204,16 @@ impl<'a, T> Link<'a, T> {
         }
         // Before 5.0, each SUBSCRIBE brings all retained messages again.
         let is_subscribing = !subscriptions.is_empty() && (!self.has_subscribed || options.version == Version::V5);
-        if is_subscribing {
-            connection.subscribe(subscriptions)?;
-        }
+        let packets = Vec::from_iter(subscriptions.chunks(SUBSCRIBE_FILTERS_MAX).filter(|_| is_subscribing));
+        packets.iter().try_for_each(|filters| connection.subscribe(filters).map(drop))?;
         let now = Instant::now();
         self.phase = Phase::Connected(Box::new(Connected {
             connection,
+            send_queue,
             since: now,
             answered_at: now,
-            is_subscribing,
+            flow_checked_at: now,
+            subscribes: packets.len(),
             has_refused: false,
         }));
         self.recover_unless_set_back();
@@ -218,7 +228,7 @@ impl<'a, T> Link<'a, T> {
     }
 
     fn recover(&mut self) {
-        if matches!(&self.phase, Phase::Connected(connected) if !connected.is_subscribing) {
+        if matches!(&self.phase, Phase::Connected(connected) if connected.subscribes == 0) {
             self.setbacks = 0;
             self.health.running(self.part);
         }
@@ -228,6 +238,15 @@ impl<'a, T> Link<'a, T> {
         let outgoing = self.window.get(number);
         match result {
             Ok(_) => self.window.finish(number, Outcome::Acknowledged),
+            Err(PublishError::Refused(reason))
+                if let Some(cause) = cause_of(&reason).filter(|_| outgoing.is_of_queue) =>
+            {
+                let words = match cause {
+                    Cause::Content => format!("the broker refuses it: {reason}"),
+                    _ => format!("publishing on {}: refused: {reason}", outgoing.message.topic),
+                };
+                self.window.finish(number, Outcome::Refused(Refusal { cause, words }.into()));
+            }
             Err(PublishError::Refused(reason)) if rejects(&reason, outgoing) => {
                 self.window.finish(number, Outcome::Rejected(format!("the broker refuses it: {reason}")));
             }
@@ -257,6 +276,12 @@ impl<'a, T> Link<'a, T> {
                 self.failures = u32::MAX;
                 error = error.context(format!("another client has the id {}", self.settings.options.client_id));
             }
+            (Some(error), &[only])
+                if let Some(refusal) = refusal_by(error).filter(|_| self.window.get(only).is_of_queue) =>
+            {
+                self.window.finish(only, Outcome::Refused(refusal.into()));
+                self.failures = 0;
+            }
             (Some(Error::Disconnected(reason)), &[only]) if rejects(reason, self.window.get(only)) => {
                 self.window.finish(only, Outcome::Rejected(format!("the broker disconnects for it: {reason}")));
                 self.failures = 0;
@@ -285,7 +310,15 @@ impl<'a, T> Link<'a, T> {
 impl<'a> Phase<'a> {
     fn connecting(broker: &'a Broker, options: &Options, pause: Duration) -> Phase<'a> {
         let (pause, options) = (sleep(pause), options.clone());
-        Phase::Connecting(pause.then(|()| broker.connect(options, |stream| stream)).boxed_local())
+        let attempt = async move {
+            pause.await;
+            let mut send_queue = None;
+            let connection = broker
+                .connect_and_inspect(options, |stream| stream, |socket| send_queue = SendQueue::of(socket))
+                .await?;
+            Ok((connection, send_queue))
+        };
+        Phase::Connecting(attempt.boxed_local())
     }
 }
 
@@ -316,7 +349,8 @@ impl Connected {
             self.connection.publish(message, number)?;
             window.sent(number);
         }
-        Ok(Some(self.answer_deadline(window)))
+        let check_at = (window.in_flight() > 0).then(|| self.flow_checked_at + FLOW_CHECK_INTERVAL);
+        Ok(Some(check_at.unwrap_or_else(|| self.answer_deadline(window))))
     }
 
     fn answer_deadline<T>(&self, window: &Window<T>) -> Instant {
@@ -325,11 +359,48 @@ impl Connected {
     }
 
     /// Some brokers discard messages beyond their rate without a word, and go on answering PINGREQ.
-    fn check_silence<T>(&self, window: &Window<T>) -> Result<()> {
+    fn check_silence<T>(&mut self, window: &Window<T>) -> Result<()> {
+        self.flow_checked_at = Instant::now();
+        if self.send_queue.as_mut().is_some_and(SendQueue::has_shrunk) {
+            self.answered_at = self.flow_checked_at;
+            self.connection.note_progress();
+        }
         let is_in_time = window.in_flight() == 0 || Instant::now() < self.answer_deadline(window);
         ensure!(is_in_time, "it has acknowledged no message for {} s", self.answered_at.elapsed().as_secs());
         Ok(())
     }
+}
+
+/// What the code of a refusal tells about its message. `None`: it is about the broker's state, so all messages wait.
+fn cause_of(reason: &Reason) -> Option<Cause> {
+    match reason.code {
+        ReasonCode::TOPIC_NAME_INVALID | ReasonCode::PACKET_TOO_LARGE | ReasonCode::PAYLOAD_FORMAT_INVALID => {
+            Some(Cause::Content)
+        }
+        ReasonCode::NOT_AUTHORIZED => Some(Cause::Wait),
+        ReasonCode::SERVER_UNAVAILABLE
+        | ReasonCode::SERVER_BUSY
+        | ReasonCode::SERVER_SHUTTING_DOWN
+        | ReasonCode::KEEP_ALIVE_TIMEOUT
+        | ReasonCode::MESSAGE_RATE_TOO_HIGH
+        | ReasonCode::QUOTA_EXCEEDED
+        | ReasonCode::ADMINISTRATIVE_ACTION
+        | ReasonCode::USE_ANOTHER_SERVER
+        | ReasonCode::SERVER_MOVED
+        | ReasonCode::CONNECTION_RATE_EXCEEDED
+        | ReasonCode::MAXIMUM_CONNECT_TIME => None,
+        ReasonCode(code) => Some(Cause::Unknown(code.to_string())),
+    }
+}
+
+/// The end of a connection as the refusal of the only message in flight. Before 5.0, a broker has no other way.
+fn refusal_by(error: &Error) -> Option<Refusal> {
+    let (cause, words) = match error {
+        Error::Disconnected(reason) => (cause_of(reason)?, reason.to_string()),
+        Error::Closed | Error::Io(_) => (Cause::Unknown("closed".to_owned()), error.to_string()),
+        _ => return None,
+    };
+    Some(Refusal { cause, words: format!("the broker disconnects for it: {words}") })
 }
 
 /// Whether a refusal is about the message, and not about the broker's state or the bridge's rights.

@@ -2,6 +2,7 @@
 //!
 //! [`outbound`]: one [`reader`] for each partition gets pages from the [`broker`], hands them to the [`target`] as a [`batch`], and acknowledges them
 //! when the target has stored the rows together with its [`position`]. After any failure, it reads the position and subscribes anew.
+//! The [`evidence`] decides whether a refused message is rejected or waits. Targets without positions share one [`delivery`].
 //!
 //! [`inbound`]: a source hands messages to an inlet, whose [`link`] publishes them, and confirms each after its PUBACK.
 //!
@@ -19,6 +20,8 @@ mod outbound;
 mod reader;
 
 mod batch;
+mod delivery;
+mod evidence;
 mod mapping;
 mod position;
 mod target;
@@ -77,6 +80,9 @@ struct Arguments {
     /// The most messages of each partition that --dry-run prints
     #[arg(long, value_name = "COUNT", default_value_t = 100, requires = "dry_run")]
     limit: usize,
+    /// With --dry-run: try the messages in the output of `mqtt-broker ctl queue peek QUEUE -o json` instead; - is standard input
+    #[arg(long, value_name = "FILE", requires = "dry_run")]
+    dead_letters: Option<PathBuf>,
 }
 
 fn main() -> ExitCode {
@@ -119,9 +125,10 @@ async fn run(arguments: &Arguments, target: impl Target, config: Config, signals
         return outbound::run(config, target, signals).await;
     }
     signals.give_back();
-    match arguments.check {
-        true => trial::check(&config, &target).await,
-        false => trial::dry_run(&config, &target, arguments.limit).await,
+    match &arguments.dead_letters {
+        _ if arguments.check => trial::check(&config, &target).await,
+        Some(file) => trial::dead_letters::dry_run(&config, &target, file).await,
+        None => trial::dry_run(&config, &target, arguments.limit).await,
     }
 }
 
@@ -129,6 +136,7 @@ async fn run_inbound(arguments: &Arguments, source: impl Source, config: Config,
     if !arguments.check && !arguments.dry_run {
         return inbound::run(config, source, signals).await;
     }
+    anyhow::ensure!(arguments.dead_letters.is_none(), "--dead-letters: an inbound bridge has no dead-letter queue");
     signals.give_back();
     match arguments.check {
         true => inbound::check(&config, &source).await,

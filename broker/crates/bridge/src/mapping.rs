@@ -32,6 +32,13 @@ pub(crate) struct Expression {
     program: Option<IdedExpr>,
 }
 
+/// The keys `where` and `each`: which messages a target gets, and in which parts.
+#[derive(Default)]
+pub(crate) struct Selection {
+    pub condition: Option<Expression>,
+    pub each: Option<Expression>,
+}
+
 /// The values of an expression's paths. An error only counts if the evaluation gets there.
 struct Operands(Vec<Result<Box<dyn Val>, String>>);
 
@@ -66,6 +73,11 @@ impl Expression {
     pub(crate) fn outermost_function(&self) -> Option<&str> {
         let Expr::Call(call) = &self.program.as_ref()?.expr else { return None };
         Some(&call.func_name)
+    }
+
+    /// Whether it has a variable that only `each` gives.
+    pub(crate) fn needs_element(&self) -> bool {
+        self.paths.iter().any(Path::is_of_element)
     }
 
     /// Evaluates a condition. Null, which a missing field gives, is false.

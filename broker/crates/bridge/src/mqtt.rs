@@ -8,7 +8,6 @@ mod route;
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::num::NonZeroU32;
-use std::sync::Arc;
 
 use anyhow::Result;
 use mqtt_client::{Connection, Error, Event, Message, Options, QoS, ReasonCode, Version};
@@ -25,12 +24,15 @@ use crate::batch::Batch;
 use crate::bridge::Bridge;
 use crate::broker::Broker;
 use crate::config::Config;
+use crate::delivery::{self, Answer, Bounds, Deliveries};
 use crate::inbound::Source;
-use crate::limits::{BROKER_TIMEOUT, DRY_RUN_TIMEOUT, MQTT_BATCHES_MAX};
+use crate::limits::{BROKER_TIMEOUT, DRY_RUN_TIMEOUT, MQTT_BATCHES_MAX, SUBSCRIBE_FILTERS_MAX};
 use crate::link::{Outcome, Outgoing};
 use crate::mapping;
 use crate::position::Position;
 use crate::target::{Failure, Target};
+
+const STOPS: &str = "the bridge stops";
 
 /// The section `to.mqtt` or `from.mqtt`.
 pub(crate) struct Settings {
@@ -59,7 +61,8 @@ pub(crate) struct Mqtt {
     jobs: mpsc::UnboundedSender<Job>,
     queue: Cell<Option<mpsc::UnboundedReceiver<Job>>>,
     /// Bounds `jobs`.
-    batches: Arc<Semaphore>,
+    batches: Semaphore,
+    deliveries: Deliveries,
     /// By partition.
     clocks: RefCell<HashMap<u16, QueueClock>>,
 }
@@ -67,8 +70,16 @@ pub(crate) struct Mqtt {
 impl Mqtt {
     pub(crate) fn new(settings: Settings, config: &Config) -> Mqtt {
         let marks = Marks::new(&config.broker.url, &settings.broker.url, &settings.client_id);
-        let ((jobs, queue), batches) = (mpsc::unbounded_channel(), Arc::new(Semaphore::new(MQTT_BATCHES_MAX)));
-        Mqtt { settings, marks, jobs, queue: Cell::new(Some(queue)), batches, clocks: RefCell::default() }
+        let ((jobs, queue), batches) = (mpsc::unbounded_channel(), Semaphore::new(MQTT_BATCHES_MAX));
+        Mqtt {
+            settings,
+            marks,
+            jobs,
+            queue: Cell::new(Some(queue)),
+            batches,
+            deliveries: Deliveries::default(),
+            clocks: RefCell::default(),
+        }
     }
 
     /// What a message of the queue becomes. `None`: it would make a loop. An error is the reason of a dead letter.
@@ -94,14 +105,29 @@ impl Mqtt {
         Ok(Some(Message { retain: message.retain && route.retain, properties: properties.into(), ..local }))
     }
 
+    /// Has the relay publish messages. `None` is skipped.
+    async fn publish(&self, messages: Vec<Option<Outgoing>>) -> Result<Answer, String> {
+        let ((reply, answer), mut outcomes) =
+            (oneshot::channel(), vec![Some(delivery::Outcome::Accepted); messages.len()]);
+        self.jobs.send(Job { messages, reply }).map_err(|_| STOPS)?;
+        for (index, outcome) in answer.await.map_err(|_| STOPS)? {
+            outcomes[index] = match outcome {
+                Outcome::Refused(refusal) => Some(delivery::Outcome::Refused(refusal)),
+                Outcome::Withdrawn => None,
+                _ => Some(delivery::Outcome::Skipped),
+            };
+        }
+        Ok(Answer::Each(outcomes))
+    }
+
     /// A connection beside that of a bridge that runs, with the filters that take no message from anybody else.
     async fn visit(&self) -> Result<(Connection, Vec<Message>)> {
         let Settings { broker, version, client_id, inbound, .. } = &self.settings;
         let options = Options { version: *version, client_id: format!("{client_id}-check"), ..Options::default() };
         let (mut connection, mut early) = (broker.connect(options, |stream| stream).await?, Vec::new());
         let subscriptions = inbound.as_ref().map_or(Vec::new(), |(filters, _)| filters.unshared());
-        if !subscriptions.is_empty() {
-            connection.subscribe(&subscriptions)?;
+        for filters in subscriptions.chunks(SUBSCRIBE_FILTERS_MAX) {
+            connection.subscribe(filters)?;
             let answer = async {
                 loop {
                     match connection.next().await? {
@@ -132,14 +158,14 @@ impl Target for Mqtt {
     }
 
     /// The relay reports whether the broker answers.
-    async fn position(&self, _: u16) -> Result<Option<Position>, Failure> {
-        Ok(None)
+    async fn position(&self, partition: u16) -> Result<Option<Position>, Failure> {
+        Ok(self.deliveries.position(partition))
     }
 
     /// The relay keeps the messages through outages, so that a slow or unsteady line repeats only what was in flight.
     async fn write(&self, batch: &mut Batch<'_>) -> Result<(), Failure> {
-        let (arrived, ended) = (Instant::now(), || Failure::Unavailable("the bridge stops".to_owned()));
-        let permit = self.batches.clone().acquire_owned().await.map_err(|_| ended())?;
+        let arrived = Instant::now();
+        let _permit = self.batches.acquire().await;
         if let Some(rate) = self.settings.outbound.rate {
             // A restart repeats the batch.
             batch.messages_max = batch.messages_max.min(rate.get() as usize);
@@ -147,18 +173,19 @@ impl Target for Mqtt {
         let (mut messages, partition) = (Vec::new(), batch.partition);
         let tickets = batch.map(|message| {
             let expires_at = self.clocks.borrow_mut().entry(partition).or_default().expiry(message.entry, arrived);
-            messages.push(self.outbound(message.entry)?.map(|message| Outgoing { expires_at, ..message.into() }));
+            messages.push(self.outbound(message.entry)?.map(|message| Outgoing {
+                expires_at,
+                is_of_queue: true,
+                ..message.into()
+            }));
             Ok(())
         })?;
-        let (reply, answer) = oneshot::channel();
-        self.jobs.send(Job { messages, reply, permit }).map_err(|_| ended())?;
-        for (index, outcome) in answer.await.map_err(|_| ended())? {
-            match outcome {
-                Outcome::Rejected(reason) => batch.reject(tickets[index], &reason),
-                _ => batch.leave_out(1),
-            }
-        }
-        Ok(())
+        let bounds =
+            Bounds { messages_max: usize::MAX, bytes_max: usize::MAX, bytes_of: &|_| 0, timeout: BROKER_TIMEOUT };
+        let send = async |indexes: &[usize]| {
+            self.publish(indexes.iter().map(|index| messages[*index].clone()).collect()).await
+        };
+        self.deliveries.deliver(batch, &tickets, bounds, send).await
     }
 
     async fn check(&self) -> Result<String, Failure> {

@@ -12,6 +12,7 @@ use tokio::task::{JoinHandle, spawn_local};
 
 use crate::bridge::Bridge;
 use crate::config::Config;
+use crate::evidence::Evidence;
 use crate::reader::Reader;
 use crate::target::Target;
 
@@ -20,6 +21,7 @@ pub(crate) struct Outbound<T> {
     pub bridge: Bridge,
     pub target: T,
     pub partitions: Partitions,
+    pub evidence: Evidence,
     /// The right to hold a page beyond a reader's share of the memory.
     pub large_page: Arc<Semaphore>,
 }
@@ -34,7 +36,13 @@ pub(crate) struct Partitions {
 pub(crate) async fn run(config: Config, target: impl Target, signals: StopSignals) -> Result<()> {
     let partitions = Partitions { count: watch::Sender::new(1), is_known: Cell::new(false) };
     let large_page = Arc::new(Semaphore::new(1));
-    let outbound = Rc::new(Outbound { bridge: Bridge::new(config), target, partitions, large_page });
+    let outbound = Rc::new(Outbound {
+        bridge: Bridge::new(config),
+        target,
+        partitions,
+        evidence: Evidence::default(),
+        large_page,
+    });
     let Outbound { bridge, target, .. } = &*outbound;
     let work = async { _ = join(keep_readers(&outbound), target.serve(bridge)).await };
     bridge.run(signals, || target.description(), work).await

@@ -5,6 +5,7 @@
 
 mod cell;
 mod commit;
+mod conflict;
 mod connection;
 mod names;
 mod pool;
@@ -12,13 +13,15 @@ mod positions;
 mod rows;
 mod table;
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::rc::Rc;
 
 use mqtt_runtime::note;
+use tokio::sync::RwLock;
 use tokio::time::Instant;
 
-use self::commit::Commit;
+use self::commit::{Commit, Pace};
+pub(crate) use self::conflict::OnConflict;
 use self::connection::Connection;
 pub(crate) use self::names::TableName;
 pub(crate) use self::pool::Login;
@@ -28,67 +31,102 @@ use self::rows::{Mapping, Rows};
 use self::table::Table;
 use crate::batch::Batch;
 use crate::config::Config;
-use crate::limits::{BATCH_MESSAGES_MAX, DESCRIPTION_AGE_MAX};
+use crate::limits::DESCRIPTION_AGE_MAX;
 use crate::mapping::{Expression, Message};
 use crate::position::Position;
-use crate::target::{Failure, Target};
+use crate::target::{Earlier, Failure, Target};
 
 /// The section `to.postgres`.
 pub(crate) struct Settings {
     pub login: Login,
     pub table: TableName,
     pub columns: Option<Vec<(String, Expression)>>,
+    pub on_conflict: OnConflict,
 }
 
 pub(crate) struct Postgres {
     pool: Pool,
     name: TableName,
     mapping: Mapping,
+    on_conflict: OnConflict,
     /// The bridge's name, its queue and its group.
     reader: [String; 3],
     /// The table as it was last seen, and when.
     table: RefCell<Option<(Rc<Table>, Instant)>>,
-    /// The rows of one statement. It falls when a statement takes too long, as with a slow trigger.
-    statement_rows_max: Cell<usize>,
+    pace: Pace,
+    /// A transaction that locks rows in no common order has this alone, so that the bridge's own do not deadlock.
+    turns: RwLock<()>,
 }
 
 impl Postgres {
-    pub(crate) fn new(Settings { login, table, columns }: Settings, config: &Config) -> Postgres {
+    pub(crate) fn new(Settings { login, table, columns, on_conflict }: Settings, config: &Config) -> Postgres {
         Postgres {
             pool: Pool::new(login),
             name: table,
             mapping: columns.map_or_else(Mapping::whole_message, Mapping::of),
+            on_conflict,
             reader: [&config.name, &config.queue, &config.group].map(String::clone),
             table: RefCell::new(None),
-            statement_rows_max: Cell::new(2 * BATCH_MESSAGES_MAX),
+            pace: Pace::default(),
+            turns: RwLock::new(()),
         }
     }
 
-    /// The table as it was a moment ago.
-    async fn table(&self, connection: &Connection) -> Result<Rc<Table>, Failure> {
-        let known = self.table.borrow().clone().filter(|(_, seen_at)| seen_at.elapsed() < DESCRIPTION_AGE_MAX);
-        match known {
-            Some((table, _)) => Ok(table),
-            None => self.prepare(connection).await,
+    fn known_table(&self) -> Option<Rc<Table>> {
+        self.table
+            .borrow()
+            .clone()
+            .filter(|(_, seen_at)| seen_at.elapsed() < DESCRIPTION_AGE_MAX)
+            .map(|(table, _)| table)
+    }
+
+    async fn describe(&self, connection: &Connection) -> Result<Option<Table>, Failure> {
+        Table::describe(connection, &self.name, &self.mapping, &self.on_conflict).await
+    }
+
+    /// The table as it was a moment ago, if there are positions beside it. A restore may be about to create those, so this does not.
+    async fn table_with_positions(&self, connection: &Connection) -> Result<Option<Rc<Table>>, Failure> {
+        if let Some(table) = self.known_table() {
+            return Ok(Some(table));
+        }
+        match self.describe(connection).await? {
+            Some(table) => Ok(table.has_positions.then(|| self.remember(table))),
+            None => {
+                self.mapping.creation(&self.name)?;
+                let was_dropped = positions::exist(connection, self.name.schema().as_deref()).await?;
+                Ok(if was_dropped { Some(self.prepare(connection).await?) } else { None })
+            }
         }
     }
 
     /// The table as it is now. What is missing is created.
     async fn prepare(&self, connection: &Connection) -> Result<Rc<Table>, Failure> {
-        let describe = || Table::describe(connection, &self.name, &self.mapping);
-        let table = match describe().await? {
+        let table = match self.describe(connection).await? {
             Some(table) => table,
             None => {
                 connection.create(&self.mapping.creation(&self.name)?).await?;
-                describe().await?.ok_or(Failure::Changed("the table was dropped"))?
+                self.describe(connection).await?.ok_or(Failure::Changed("the table was dropped"))?
             }
         };
         if !table.has_positions {
             connection.create(&positions::creation(&table)).await?;
         }
-        let table = Rc::new(Table { has_positions: true, ..table });
+        Ok(self.remember(Table { has_positions: true, ..table }))
+    }
+
+    fn remember(&self, table: Table) -> Rc<Table> {
+        let table = Rc::new(table);
         self.table.replace(Some((table.clone(), Instant::now())));
-        Ok(table)
+        table
+    }
+
+    /// Does the work of a transaction, beside those of other partitions or `is_alone`.
+    async fn in_turn<R>(&self, is_alone: bool, work: impl Future<Output = R>) -> R {
+        let _turn = match is_alone || self.pace.has_deadlocked.get() {
+            true => (None, Some(self.turns.write().await)),
+            false => (Some(self.turns.read().await), None),
+        };
+        work.await
     }
 
     fn positions<'a>(&'a self, table: &'a Table, partition: u16) -> Positions<'a> {
@@ -96,27 +134,35 @@ impl Postgres {
     }
 
     async fn write_on(&self, connection: &Connection, batch: &mut Batch<'_>) -> Result<(), Failure> {
-        let table = self.table(connection).await?;
+        let table = match batch.before {
+            Some(_) => self.table_with_positions(connection).await?.ok_or(Failure::MOVED)?,
+            None => self.prepare(connection).await?,
+        };
         let mut rows = Rows::new(&self.mapping, &table.columns);
         let tickets = batch.map(|message| rows.push(message))?;
         let positions = self.positions(&table, batch.partition);
         if batch.before.is_none() {
-            positions.adopt(connection, &batch.after).await?;
+            positions.adopt_by_history(connection, &batch.after).await?;
         }
-        let commit = Commit { connection, positions, rows: &rows, rows_max: &self.statement_rows_max };
+        let commit = Commit { connection, positions, rows: &rows, pace: &self.pace };
         // A message is only rejected for the table as it is now.
-        let is_unaltered = async || match self.prepare(connection).await? == table {
+        let is_unaltered = async || match self.describe(connection).await?.as_ref() == Some(&*table) {
             true => Ok(()),
-            false => Err(Failure::Changed("the table was altered")),
+            false => {
+                self.table.take();
+                Err(Failure::Changed("the table was altered"))
+            }
         };
         if !batch.tally.rejected.is_empty() {
             is_unaltered().await?;
         }
-        if commit.at_once(batch).await? {
-            return Ok(());
+        // Updates are sorted by their key.
+        let ignores = self.on_conflict == OnConflict::Ignore;
+        if batch.doubted().len() == 0 && self.in_turn(ignores, commit.at_once(batch)).await? {
+            return batch.conclude(tickets.iter());
         }
         is_unaltered().await?;
-        commit.in_steps(batch, &tickets).await
+        self.in_turn(self.on_conflict != OnConflict::Reject, commit.in_steps(batch, &tickets)).await
     }
 }
 
@@ -128,11 +174,27 @@ impl Target for Postgres {
     }
 
     async fn position(&self, partition: u16) -> Result<Option<Position>, Failure> {
-        let read = async |connection: &Connection| {
-            let table = self.table(connection).await?;
-            self.positions(&table, partition).read(connection).await
+        let read = async |connection: &Connection| match self.table_with_positions(connection).await? {
+            Some(table) => self.positions(&table, partition).read(connection).await,
+            None => Ok(None),
         };
         self.pool.with(read).await
+    }
+
+    async fn earlier_positions(&self, partition: u16) -> Result<Vec<Earlier>, Failure> {
+        let read = async |connection: &Connection| match self.table_with_positions(connection).await? {
+            Some(table) => self.positions(&table, partition).earlier(connection).await,
+            None => Ok(Vec::new()),
+        };
+        self.pool.with(read).await
+    }
+
+    async fn adopt(&self, partition: u16, earlier: &Earlier) -> Result<(), Failure> {
+        let adopt = async |connection: &Connection| {
+            let table = self.table_with_positions(connection).await?.ok_or(Failure::MOVED)?;
+            self.positions(&table, partition).adopt(connection, earlier).await
+        };
+        self.pool.with(adopt).await
     }
 
     async fn write(&self, batch: &mut Batch<'_>) -> Result<(), Failure> {
@@ -140,10 +202,10 @@ impl Target for Postgres {
     }
 
     async fn check(&self) -> Result<String, Failure> {
-        let check = async |connection: &Connection| match Table::describe(connection, &self.name, &self.mapping).await?
-        {
+        let check = async |connection: &Connection| match self.describe(connection).await? {
             Some(table) => {
                 commit::explain(connection, &table).await?;
+                table.check_sequences(connection).await?;
                 self.positions(&table, 0).check(connection).await?;
                 Ok("the table takes these columns")
             }
@@ -158,8 +220,7 @@ impl Target for Postgres {
     }
 
     async fn preview(&self) -> impl Fn(&Message<'_>) -> Result<String, String> {
-        let table =
-            self.pool.with(async |connection| Table::describe(connection, &self.name, &self.mapping).await).await;
+        let table = self.pool.with(async |connection| self.describe(connection).await).await;
         let unknown = |failure: &Failure| {
             note!("{}: {failure}; so the values are shown without the columns' types", self.description())
         };

@@ -3,6 +3,7 @@
 
 mod acknowledgement;
 mod intake;
+mod opening;
 pub(crate) mod subscription;
 
 use std::pin::pin;
@@ -16,7 +17,7 @@ use tokio::time::sleep;
 use self::subscription::Subscription;
 use crate::batch::Batch;
 use crate::bridge::Bridge;
-use crate::limits::{BACKOFF, IDLE_CHECK_INTERVAL};
+use crate::limits::{BACKOFF, CONFIRMATION_PAUSE_MAX, IDLE_CHECK_INTERVAL, LOOK_AHEAD_TIME, REJECTIONS_IN_A_ROW_NOTED};
 use crate::outbound::Outbound;
 use crate::position::Position;
 use crate::target::{Failure, Target};
@@ -28,6 +29,8 @@ pub(crate) struct Reader<T> {
     failures: u32,
     /// A target that tells its position may still refuse every write, so a new subscription does not end that error.
     has_failed_to_write: bool,
+    has_subscribed: bool,
+    has_had_position: bool,
 }
 
 /// Why a reader begins again.
@@ -41,14 +44,27 @@ enum Setback {
 
 impl<T: Target> Reader<T> {
     pub(crate) fn new(outbound: Rc<Outbound<T>>, index: u16) -> Reader<T> {
-        Reader { outbound, index, failures: 0, has_failed_to_write: false }
+        Reader {
+            outbound,
+            index,
+            failures: 0,
+            has_failed_to_write: false,
+            has_subscribed: false,
+            has_had_position: false,
+        }
     }
 
     /// Ends when the bridge stops.
     pub(crate) async fn run(mut self) {
         while let Err(setback) = self.read().await {
             self.report(setback);
-            let pause = BACKOFF.pause(self.failures);
+            let pause_max = if self.outbound.evidence.awaits_confirmation(self.index) {
+                CONFIRMATION_PAUSE_MAX
+            } else {
+                BACKOFF.max
+            };
+            let pause =
+                BACKOFF.pause(self.failures).min(if self.failures == u32::MAX { BACKOFF.max } else { pause_max });
             self.failures = self.failures.saturating_add(1);
             if self.outbound.bridge.unless_stopping(sleep(pause)).await.is_none() {
                 return;
@@ -64,29 +80,25 @@ impl<T: Target> Reader<T> {
         if !self.has_failed_to_write {
             bridge.health.running(self.index);
         }
+        if outbound.evidence.has_doubts(self.index) {
+            subscription.serve_during(pin!(sleep(LOOK_AHEAD_TIME))).await;
+        }
         loop {
             let Some(pages) = bridge.unless_stopping(subscription.pages_within(IDLE_CHECK_INTERVAL)).await else {
                 subscription.disconnect().await;
                 return Ok(());
             };
             match &pages?[..] {
-                [] => _ = bridge.unless_stopping(self.verify(position.as_ref())).await.transpose()?,
+                [] => {
+                    outbound.evidence.forget(self.index, u64::MAX);
+                    bridge.unless_stopping(self.verify(position.as_ref())).await.transpose()?;
+                }
                 pages => position = Some(self.write(&mut subscription, position.as_ref(), pages).await?),
             }
+            self.has_had_position |= position.is_some();
             (self.failures, self.has_failed_to_write) = (0, false);
             bridge.health.running(self.index);
         }
-    }
-
-    async fn begin(&self) -> Result<(Option<Position>, Subscription), Setback> {
-        let Outbound { bridge: Bridge { config, health, .. }, target, partitions, large_page } = &*self.outbound;
-        let position = target.position(self.index).await?;
-        health.set_target_up(!self.has_failed_to_write);
-        let client_id = format!("bridge-{}-{}", config.name, self.index);
-        let resume = T::STORES_POSITIONS.then(|| Position::resume(position.as_ref()));
-        let subscription = Subscription::open(config, client_id, self.index, resume, large_page.clone()).await?;
-        partitions.are(subscription.partitions);
-        Ok((position, subscription))
     }
 
     /// Without messages, nothing else would show that the target has gone or was restored.
@@ -103,13 +115,30 @@ impl<T: Target> Reader<T> {
         position: Option<&Position>,
         pages: &[Bytes],
     ) -> Result<Position, Setback> {
-        let Outbound { bridge: Bridge { config, health, .. }, target, .. } = &*self.outbound;
-        let mut batch = Batch::new(self.index, position, pages, config.condition.as_ref());
-        // The write goes on if the broker fails. Otherwise a target that needs longer than the connection lasts would never get anything.
-        let written = subscription.serve_during(pin!(target.write(&mut batch))).await;
-        self.has_failed_to_write = matches!(written, Err(Failure::Unavailable(_)));
-        written?;
+        let Outbound { bridge: Bridge { config, health, .. }, target, evidence, .. } = &*self.outbound;
+        let mut end = None;
+        let batch = loop {
+            let mut batch = Batch::new(self.index, position, pages, &config.selection, evidence);
+            batch.end = end;
+            // The write goes on if the broker fails. Otherwise a target that needs longer than the connection lasts would never get anything.
+            let written = subscription.serve_during(pin!(target.write(&mut batch))).await;
+            self.has_failed_to_write = matches!(written, Err(Failure::Unavailable(_) | Failure::Refused(_)));
+            match written {
+                // The messages before the one that waits need not.
+                Err(Failure::Refused(_)) if batch.end.is_some() => end = batch.end,
+                Err(failure) => return Err(failure.into()),
+                Ok(()) => break batch,
+            }
+        };
+        evidence.forget(self.index, batch.after.next);
         health.count(&batch.tally);
+        if let Some((_, reason)) =
+            batch.tally.rejected.last().filter(|_| evidence.rejections_in_a_row() >= REJECTIONS_IN_A_ROW_NOTED)
+        {
+            health.note(&format!(
+                "every message is rejected; check the set-up, and then redrive the dead letters: {reason}"
+            ));
+        }
         subscription.acknowledge(batch.tally.pages, &batch.after)?;
         Ok(batch.after)
     }
@@ -120,7 +149,7 @@ impl<T: Target> Reader<T> {
             Setback::Target(Failure::Changed(what)) => {
                 return tracing::warn!(partition = self.index, "{what}; the bridge goes on from the target's position");
             }
-            Setback::Target(Failure::Unavailable(error)) => {
+            Setback::Target(Failure::Unavailable(error) | Failure::Refused(error)) => {
                 health.set_target_up(false);
                 (State::Waiting, format!("{}: {error}", target.description()))
             }
@@ -135,7 +164,10 @@ impl<T: Target> Reader<T> {
                     self.failures = u32::MAX;
                     (State::Waiting, config.broker.blame(error.context("another bridge reads the group")))
                 }
-                _ => (State::Waiting, config.broker.blame(error)),
+                _ => {
+                    config.broker.prefer_another();
+                    (State::Waiting, config.broker.blame(error))
+                }
             },
         };
         health.failing(self.index, state, &error);

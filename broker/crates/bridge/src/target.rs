@@ -13,7 +13,7 @@ use crate::position::Position;
 /// - wait without a limit, unless [`Target::serve`] reports why;
 /// - repeat a write whose outcome it does not know, if it stores positions. The reader begins again with [`Target::position`];
 /// - return success from `write` before everything is durable, or write a partition's messages out of order;
-/// - reject a message for anything but its content. An outage, a missing right or a missing table is a [`Failure`];
+/// - decide about a message that was refused. It tells the batch the [`Refusal`](crate::evidence::Refusal); an outage is a [`Failure`];
 /// - let a topic or a payload become anything but data, or put a secret into an error or a description.
 pub(crate) trait Target: 'static {
     /// Whether it stores a position with the messages, which makes delivery exactly once. Without one, it gets the messages from the
@@ -26,8 +26,18 @@ pub(crate) trait Target: 'static {
     /// Work beside the readers, such as a connection that they share. It ends when the bridge stops and no write needs it.
     async fn serve(&self, _bridge: &Bridge) {}
 
-    /// Makes it ready for writing, and reads the position of a partition from its storage. `None`: it has nothing of that partition.
+    /// Reads the position of a partition from its storage, and changes nothing there. `None`: the position is missing.
     async fn position(&self, partition: u16) -> Result<Option<Position>, Failure>;
+
+    /// The positions of this queue and group under other names, which the bridge or its table may have had.
+    async fn earlier_positions(&self, _partition: u16) -> Result<Vec<Earlier>, Failure> {
+        Ok(Vec::new())
+    }
+
+    /// Atomically gives one of those the present names, unless it has moved or there is one already.
+    async fn adopt(&self, _partition: u16, _earlier: &Earlier) -> Result<(), Failure> {
+        Err(Failure::MOVED)
+    }
 
     /// Writes what [`Batch::map`] hands out. One that stores positions does so atomically with `batch.after`, and only if it still has
     /// `batch.before`. It must compare that also for a batch without messages.
@@ -40,6 +50,14 @@ pub(crate) trait Target: 'static {
     async fn preview(&self) -> impl Fn(&Message<'_>) -> Result<String, String>;
 }
 
+/// A position under other names.
+pub(crate) struct Earlier {
+    pub bridge: String,
+    /// Empty if the target has no tables.
+    pub table: String,
+    pub position: Position,
+}
+
 /// Why a target has not done what it was asked, or may not have.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
@@ -49,6 +67,9 @@ pub(crate) enum Failure {
     /// It is away or wrong. The messages wait.
     #[error("{0}")]
     Unavailable(String),
+    /// It works, and refuses a message that is not rejected so far. The later messages of the partition wait.
+    #[error("{0}")]
+    Refused(String),
 }
 
 impl Failure {

@@ -1,8 +1,10 @@
 //! `--check` and `--dry-run`. Neither writes to the target, and both only peek at the queue.
 
+pub(crate) mod dead_letters;
+
 use anyhow::{Result, anyhow, ensure};
 use futures_util::future::try_join_all;
-use mqtt_pages::Page;
+use mqtt_pages::{Entry, Page};
 use mqtt_runtime::note;
 use mqtt_runtime::terminal::print;
 
@@ -37,7 +39,13 @@ pub(crate) fn report(findings: [Result<String, String>; 2]) -> Result<()> {
 /// The broker grants a subscription if it has the queue and the group, and the user may read all that the queue stores.
 async fn check_broker(config: &Config) -> Result<String, String> {
     let Config { broker, queue, group, .. } = config;
-    Subscription::peek(config, 0).await.map_err(|error| broker.blame(error))?.disconnect().await;
+    let subscription = Subscription::peek(config, 0).await.map_err(|error| broker.blame(error))?;
+    if subscription.has_dead_letters == Some(false) {
+        note!(
+            "warning: the group {group} has no dead-letter queue, so a rejected message is discarded, and one with an unknown error waits"
+        );
+    }
+    subscription.disconnect().await;
     Ok(format!("broker {}: the queue {queue} has the group {group}", broker.url))
 }
 
@@ -70,12 +78,7 @@ async fn print_pages(
         for payload in &pages {
             let page = Page::decode(payload)?;
             for entry in page.entries.iter().take(limit - count) {
-                let outcome = match map_entry(entry, config.condition.as_ref(), &preview) {
-                    Ok(Some(shown)) => shown,
-                    Ok(None) => "filtered".to_owned(),
-                    Err(reason) => format!("dead letter: {reason}"),
-                };
-                print(&format!("{} {} -> {}", entry.id(), entry.topic, outcome.replace('\n', " ")))?;
+                print_entry(config, entry, &preview)?;
                 count += 1;
             }
             is_at_end |= page.next >= page.end;
@@ -84,4 +87,17 @@ async fn print_pages(
     }
     subscription.disconnect().await;
     Ok(count)
+}
+
+fn print_entry(
+    config: &Config,
+    entry: &Entry<'_>,
+    preview: impl Fn(&Message<'_>) -> Result<String, String>,
+) -> Result<()> {
+    let outcome = match map_entry(entry, &config.selection, preview) {
+        Ok(Some(shown)) => shown,
+        Ok(None) => "filtered".to_owned(),
+        Err(reason) => format!("dead letter: {reason}"),
+    };
+    Ok(print(&format!("{} {} -> {}", entry.id(), entry.topic, outcome.replace('\n', " ")))?)
 }

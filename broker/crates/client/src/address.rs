@@ -60,9 +60,20 @@ impl Address {
     /// Opens a stream to the first IP address of the host that takes one. Each `round` begins with another of them, so that a broker
     /// that takes streams and then fails does not get every attempt. Resolving, TCP and TLS may each take `patience`.
     pub async fn dial(&self, round: usize, patience: Duration) -> io::Result<Box<dyn Transport>> {
+        self.dial_and_inspect(round, patience, |_| ()).await
+    }
+
+    /// The same, and shows the socket to `inspect` before TLS hides it.
+    pub async fn dial_and_inspect(
+        &self,
+        round: usize,
+        patience: Duration,
+        inspect: impl FnOnce(&TcpStream),
+    ) -> io::Result<Box<dyn Transport>> {
         let resolved = within(patience, "resolving the host", lookup_host(&self.authority)).await?;
         let stream = connect(resolved.collect(), round, patience).await?;
         stream.set_nodelay(true)?;
+        inspect(&stream);
         let Some((name, config)) = self.tls.clone() else { return Ok(Box::new(stream)) };
         Ok(Box::new(within(patience, "the TLS handshake", TlsConnector::from(config).connect(name, stream)).await?))
     }

@@ -80,6 +80,11 @@ impl<T> Connection<T> {
         self.session.ping();
     }
 
+    /// The caller knows that the broker's system takes bytes, which counts as a sign of life.
+    pub fn note_progress(&mut self) {
+        self.driver.note_progress();
+    }
+
     /// Whether a part of a retained message has arrived, and the rest has not.
     pub fn is_within_retained_message(&self) -> bool {
         self.driver.is_within_retained_message()

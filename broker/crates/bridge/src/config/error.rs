@@ -44,7 +44,9 @@ pub(crate) fn suggestion<'a>(unknown: &str, known: impl IntoIterator<Item = &'a 
         (unknown, name) if name.len() > 3 && unknown.starts_with(&name) && unknown != name => 2,
         (unknown, name) => strsim::damerau_levenshtein(&unknown, &name),
     };
-    let nearest = known.into_iter().map(|name| (distance(name), name)).min();
+    let nearest = known.into_iter().map(|name| (distance(name), name));
+    // People seldom mistype the first letter.
+    let nearest = nearest.min_by_key(|(distance, name)| (*distance, name.get(..1) != unknown.get(..1), *name));
     let similar = nearest.filter(|(distance, name)| *distance <= 2.max(name.len() / 3));
     similar.map_or_else(String::new, |(_, name)| format!("; did you mean `{name}`?"))
 }

@@ -5,7 +5,7 @@
 
 use std::path::PathBuf;
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 
 use super::columns::Columns;
 use super::{http, kafka, mqtt};
@@ -27,6 +27,9 @@ pub(crate) struct File {
     /// Default: all messages are written.
     #[serde(rename = "where")]
     pub condition: Option<String>,
+    /// A CEL expression that gives a list. Each element becomes a row, a record or a line, and is the variable `item`.
+    /// Default: each message becomes one.
+    pub each: Option<String>,
     /// Where the bridge writes. An inbound bridge has none: it publishes to `broker`.
     pub to: Option<Destination>,
     /// An HTTP server for `/metrics` and `/healthz`.
@@ -38,7 +41,8 @@ pub(crate) struct File {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", expecting = "keys such as `url`")]
 pub(crate) struct Broker {
-    /// `mqtt://HOST:PORT`, or `mqtts://HOST:PORT` with TLS. Without a port it is 1883 or 8883.
+    /// `mqtt://HOST:PORT`, or `mqtts://HOST:PORT` with TLS. Without a port it is 1883 or 8883. Several nodes of one cluster are a list.
+    #[serde(deserialize_with = "addresses")]
     pub url: String,
     /// The user name.
     /// Default: none.
@@ -118,6 +122,38 @@ pub(crate) struct Postgres {
     /// A CEL expression for each column, by the column's name. The other columns get their defaults.
     /// Default: the columns of the table that the bridge creates, which takes any message.
     pub columns: Option<Columns>,
+    /// What becomes of a row that violates a unique constraint.
+    /// Default: `reject`.
+    pub on_conflict: Option<OnConflict>,
+    /// The columns of the constraint for which `update` holds.
+    /// Default: the primary key, or the only unique constraint, among `columns`.
+    pub conflict_key: Option<Vec<String>>,
+    /// With `update`: a row replaces only one whose value in this column is not greater.
+    /// Default: the row that is written last stays.
+    pub latest_by: Option<String>,
+}
+
+/// The key `to.postgres.onConflict`.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum OnConflict {
+    Reject,
+    Ignore,
+    Update,
+}
+
+/// One address, or a list of them, which it joins with commas.
+fn addresses<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(untagged, expecting = "url: write mqtt://HOST:PORT, or a list of such addresses")]
+    enum Addresses {
+        One(String),
+        Several(Vec<String>),
+    }
+    Ok(match Addresses::deserialize(deserializer)? {
+        Addresses::One(address) => address,
+        Addresses::Several(addresses) => addresses.join(","),
+    })
 }
 
 /// The section `metrics`.

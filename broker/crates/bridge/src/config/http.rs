@@ -140,7 +140,13 @@ impl Section {
                     "to.http.measurement, in which a fixed name needs quotes of its own, as in '\"climate\"'",
                 )?;
                 let time = expression("time", self.time.as_deref())?;
-                http::Format::LineProtocol(Points { measurement, tags, fields, time })
+                http::Format::LineProtocol(Points {
+                    measurement,
+                    tags,
+                    fields,
+                    time,
+                    types: http::FieldTypes::default(),
+                })
             }
         })
     }

@@ -6,48 +6,73 @@ use bytes::Bytes;
 use chrono::DateTime;
 use hyper::Response;
 use hyper::header::RETRY_AFTER;
+use serde::Deserialize;
 
+use crate::delivery::{Answer, Outcome};
+use crate::evidence::{Cause, Refusal};
 use crate::limits::{HTTP_ANSWER_BYTES_MAX, HTTP_RETRY_AFTER_MAX};
 
-/// The texts are for people, and have no secret.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
-    Accepted,
-    /// The content is at fault, unless the server says this to everything. A part of it may have been written.
-    Refused(String),
-    /// The content is at fault.
-    TooLarge(String),
-    /// The content collides with what the server has, or a request with the same Idempotency-Key is still being processed.
-    Conflict(String),
-    /// The server or the configuration is at fault.
-    Unavailable(String),
-    /// There is none, so the server may have got the request.
-    Missing(String),
+/// What InfluxDB 3 answers when it has refused some lines of a request.
+#[derive(Deserialize)]
+struct PartialWrite {
+    data: Vec<RefusedLine>,
 }
 
-impl Answer {
-    pub(super) fn of(response: &Response<Bytes>, without_secrets: impl Fn(&str) -> String) -> Answer {
-        let words = |remedy: &str| {
-            let body = without_secrets(&String::from_utf8_lossy(response.body()));
-            let body = body.split_whitespace().collect::<Vec<_>>().join(" ");
-            let (body, colon) = (&body[..body.floor_char_boundary(HTTP_ANSWER_BYTES_MAX.1)], !body.is_empty());
-            format!("the server answers {}{}{body}{remedy}", response.status(), if colon { ": " } else { "" })
-        };
-        match response.status().as_u16() {
-            200..=299 => Answer::Accepted,
-            300..=399 => {
-                Answer::Unavailable(words("; redirects are not followed, so write the final address in to.http.url"))
-            }
-            401 | 403 => Answer::Unavailable(words("; check the credentials of to.http")),
-            404 | 405 | 410 => Answer::Unavailable(words("; check to.http.url and to.http.method")),
-            415 => Answer::Unavailable(words("; check to.http.format, or set Content-Type in to.http.headers")),
-            409 if !response.headers().contains_key(RETRY_AFTER) => Answer::Conflict(words("")),
-            413 => Answer::TooLarge(words("")),
-            // The URL and the headers may be made of a message.
-            400 | 414 | 422 | 431 => Answer::Refused(words("")),
-            _ => Answer::Unavailable(words("")),
+#[derive(Deserialize)]
+struct RefusedLine {
+    /// From 1.
+    line_number: usize,
+    error_message: String,
+}
+
+/// `lines` has the number of lines of each message of the request.
+pub(super) fn meaning(response: &Response<Bytes>, lines: &[usize], without_secrets: impl Fn(&str) -> String) -> Answer {
+    let words_of = |body: &str, remedy: &str| {
+        let body = without_secrets(body).split_whitespace().collect::<Vec<_>>().join(" ");
+        let (body, colon) = (&body[..body.floor_char_boundary(HTTP_ANSWER_BYTES_MAX.1)], !body.is_empty());
+        format!("the server answers {}{}{body}{remedy}", response.status(), if colon { ": " } else { "" })
+    };
+    let words = |remedy: &str| words_of(&String::from_utf8_lossy(response.body()), remedy);
+    let status = response.status().as_u16();
+    let refused = |cause, remedy| Answer::Refused(Refusal { cause, words: words(remedy) });
+    let unknown = |remedy| refused(Cause::Unknown(status.to_string()), remedy);
+    match status {
+        // 303 points to the result of a request that was processed.
+        200..=299 | 303 => Answer::Accepted,
+        300..=399 => {
+            Answer::Unavailable(words("; redirects are not followed, so write the final address in to.http.url"))
         }
+        401 | 407 => Answer::Unavailable(words("; check the credentials of to.http")),
+        400 if let Some(outcomes) = of_lines(response.body(), lines, |reason| words_of(reason, "")) => {
+            Answer::Each(outcomes)
+        }
+        413 => refused(Cause::Content, ""),
+        // The URL and the headers may be made of a message.
+        400 | 414 | 422 | 431 => refused(Cause::LikelyContent, ""),
+        _ if response.headers().contains_key(RETRY_AFTER) => Answer::Unavailable(words("")),
+        408 | 423 | 425 | 429 | 502..=504 | 507 | 511 => Answer::Unavailable(words("")),
+        409 => Answer::Conflict(words("")),
+        403 => unknown("; check the credentials of to.http"),
+        404 | 405 | 410 => unknown("; check to.http.url and to.http.method"),
+        415 => unknown("; check to.http.format, or set Content-Type in to.http.headers"),
+        _ => unknown(""),
     }
+}
+
+/// The messages whose lines an answer names are refused. The list may be incomplete, so the others are sent again.
+fn of_lines(body: &[u8], lines: &[usize], words: impl Fn(&str) -> String) -> Option<Vec<Option<Outcome>>> {
+    let PartialWrite { data } =
+        serde_json::from_slice(body).ok().filter(|write: &PartialWrite| !write.data.is_empty())?;
+    let ends = Vec::from_iter(lines.iter().scan(0, |end, count| {
+        *end += count;
+        Some(*end)
+    }));
+    let mut outcomes = vec![None; lines.len()];
+    for RefusedLine { line_number, error_message } in data {
+        let refusal = Refusal { cause: Cause::LikelyContent, words: words(&error_message) };
+        *outcomes.get_mut(ends.partition_point(|end| *end < line_number))? = Some(Outcome::Refused(refusal.into()));
+    }
+    Some(outcomes)
 }
 
 /// The pause that Retry-After asks for, in seconds or as a date.
@@ -68,14 +93,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_refusal_of_the_content_can_reject() {
-        let rejects = |status: &u16| {
-            let response = Response::builder().status(*status).body(Bytes::new()).unwrap();
-            !matches!(Answer::of(&response, str::to_owned), Answer::Accepted | Answer::Unavailable(_))
+    fn the_lines_that_an_answer_names_are_those_of_their_messages() {
+        let body = r#"{"error": "partial write", "data": [{"line_number": 3, "error_message": "wrong type"}]}"#;
+        let response = Response::builder().status(400).body(body.into()).unwrap();
+        let words = "the server answers 400 Bad Request: wrong type".to_owned();
+        let refused = Some(Outcome::Refused(Refusal { cause: Cause::LikelyContent, words }.into()));
+        assert_eq!(meaning(&response, &[1, 2, 1], str::to_owned), Answer::Each(vec![None, refused, None]));
+        assert!(matches!(meaning(&response, &[1, 1], str::to_owned), Answer::Refused(_)));
+    }
+
+    #[test]
+    fn an_outage_rejects_nothing_and_only_a_refusal_of_the_content_needs_no_dead_letter_queue() {
+        let with = |is_wanted: fn(&Answer) -> bool| {
+            let response = |status: u16| Response::builder().status(status).body(Bytes::new()).unwrap();
+            Vec::from_iter((400..600).filter(|status| is_wanted(&meaning(&response(*status), &[1], str::to_owned))))
         };
-        assert_eq!((100..600).filter(rejects).collect::<Vec<_>>(), [400, 409, 413, 414, 422, 431]);
+        assert_eq!(
+            with(|answer| matches!(answer, Answer::Unavailable(_))),
+            [401, 407, 408, 423, 425, 429, 502, 503, 504, 507, 511]
+        );
+        let is_of_content = |answer: &Answer| {
+            matches!(answer, Answer::Refused(Refusal { cause: Cause::Content | Cause::LikelyContent, .. }))
+        };
+        assert_eq!(with(is_of_content), [400, 413, 414, 422, 431]);
         let busy = Response::builder().status(409).header(RETRY_AFTER, "1").body("a\r\n é".repeat(999).into()).unwrap();
-        let Answer::Unavailable(words) = Answer::of(&busy, str::to_owned) else { panic!("it rejects") };
+        let Answer::Unavailable(words) = meaning(&busy, &[1], str::to_owned) else { panic!("it rejects") };
         assert!(words.starts_with("the server answers 409 Conflict: a éa é") && words.len() < 450, "{words}");
     }
 

@@ -10,11 +10,10 @@ use hyper::Method;
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use mqtt_pages::{Entry, Id};
 
-use super::delivery::Place;
 use super::json_lines;
 use super::line_protocol::Points;
 use super::single::Single;
-use crate::limits::HTTP_GROWTH_MAX;
+use crate::limits::{ELEMENTS_GROWTH_MAX, HTTP_GROWTH_MAX};
 use crate::mapping::{Expression, Message, Value, time};
 
 pub(super) const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
@@ -30,8 +29,9 @@ pub(crate) enum Format {
 /// What a message adds to a request. Only one that is sent alone has more than a body.
 #[derive(Default)]
 pub(super) struct Record {
-    pub place: Place,
     pub id: Id,
+    /// The lines of its body; 1 if it is sent alone.
+    pub lines: usize,
     /// Encoded, and with a slash at its beginning unless it is empty.
     pub path: String,
     /// Encoded.
@@ -48,28 +48,49 @@ pub(super) struct Content<'a> {
     pub body: Bytes,
 }
 
+impl Record {
+    fn of_lines(
+        message: &Message<'_>,
+        line: impl Fn(&Message<'_>) -> Result<String, String>,
+    ) -> Result<Record, String> {
+        let (mut body, mut lines) = (String::new(), 0);
+        message.for_each_element(|message| {
+            let line = line(message)? + "\n";
+            if body.is_empty() {
+                body = line
+            } else {
+                body.push_str(&line)
+            }
+            lines += 1;
+            Ok(body.len())
+        })?;
+        Ok(Record { body: body.into(), lines, ..Record::default() })
+    }
+}
+
 impl Format {
     /// The error is the reason of a dead letter.
     pub(super) fn record(&self, message: &Message<'_>) -> Result<Record, String> {
-        let line = |text: String| Record { body: (text + "\n").into(), ..Record::default() };
         let record = match self {
-            Format::Single(single) => single.record(message)?,
-            Format::JsonLines { body } => line(json_lines::line(body.as_ref(), message)?),
-            Format::LineProtocol(points) => line(points.line(message)?),
+            Format::Single(single) => Record { lines: 1, ..single.record(message)? },
+            Format::JsonLines { body } => {
+                Record::of_lines(message, |message| json_lines::line(body.as_ref(), message))?
+            }
+            Format::LineProtocol(points) => Record::of_lines(message, |message| points.line(message))?,
         };
-        let Entry { place, topic, client_id, properties, payload, .. } = message.entry;
-        let (factor, more) = HTTP_GROWTH_MAX;
+        let Entry { topic, client_id, properties, payload, .. } = message.entry;
+        let (factor, more) = if message.has_elements() { ELEMENTS_GROWTH_MAX } else { HTTP_GROWTH_MAX };
         let bytes_max = factor * (topic.len() + client_id.len() + properties.len() + payload.len()) + more;
         let in_headers: usize = record.headers.values().map(HeaderValue::len).sum();
         if record.path.len() + record.query.len() + in_headers + record.body.len() > bytes_max {
             return Err(format!("the message would grow to more than {factor} times its size"));
         }
-        Ok(Record { place: (place.offset, place.history), id: message.entry.id(), ..record })
+        Ok(Record { id: message.entry.id(), ..record })
     }
 
     /// `records` is not empty.
-    pub(super) fn request<'a>(&self, records: &'a [Record]) -> Content<'a> {
-        let Record { path, query, headers, body, .. } = &records[0];
+    pub(super) fn request<'a>(&self, records: &[&'a Record]) -> Content<'a> {
+        let Record { path, query, headers, body, .. } = records[0];
         let content_type = match self {
             Format::Single(_) => return Content { path, query, headers: headers.clone(), body: body.clone() },
             Format::JsonLines { .. } => "application/x-ndjson",
@@ -110,7 +131,7 @@ pub(super) fn as_text(value: Value<'_>) -> Option<Cow<'_, str>> {
 }
 
 /// The ids are part of it, since a server must not take other messages with equal lines for a repeat.
-fn key_of(records: &[Record]) -> HeaderValue {
+fn key_of(records: &[&Record]) -> HeaderValue {
     let mut hash = Context::new(&SHA256);
     for Record { id, body, .. } in records {
         hash.update(

@@ -8,6 +8,7 @@ use std::fmt::Write as _;
 
 use chrono::{DateTime, Utc};
 
+use super::field_types::FieldTypes;
 use super::format::as_text;
 use super::json_lines::is_binary;
 use crate::limits::{FIELD_NAME_BYTES_MAX, JSON_DEPTH_MAX, POINT_FIELDS_MAX};
@@ -16,6 +17,10 @@ use crate::mapping::{Expression, Message, Value, json, number_in, time};
 /// The most partitions of a queue.
 const PARTITIONS: u64 = 16;
 const NANOS_PER_MILLI: u64 = 1_000_000;
+/// The distance between the default times of two elements: that of a prime number of messages.
+const ELEMENT_NANOS: u64 = 1_009 * PARTITIONS;
+/// A float has all digits of a whole number with so many.
+const EXACT_DIGITS_MAX: usize = 15;
 
 /// The expressions of the format `lineProtocol`.
 pub(crate) struct Points {
@@ -25,10 +30,14 @@ pub(crate) struct Points {
     /// Without any, the payload gives the fields.
     pub fields: Vec<(String, Expression)>,
     pub time: Option<Expression>,
+    pub types: FieldTypes,
 }
 
 /// The fields of a line that is being written.
-struct Fields {
+struct Fields<'a> {
+    types: &'a FieldTypes,
+    /// The user has named the fields, so they are more likely readings than identifiers.
+    are_mapped: bool,
     text: String,
     /// Those of the tags and of the time count as taken.
     names: HashSet<String>,
@@ -58,7 +67,8 @@ impl Points {
 
     fn fields(&self, message: &Message<'_>) -> Result<String, String> {
         let names = self.tags.iter().map(|(name, _)| name.as_str()).chain(["time"]).map(str::to_owned).collect();
-        let mut fields = Fields { text: String::new(), names, count: 0 };
+        let mut fields =
+            Fields { types: &self.types, are_mapped: !self.fields.is_empty(), text: String::new(), names, count: 0 };
         if self.fields.is_empty() {
             fields.add_payload(message).map_err(|error| format!("fields: {error}"))?;
         }
@@ -78,6 +88,7 @@ impl Points {
         let Some(expression) = &self.time else {
             let id = message.entry.id();
             let within = id.offset % (NANOS_PER_MILLI / PARTITIONS) * PARTITIONS + u64::from(id.partition) % PARTITIONS;
+            let within = (within + message.element_index() as u64 * ELEMENT_NANOS) % NANOS_PER_MILLI;
             return Ok((message.entry.stored_at_ms * NANOS_PER_MILLI + within) as i64);
         };
         let value = expression.evaluate(message)?;
@@ -90,9 +101,12 @@ impl Points {
     }
 }
 
-impl Fields {
+impl Fields<'_> {
     /// A single value gets a name that goes with its type, since the devices of one measurement send all kinds.
     fn add_payload(&mut self, message: &Message<'_>) -> Result<(), String> {
+        if let Some(item) = message.element() {
+            return self.add(if item.starts_with('{') { "" } else { "value" }, json::value(item)?, 0);
+        }
         let Some(text) = message.text().ok().filter(|text| !is_binary(text)) else {
             return self.push("base64", &Value::Bytes(message.entry.payload.into()).to_json());
         };
@@ -119,9 +133,10 @@ impl Fields {
             Value::Null => return Ok(()),
             Value::Bool(truth) => return self.push(name, &truth.to_string()),
             Value::Json(json) => return self.add_members(name, json, depth),
+            Value::Number(digits) if loses_digits(digits) && !self.types.is_number(name, false) => None,
             Value::Number(digits) => digits.parse().ok(),
-            Value::Text(text) => quoted_number(text),
-            Value::Document(text) => quoted_number(text),
+            Value::Text(text) => self.quoted_number(name, text),
+            Value::Document(text) => self.quoted_number(name, text),
             Value::Bytes(_) | Value::Time(_) => None,
         };
         match number {
@@ -130,6 +145,21 @@ impl Fields {
             Some(number) => self.push(name, format!("{number:?}").trim_end_matches(".0")),
             None => self.push(name, &string(&as_text(value).unwrap_or_default())),
         }
+    }
+
+    /// The number in a text, if its field takes numbers. A serial number such as `007` stays a text.
+    fn quoted_number(&self, name: &str, text: &str) -> Option<f64> {
+        let text = text.trim();
+        let number = text.parse::<f64>().ok();
+        if number.is_some_and(f64::is_nan) {
+            return number;
+        }
+        let number = number.filter(|number| number.is_finite() && json::checked(text).is_ok());
+        let is_reading = |number: f64| {
+            if self.are_mapped { !loses_digits(text) } else { text.contains('.') && format!("{number:?}") == text }
+        };
+        let is_number = self.types.is_number(name, number.map_or(self.are_mapped, is_reading));
+        number.filter(|_| is_number)
     }
 
     fn add_members(&mut self, name: &str, json: &str, depth: usize) -> Result<(), String> {
@@ -158,10 +188,11 @@ impl Fields {
     }
 }
 
-/// A text that is a number as JSON writes it, or NaN. A serial number such as `007` stays a text.
-fn quoted_number(text: &str) -> Option<f64> {
-    let text = text.trim();
-    text.parse().ok().filter(|number: &f64| number.is_nan() || json::checked(text).is_ok())
+/// Whether it is a whole number of which a float may not have all digits.
+fn loses_digits(number: &str) -> bool {
+    number.len() > EXACT_DIGITS_MAX
+        && !number.contains(['.', 'e', 'E'])
+        && !number.parse().is_ok_and(|whole: i64| whole.unsigned_abs() < 1 << 53)
 }
 
 /// A name or a tag's value. No escape of a backslash or a line break is understood by all servers, so those are percent-encoded.

@@ -4,6 +4,7 @@ use super::format::IDEMPOTENCY_KEY;
 use super::*;
 use crate::batch::map_entry;
 use crate::config::{Config, Destination};
+use crate::mapping::{Expression, Selection};
 
 const URL: &str = "url: \"http://127.0.0.1/in\"";
 
@@ -25,7 +26,8 @@ fn entry<'a>(topic: &'a str, payload: &'a [u8]) -> Entry<'a> {
 /// What a dry run prints.
 fn shown(keys: &str, topic: &str, payload: impl AsRef<[u8]>) -> String {
     let Settings { method, format, .. } = settings(&format!("{URL}, {keys}")).unwrap();
-    let shown = map_entry(&entry(topic, payload.as_ref()), None, |message| format.preview(&method, message));
+    let shown =
+        map_entry(&entry(topic, payload.as_ref()), &Selection::default(), |message| format.preview(&method, message));
     shown.map_or_else(|reason| format!("dead letter: {reason}"), Option::unwrap)
 }
 
@@ -127,8 +129,8 @@ fn a_point_has_the_fields_of_any_payload() {
         (b"\xff", "base64=\"/w==\""),
         (b"[1,2]", "value_0=1,value_1=2"),
         (
-            br#"{"a":{"b":[1.0,"2"]},"a_b_0":false,"serial":"007","n":null,"x":"NaN","y":1e999}"#,
-            r#"a_b_0=1,a_b_1=2,a_b_0_=false,serial="007""#,
+            br#"{"a":{"b":[1.0,"2.5"]},"a_b_0":false,"serial":"007","n":null,"x":"NaN","y":1e999}"#,
+            r#"a_b_0=1,a_b_1=2.5,a_b_0_=false,serial="007""#,
         ),
         (br#"{"time":1,"topic":2,"":3,"a b,=\\\n":4}"#, r"time_=1,topic_=2,_=3,a\ b\,\=%5C%0A=4"),
     ] {
@@ -166,9 +168,45 @@ fn the_key_of_a_batch_is_equal_only_for_the_same_messages_and_lines() {
     let key = |body: &str, offset: u64| {
         let Settings { format, .. } = settings(&format!("{URL}, format: jsonLines, body: {body}")).unwrap();
         let entry = Entry { place: Id { offset, ..Id::default() }, ..entry("a", b"1") };
-        let records = [map_entry(&entry, None, |message| format.record(message)).unwrap().unwrap()];
-        format.request(&records).headers[IDEMPOTENCY_KEY].clone()
+        let record = map_entry(&entry, &Selection::default(), |message| format.record(message)).unwrap().unwrap();
+        format.request(&[&record]).headers[IDEMPOTENCY_KEY].clone()
     };
     assert_eq!(key("json", 1), key("json", 1));
     assert!(key("json", 1) != key("json", 2) && key("json", 1) != key("topic", 1));
+}
+
+#[test]
+fn a_field_keeps_one_type_and_an_identifier_its_digits() {
+    let Settings { format, .. } = settings(&format!("{URL}, format: lineProtocol")).unwrap();
+    let Format::LineProtocol(points) = &format else { panic!("another format") };
+    let fields = |payload: &str| {
+        let line = map_entry(&entry("a", payload.as_bytes()), &Selection::default(), |message| points.line(message));
+        line.unwrap().unwrap().split(' ').nth(1).unwrap().to_owned()
+    };
+    let first = r#"{"address":"26011234","card":89490200001234567891,"version":"1.10","temp":"21.5","level":"7"}"#;
+    assert_eq!(fields(first), r#"address="26011234",card="89490200001234567891",version="1.10",temp=21.5,level="7""#);
+    assert_eq!(
+        fields(r#"{"address":"26e01234","version":"1.9","temp":"22"}"#),
+        r#"address="26e01234",version="1.9",temp=22"#
+    );
+
+    // The server knows better, once for each field.
+    let of_version_1 = r#"{"error":"partial write: field type conflict: input field \"level\" on measurement \"m\" is type string, already exists as type float dropped=1"}"#;
+    let of_version_3 = "invalid column type for column 'temp', expected iox::column_type::field::string, got iox::column_type::field::float";
+    let learnt = [of_version_1, of_version_3, of_version_1, "no such bucket"].map(|answer| points.types.learn(answer));
+    assert_eq!(learnt, [Some("level".to_owned()), Some("temp".to_owned()), None, None]);
+    assert_eq!(fields(r#"{"temp":"21.5","level":"7"}"#), r#"temp="21.5",level=7"#);
+}
+
+#[test]
+fn each_element_is_a_point_with_a_time_of_its_own() {
+    let Settings { method, format, .. } =
+        settings(&format!("{URL}, format: lineProtocol, fields: {{ t: item.t, at: index }}")).unwrap();
+    let selection = Selection { condition: None, each: Expression::compile("json.all").ok() };
+    let shown = |payload: &str| {
+        map_entry(&entry("a", payload.as_bytes()), &selection, |message| format.preview(&method, message))
+    };
+    let lines = "readings,topic=a t=1,at=0 1767355200000000113\nreadings,topic=a t=2,at=1 1767355200000016257";
+    assert_eq!(shown(r#"{"all":[{"t":1},{"t":2}]}"#).unwrap().unwrap(), lines);
+    assert_eq!(shown("{}").unwrap_err(), "each: null is not a list");
 }

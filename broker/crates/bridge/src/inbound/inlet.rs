@@ -71,7 +71,7 @@ impl<'a, T> Inlet<'a, T> {
                 Outcome::Rejected(reason) => {
                     self.bridge.health.note(&format!("a dead letter for {} is discarded: {reason}", message.topic));
                 }
-                Outcome::Withdrawn => {}
+                Outcome::Withdrawn | Outcome::Refused(_) => {}
                 _ if is_dead_letter => {}
                 Outcome::Acknowledged => self.bridge.health.counts.borrow_mut().written += 1,
                 Outcome::Skipped => self.bridge.health.counts.borrow_mut().filtered += 1,

@@ -23,6 +23,8 @@ pub(super) const RECOMMIT_INTERVAL: Duration = Duration::from_secs(600);
 pub(super) const RECORD_BYTES_MAX: usize = 17 << 20;
 /// Bytes of a record batch, unless `batch.size` is set. It falls if a topic takes less.
 pub(super) const RECORD_BATCH_BYTES_MAX: usize = 1_000_000;
+/// Messages that one attempt offers as evidence against a doubted one. Each refusal costs a producer.
+pub(super) const WITNESSES_MAX: usize = 3;
 /// Large batches in memory at a time, each both in the bridge and in librdkafka.
 pub(super) const LARGE_BATCHES_MAX: usize = 4;
 /// A batch with more bytes is large.

@@ -34,6 +34,8 @@ struct Known {
     next: i64,
     /// For each of the bridge's partitions.
     latest: BTreeMap<u16, Latest>,
+    /// The last values of bridges with other names, by partition and name.
+    others: BTreeMap<(u16, String), Vec<u8>>,
 }
 
 impl Positions {
@@ -57,7 +59,9 @@ impl Positions {
             }
             if !has_fenced && began.elapsed() >= OPEN_TRANSACTION_GRACE_PERIOD {
                 let (all, mut partitions) = (consumer(access, self.names, "read_uncommitted")?, BTreeSet::new());
-                read(&all, self.names, stable..end, |partition, _, _| _ = partitions.insert(partition))?;
+                read(&all, self.names, stable..end, |(name, partition), _, _| {
+                    partitions.extend((name == self.names.name).then_some(partition))
+                })?;
                 fence(partitions);
                 has_fenced = true;
                 continue;
@@ -78,12 +82,23 @@ impl Positions {
         ensure!(known.next <= end, "the topic {} has become shorter", self.names.topic);
         if known.next < end {
             let stable = self.stable_end()?;
-            read(&self.consumer, self.names, known.next.max(first)..stable, |partition, offset, value| {
-                known.latest.insert(partition, (offset, value.map(<[u8]>::to_vec)));
+            read(&self.consumer, self.names, known.next.max(first)..stable, |(name, partition), offset, value| {
+                match value.map(<[u8]>::to_vec) {
+                    value if name == self.names.name => _ = known.latest.insert(partition, (offset, value)),
+                    Some(value) => _ = known.others.insert((partition, name.to_owned()), value),
+                    None => _ = known.others.remove(&(partition, name.to_owned())),
+                }
             })?;
             known.next = known.next.max(stable);
         }
         Ok((end, known.latest.get(&partition).cloned()))
+    }
+
+    /// The names and the values that other bridges have for a partition, as far as the topic is read.
+    pub(super) fn others(&self, partition: u16) -> Vec<(String, Vec<u8>)> {
+        let known = lock(&self.known);
+        let of_partition = known.others.iter().filter(|((of, _), _)| *of == partition);
+        of_partition.map(|((_, name), value)| (name.clone(), value.clone())).collect()
     }
 
     /// The offset of the first open transaction, or else the high watermark.
@@ -103,12 +118,12 @@ fn consumer(access: &Access, names: &Names, isolation: &str) -> Result<Consumer>
     Access::create(&config)
 }
 
-/// Hands the partition, the offset and the value of each of the bridge's records at these offsets to `visit`.
+/// Hands the bridge's name and the partition, the offset and the value of each record for this queue and group at these offsets to `visit`.
 fn read(
     consumer: &Consumer,
     names: &Names,
     offsets: std::ops::Range<i64>,
-    mut visit: impl FnMut(u16, i64, Option<&[u8]>),
+    mut visit: impl FnMut((&str, u16), i64, Option<&[u8]>),
 ) -> Result<()> {
     if offsets.is_empty() {
         return Ok(());
@@ -120,9 +135,8 @@ fn read(
     loop {
         match consumer.poll(POLL_INTERVAL) {
             Some(Ok(record)) if record.offset() < offsets.end => {
-                let index = record.key().and_then(|key| key.strip_prefix(names.key_prefix.as_bytes()));
-                if let Some(partition) = index.and_then(|index| str::from_utf8(index).ok()?.parse().ok()) {
-                    visit(partition, record.offset(), record.payload());
+                if let Some(key) = record.key().and_then(|key| names.parse_key(key)) {
+                    visit(key, record.offset(), record.payload());
                 }
                 progress_at = Instant::now();
             }

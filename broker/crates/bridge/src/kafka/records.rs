@@ -117,16 +117,31 @@ impl Records {
         Record { topic: &self.texts[topic.clone()], key, value, records: self, headers: headers.clone() }
     }
 
-    /// Adds the record of a message. False: the message has come from the same topic of `cluster`, and would circle for ever.
+    /// Adds the records of a message, or none of them. False: it has none.
     pub(super) fn push(&mut self, mapping: &Mapping, cluster: &str, message: &Message<'_>) -> Result<bool, String> {
+        let (count, bytes, texts, headers) = (self.len(), self.bytes.len(), self.texts.len(), self.headers.len());
+        let pushed = message.for_each_element(|message| {
+            self.push_one(mapping, cluster, message).map(|()| self.bytes() - bytes - texts)
+        });
+        if pushed.is_err() {
+            self.spans.truncate(count);
+            self.bytes.truncate(bytes);
+            self.texts.truncate(texts);
+            self.headers.truncate(headers);
+        }
+        pushed.map(|()| self.len() > count)
+    }
+
+    /// Adds nothing if the message has come from the same topic of `cluster`, and would circle for ever.
+    fn push_one(&mut self, mapping: &Mapping, cluster: &str, message: &Message<'_>) -> Result<(), String> {
         let topic = mapping.topic_of(message).map_err(|error| format!("topicFrom: {error}"))?;
         if has_come_from(message, cluster, &topic) {
-            return Ok(false);
+            return Ok(());
         }
         let (entry, first_header) = (message.entry, self.headers.len());
         let key = self.part(mapping.key.as_ref(), entry.topic.as_bytes(), message);
         let key = key.map_err(|error| format!("key: {error}"))?;
-        let value = self.part(mapping.value.as_ref(), entry.payload, message);
+        let value = self.part(mapping.value.as_ref(), message.element().map_or(entry.payload, str::as_bytes), message);
         let value = value.map_err(|error| format!("value: {error}"))?;
         match &mapping.headers {
             None => self.push_properties(Properties::built(entry.properties)),
@@ -140,10 +155,13 @@ impl Records {
         // Consumers take the last header of a name, so a user property cannot pass for the id.
         let mut id = String::with_capacity(48);
         _ = write!(id, "{}", entry.id());
+        if message.element().is_some() {
+            _ = write!(id, "/{}", message.element_index());
+        }
         self.push_header(ID_HEADER, id.as_bytes());
         let topic = self.push_text(&topic);
         self.spans.push(Spans { topic, key, value, headers: first_header..self.headers.len() });
-        Ok(true)
+        Ok(())
     }
 
     fn part(

@@ -12,8 +12,9 @@ pub(super) struct Names {
     pub topic: String,
     /// `bridge-NAME`.
     pub bridge: String,
-    /// `NAME/QUEUE/GROUP/`.
-    pub key_prefix: String,
+    pub name: String,
+    /// `QUEUE/GROUP/`.
+    of_group: String,
 }
 
 /// Unlike a [`Position`], it can go to another thread. Histories are hexadecimal, as in the ids of messages.
@@ -42,11 +43,27 @@ struct Value<P, I> {
 
 impl Names {
     pub(super) fn new(topic: String, name: &str, queue: &str, group: &str) -> Names {
-        Names { topic, bridge: format!("bridge-{name}"), key_prefix: format!("{name}/{queue}/{group}/") }
+        Names { topic, bridge: format!("bridge-{name}"), name: name.to_owned(), of_group: format!("{queue}/{group}/") }
     }
 
     pub(super) fn key(&self, partition: u16) -> String {
-        format!("{}{partition}", self.key_prefix)
+        format!("{}/{}{partition}", self.name, self.of_group)
+    }
+
+    /// The name of the bridge and the partition in a key, if that is for the same queue and group.
+    pub(super) fn parse_key<'k>(&self, key: &'k [u8]) -> Option<(&'k str, u16)> {
+        let (name, rest) = str::from_utf8(key).ok()?.split_once('/')?;
+        Some((name, rest.strip_prefix(&self.of_group)?.parse().ok()?))
+    }
+
+    /// Those of another bridge of the same queue and group.
+    pub(super) fn of_bridge(&self, name: &str) -> Names {
+        Names {
+            topic: self.topic.clone(),
+            bridge: format!("bridge-{name}"),
+            name: name.to_owned(),
+            of_group: self.of_group.clone(),
+        }
     }
 
     pub(super) fn transactional_id(&self, partition: u16) -> String {
@@ -118,6 +135,8 @@ mod tests {
     fn key_and_transactional_id_are_those_of_release_0_4() {
         let names = Names::new("positions".to_owned(), "plant", "readings", "sql");
         assert_eq!([names.key(3), names.transactional_id(3)], ["plant/readings/sql/3", "bridge-plant-3"]);
+        let keys = [names.of_bridge("other").key(3), "plant/readings/web/3".to_owned()];
+        assert_eq!(keys.each_ref().map(|key| names.parse_key(key.as_bytes())), [Some(("other", 3)), None]);
     }
 
     #[test]

@@ -1,6 +1,9 @@
 //! Kafka as the target. Messages are mapped on the event loop, and other threads write them.
 
 use std::cell::RefCell;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use mqtt_runtime::note;
@@ -8,16 +11,17 @@ use tokio::sync::Semaphore;
 
 use super::Outbound;
 use super::client::blocking;
-use super::limits::{LARGE_BATCHES_MAX, SMALL_BATCH_BYTES_MAX};
+use super::limits::{LARGE_BATCHES_MAX, SMALL_BATCH_BYTES_MAX, WITNESSES_MAX};
 use super::records::{Mapping, Records};
 use super::stored::{Names, Stored};
-use super::writer::{Fate, Load, Setback};
+use super::writer::{Fate, Load, Refusal, Setback};
 use super::writers::Writers;
-use crate::batch::Batch;
+use crate::batch::{Batch, Ticket};
 use crate::config::Config;
+use crate::limits::EARLIER_POSITIONS_MAX;
 use crate::mapping::Message;
 use crate::position::Position;
-use crate::target::{Failure, Target};
+use crate::target::{Earlier, Failure, Target};
 
 pub(crate) struct Kafka<const IS_EXACT: bool> {
     description: String,
@@ -40,6 +44,52 @@ impl<const IS_EXACT: bool> Kafka<IS_EXACT> {
             large_batches: Semaphore::new(LARGE_BATCHES_MAX),
         }
     }
+
+    /// Offers the last message as evidence against the doubted ones, and rejects those or fails.
+    async fn settle_doubts<'a>(&self, batch: &mut Batch<'a>, writing: &mut Writing<'a>) -> Result<(), Failure> {
+        let (writers, partition) = (self.writers, batch.partition);
+        for _ in 0..WITNESSES_MAX {
+            let needs = |witness: &Ticket<'_>| {
+                batch
+                    .doubted()
+                    .any(|doubted| batch.evidence.lacks_witness(doubted) && doubted.place.offset < witness.place.offset)
+            };
+            let Some((witness, range)) = writing.messages.last().cloned().filter(|(witness, _)| needs(witness)) else {
+                break;
+            };
+            let fate = |index| if range.contains(&index) { Fate::Suspect } else { Fate::Settled };
+            let load = Load { fates: (0..writing.load.fates.len()).map(fate).collect(), ..writing.load.clone() };
+            match blocking(move || writers.offer(partition, &load)).await {
+                Ok(()) => return batch.conclude([witness].iter()),
+                Err(Setback::Refused(refusal)) => writing.follow(Refusal { written: Vec::new(), ..refusal }, batch),
+                Err(Setback::Stale(error) | Setback::Failed(error)) => return Err(unavailable(error)),
+            }
+        }
+        batch.conclude([].iter())
+    }
+}
+
+/// A batch on its way.
+struct Writing<'a> {
+    /// Those that are not refused, with the indexes of their records.
+    messages: Vec<(Ticket<'a>, Range<usize>)>,
+    load: Load,
+}
+
+impl<'a> Writing<'a> {
+    /// A message is refused with all its records if one of them is.
+    fn follow(&mut self, Refusal { rejected, suspects, written, .. }: Refusal, batch: &mut Batch<'a>) {
+        let fates = &mut self.load.fates;
+        suspects.into_iter().for_each(|index| fates[index] = Fate::Suspect);
+        written.into_iter().for_each(|index| fates[index] = Fate::Settled);
+        let mut rejected = BTreeMap::from_iter(rejected);
+        self.messages.retain(|(ticket, range)| {
+            let Some((_, refusal)) = rejected.extract_if(range.clone(), |_, _| true).next() else { return true };
+            fates[range.clone()].fill(Fate::Settled);
+            batch.refuse(*ticket, refusal);
+            false
+        });
+    }
 }
 
 impl<const IS_EXACT: bool> Target for Kafka<IS_EXACT> {
@@ -57,34 +107,51 @@ impl<const IS_EXACT: bool> Target for Kafka<IS_EXACT> {
         stored.map(|stored| stored.position().ok_or_else(damaged)).transpose()
     }
 
+    async fn earlier_positions(&self, partition: u16) -> Result<Vec<Earlier>, Failure> {
+        let writers = self.writers;
+        let found = blocking(move || writers.earlier_positions(partition)).await.map_err(unavailable)?;
+        let earlier = |(bridge, stored): (String, Stored)| {
+            Some(Earlier { bridge, table: String::new(), position: stored.position()? })
+        };
+        let mut found = Vec::from_iter(found.into_iter().filter_map(earlier));
+        found.sort_by_key(|Earlier { position, .. }| Reverse((position.sought_at_ms, position.next)));
+        found.truncate(EARLIER_POSITIONS_MAX);
+        Ok(found)
+    }
+
+    async fn adopt(&self, partition: u16, earlier: &Earlier) -> Result<(), Failure> {
+        let (writers, name, position) = (self.writers, earlier.bridge.clone(), Stored::of(&earlier.position));
+        match blocking(move || writers.adopt(partition, &name, position)).await {
+            Ok(true) => Ok(()),
+            Ok(false) | Err(Setback::Refused(_)) => Err(Failure::MOVED),
+            Err(Setback::Stale(error) | Setback::Failed(error)) => Err(unavailable(error)),
+        }
+    }
+
     async fn write(&self, batch: &mut Batch<'_>) -> Result<(), Failure> {
         let turn = self.large_batches.acquire().await;
-        let (mut records, mut is_written, cluster_id) =
-            (Records::default(), Vec::new(), self.cluster_id.borrow().clone());
-        let mut tickets =
-            batch.map(|message| records.push(&self.mapping, &cluster_id, message).map(|is| is_written.push(is)))?;
-        batch.leave_out(tickets.len() - records.len());
-        let mut is_written = is_written.into_iter();
-        tickets.retain(|_| is_written.next() == Some(true));
+        let (mut records, mut ranges, cluster_id) = (Records::default(), Vec::new(), self.cluster_id.borrow().clone());
+        let tickets = batch.map(|message| {
+            let first = records.len();
+            records.push(&self.mapping, &cluster_id, message).map(|_| ranges.push(first..records.len()))
+        })?;
+        let count = tickets.len();
+        let messages = Vec::from_iter(tickets.into_iter().zip(ranges).filter(|(_, range)| !range.is_empty()));
+        batch.leave_out(count - messages.len());
         let _turn = turn.ok().filter(|_| records.bytes() > SMALL_BATCH_BYTES_MAX);
 
         let (writers, partition, mut was_stale) = (self.writers, batch.partition, false);
-        let mut load = Load { fates: vec![Fate::Due; records.len()], records: Arc::new(records) };
+        let mut writing =
+            Writing { messages, load: Load { fates: vec![Fate::Due; records.len()], records: Arc::new(records) } };
         // Each refusal rejects a record, isolates some, or halves the size of record batches, so this ends.
         loop {
-            let (attempt, before, after) = (load.clone(), batch.before.map(Stored::of), Stored::of(&batch.after));
+            self.settle_doubts(batch, &mut writing).await?;
+            let (attempt, before, after) =
+                (writing.load.clone(), batch.before.map(Stored::of), Stored::of(&batch.after));
             match blocking(move || writers.write(partition, &attempt, before.as_ref(), after)).await {
-                Ok(true) => return Ok(()),
+                Ok(true) => return batch.conclude(writing.messages.iter().map(|(ticket, _)| ticket)),
                 Ok(false) => return Err(Failure::MOVED),
-                Err(Setback::Refused(refusal)) => {
-                    refusal.suspects.into_iter().for_each(|index| load.fates[index] = Fate::Suspect);
-                    refusal.written.into_iter().for_each(|index| load.fates[index] = Fate::Settled);
-                    for (index, reason) in refusal.rejected {
-                        if std::mem::replace(&mut load.fates[index], Fate::Settled) != Fate::Settled {
-                            batch.reject(tickets[index], &reason);
-                        }
-                    }
-                }
+                Err(Setback::Refused(refusal)) => writing.follow(refusal, batch),
                 // The next writer compares the position first.
                 Err(Setback::Stale(_)) if IS_EXACT && !was_stale => was_stale = true,
                 Err(Setback::Stale(error) | Setback::Failed(error)) => return Err(unavailable(error)),
@@ -105,7 +172,8 @@ impl<const IS_EXACT: bool> Target for Kafka<IS_EXACT> {
         move |message: &Message<'_>| {
             let mut records = Records::default();
             Ok(match records.push(&self.mapping, &cluster_id, message)? {
-                true => records.get(0).preview(),
+                true => Vec::from_iter((0..records.len()).map(|index| records.get(index).preview())).join(" "),
+                false if message.has_elements() => "filtered".to_owned(),
                 false => "filtered, since it has come from that topic".to_owned(),
             })
         }

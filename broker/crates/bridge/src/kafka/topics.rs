@@ -19,6 +19,8 @@ use super::limits::{ANSWER_TIMEOUT, POLL_INTERVAL};
 const OF_POSITIONS: [(&str, &str); 3] =
     [("cleanup.policy", "compact"), ("segment.bytes", "52428800"), ("max.message.bytes", "8388608")];
 
+const USUAL_REPLICAS: usize = 3;
+
 const SILENCE: &str = "no broker answers; check `brokers`, `tls`, `sasl` and the addresses that Kafka advertises";
 
 /// A client that only asks, for any number of threads. Its offsets include open transactions.
@@ -28,6 +30,8 @@ pub(super) struct Description {
     /// Empty if Kafka has no ids for topics.
     pub id: String,
     pub partitions: usize,
+    /// Of its first partition.
+    pub replicas: usize,
     /// `None` if Kafka does not tell.
     rights: Option<Vec<Operation>>,
 }
@@ -51,6 +55,18 @@ impl Probe {
     pub(super) fn greet(&self) -> Result<String> {
         self.ask(None)?;
         Ok(self.0.client().fetch_cluster_id(POLL_INTERVAL).unwrap_or_default())
+    }
+
+    /// The replicas that the positions need: as many as the topic of the records has, and three if there are so many nodes.
+    pub(super) fn replicas_for_positions(&self, records: Option<&str>) -> Result<usize> {
+        let (answer, mut nodes) = (self.ask(None)?, 0);
+        // SAFETY: the event is the result of DescribeCluster, and the call writes one number.
+        unsafe {
+            c::rd_kafka_DescribeCluster_result_nodes(c::rd_kafka_event_DescribeCluster_result(answer.0), &raw mut nodes)
+        };
+        let of_records =
+            records.map(|topic| self.describe_existing(topic)).transpose()?.map_or(1, |topic| topic.replicas);
+        Ok(of_records.max(nodes.clamp(1, USUAL_REPLICAS)))
     }
 
     /// The first offset of a partition, and its high watermark.
@@ -148,8 +164,11 @@ fn description(answer: &Owned<c::rd_kafka_event_t>) -> Result<Description, Code>
         };
         let rights = c::rd_kafka_TopicDescription_authorized_operations(*topics, &raw mut count);
         let rights = (!rights.is_null() && count > 0).then(|| std::slice::from_raw_parts(rights, count).to_vec());
-        c::rd_kafka_TopicDescription_partitions(*topics, &raw mut count);
-        Ok(Description { id, partitions: count, rights })
+        let (partitions, mut replicas) = (c::rd_kafka_TopicDescription_partitions(*topics, &raw mut count), 0);
+        if count > 0 {
+            c::rd_kafka_TopicPartitionInfo_replicas(*partitions, &raw mut replicas);
+        }
+        Ok(Description { id, partitions: count, replicas, rights })
     }
 }
 
@@ -170,17 +189,19 @@ impl Description {
 }
 
 /// Creates the topic of the positions, or only asks whether that would succeed.
-pub(super) fn create_positions(access: &Access, topic: &str, only_asks: bool) -> Result<()> {
+pub(super) fn create_positions(access: &Access, topic: &str, replicas: usize, only_asks: bool) -> Result<()> {
     let admin: AdminClient<Observer> = Access::create(&access.config()?)?;
     let options = admin_options().operation_timeout(Some(ANSWER_TIMEOUT / 2)).validate_only(only_asks);
-    // -1 is the cluster's default.
-    let new = NewTopic { config: OF_POSITIONS.into(), ..NewTopic::new(topic, 1, TopicReplication::Fixed(-1)) };
+    let new =
+        NewTopic { config: OF_POSITIONS.into(), ..NewTopic::new(topic, 1, TopicReplication::Fixed(replicas as i32)) };
     let code = match Handle::current().block_on(admin.create_topics([&new], &options)).map(|mut all| all.pop()) {
         Ok(Some(Ok(_) | Err((_, Code::TopicAlreadyExists))) | None) => return Ok(()),
         Ok(Some(Err((_, code)))) => code,
         Err(error) => code_of(&error),
     };
-    bail!("the topic {topic} cannot be created: {code}; create it with one partition and cleanup.policy=compact")
+    bail!(
+        "the topic {topic} cannot be created: {code}; create it with one partition, {replicas} replicas and cleanup.policy=compact"
+    )
 }
 
 /// Retention would delete the position of a partition that has been quiet.

@@ -19,6 +19,7 @@ use super::limits::{
 };
 use super::positions::PARTITION;
 use super::records::Records;
+use crate::evidence::{self, Cause};
 
 /// Stands for the index of a record in the delivery of the position.
 const POSITION: usize = usize::MAX;
@@ -52,6 +53,8 @@ pub(super) struct Mark<'a> {
     pub topic: &'a str,
     pub key: String,
     pub value: Vec<u8>,
+    /// The key that the position had so far, which is deleted.
+    pub replaced_key: Option<String>,
 }
 
 /// Why records were not written.
@@ -66,7 +69,7 @@ pub(super) enum Setback {
 #[derive(Default)]
 pub(super) struct Refusal {
     /// The index and the reason of each.
-    pub rejected: Vec<(usize, String)>,
+    pub rejected: Vec<(usize, evidence::Refusal)>,
     /// Records among which is an invalid one.
     pub suspects: Vec<usize>,
     /// Records that Kafka has taken, outside of a transaction.
@@ -128,7 +131,7 @@ impl Writer {
                 Err((error, _)) if code_of(&error) == Code::MessageSizeTooLarge => {
                     let reason =
                         format!("Kafka: a record of {} bytes exceeds the option message.max.bytes", record.bytes());
-                    refusal.rejected.push((index, reason));
+                    refusal.rejected.push((index, evidence::Refusal::of_content(reason)));
                 }
                 // An earlier record has failed, and its delivery says why.
                 Err((error, _)) => {
@@ -136,10 +139,16 @@ impl Writer {
                 }
             }
         }
-        let sent = mark.filter(|_| refusal.rejected.is_empty()).map_or(Ok(()), |Mark { topic, key, value }| {
-            let record = BaseRecord::with_opaque_to(topic, POSITION).partition(PARTITION).key(key).payload(value);
-            self.producer.send(record).map_err(|(error, _)| error)
-        });
+        let sent =
+            mark.filter(|_| refusal.rejected.is_empty()).map_or(Ok(()), |Mark { topic, key, value, replaced_key }| {
+                if let Some(key) = replaced_key {
+                    let tombstone =
+                        BaseRecord::<_, [u8], _>::with_opaque_to(topic, POSITION).partition(PARTITION).key(key);
+                    self.producer.send(tombstone).map_err(|(error, _)| error)?;
+                }
+                let record = BaseRecord::with_opaque_to(topic, POSITION).partition(PARTITION).key(key).payload(value);
+                self.producer.send(record).map_err(|(error, _)| error)
+            });
         let offset = self.settle(records, &mut refusal)?;
         sent.map(|()| offset).map_err(|error| self.setback(&error))
     }
@@ -167,17 +176,18 @@ impl Writer {
             }
         }
         let (mut offset, mut failure) = (-1, None);
-        let [mut too_large, mut invalid] = [(); 2].map(|()| BTreeMap::<(&str, i32), Vec<usize>>::new());
+        let mut too_large = BTreeMap::<(&str, i32), Vec<usize>>::new();
+        let mut invalid = BTreeMap::<(&str, i32), (Code, Vec<usize>)>::new();
         for Delivery { index, partition, outcome } in std::mem::take(&mut *lock(&observer.deliveries)) {
             match outcome {
-                Ok(of_position) if index == POSITION => offset = of_position,
+                Ok(of_position) if index == POSITION => offset = offset.max(of_position),
                 Ok(_) if self.transactional_id.is_some() => {}
                 Ok(_) => refusal.written.push(index),
                 Err(Code::MessageSizeTooLarge | Code::MessageBatchTooLarge) if index != POSITION => {
                     too_large.entry((records.get(index).topic, partition)).or_default().push(index);
                 }
-                Err(Code::InvalidRecord | Code::InvalidDifferentRecord) if index != POSITION => {
-                    invalid.entry((records.get(index).topic, partition)).or_default().push(index);
+                Err(code) if index != POSITION && !is_outage(code) => {
+                    invalid.entry((records.get(index).topic, partition)).or_insert((code, Vec::new())).1.push(index);
                 }
                 // These only follow from the failure of another record.
                 Err(code @ (Code::PurgeQueue | Code::PurgeInflight)) => failure = failure.or(Some((index, code))),
@@ -186,11 +196,14 @@ impl Writer {
         }
         too_large.values().for_each(|indexes| self.blame_size(records, indexes, refusal));
         // Kafka refuses a whole record batch for one record, and librdkafka does not always tell for which.
-        for ((topic, _), indexes) in invalid {
+        for ((topic, _), (code, indexes)) in invalid {
+            let (cause, how) = match code {
+                Code::InvalidRecord | Code::InvalidDifferentRecord => (Cause::Content, " as invalid".to_owned()),
+                _ => (Cause::Unknown(format!("{code:?}")), format!(": {code}")),
+            };
+            let words = format!("Kafka: the topic {topic} refuses the record{how}");
             match indexes[..] {
-                [only] => {
-                    refusal.rejected.push((only, format!("Kafka: the topic {topic} refuses the record as invalid")))
-                }
+                [only] => refusal.rejected.push((only, evidence::Refusal { cause, words })),
                 _ => refusal.suspects.extend(indexes),
             }
         }
@@ -214,7 +227,7 @@ impl Writer {
             if indexes.len() == 1 || record.bytes() >= self.batch_bytes_max {
                 let (bytes, topic) = (record.bytes(), record.topic);
                 let reason = format!("Kafka: a record of {bytes} bytes exceeds max.message.bytes of the topic {topic}");
-                refusal.rejected.push((index, reason));
+                refusal.rejected.push((index, evidence::Refusal::of_content(reason)));
             } else {
                 *shared_bytes.get_or_insert(0) += record.bytes();
             }
@@ -246,6 +259,36 @@ impl Writer {
             _ => self.producer.context().explain(error),
         }
     }
+}
+
+/// Whether an error is about Kafka, a part of it, a right or the producer, whatever the record.
+fn is_outage(code: Code) -> bool {
+    let is_local = (code as i32) < Code::Unknown as i32 && code != Code::InvalidDifferentRecord;
+    is_local
+        || matches!(
+            code,
+            Code::UnknownTopicOrPartition
+                | Code::LeaderNotAvailable
+                | Code::NotLeaderForPartition
+                | Code::RequestTimedOut
+                | Code::BrokerNotAvailable
+                | Code::ReplicaNotAvailable
+                | Code::NetworkException
+                | Code::NotEnoughReplicas
+                | Code::NotEnoughReplicasAfterAppend
+                | Code::KafkaStorageError
+                | Code::ThrottlingQuotaExceeded
+                | Code::TopicAuthorizationFailed
+                | Code::ClusterAuthorizationFailed
+                | Code::TransactionalIdAuthorizationFailed
+                | Code::InvalidProducerEpoch
+                | Code::ProducerFenced
+                | Code::UnknownProducerId
+                | Code::InvalidProducerIdMapping
+                | Code::InvalidTransactionalState
+                | Code::ConcurrentTransactions
+                | Code::OutOfOrderSequenceNumber
+        )
 }
 
 fn config(access: &Access, transactional_id: Option<&str>, batch_bytes_max: usize) -> Result<ClientConfig> {

@@ -9,6 +9,7 @@ use std::sync::{Arc, LazyLock, Mutex};
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use mqtt_runtime::mutex::lock;
+use mqtt_runtime::note;
 
 use super::Access;
 use super::limits::RECORD_BATCH_BYTES_MAX;
@@ -17,6 +18,8 @@ use super::positions::{PARTITION, Positions};
 use super::stored::{Names, Stored, TopicIds};
 use super::topics::{self, Probe};
 use super::writer::{Fate, Load, Mark, Refusal, Setback, Writer};
+use crate::evidence;
+use crate::position::Position;
 
 /// A bug that a test plants in a debug build, to prove that it would find it: a bridge that was fenced writes its batch anyway.
 static IGNORES_LOST_RACE: LazyLock<bool> = LazyLock::new(|| {
@@ -82,7 +85,7 @@ impl Writers {
     ) -> Result<bool, Setback> {
         let mut session = self.take(partition).map_or_else(|| self.open(partition), Ok).map_err(Setback::Failed)?;
         let mut written = match self.names.is_none() || session.position.as_ref() == before || *IGNORES_LOST_RACE {
-            true => self.transact(&mut session, partition, load, after).map(|()| true),
+            true => self.transact(&mut session, partition, load, after, None).map(|()| true),
             false => Ok(false),
         };
         if let Err(Setback::Refused(refusal)) = &mut written {
@@ -94,6 +97,44 @@ impl Writers {
             Err(_) => session.writer.abort(),
         }
         written
+    }
+
+    /// Offers records to Kafka. With transactions, no consumer gets them.
+    pub(super) fn offer(&'static self, partition: u16, load: &Load) -> Result<(), Setback> {
+        let session = self.take(partition).map_or_else(|| self.open(partition), Ok).map_err(Setback::Failed)?;
+        let sent = session.writer.send(load, None);
+        session.writer.abort();
+        sent.map(drop)
+    }
+
+    /// The positions of bridges with other names, by those names.
+    pub(super) fn earlier_positions(&'static self, partition: u16) -> Result<Vec<(String, Stored)>> {
+        let session = self.take(partition).map_or_else(|| self.open(partition), Ok)?;
+        let found = session.earlier_positions(partition);
+        lock(&self.sessions).insert(partition, Some(session));
+        Ok(found)
+    }
+
+    /// Moves the position of a bridge with another name to this one's. False: it has moved, or this one has a position.
+    pub(super) fn adopt(&'static self, partition: u16, name: &str, position: Stored) -> Result<bool, Setback> {
+        let Some(earlier) = self.names.as_ref().map(|names| names.of_bridge(name)) else { return Ok(false) };
+        // That fences it, if the user has the right. The broker has ended its subscription anyway.
+        drop((self.take(partition), Writer::open(&self.access, Some(earlier.transactional_id(partition)), 1)));
+        let mut session = self.open(partition).map_err(Setback::Failed)?;
+        if session.position.is_some()
+            || !session.earlier_positions(partition).contains(&(name.to_owned(), position.clone()))
+        {
+            return Ok(false);
+        }
+        let nothing = Load { records: Arc::default(), fates: Vec::new() };
+        match self.transact(&mut session, partition, &nothing, position, Some(earlier.key(partition))) {
+            Ok(()) => _ = lock(&self.sessions).insert(partition, Some(session)),
+            Err(setback) => {
+                session.writer.abort();
+                return Err(setback);
+            }
+        }
+        Ok(true)
     }
 
     /// What `--check` finds.
@@ -114,9 +155,16 @@ impl Writers {
                 Some(description) => {
                     description.check_read(topic).and(description.check_write(topic))?;
                     topics::check_compacted(&self.access, topic)?;
+                    self.lack_of_replicas(&probe, topic, description.replicas)
+                        .inspect(|words| note!("warning: {words}"));
                 }
                 None => {
-                    topics::create_positions(&self.access, topic, true)?;
+                    topics::create_positions(
+                        &self.access,
+                        topic,
+                        probe.replicas_for_positions(self.topic.as_deref())?,
+                        true,
+                    )?;
                     found.push(format!("the bridge will create the topic {topic}"));
                 }
             }
@@ -130,9 +178,29 @@ impl Writers {
         Probe::new(&self.access)?.greet()
     }
 
-    fn transact(&self, session: &mut Session, partition: u16, load: &Load, after: Stored) -> Result<(), Setback> {
+    /// A warning, if the topic of the positions has fewer replicas than that of the records.
+    fn lack_of_replicas(&self, probe: &Probe, topic: &str, replicas: usize) -> Option<String> {
+        let wanted = probe.describe(self.topic.as_ref()?).ok()??.replicas;
+        (replicas < wanted).then(|| {
+            format!("the topic {topic} has {replicas} replicas, so the loss of a Kafka node can stop the bridge; reassign it to {wanted}")
+        })
+    }
+
+    fn transact(
+        &self,
+        session: &mut Session,
+        partition: u16,
+        load: &Load,
+        after: Stored,
+        replaced_key: Option<String>,
+    ) -> Result<(), Setback> {
         let Some(names) = &self.names else { return session.writer.send(load, None).map(drop) };
-        let mark = Mark { topic: &names.topic, key: names.key(partition), value: after.encode(&session.topic_ids) };
+        let mark = Mark {
+            topic: &names.topic,
+            key: names.key(partition),
+            value: after.encode(&session.topic_ids),
+            replaced_key,
+        };
         let offset = session.writer.send(load, Some(&mark))?;
         // Kafka takes any sequence number for a topic in which it does not know the producer.
         let topic_ids = self.topic_ids(&session.cluster).map_err(Setback::Failed)?;
@@ -157,10 +225,14 @@ impl Writers {
         if topics::cleanup_policy(&self.access, topic).is_ok_and(|policy| policy.contains("compact")) {
             let lacks_key = |index: &usize| records.get(*index).key.is_none() && records.get(*index).topic == topic;
             let keyless = (0..fates.len()).filter(|index| fates[*index] != Fate::Settled).filter(lacks_key);
-            refusal.rejected.extend(
-                keyless
-                    .map(|index| (index, format!("Kafka: the compacted topic {topic} takes no record without a key"))),
-            );
+            refusal.rejected.extend(keyless.map(|index| {
+                (
+                    index,
+                    evidence::Refusal::of_content(format!(
+                        "Kafka: the compacted topic {topic} takes no record without a key"
+                    )),
+                )
+            }));
             refusal.suspects.clear();
         }
     }
@@ -183,7 +255,11 @@ impl Writers {
             if let (_, Some((at, value))) = cluster.heed(positions.catch_up(&cluster.probe, partition))? {
                 let stored = value.map(|value| Stored::decode(&value, &topic_ids)).transpose();
                 let damaged = || format!("the record {} in the topic {} is damaged", names.key(partition), names.topic);
-                (position, offset) = (stored.with_context(damaged)?.flatten(), at);
+                // A position for a topic that was replaced proves that the new one has nothing.
+                let stored = stored
+                    .with_context(damaged)?
+                    .map(|stored| stored.unwrap_or_else(|| Stored::of(&Position::default())));
+                (position, offset) = (stored, at);
             }
         }
         Ok(Session { cluster, writer, topic_ids, position, offset })
@@ -253,17 +329,30 @@ impl Writers {
         if let Some(names @ Names { topic, .. }) = &self.names {
             let mut description = probe.describe(topic)?;
             if description.is_none() {
-                topics::create_positions(&self.access, topic, false)?;
+                topics::create_positions(
+                    &self.access,
+                    topic,
+                    probe.replicas_for_positions(self.topic.as_deref())?,
+                    false,
+                )?;
                 description = probe.describe_soon(topic)?;
             }
             let description = description.with_context(|| topics::missing(topic))?;
             description.check_read(topic).and(description.check_write(topic))?;
             topics::check_compacted(&self.access, topic)?;
+            self.lack_of_replicas(&probe, topic, description.replicas).inspect(|words| tracing::warn!("{words}"));
             (positions, positions_id) = (Some(Positions::new(&self.access, names)?), description.id);
         }
         ensure!(!probe.observer().is_refused(), probe.observer().explain("the login has failed"));
         probe.observer().forget_trouble();
         Ok(Cluster { id, probe, positions, positions_id, is_broken: AtomicBool::new(false) })
+    }
+}
+
+impl Session {
+    fn earlier_positions(&self, partition: u16) -> Vec<(String, Stored)> {
+        let others = self.cluster.positions.iter().flat_map(|positions| positions.others(partition));
+        others.filter_map(|(name, value)| Some((name, Stored::decode(&value, &self.topic_ids).ok()??))).collect()
     }
 }
 

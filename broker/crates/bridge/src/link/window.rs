@@ -9,15 +9,19 @@ use std::collections::VecDeque;
 use mqtt_client::Message;
 use tokio::time::Instant;
 
+use crate::evidence::Refusal;
 use crate::limits::MESSAGE_OVERHEAD_BYTES;
 
 /// A message to be published.
+#[derive(Clone)]
 pub(crate) struct Outgoing {
     /// Without a Message Expiry Interval, which is added when it is sent.
     pub message: Message,
     pub expires_at: Option<Instant>,
     /// A missing right rejects it, instead of holding up the others.
     pub is_dispensable: bool,
+    /// It is from a queue, whose reader decides about it after a refusal.
+    pub is_of_queue: bool,
 }
 
 /// What has become of a message.
@@ -30,6 +34,8 @@ pub(crate) enum Outcome {
     Withdrawn,
     /// The broker will never take it, for this reason.
     Rejected(String),
+    /// The broker has not taken a message of a queue.
+    Refused(Box<Refusal>),
 }
 
 pub(super) struct Window<T> {
@@ -60,7 +66,7 @@ enum State {
 
 impl From<Message> for Outgoing {
     fn from(message: Message) -> Outgoing {
-        Outgoing { message, expires_at: None, is_dispensable: false }
+        Outgoing { message, expires_at: None, is_dispensable: false, is_of_queue: false }
     }
 }
 

@@ -31,6 +31,10 @@ fn convert(value: Value<'_>, depth: usize, count: &mut usize) -> Result<Box<dyn 
         Value::Number(text) => match (text.parse::<i64>(), text.parse::<u64>()) {
             (Ok(large), _) if large.unsigned_abs() > EXACT_MAX => Box::new(CelInt::from(large)),
             (Err(_), Ok(larger)) => Box::new(CelUInt::from(larger)),
+            // As a text it keeps its digits, and operators still take it for a number.
+            (Err(_), Err(_)) if text.len() > 18 && text.bytes().all(|digit| digit.is_ascii_digit()) => {
+                Box::new(CelString::from(text.into_owned()))
+            }
             _ => Box::new(CelDouble::from(text.parse::<f64>().map_err(|error| error.to_string())?)),
         },
         Value::Text(text) => Box::new(CelString::from(text.into_owned())),
@@ -51,7 +55,7 @@ fn convert(value: Value<'_>, depth: usize, count: &mut usize) -> Result<Box<dyn 
 }
 
 pub(super) fn from_cel(value: cel::Value) -> Result<Value<'static>, String> {
-    let as_json = |value: &cel::Value| Ok(from_cel(value.clone())?.to_json().into_owned());
+    let as_json = |value: &cel::Value| Ok(from_cel(value.clone())?.to_bounded_json()?.into_owned());
     Ok(match value {
         cel::Value::Null => Value::Null,
         cel::Value::Bool(truth) => Value::Bool(truth),

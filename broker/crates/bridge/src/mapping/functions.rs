@@ -7,7 +7,9 @@ use std::cmp::Ordering;
 use std::sync::{Arc, LazyLock};
 
 use cel::common::ast::operators as op;
-use cel::common::types::{CelBool, CelDouble, CelInt, CelString, CelTimestamp, CelUInt, DOUBLE_TYPE, DYN_TYPE};
+use cel::common::types::{
+    CelBool, CelDouble, CelInt, CelNull, CelString, CelTimestamp, CelUInt, DOUBLE_TYPE, DYN_TYPE,
+};
 use cel::common::value::{CowVal, Val};
 use cel::{DeclarationError, Env, ExecutionError, RuntimeOptions, extensions};
 use chrono::{DateTime, Utc};
@@ -20,7 +22,8 @@ pub(super) static ENVIRONMENT: LazyLock<Arc<Env>> =
     LazyLock::new(|| Arc::new(environment().expect("no function is declared twice")));
 
 /// The functions that an error suggests for a misspelt one.
-pub(super) const SUGGESTED: [&str; 11] = [
+pub(super) const SUGGESTED: [&str; 12] = [
+    "parseTime",
     "unixSeconds",
     "unixMillis",
     "timestamp",
@@ -58,6 +61,14 @@ fn environment() -> Result<Env, DeclarationError> {
     env.add_overload_with("timestamp", "double_to_timestamp", vec![DOUBLE_TYPE], |arguments| {
         timestamp("timestamp", &arguments, time::of_number)
     })?;
+    for count in [2, 3] {
+        env.add_overload_with(
+            "parseTime",
+            &format!("parseTime_{count}"),
+            Vec::from_iter((0..count).map(|_| DYN_TYPE)),
+            |arguments| parse_time(&arguments),
+        )?;
+    }
     for operator in ARITHMETIC.into_iter().chain(COMPARISONS) {
         let name = format!("@{operator}");
         env.add_overload_with(&name, &name, vec![DYN_TYPE, DYN_TYPE], move |operands| apply(operator, &operands))?;
@@ -76,6 +87,20 @@ fn timestamp<'b, 'v>(
     Ok(CowVal::owned(CelTimestamp::from(at.fixed_offset())))
 }
 
+/// The arguments are a text or a whole number, a format, and perhaps a zone.
+fn parse_time<'b, 'v>(arguments: &[CowVal<'b, 'v>]) -> Outcome<'b, 'v> {
+    let text = |argument: &CowVal<'b, 'v>| match argument.as_ref().downcast_ref::<CelString<'_>>() {
+        Some(text) => Some(text.inner().to_owned()),
+        None => as_number(argument.as_ref()).map(|number| number.to_string()),
+    };
+    let parsed = match arguments.iter().map(text).collect::<Option<Vec<_>>>().as_deref() {
+        Some([text, format, zone @ ..]) => time::parse(text, format, zone.first().map(String::as_str)),
+        _ => Err("it takes a text, a format and a zone".to_owned()),
+    };
+    let at = parsed.map_err(|error| ExecutionError::function_error("parseTime", error))?;
+    Ok(CowVal::owned(CelTimestamp::from(at)))
+}
+
 fn apply<'b, 'v>(operator: &str, operands: &[CowVal<'b, 'v>]) -> Outcome<'b, 'v> {
     let [left, right] = operands else { return Err(ExecutionError::invalid_argument_count(2, operands.len())) };
     let (left, right) = (left.as_ref(), right.as_ref());
@@ -83,8 +108,14 @@ fn apply<'b, 'v>(operator: &str, operands: &[CowVal<'b, 'v>]) -> Outcome<'b, 'v>
     let unfit = || {
         ExecutionError::function_error(operator.trim_matches('_'), format!("it takes no {} and {}", types[0], types[1]))
     };
-    // Two integers keep all their digits, and two texts are joined.
-    let are_numbers = types[0] != types[1] || types[0] == DOUBLE_TYPE.name();
+    if ARITHMETIC.contains(&operator) && [left, right].iter().any(|operand| operand.downcast_ref::<CelNull>().is_some())
+    {
+        return Ok(CowVal::owned(CelNull));
+    }
+    // Two integers keep all their digits. Two texts are joined, and are equal only letter by letter.
+    let are_texts =
+        left.downcast_ref::<CelString<'_>>().is_some() && ![op::ADD, op::EQUALS, op::NOT_EQUALS].contains(&operator);
+    let are_numbers = types[0] != types[1] || types[0] == DOUBLE_TYPE.name() || are_texts;
     let numbers = as_number(left).zip(as_number(right)).filter(|_| are_numbers);
     if COMPARISONS.contains(&operator) {
         let order = match numbers {

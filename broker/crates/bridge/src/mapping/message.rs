@@ -1,20 +1,25 @@
 //! A message as expressions see it: its variables, and its payload as text and as JSON.
 
 use std::borrow::Cow;
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 
 use chrono::DateTime;
 use mqtt_model::protocol::{Properties, PropertyId, PropertyValue};
 use mqtt_pages::Entry;
 
+use super::Expression;
 use super::json::{self, Members};
 use super::value::{Value, quoted};
+use crate::limits::{ELEMENTS_GROWTH_MAX, ELEMENTS_MAX, OUTPUT_BYTES_MAX};
 
 pub(crate) struct Message<'a> {
     pub entry: &'a Entry<'a>,
     text: Option<&'a str>,
     /// The first level of the payload, which most expressions of a message share.
     members: OnceCell<Result<Members<'a>, String>>,
+    each: Option<&'a Expression>,
+    /// The index and the JSON of the element that is being mapped.
+    element: Cell<Option<(usize, &'a str)>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,9 +39,11 @@ pub(super) enum Variable {
     User,
     Qos,
     Retain,
+    Item,
+    Index,
 }
 
-pub(super) const VARIABLES: [(&str, Variable); 15] = [
+pub(super) const VARIABLES: [(&str, Variable); 17] = [
     ("topic", Variable::Topic),
     ("levels", Variable::Levels),
     ("payload", Variable::Payload),
@@ -52,6 +59,8 @@ pub(super) const VARIABLES: [(&str, Variable); 15] = [
     ("user", Variable::User),
     ("qos", Variable::Qos),
     ("retain", Variable::Retain),
+    ("item", Variable::Item),
+    ("index", Variable::Index),
 ];
 
 /// A payload in UTF-8, or in UTF-16 with a byte order mark, without that mark and without NULs and line breaks at its end.
@@ -71,8 +80,58 @@ pub(crate) fn text_of(payload: &[u8]) -> Option<Cow<'_, str>> {
 
 impl<'a> Message<'a> {
     /// `text` is what [`text_of`] makes of the entry's payload.
-    pub(crate) fn new(entry: &'a Entry<'a>, text: Option<&'a str>) -> Message<'a> {
-        Message { entry, text, members: OnceCell::new() }
+    pub(crate) fn new(entry: &'a Entry<'a>, text: Option<&'a str>, each: Option<&'a Expression>) -> Message<'a> {
+        Message { entry, text, members: OnceCell::new(), each, element: Cell::new(None) }
+    }
+
+    /// Calls `write` for each element of the list of `each`, and without that key once. It returns the bytes that it has made of the
+    /// message so far, which are bounded.
+    pub(crate) fn for_each_element(
+        &self,
+        mut write: impl FnMut(&Message<'_>) -> Result<usize, String>,
+    ) -> Result<(), String> {
+        let within = |bytes: usize, bytes_max: usize| match bytes <= bytes_max {
+            true => Ok(()),
+            false => Err(format!("the message would grow beyond the limit of {bytes_max} bytes")),
+        };
+        let Some(each) = self.each else { return within(write(self)?, OUTPUT_BYTES_MAX) };
+        let list = match each.evaluate(self).map_err(|error| format!("each: {error}"))? {
+            Value::Json(list) if list.starts_with('[') => list,
+            other => return Err(format!("each: {other} is not a list")),
+        };
+        let elements = json::members(&list).map_err(|error| format!("each: {error}"))?;
+        if elements.len() > ELEMENTS_MAX {
+            return Err(format!("each: the list has {} elements, and the limit is {ELEMENTS_MAX}", elements.len()));
+        }
+        let (message, (factor, more)) = (Message::new(self.entry, self.text, None), ELEMENTS_GROWTH_MAX);
+        let bytes_max = OUTPUT_BYTES_MAX.min(factor * (self.entry.topic.len() + self.entry.payload.len()) + more);
+        elements.iter().enumerate().try_for_each(|(index, (_, json))| {
+            message.element.set(Some((index, json)));
+            within(write(&message).map_err(|error| format!("{error}, in element {index}"))?, bytes_max)
+        })
+    }
+
+    /// What `show` makes of each element, with spaces between them.
+    pub(crate) fn preview_elements(
+        &self,
+        show: impl Fn(&Message<'_>) -> Result<String, String>,
+    ) -> Result<String, String> {
+        let mut shown = Vec::new();
+        self.for_each_element(|message| show(message).map(|one| shown.push(one)).map(|()| 0))?;
+        Ok(if shown.is_empty() { "nothing, since the list is empty".to_owned() } else { shown.join(" ") })
+    }
+
+    pub(crate) fn has_elements(&self) -> bool {
+        self.each.is_some()
+    }
+
+    /// The JSON of the element that is being mapped.
+    pub(crate) fn element(&self) -> Option<&'a str> {
+        self.element.get().map(|(_, json)| json)
+    }
+
+    pub(crate) fn element_index(&self) -> usize {
+        self.element.get().map_or(0, |(index, _)| index)
     }
 
     pub(crate) fn text(&self) -> Result<&'a str, String> {
@@ -118,7 +177,14 @@ impl<'a> Message<'a> {
             Variable::User => text(user),
             Variable::Qos => Value::number(qos),
             Variable::Retain => Value::Bool(retain),
+            Variable::Item => json::value(self.element().ok_or("`item` needs the key `each`")?)?,
+            Variable::Index => Value::number(self.element_index()),
         })
+    }
+
+    /// Whether the payload is JSON, however large.
+    pub(super) fn is_json(&self) -> bool {
+        self.text.is_some_and(|text| json::checked(text).is_ok())
     }
 
     fn json(&self) -> Result<Value<'a>, String> {

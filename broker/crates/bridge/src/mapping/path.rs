@@ -51,6 +51,10 @@ impl Path {
         self.steps.is_empty().then_some(self.root.0)
     }
 
+    pub(super) fn is_of_element(&self) -> bool {
+        matches!(self.root.1, Variable::Item | Variable::Index)
+    }
+
     /// `None` if it leads nowhere.
     pub(super) fn follow<'a>(&self, message: &Message<'a>) -> Result<Option<Value<'a>>, String> {
         let found = match (self.root.1, &self.steps[..]) {
@@ -58,9 +62,15 @@ impl Path {
             (Variable::Levels, [Step::Index(index)]) => {
                 message.entry.topic.split('/').nth(*index).map(|level| Value::Text(level.into()))
             }
-            (Variable::Json, [first, rest @ ..]) => {
-                let (members, is_object) = message.members()?;
-                descend(first.take(members, is_object), rest)?.map(json::value).transpose()?
+            (Variable::Json, [first, rest @ ..]) => match message.members() {
+                Ok((members, is_object)) => {
+                    descend(first.take(members, is_object), rest)?.map(json::value).transpose()?
+                }
+                Err(_) if self.is_test && !message.is_json() => None,
+                Err(error) => return Err(error),
+            },
+            (Variable::Item, steps) if let Some(item) = message.element() => {
+                descend(Some(item), steps)?.map(json::value).transpose()?
             }
             (variable, steps) => {
                 let whole = message.variable(variable)?;
@@ -76,7 +86,9 @@ impl Path {
     fn may_take(&self, step: &Step) -> bool {
         matches!(
             (self.root.1, &self.steps[..], step),
-            (Variable::Json, ..) | (Variable::Levels, [], Step::Index(_)) | (Variable::Properties, [], Step::Field(_))
+            (Variable::Json | Variable::Item, ..)
+                | (Variable::Levels, [], Step::Index(_))
+                | (Variable::Properties, [], Step::Field(_))
         )
     }
 }

@@ -19,13 +19,12 @@ fn evaluate(source: &str, payload: impl AsRef<[u8]>) -> Result<String, String> {
     };
     let text = text_of(entry.payload);
     let expression = Expression::compile(source).map_err(|error| error.to_string())?;
-    Ok(expression.evaluate(&Message::new(&entry, text.as_deref()))?.to_json().into_owned())
+    Ok(expression.evaluate(&Message::new(&entry, text.as_deref(), None))?.to_json().into_owned())
 }
 
 #[test]
 fn expressions_have_these_values() {
-    let payload =
-        r#"{"t": 21, "q": "21.5", "big": 9007199254740993, "ts": 1767355200000, "a": [1, {"b c": null}], "s": "äb"}"#;
+    let payload = r#"{"t": 21, "q": "21.5", "big": 9007199254740993, "ts": 1767355200000, "a": [1, {"b c": null}], "s": "äb", "none": null, "card": 89490200001234567891}"#;
     for (source, expected) in [
         ("levels[1]", r#""oven""#),
         ("levels[size(levels) - 1]", r#""temp""#),
@@ -49,6 +48,12 @@ fn expressions_have_these_values() {
         ("[1, 2].map(json, json + 1)", "[2,3]"),
         ("{'b': json.t, 'a': levels[0] + '/'}", r#"{"a":"plant/","b":21}"#),
         ("json.s.substring(1).upperAscii() + string(math.round(json.t / 2))", r#""B11""#),
+        ("['9' < '10', '9' * '10', '9' + '10', '9' == '09', 'a' < 'b']", r#"[true,90,"910",false,true]"#),
+        ("has(json.none) ? json.none * 2 : 0", "null"),
+        ("string(json.card)", r#""89490200001234567891""#),
+        ("parseTime('02.01.2026 13:00', '%d.%m.%Y %H:%M', 'Europe/Berlin') == time", "true"),
+        ("parseTime('02.01.2026 11:00 -0100', '%d.%m.%Y %H:%M %z', 'Europe/Berlin') == time", "true"),
+        ("parseTime(260102, '%y%m%d')", r#""2026-01-02T00:00:00Z""#),
         ("topic.matches('^plant/') && type(json.t) == double", "true"),
     ] {
         assert_eq!(evaluate(source, payload).as_deref(), Ok(expected), "{source}");
@@ -61,6 +66,9 @@ fn payloads_are_read_as_devices_send_them() {
     for payload in [&b"21.5"[..], b"\"21.5\"", b"\xef\xbb\xbf21.5", b"21.5\0", b" 21.5\r\n", b"+21.5", &utf16] {
         assert_eq!(evaluate("json * 2", payload).as_deref(), Ok("43"), "{payload:?}");
         assert_eq!(evaluate("has(json.temp)", payload).as_deref(), Ok("false"), "{payload:?}");
+    }
+    for payload in [&b"Online"[..], b"", b"{", b"\xff"] {
+        assert_eq!(evaluate("has(json.temp) && json.temp > 1", payload).as_deref(), Ok("false"), "{payload:?}");
     }
     assert_eq!(evaluate("json.temp", b"\xef\xbb\xbf{\"temp\":1}\n\0").as_deref(), Ok("1"));
 }
@@ -83,6 +91,9 @@ fn an_error_names_its_cause() {
         ("json.temp * 2", "{}", "json.temp is missing"),
         ("json.temp * 2", r#"{"temp":"warm"}"#, "takes no string and int"),
         ("unixSeconds(json)", "1e30", "no number of a time"),
+        ("parseTime(text, '%F %R', 'Europe/Berlin')", "2026-10-25 02:30", "ambiguous"),
+        ("parseTime(text, '%F', 'Europe/Atlantis')", "2026-10-25", "Europe/Atlantis"),
+        ("has(json.a)", &long, "limit of 50000 members"),
         ("json[0]", &long, "limit of 50000 members"),
         ("size(json)", &deep, "32 levels"),
         ("json.all(a, json.all(b, a == b))", &some, "budget"),

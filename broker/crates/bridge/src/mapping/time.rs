@@ -1,11 +1,15 @@
 //! Times as devices write them: a number since the Unix epoch, or RFC 3339 and its close relatives.
 
-use chrono::{DateTime, Datelike as _, NaiveDate, NaiveDateTime, NaiveTime, SecondsFormat, Utc};
+use chrono::{DateTime, Datelike as _, FixedOffset, NaiveDate, NaiveDateTime, NaiveTime, SecondsFormat, Utc};
+use jiff::fmt::strtime;
+use jiff::tz::TimeZone;
 
-use super::value::number_in;
+use super::value::{number_in, quoted};
 
 /// As seconds this is the year 5138, and as milliseconds 1973.
 const SECONDS_MAX: f64 = 1e11;
+/// A number that gives a later year is no time in any unit.
+const GUESSED_YEAR_MAX: i32 = 2261;
 
 /// A number of parts of a second since the Unix epoch, to the microsecond.
 pub(super) fn of_unix(number: f64, per_second: u32) -> Option<DateTime<Utc>> {
@@ -13,10 +17,45 @@ pub(super) fn of_unix(number: f64, per_second: u32) -> Option<DateTime<Utc>> {
     DateTime::from_timestamp_micros(micros as i64).filter(|at| micros.is_finite() && (1..=9999).contains(&at.year()))
 }
 
-/// Seconds, milliseconds, microseconds or nanoseconds: the first of them that gives a time before the year 5138.
+/// Seconds, milliseconds, microseconds or nanoseconds: the first of them that gives a time up to the year 2261.
+///
+/// The digits of a date, such as 20260701 or 20260701123000, are that date. As a count they would lie decades from it.
 pub(super) fn of_number(number: f64) -> Option<DateTime<Utc>> {
     let mut units = [1, 1_000, 1_000_000, 1_000_000_000].into_iter();
-    of_unix(number, units.find(|per_second| number.abs() < SECONDS_MAX * f64::from(*per_second))?)
+    of_digits(number).or_else(|| {
+        let at = of_unix(number, units.find(|per_second| number.abs() < SECONDS_MAX * f64::from(*per_second))?);
+        at.filter(|at| at.year() <= GUESSED_YEAR_MAX)
+    })
+}
+
+/// A date with the year first, alone or with minutes or seconds.
+fn of_digits(number: f64) -> Option<DateTime<Utc>> {
+    let scale = [1e6, 1e2, 1.0]
+        .into_iter()
+        .find(|scale| (1970e10..2200e10).contains(&(number * scale)) && number.fract() == 0.0)?;
+    NaiveDateTime::parse_from_str(&(number * scale).to_string(), "%Y%m%d%H%M%S").ok().map(|naive| naive.and_utc())
+}
+
+/// The day in a text as it is written there, whatever its offset.
+pub(crate) fn day_of_text(text: &str) -> Option<NaiveDate> {
+    let written = text.trim().trim_matches('"').parse::<DateTime<FixedOffset>>().ok().map(|at| at.date_naive());
+    of_text(text).map(|at| written.unwrap_or(at.date_naive()))
+}
+
+/// Reads a time in a format of `strptime`. Without an offset it is in the zone, or else in UTC.
+pub(super) fn parse(text: &str, format: &str, zone: Option<&str>) -> Result<DateTime<FixedOffset>, String> {
+    let parsed = || {
+        let (fields, zone) = (strtime::parse(format, text.trim())?, zone.map_or(Ok(TimeZone::UTC), TimeZone::get)?);
+        match fields.offset().is_some() || fields.timestamp().is_some() {
+            true => fields.to_timestamp(),
+            // A change of the clocks skips some times, and has others twice.
+            false => zone.to_ambiguous_timestamp(fields.to_datetime()?).unambiguous(),
+        }
+    };
+    let at = parsed().map_err(|error| format!("{}: {error}", quoted(text)))?;
+    DateTime::from_timestamp_micros(at.as_microsecond())
+        .map(|at| at.fixed_offset())
+        .ok_or_else(|| "the time is out of range".to_owned())
 }
 
 /// A number, or a date with the year first. A time without an offset is in UTC.

@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use chrono::{DateTime, Utc};
 
 use super::{json, time};
-use crate::limits::QUOTED_BYTES_MAX;
+use crate::limits::{ESCAPED_BYTES_MAX, QUOTED_BYTES_MAX};
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Value<'a> {
@@ -28,6 +28,24 @@ pub(crate) enum Value<'a> {
 impl Value<'_> {
     pub(super) fn number(number: impl ToString) -> Value<'static> {
         Value::Number(number.to_string().into())
+    }
+
+    /// [`Value::to_json`], unless the escapes of a large text would take too much memory.
+    pub(crate) fn to_bounded_json(&self) -> Result<Cow<'_, str>, String> {
+        let text = match self {
+            Value::Text(text) => text.as_ref(),
+            Value::Document(text) => text,
+            _ => "",
+        };
+        let escaped_bytes = |byte: u8| match byte {
+            b'"' | b'\\' | b'\n' | b'\r' | b'\t' => 2,
+            ..b' ' => 6,
+            _ => 1,
+        };
+        if text.len() > ESCAPED_BYTES_MAX / 6 && text.bytes().map(escaped_bytes).sum::<usize>() > ESCAPED_BYTES_MAX {
+            return Err(format!("as JSON, the text would exceed the limit of {ESCAPED_BYTES_MAX} bytes"));
+        }
+        Ok(self.to_json())
     }
 
     /// As JSON. Bytes are in Base64, and a time is in RFC 3339.

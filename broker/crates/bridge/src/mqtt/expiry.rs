@@ -1,7 +1,7 @@
 //! When a message that the bridge holds expires. Pure.
 //!
-//! Its expiry is a time of the cluster's clock, which may be far from this machine's: an edge without a battery may have been
-//! bootstrapped in 1970. So the bridge only counts on that clock having passed the time of each message that it has got.
+//! Its expiry is a time of the brokers' clocks, which may be far from this machine's: an edge without a battery may live in
+//! 1970. So the bridge only counts on that clock having passed the time of each message that it has got.
 
 use std::time::Duration;
 
@@ -20,7 +20,9 @@ pub(super) struct QueueClock {
 impl QueueClock {
     /// The time by which a message has surely expired. The bridge has had it since `arrived` or longer.
     pub(super) fn expiry(&mut self, entry: &Entry<'_>, arrived: Instant) -> Option<Instant> {
-        let known = self.reached.filter(|_| self.history == entry.place.history);
+        // Only a redriven message is older than its predecessor, unless the clocks were set back.
+        let is_set_back = |ms: u64| entry.origin.is_none() && entry.stored_at_ms < ms;
+        let known = self.reached.filter(|(ms, _)| self.history == entry.place.history && !is_set_back(*ms));
         let now_ms = known.map_or(0, |(ms, at)| ms + (arrived - at).as_millis() as u64);
         if entry.stored_at_ms > now_ms || known.is_none() {
             (self.history, self.reached) = (entry.place.history, Some((entry.stored_at_ms, arrived)));
@@ -49,5 +51,6 @@ mod tests {
         assert_eq!(left(1, 11_000, 30), 40, "it has waited for 20 s");
         assert_eq!(left(1, 12_000, 3_600), 0);
         assert_eq!(left(2, 12_000, 3_601), 60, "a restored cluster");
+        assert_eq!(left(2, 2_000, 3_700), 60, "clocks that were set back");
     }
 }

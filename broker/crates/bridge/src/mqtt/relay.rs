@@ -7,30 +7,31 @@ use std::time::Duration;
 use futures_util::future::OptionFuture;
 use mqtt_client::{Message, Options, QoS, Receipt, Unreadable, Version};
 use mqtt_model::protocol::PropertyId;
-use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 use super::{Mqtt, Settings};
 use crate::bridge::Bridge;
+use crate::evidence::Cause;
 use crate::health::{Health, Part};
 use crate::inbound::Inlet;
 use crate::limits::{INBOUND_BYTES_MAX, INBOUND_IN_FLIGHT_MAX, MQTT_BATCHES_MAX};
 use crate::link::{self, Link, Outcome, Outgoing, Report};
 
-/// A batch of a reader.
+/// Messages of a reader's batch.
 pub(super) struct Job {
     /// `None` is skipped.
     pub messages: Vec<Option<Outgoing>>,
     /// Gets the index and the outcome of each message that was not acknowledged, once all are finished.
     pub reply: oneshot::Sender<Vec<(usize, Outcome)>>,
-    pub permit: OwnedSemaphorePermit,
 }
 
 pub(super) struct Relay<'a> {
     mqtt: &'a Mqtt,
     bridge: &'a Bridge,
-    /// A token is the index of a message in its job.
-    link: Link<'a, usize>,
+    /// A token is the number of a job, and the index of a message in it.
+    link: Link<'a, (u64, usize)>,
+    jobs: u64,
     /// The jobs whose messages are in the link, in order.
     running: VecDeque<Running>,
     inlet: Option<Inlet<'a, Arrival>>,
@@ -43,7 +44,6 @@ struct Running {
     last_index: usize,
     exceptions: Vec<(usize, Outcome)>,
     reply: oneshot::Sender<Vec<(usize, Outcome)>>,
-    _permit: OwnedSemaphorePermit,
 }
 
 /// An inbound message that the other broker has to be told about.
@@ -69,7 +69,16 @@ impl<'a> Relay<'a> {
         let settings = link::Settings { options, subscriptions, in_flight_max: *in_flight_max, rate: outbound.rate };
         let link = Link::new(broker, settings, &bridge.health, Part::OtherSide);
         let inlet = inbound.as_ref().map(|(_, direction)| Inlet::new(bridge, direction.rate));
-        Relay { mqtt, bridge, link, running: VecDeque::new(), inlet, connection: 0, has_warned_of_echoes: false }
+        Relay {
+            mqtt,
+            bridge,
+            link,
+            jobs: 0,
+            running: VecDeque::new(),
+            inlet,
+            connection: 0,
+            has_warned_of_echoes: false,
+        }
     }
 
     /// Ends when the bridge stops, and what is on its way has arrived.
@@ -77,12 +86,16 @@ impl<'a> Relay<'a> {
         let (mut stopping, mut is_stopping) = (pin!(self.bridge.stopping()), false);
         while !(is_stopping && self.is_settled()) {
             let may_read = self.may_read();
+            // A batch may end without a further job.
+            let idle = self.mqtt.batches.acquire_many(MQTT_BATCHES_MAX as u32);
+            let awaits_batches = is_stopping && self.mqtt.batches.available_permits() < MQTT_BATCHES_MAX;
             tokio::select! {
                 biased;
                 () = &mut stopping, if !is_stopping => is_stopping = true,
                 Some(job) = jobs.recv() => self.start(job),
+                _ = idle, if awaits_batches => {}
                 report = self.link.next(), if may_read => match report {
-                    Report::Finished(_, index, outcome) => self.finish(index, outcome),
+                    Report::Finished(_, token, outcome) => self.finish(token, outcome),
                     // Without its acknowledgement, the message comes again after the next start.
                     Report::Received(..) if is_stopping => {}
                     Report::Received(message, receipt) => self.receive(message, receipt),
@@ -111,24 +124,29 @@ impl<'a> Relay<'a> {
         self.inlet.as_ref().is_none_or(|inlet| inlet.bytes() < bytes_max)
     }
 
-    fn start(&mut self, Job { messages, reply, permit }: Job) {
+    fn start(&mut self, Job { messages, reply }: Job) {
         let (mut exceptions, mut last) = (Vec::new(), None);
+        self.jobs += 1;
         for (index, message) in messages.into_iter().enumerate() {
             let Some(message) = message else {
                 exceptions.push((index, Outcome::Skipped));
                 continue;
             };
             self.warn_of_echo(&message.message.topic);
-            self.link.push(message, index);
+            self.link.push(message, (self.jobs, index));
             last = Some(index);
         }
         match last {
-            Some(last_index) => self.running.push_back(Running { last_index, exceptions, reply, _permit: permit }),
+            Some(last_index) => self.running.push_back(Running { last_index, exceptions, reply }),
             None => _ = reply.send(exceptions),
         }
     }
 
-    fn finish(&mut self, index: usize, outcome: Outcome) {
+    fn finish(&mut self, (number, index): (u64, usize), outcome: Outcome) {
+        // The later messages wait for the decision about this one, and those of other partitions do not.
+        if matches!(&outcome, Outcome::Refused(refusal) if refusal.cause != Cause::Content) {
+            self.link.skip_waiting(|(job, _)| *job == number);
+        }
         if let Some(job) = self.running.front_mut().filter(|_| outcome != Outcome::Acknowledged) {
             job.exceptions.push((index, outcome));
         }

@@ -12,6 +12,7 @@ pub(super) enum Kind {
     Number,
     Bool,
     Time,
+    Date,
     Json,
     Bytes,
     Array(Box<Kind>),
@@ -25,7 +26,8 @@ impl Kind {
             "smallint" | "integer" | "bigint" => Kind::Integer,
             "real" | "double precision" | "numeric" => Kind::Number,
             "boolean" => Kind::Bool,
-            "timestamp with time zone" | "timestamp without time zone" | "date" => Kind::Time,
+            "timestamp with time zone" | "timestamp without time zone" => Kind::Time,
+            "date" => Kind::Date,
             "json" | "jsonb" => Kind::Json,
             "bytea" => Kind::Bytes,
             other => other.strip_suffix("[]").map_or(Kind::Text, |element| Kind::Array(Kind::of(element).into())),
@@ -59,6 +61,7 @@ impl Kind {
             _ => None,
         };
         let unfit = |what: &str| format!("{value} is no {what}");
+        let no_time = || unfit("time in seconds, milliseconds or RFC 3339; use parseTime for another format");
         Ok(match (self, value) {
             (Kind::Integer | Kind::Number, Value::Bool(truth)) => if *truth { "1" } else { "0" }.into(),
             (Kind::Number, _) => written.and_then(number_in).ok_or_else(|| unfit("number"))?.0.into(),
@@ -68,15 +71,11 @@ impl Kind {
                 _ => return Err(unfit("whole number")),
             },
             (Kind::Bool, Value::Document(text)) => text.trim().trim_matches('"').into(),
-            (Kind::Json, Value::Document(text)) => json::checked(text).map_or_else(|_| value.to_json(), Cow::from),
-            (Kind::Json, _) => value.to_json(),
+            (Kind::Json, Value::Document(text)) if let Ok(json) = json::checked(text) => json.into(),
+            (Kind::Json, _) => value.to_bounded_json()?,
             (_, Value::Time(at)) => time::to_text(*at).into(),
-            (Kind::Time, _) => {
-                let at = written
-                    .and_then(time::of_text)
-                    .ok_or_else(|| unfit("time in seconds, milliseconds or RFC 3339"))?;
-                time::to_text(at).into()
-            }
+            (Kind::Time, _) => time::to_text(written.and_then(time::of_text).ok_or_else(no_time)?).into(),
+            (Kind::Date, _) => written.and_then(time::day_of_text).ok_or_else(no_time)?.to_string().into(),
             (Kind::Array(element), Value::Json(text)) if text.starts_with('[') => element.array(text)?.into(),
             _ => written.map_or_else(|| value.to_json(), Cow::from),
         })
@@ -121,7 +120,11 @@ mod tests {
             ("timestamp without time zone", r#""2026-01-02T13:00:00+01:00""#, NOON),
             ("timestamp with time zone", r#""2026-01-02T13:00:00+0100""#, NOON),
             ("timestamp with time zone", r#""2026-01-02 12:00:00""#, NOON),
-            ("date", r#""2026-01-02""#, "2026-01-02T00:00:00Z"),
+            ("timestamp with time zone", "20260102120000", NOON),
+            ("timestamp with time zone", r#""202601021200""#, NOON),
+            ("date", r#""2026-01-02""#, "2026-01-02"),
+            ("date", r#""20260701""#, "2026-07-01"),
+            ("date", r#""2026-07-01T00:30:00+02:00""#, "2026-07-01"),
             ("text", r#"{"a": 1}"#, r#"{"a": 1}"#),
             ("text", r#""a\"b""#, "a\"b"),
             ("jsonb", r#""21""#, r#""21""#),
@@ -152,6 +155,7 @@ mod tests {
             ("date", r#""01/02/2026""#, "is no time"),
             ("date", r#""01-02-26""#, "is no time"),
             ("date", r#""now""#, "is no time"),
+            ("date", "20261301123000", "is no time"),
             ("date", "1e300", "is no time"),
             ("text", r#""a\u0000b""#, "NUL"),
         ] {

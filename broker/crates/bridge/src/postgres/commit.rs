@@ -9,6 +9,8 @@ use super::positions::Positions;
 use super::rows::{Array, Mapping, Rows, insertion};
 use super::table::Table;
 use crate::batch::{Batch, Ticket};
+use crate::evidence::Cause;
+use crate::limits::{BATCH_MESSAGES_MAX, DOUBTS_MAX};
 use crate::target::Failure;
 
 /// A bug that a test plants in a debug build, to prove that it would find it: a bridge that has lost a race inserts its rows anyway.
@@ -20,59 +22,58 @@ pub(super) struct Commit<'a> {
     pub connection: &'a Connection,
     pub positions: Positions<'a>,
     pub rows: &'a Rows<'a>,
-    /// The rows of one statement.
-    pub rows_max: &'a Cell<usize>,
+    pub pace: &'a Pace,
 }
 
-/// Fails if the server would refuse every insert, as without the right or into a generated column.
+/// What the failures of all partitions have taught.
+pub(super) struct Pace {
+    /// The messages of one statement. It falls when a statement takes too long, as with a slow trigger.
+    messages_max: Cell<usize>,
+    /// Transactions must not run at the same time, as with a trigger that updates other rows.
+    pub has_deadlocked: Cell<bool>,
+}
+
+impl Default for Pace {
+    fn default() -> Pace {
+        Pace { messages_max: Cell::new(2 * BATCH_MESSAGES_MAX), has_deadlocked: Cell::new(false) }
+    }
+}
+
+/// Fails if the server would refuse every insert, as without the right, into a generated column, or with a rule.
 pub(super) async fn explain(connection: &Connection, table: &Table) -> Result<(), Failure> {
     let mapping = Mapping::of(Vec::new());
-    let rows = Rows::new(&mapping, &table.columns);
-    connection.transaction(&format!("EXPLAIN {}", insertion(table, 0)), &parameters(&rows.arrays(0..0))).await?;
+    let (rows, insertion) = (Rows::new(&mapping, &table.columns), insertion(table, 0, ""));
+    connection
+        .transaction(&format!("EXPLAIN WITH written AS ({insertion}) SELECT"), &parameters(&rows.arrays(0..0)))
+        .await?;
     Ok(())
 }
 
 impl Commit<'_> {
     /// Commits the batch with one statement. False: nothing has changed, since the server refuses a row, or needs smaller steps.
     pub(super) async fn at_once(&self, batch: &Batch<'_>) -> Result<bool, Failure> {
-        if self.rows.len() > self.rows_max.get() {
+        if self.rows.len() > self.pace.messages_max.get() {
             return Ok(false);
         }
         let (moving, arrays) = (self.positions.moving(batch.before, &batch.after), self.arrays(0..self.rows.len()));
         let of_position = moving.parameters();
         let fence = if *IGNORES_LOST_RACE { "" } else { "WHERE EXISTS (TABLE moved)" };
-        let insertion = insertion(self.positions.table, of_position.len());
-        let statement = format!("WITH moved AS ({}), written AS ({insertion} {fence}) TABLE moved", moving.statement());
+        let insertion = insertion(self.positions.table, of_position.len(), fence);
+        let statement = format!("WITH moved AS ({}), written AS ({insertion}) TABLE moved", moving.statement());
         match self.connection.transaction(&statement, &[of_position, parameters(&arrays)].concat()).await {
             Ok(moved) if moved.is_empty() => Err(Failure::MOVED),
             Ok(_) => Ok(true),
-            Err(error) if error.of_content().is_some() => Ok(false),
+            Err(error) if error.refusal().is_some() => Ok(false),
             Err(error) => Err(self.failure(error, self.rows.len())),
         }
     }
 
-    /// Commits the batch without the rows that the server refuses, which it rejects.
-    ///
-    /// A step that fails is halved, and after one that succeeds the next is twice as long. So a bad row among good ones costs a few
-    /// statements, and one among bad ones costs one.
-    pub(super) async fn in_steps(&self, batch: &mut Batch<'_>, tickets: &[Ticket]) -> Result<(), Failure> {
+    /// Commits the batch without the messages that the server refuses, unless one of those has to wait.
+    pub(super) async fn in_steps<'a>(&self, batch: &mut Batch<'a>, tickets: &[Ticket<'a>]) -> Result<(), Failure> {
         self.connection.execute(&BEGIN).await?;
-        // What fails without any row, such as a trigger on the statement, is not the fault of a message.
+        // What fails without any row, such as a missing right or a trigger on the statement, is not the fault of a message.
         self.insert("SAVEPOINT step", 0..0).await?;
-        let (mut from, mut length, mut before_step) = (0, self.rows.len() / 2, KEEP);
-        while from < self.rows.len() {
-            length = length.clamp(1, self.rows_max.get()).min(self.rows.len() - from);
-            let Err(error) = self.insert(before_step, from..from + length).await else {
-                (from, length, before_step) = (from + length, 2 * length, KEEP);
-                continue;
-            };
-            let Some(reason) = error.of_content() else { return Err(self.failure(error, length)) };
-            if length == 1 {
-                batch.reject(tickets[from], &format!("PostgreSQL: {reason}"));
-                from += 1;
-            }
-            (length, before_step) = (length / 2, UNDO);
-        }
+        let before_step = self.insert_in_steps(batch, tickets).await?;
         // The position comes last, since it has the rejections. If another bridge was faster, they are forgotten with the rows.
         let moving = self.positions.moving(batch.before, &batch.after);
         if self.connection.query_after(before_step, &moving.statement(), &moving.parameters()).await?.is_empty() {
@@ -80,26 +81,68 @@ impl Commit<'_> {
         }
         self.connection.execute("COMMIT").await?;
         // A limit that a passing overload has set must not stay.
-        self.rows_max.set(self.rows_max.get().saturating_add(self.rows_max.get().div_ceil(16)));
+        self.pace.messages_max.update(|count| count.saturating_add(count.div_ceil(16)));
         Ok(())
     }
 
-    async fn insert(&self, commands_before: &str, rows: Range<usize>) -> Result<(), Error> {
-        let statement = insertion(self.positions.table, 0);
-        self.connection.query_after(commands_before, &statement, &parameters(&self.arrays(rows))).await.map(drop)
+    /// Inserts what the server takes, and concludes the batch. Returns the commands that end the last step.
+    ///
+    /// A step that fails is halved, and after one that succeeds the next is twice as long. So a bad row among good ones costs a few
+    /// statements, and one among bad ones costs one.
+    async fn insert_in_steps<'a>(
+        &self,
+        batch: &mut Batch<'a>,
+        tickets: &[Ticket<'a>],
+    ) -> Result<&'static str, Failure> {
+        let (mut from, mut length, mut before_step) = (0, tickets.len().div_ceil(2), KEEP);
+        let (mut accepted, mut doubts_in_a_row, mut untried) = (Vec::new(), 0, None);
+        while from < tickets.len() {
+            length = length.clamp(1, self.pace.messages_max.get()).min(tickets.len() - from);
+            let Err(error) = self.insert(before_step, from..from + length).await else {
+                accepted.extend(&tickets[from..from + length]);
+                (from, length, before_step, doubts_in_a_row) = (from + length, 2 * length, KEEP, 0);
+                continue;
+            };
+            let Some(refusal) = error.refusal() else { return Err(self.failure(error, length)) };
+            if length == 1 {
+                let (ticket, is_of_content) = (tickets[from], refusal.cause == Cause::Content);
+                let needs_evidence = batch.evidence.doubt(&ticket, &refusal.cause);
+                batch.refuse(ticket, refusal);
+                doubts_in_a_row += usize::from(batch.evidence.lacks_witness(&ticket));
+                from += 1;
+                if !needs_evidence && !is_of_content {
+                    // It waits, whatever the server says to the others.
+                    from = tickets.len();
+                } else if doubts_in_a_row >= DOUBTS_MAX && from + 1 < tickets.len() {
+                    // The server may refuse all, so only the last is tried.
+                    (untried, from) = (Some(&tickets[from]), tickets.len() - 1);
+                }
+            }
+            (length, before_step) = (length / 2, UNDO);
+        }
+        batch.conclude(accepted.into_iter())?;
+        let Some(untried) = untried else { return Ok(before_step) };
+        batch.end_before(untried);
+        Err(Failure::Refused(format!("many messages before {untried} are refused")))
     }
 
-    fn arrays(&self, rows: Range<usize>) -> Vec<Array<'_>> {
-        let arrays = self.rows.arrays(rows);
+    async fn insert(&self, commands_before: &str, messages: Range<usize>) -> Result<(), Error> {
+        let statement = insertion(self.positions.table, 0, "");
+        self.connection.query_after(commands_before, &statement, &parameters(&self.arrays(messages))).await.map(drop)
+    }
+
+    fn arrays(&self, messages: Range<usize>) -> Vec<Array<'_>> {
+        let arrays = self.rows.arrays(messages);
         self.connection.expect_bytes(arrays.iter().map(|array| array.elements.len()).sum());
         arrays
     }
 
-    /// A statement that has taken too long would do so again, unless it gets fewer rows.
-    fn failure(&self, error: Error, rows: usize) -> Failure {
+    /// A statement that has taken too long would do so again, unless it gets fewer messages.
+    fn failure(&self, error: Error, messages: usize) -> Failure {
         if error.is_statement_timeout() {
-            self.rows_max.set((rows / 4).max(1));
+            self.pace.messages_max.set((messages / 4).max(1));
         }
+        self.pace.has_deadlocked.update(|before| before || error.is_deadlock());
         error.into()
     }
 }

@@ -12,6 +12,7 @@ use tokio_postgres::error::SqlState;
 use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{Client, Row};
 
+use crate::evidence::{Cause, Refusal};
 use crate::limits::{
     ANSWER_TIMEOUT, DATABASE_BUFFER_BYTES_MAX, DATABASE_BYTES_PER_SECOND_MIN, LOCK_TIMEOUT, STATEMENT_TIMEOUT,
     TRANSACTION_IDLE_TIMEOUT,
@@ -121,19 +122,27 @@ impl Connection {
 }
 
 impl Error {
-    /// The server's words, if a row's content has caused the error.
-    pub(super) fn of_content(&self) -> Option<&str> {
+    /// `None` if the server or the way to it is in trouble, whatever the rows.
+    pub(super) fn refusal(&self) -> Option<Refusal> {
         let Error::Database(error) = self else { return None };
         let error = error.as_db_error()?;
-        let is_content = match error.code().code() {
-            // A sequence has run out.
-            "2200H" => false,
-            // A value is too large for an index or nested too deeply; a view's check; RAISE and ASSERT in a trigger.
-            "54000" | "54001" | "44000" | "P0001" | "P0002" | "P0003" | "P0004" => true,
+        let code = error.code().code();
+        let cause = match (code.get(..2)?, code) {
+            // A sequence has run out; connections, transactions, logins, resources, operators, the system, foreign servers, corruption.
+            (_, "2200H" | "55P03")
+            | ("08" | "25" | "28" | "40" | "53" | "57" | "58" | "72" | "F0" | "HV" | "XX", _) => return None,
+            ("55", _) => Cause::Wait,
             // Data exceptions and integrity constraints.
-            code => code.starts_with("22") || code.starts_with("23"),
+            ("22" | "23", _) => Cause::Content,
+            // A value is too large for an index or nested too deeply; a view's check; RAISE and ASSERT in a trigger.
+            (_, "54000" | "54001" | "44000" | "P0001" | "P0002" | "P0003" | "P0004") => Cause::Content,
+            _ => Cause::Unknown(code.to_owned()),
         };
-        is_content.then(|| error.message())
+        Some(Refusal { cause, words: format!("PostgreSQL: {}", error.message()) })
+    }
+
+    pub(super) fn is_deadlock(&self) -> bool {
+        matches!(self, Error::Database(error) if error.code() == Some(&SqlState::T_R_DEADLOCK_DETECTED))
     }
 
     pub(super) fn is_statement_timeout(&self) -> bool {

@@ -83,7 +83,7 @@ impl Pool {
             Ok(_) if connection.is_reusable() => self.idle.borrow_mut().push(connection),
             // The others lead to the same server, and each would take a timeout to find that out.
             Err(Failure::Unavailable(_)) => self.idle.borrow_mut().clear(),
-            Ok(_) | Err(Failure::Changed(_)) => {}
+            Ok(_) | Err(Failure::Changed(_) | Failure::Refused(_)) => {}
         }
         result
     }

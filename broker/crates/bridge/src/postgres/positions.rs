@@ -9,14 +9,19 @@ use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
 use super::connection::{Connection, Parameter};
+use super::names::quote;
 use super::table::{self, Table};
+use crate::limits::EARLIER_POSITIONS_MAX;
 use crate::position::Position;
-use crate::target::Failure;
+use crate::target::{Earlier, Failure};
 
 pub(super) const POSITIONS: &str = "mqtt_bridge_positions";
 
 /// Finds the rows of all bridges for one partition.
 const PARTITION: &str = "table_name = $1 AND queue = $2 AND group_name = $3 AND partition = $4";
+
+/// What [`position`] reads.
+const COLUMNS: &str = "sought_at_ms, next_offset, histories, offsets, rejected";
 
 /// The row of one partition.
 pub(super) struct Positions<'a> {
@@ -53,18 +58,53 @@ pub(super) fn creation(table: &Table) -> String {
     )
 }
 
+/// Whether this schema, or without one the search path, has the complete table.
+pub(super) async fn exist(connection: &Connection, schema: Option<&str>) -> Result<bool, Failure> {
+    let name = schema.map_or_else(|| POSITIONS.to_owned(), |schema| format!("{}.{POSITIONS}", quote(schema)));
+    let statement = "SELECT FROM pg_index WHERE indrelid = to_regclass($1) AND indisunique";
+    Ok(!connection.transaction(statement, &[(&name, Type::TEXT)]).await?.is_empty())
+}
+
 impl Positions<'_> {
     pub(super) async fn read(&self, connection: &Connection) -> Result<Option<Position>, Failure> {
-        let columns = "sought_at_ms, next_offset, histories, offsets, rejected";
-        let statement = format!("SELECT {columns} FROM {} WHERE {PARTITION} AND bridge = $5", self.name());
+        let statement = format!("SELECT {COLUMNS} FROM {} WHERE {PARTITION} AND bridge = $5", self.name());
         let rows = connection.transaction(&statement, &self.key()).await?;
         let damaged =
             || Failure::Unavailable(format!("the row of partition {} in {POSITIONS} is damaged", self.partition));
         rows.first().map(|row| position(row).ok_or_else(damaged)).transpose()
     }
 
-    /// Takes over the row that this bridge had under another name. A history in common tells it from that of another broker's queue.
-    pub(super) async fn adopt(&self, connection: &Connection, first: &Position) -> Result<(), Failure> {
+    /// The rows of other bridges for this table, and those for a table that no longer has its name. The furthest comes first.
+    pub(super) async fn earlier(&self, connection: &Connection) -> Result<Vec<Earlier>, Failure> {
+        let statement = format!(
+            "SELECT {COLUMNS}, bridge, table_name FROM {} WHERE queue = $2 AND group_name = $3 AND partition = $4
+                 AND CASE WHEN table_name = $1 THEN bridge <> $5 ELSE to_regclass(format('%I.%I', $6, table_name)) IS NULL END
+             ORDER BY sought_at_ms DESC, next_offset DESC LIMIT {EARLIER_POSITIONS_MAX}",
+            self.name()
+        );
+        let parameters = [&self.key()[..], &[(&self.table.schema, Type::TEXT)]].concat();
+        let earlier = |row: &Row| {
+            Some(Earlier { position: position(row)?, bridge: row.try_get(5).ok()?, table: row.try_get(6).ok()? })
+        };
+        Ok(connection.transaction(&statement, &parameters).await?.iter().filter_map(earlier).collect())
+    }
+
+    /// Gives one of those rows the present names.
+    pub(super) async fn adopt(&self, connection: &Connection, earlier: &Earlier) -> Result<(), Failure> {
+        let (name, columns) = (self.name(), Columns::of(&earlier.position));
+        let statement = format!(
+            "UPDATE {name} SET table_name = $1, bridge = $5 WHERE queue = $2 AND group_name = $3 AND partition = $4
+                 AND table_name = $6 AND bridge = $7 AND sought_at_ms = $8 AND next_offset = $9 AND histories = $10 AND offsets = $11
+                 AND NOT EXISTS (SELECT FROM {name} WHERE {PARTITION} AND bridge = $5) RETURNING 1"
+        );
+        let names: [Parameter<'_>; 2] = [(&earlier.table, Type::TEXT), (&earlier.bridge, Type::TEXT)];
+        let adopted =
+            connection.transaction(&statement, &[&self.key()[..], &names, &columns.parameters()].concat()).await?;
+        if adopted.is_empty() { Err(Failure::MOVED) } else { Ok(()) }
+    }
+
+    /// The same where the broker cannot tell whose a position is, before cluster version 6: by the history of the `first` page.
+    pub(super) async fn adopt_by_history(&self, connection: &Connection, first: &Position) -> Result<(), Failure> {
         let (name, histories) = (self.name(), Columns::of(first).histories);
         let statement = format!(
             "UPDATE {name} SET bridge = $5 WHERE {PARTITION}

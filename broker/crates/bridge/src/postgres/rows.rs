@@ -9,6 +9,7 @@ use tokio_postgres::types::{IsNull, ToSql, Type, to_sql_checked};
 use super::cell::Kind;
 use super::names::{TableName, quote};
 use super::table::{Column, Table};
+use crate::limits::OUTPUT_BYTES_MAX;
 use crate::mapping::{Expression, Message, Value, json};
 use crate::target::Failure;
 
@@ -41,7 +42,8 @@ pub(super) struct Rows<'a> {
     mapping: &'a Mapping,
     columns: &'a [Column],
     cells: Vec<Cells>,
-    count: usize,
+    /// The row at which each message begins, and where the last ends.
+    bounds: Vec<usize>,
 }
 
 /// The cells of one column, as the elements of an array in the binary format.
@@ -95,8 +97,12 @@ impl Mapping {
         ))
     }
 
-    /// The row as JSON, with the values that these columns would be given.
+    /// The rows as JSON, with the values that these columns would be given.
     pub(super) fn preview(&self, columns: Option<&[Column]>, message: &Message<'_>) -> Result<String, String> {
+        message.preview_elements(|message| self.preview_row(columns, message))
+    }
+
+    fn preview_row(&self, columns: Option<&[Column]>, message: &Message<'_>) -> Result<String, String> {
         let show = |index: usize, source: &Source| {
             let value = source.evaluate(message)?;
             let Some(column) = columns.and_then(|columns| columns.get(index)) else {
@@ -140,32 +146,48 @@ fn input<'v>(column: &Column, value: &'v Value<'_>) -> Result<Option<std::borrow
 
 impl<'a> Rows<'a> {
     pub(super) fn new(mapping: &'a Mapping, columns: &'a [Column]) -> Rows<'a> {
-        Rows { mapping, columns, cells: vec![Cells { bytes: Vec::new(), bounds: vec![0] }; columns.len()], count: 0 }
+        Rows {
+            mapping,
+            columns,
+            cells: vec![Cells { bytes: Vec::new(), bounds: vec![0] }; columns.len()],
+            bounds: vec![0],
+        }
     }
 
+    /// The number of messages.
     pub(super) fn len(&self) -> usize {
-        self.count
+        self.bounds.len() - 1
     }
 
-    /// Adds the row of a message, or nothing.
+    /// Adds the rows of a message, or none of them.
     pub(super) fn push(&mut self, message: &Message<'_>) -> Result<(), String> {
-        let mut all = self.mapping.0.iter().zip(self.columns).zip(&mut self.cells);
-        let pushed = all.try_for_each(|(((name, source), column), cells)| {
-            let pushed = source
-                .evaluate(message)
-                .and_then(|value| input(column, &value).map(|input| cells.push(input.as_deref())));
-            pushed.map_err(|error| format!("column {name}: {error}"))
+        let (mut end, mut bytes) = (self.bounds[self.len()], 0);
+        let pushed = message.for_each_element(|message| {
+            for (((name, source), column), cells) in self.mapping.0.iter().zip(self.columns).zip(&mut self.cells) {
+                let pushed = source.evaluate(message).and_then(|value| {
+                    let input = input(column, &value)?;
+                    bytes += input.as_ref().map_or(0, |input| input.len()) + size_of::<i32>();
+                    // The message is refused then.
+                    cells.push(input.as_deref().filter(|_| bytes <= OUTPUT_BYTES_MAX));
+                    Ok(())
+                });
+                pushed.map_err(|error| format!("column {name}: {error}"))?;
+            }
+            end += 1;
+            Ok(bytes)
         });
-        self.count += usize::from(pushed.is_ok());
+        self.bounds.extend(pushed.is_ok().then_some(end));
+        let count = self.bounds[self.len()];
         for cells in &mut self.cells {
-            cells.bounds.truncate(self.count + 1);
-            cells.bytes.truncate(cells.bounds[self.count]);
+            cells.bounds.truncate(count + 1);
+            cells.bytes.truncate(cells.bounds[count]);
         }
         pushed
     }
 
-    /// The parameters of [`insertion`] for some of the rows.
-    pub(super) fn arrays(&self, rows: Range<usize>) -> Vec<Array<'_>> {
+    /// The parameters of [`insertion`] for some of the messages.
+    pub(super) fn arrays(&self, messages: Range<usize>) -> Vec<Array<'_>> {
+        let rows = self.bounds[messages.start]..self.bounds[messages.end];
         let arrays = self.cells.iter().zip(self.columns).map(|(cells, column)| Array {
             elements: &cells.bytes[cells.bounds[rows.start]..cells.bounds[rows.end]],
             count: rows.len(),
@@ -175,18 +197,21 @@ impl<'a> Rows<'a> {
     }
 }
 
-/// The statement that inserts rows in their order. Its parameters follow so many others.
-pub(super) fn insertion(table: &Table, parameters_before: usize) -> String {
+/// The statement that inserts rows in their order, if the clause `fence` holds. Its parameters follow so many others.
+pub(super) fn insertion(table: &Table, parameters_before: usize, fence: &str) -> String {
     let list = |part: &dyn Fn(usize, &Column) -> String| {
         table.columns.iter().enumerate().map(|(index, column)| part(index, column)).collect::<Vec<_>>().join(", ")
     };
     // In the select list, the arrays are read side by side and are not stored first.
-    format!(
-        "INSERT INTO {} ({}) SELECT {} FROM (SELECT {}) AS messages",
-        table.beside(&table.name),
-        list(&|_, column| quote(&column.name)),
-        list(&|index, column| format!("c{index}::{}", column.type_name)),
+    let messages = format!(
+        "SELECT {} FROM (SELECT {}) AS messages",
+        list(&|index, column| format!("c{index}::{} AS v{index}", column.type_name)),
         list(&|index, _| format!("unnest(${}) AS c{index}", parameters_before + index + 1)),
+    );
+    let (name, columns) = (table.beside(&table.name), list(&|_, column| quote(&column.name)));
+    format!(
+        "INSERT INTO {name} AS existing ({columns}) {}",
+        table.on_conflict.insertion_of(&table.columns, &messages, fence)
     )
 }
 

@@ -4,6 +4,7 @@ use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
 use super::cell::Kind;
+use super::conflict::OnConflict;
 use super::connection::{Connection, Parameter};
 use super::names::{Identifier, TableName, quote};
 use super::positions::POSITIONS;
@@ -16,7 +17,9 @@ use crate::target::Failure;
 const DESCRIBE: &str = "
     WITH RECURSIVE relation AS (
         SELECT oid, relname, relnamespace, relkind, relpersistence,
-            EXISTS (SELECT FROM pg_trigger WHERE tgrelid = pg_class.oid AND NOT tgisinternal) AS has_triggers
+            EXISTS (SELECT FROM pg_trigger WHERE tgrelid = pg_class.oid AND NOT tgisinternal)
+            OR relkind = 'p' AND EXISTS (SELECT FROM pg_inherits JOIN pg_class part ON part.oid = inhrelid WHERE inhparent = pg_class.oid
+                AND (part.relkind = 'p' OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = part.oid AND NOT tgisinternal))) AS has_triggers
         FROM pg_class WHERE oid = coalesce(to_regclass($1), to_regclass($2))
     ), columns AS (
         SELECT attnum, attname, atttypid AS type, attnotnull, atthasdef OR attidentity <> '' AS has_default
@@ -26,10 +29,20 @@ const DESCRIBE: &str = "
         FROM columns JOIN pg_type ON oid = type WHERE typtype = 'd'
     )
     SELECT nspname::text, relname::text, relpersistence = 'p' AND relkind <> 'f',
-        EXISTS (SELECT FROM pg_class WHERE relnamespace = relation.relnamespace AND relname = $3::name),
-        attname::text, format_type(type, -1), attnotnull AND NOT has_triggers AND relkind = 'r', has_default
+        (SELECT EXISTS (SELECT FROM pg_index WHERE indrelid = beside.oid AND indisunique)
+            FROM pg_class beside WHERE relnamespace = relation.relnamespace AND relname = $3::name),
+        attname::text, format_type(type, -1), attnotnull AND NOT has_triggers AND relkind IN ('r', 'p'), has_default
     FROM relation JOIN pg_namespace ON pg_namespace.oid = relnamespace, columns
     WHERE (SELECT typtype FROM pg_type WHERE oid = type) <> 'd' ORDER BY attnum";
+
+/// The sequences that the defaults of other columns than these need, and that the user may not use.
+const FORBIDDEN_SEQUENCES: &str = "
+    SELECT refobjid::regclass::text FROM pg_attrdef
+        JOIN pg_attribute ON (attrelid, attnum) = (adrelid, adnum)
+        JOIN pg_depend ON (classid, objid, refclassid) = ('pg_attrdef'::regclass, pg_attrdef.oid, 'pg_class'::regclass)
+        JOIN pg_class ON pg_class.oid = refobjid
+    WHERE adrelid = to_regclass($1) AND attname::text <> ALL ($2)
+        AND CASE WHEN relkind = 'S' THEN NOT has_sequence_privilege(refobjid, 'USAGE, UPDATE') END";
 
 #[derive(Debug, PartialEq)]
 pub(super) struct Table {
@@ -39,6 +52,7 @@ pub(super) struct Table {
     pub has_positions: bool,
     /// One for each column of the mapping, in that order.
     pub columns: Vec<Column>,
+    pub on_conflict: OnConflict<usize>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -58,6 +72,7 @@ impl Table {
         connection: &Connection,
         name: &TableName,
         mapping: &Mapping,
+        on_conflict: &OnConflict,
     ) -> Result<Option<Table>, Failure> {
         let [folded, exact] = name.spellings();
         let parameters: [Parameter<'_>; 3] = [(&folded, Type::TEXT), (&exact, Type::TEXT), (&POSITIONS, Type::TEXT)];
@@ -69,12 +84,26 @@ impl Table {
         }
         let all = rows.iter().map(Column::of).collect::<Result<Vec<_>, _>>()?;
         let columns = choose(&all, mapping).map_err(Failure::Unavailable)?;
+        let has_key: Option<bool> = first.try_get(3)?;
+        if has_key == Some(false) {
+            let remedy = "as in the middle of a restore; nothing is written until it has one";
+            return Err(Failure::Unavailable(format!("the table {POSITIONS} has no primary key, {remedy}")));
+        }
+        let (schema, name) = (first.try_get(0)?, first.try_get(1)?);
+        let table = Table { schema, name, has_positions: has_key.is_some(), columns, on_conflict: OnConflict::Reject };
         Ok(Some(Table {
-            schema: first.try_get(0)?,
-            name: first.try_get(1)?,
-            has_positions: first.try_get(3)?,
-            columns,
+            on_conflict: on_conflict.resolve(connection, &table.beside(&table.name), &table.columns).await?,
+            ..table
         }))
+    }
+
+    /// Fails if a default needs a sequence that the user may not use. Only a row would show that.
+    pub(super) async fn check_sequences(&self, connection: &Connection) -> Result<(), Failure> {
+        let (name, columns) = (self.beside(&self.name), Vec::from_iter(self.columns.iter().map(|column| &column.name)));
+        let forbidden =
+            connection.transaction(FORBIDDEN_SEQUENCES, &[(&name, Type::TEXT), (&columns, Type::TEXT_ARRAY)]).await?;
+        let Some(sequence) = forbidden.first().map(|row| row.try_get::<_, &str>(0)).transpose()? else { return Ok(()) };
+        Err(Failure::Unavailable(format!("permission denied for sequence {sequence}; grant USAGE on it")))
     }
 
     /// The name in a statement of a table in the same schema.

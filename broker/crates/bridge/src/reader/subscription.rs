@@ -9,7 +9,10 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use mqtt_client::{Connection, Error, Event, Options, QoS, ReasonCode, Receipt, RefusedFilter};
 use mqtt_model::protocol::{Properties, PropertiesBuilder, PropertyValue};
-use mqtt_pages::{PARTITIONS_PROPERTY, PEEK_PROPERTY, Page, Partition, Resume};
+use mqtt_pages::{
+    BRIDGE_ID_PREFIX, DEAD_LETTERS_PROPERTY, PARTITIONS_PROPERTY, PEEK_PROPERTY, Page, Partition, Resume,
+    STRICT_PROPERTY,
+};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
@@ -22,11 +25,26 @@ use crate::position::Position;
 pub(crate) struct Subscription {
     /// The number of the queue's partitions.
     pub partitions: u16,
+    /// Whether the group has a dead-letter queue; `None` if the broker does not say.
+    pub has_dead_letters: Option<bool>,
+    /// Whether the broker has followed [`Start::IfProven`]. Otherwise it has begun where the group did.
+    pub is_strict: bool,
     connection: Connection,
     intake: Intake,
     pages: VecDeque<(Bytes, Receipt)>,
     /// Why the connection has ended, until the caller is told.
     failure: Option<Error>,
+}
+
+/// Where the pages are to begin.
+#[derive(Clone, Copy)]
+pub(super) enum Start<'a> {
+    /// At the group's position.
+    OfGroup,
+    /// After this position of the target, which has nothing without one.
+    After(Option<&'a Position>),
+    /// The same, but the broker refuses a position that is not of this partition, and none if the group has commits.
+    IfProven(Option<&'a Position>),
 }
 
 /// The code with which the broker has refused a subscription or ended a connection.
@@ -40,15 +58,28 @@ pub(super) fn reason_code(error: &anyhow::Error) -> Option<ReasonCode> {
 
 impl Subscription {
     /// Becomes the only reader of the group in a partition.
-    pub(crate) async fn open(
+    pub(super) async fn open(
         config: &Config,
-        client_id: String,
         index: u16,
-        resume: Option<Resume>,
+        start: Start<'_>,
         large_page: Arc<Semaphore>,
     ) -> Result<Subscription> {
-        let properties = resume.map(|resume| PropertiesBuilder::new().user(Resume::PROPERTY, &resume.value()));
-        Subscription::subscribe(config, client_id, index, properties.unwrap_or_default(), large_page).await
+        let resume = |name, position| PropertiesBuilder::new().user(name, &Position::resume(position).value());
+        let properties = match start {
+            Start::OfGroup => PropertiesBuilder::new(),
+            Start::After(position) => resume(Resume::PROPERTY, position),
+            Start::IfProven(position) => {
+                resume(STRICT_PROPERTY, position).user(Resume::PROPERTY, &Resume::Empty.value())
+            }
+        };
+        Subscription::subscribe(
+            config,
+            format!("{BRIDGE_ID_PREFIX}{}-{index}", config.name),
+            index,
+            properties,
+            large_page,
+        )
+        .await
     }
 
     /// Gets the messages that wait for the group, beside its reader or its members. Its acknowledgements commit nothing.
@@ -74,12 +105,23 @@ impl Subscription {
             .subscribe_with(&[mqtt_client::Subscription::new(filter, QoS::AtLeastOnce)], properties.properties())?;
         let answer = timeout(BROKER_TIMEOUT, suback(&mut connection)).await;
         let answer = answer.map_err(|_| Error::Late("SUBACK", BROKER_TIMEOUT))??;
-        let partitions = Properties::built(&answer).iter().find_map(|(_, value)| match value {
-            PropertyValue::Pair(PARTITIONS_PROPERTY, count) => count.parse().ok().filter(|count| *count > index),
-            _ => None,
-        });
-        let partitions = partitions.context("it has no pages; a bridge needs mqtt-broker with cluster version 5")?;
-        Ok(Subscription { partitions, connection, intake, pages: VecDeque::new(), failure: None })
+        let property = |wanted: &str| {
+            Properties::built(&answer).iter().find_map(|(_, value)| match value {
+                PropertyValue::Pair(name, value) if name == wanted => Some(value),
+                _ => None,
+            })
+        };
+        let partitions =
+            property(PARTITIONS_PROPERTY).and_then(|count| count.parse().ok()).filter(|count| *count > index);
+        Ok(Subscription {
+            partitions: partitions.context("it has no pages; a bridge needs mqtt-broker with cluster version 5")?,
+            has_dead_letters: property(DEAD_LETTERS_PROPERTY).and_then(|truth| truth.parse().ok()),
+            is_strict: property(STRICT_PROPERTY).is_some(),
+            connection,
+            intake,
+            pages: VecDeque::new(),
+            failure: None,
+        })
     }
 
     /// The pages that are not acknowledged, with all that have arrived. Without any, it waits so long for one. It is cancel-safe.

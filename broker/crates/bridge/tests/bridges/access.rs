@@ -16,7 +16,7 @@ fn a_corrected_password_is_read_without_a_restart_and_the_status_needs_no_right(
     let (files, port) = (folder.path().display(), scene.address.port());
     Authority::new(folder.path(), "ca").sign("both", &["localhost"]);
     passwd(&folder.path().join("users"), "app", "right-secret", &[]);
-    fs::write(folder.path().join("acl"), "user app\ntopic read plant/#\n").unwrap();
+    fs::write(folder.path().join("acl"), "user app\ntopic read plant/#\ntopic read $pages/#\n").unwrap();
     fs::write(folder.path().join("password"), "wrong-secret\n").unwrap();
     scene.listener = format!(
         "listeners: [{{ url: \"mqtts://127.0.0.1:{port}\", tls: {{ certificates: [{{ cert_file: {files}/both.crt, key_file: {files}/both.key }}], \

@@ -11,8 +11,12 @@ pub(crate) fn run(flag: &str, config: &str) -> (bool, String) {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("bridge.yaml"), config).unwrap();
     std::fs::write(folder.path().join("password"), "right-secret\r\n").unwrap();
-    let ran =
-        Command::new(program()).arg(flag).arg("--config").arg(folder.path().join("bridge.yaml")).output().unwrap();
+    let ran = Command::new(program())
+        .args(flag.split(' '))
+        .arg("--config")
+        .arg(folder.path().join("bridge.yaml"))
+        .output()
+        .unwrap();
     (ran.status.success(), String::from_utf8([ran.stdout, ran.stderr].concat()).unwrap())
 }
 
@@ -43,6 +47,8 @@ fn a_check_names_what_is_wrong_and_a_dry_run_changes_nothing() {
         let (is_valid, said) = run("--check", &config.replace(right, wrong));
         assert!(!is_valid && said.contains(expected) && !said.contains("secret"), "{wrong}: {said}");
     }
+    assert!(run("--check", &config).1.contains("permission denied for sequence readings_row_seq"));
+    scene.database.ask("GRANT USAGE ON SEQUENCE readings_row_seq TO app");
     for config in [&config, &config.replace(COLUMNS, "").replace("table: readings", "table: fresh")] {
         let (is_valid, said) = run("--check", config);
         assert!(is_valid, "{said}");

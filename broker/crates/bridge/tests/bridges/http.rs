@@ -68,7 +68,7 @@ fn an_outage_is_waited_out_and_repeats_nothing_that_was_accepted() {
     let scene = Scene::with(Server::start(), "--partitions 1");
     let server = &scene.database;
     // Each failure comes twice in a row, since the bridge repeats a request once before it calls that an outage.
-    let (mut failures, mut count) = ([503, 401, 404, 301, 429, 0].into_iter().flat_map(|status| [status; 2]), 0);
+    let (mut failures, mut count) = ([503, 401, 502, 301, 429, 0].into_iter().flat_map(|status| [status; 2]), 0);
     server.answer(move |_| {
         count += 1;
         match (count % 50 < 2 && count > 1).then(|| failures.next()).flatten() {
@@ -103,7 +103,7 @@ fn only_the_guilty_of_a_batch_are_rejected_and_none_while_everything_is_refused(
     scene.publish_numbers(0..20);
     let bridge = start(&scene, "format: jsonLines");
     let status = scene.until_state("waiting");
-    assert!(status["error"].as_str().unwrap().ends_with("400 Bad Request: no such bucket"), "{status}");
+    assert!(status["error"].as_str().unwrap().contains("400 Bad Request: no such bucket (message "), "{status}");
     scene.publish_numbers(20..3000);
     let seen = server.requests().len();
     until(|| server.requests().len(), |count| *count > seen + 60);
@@ -122,6 +122,19 @@ fn only_the_guilty_of_a_batch_are_rejected_and_none_while_everything_is_refused(
     assert_eq!(reasons.matches("the server answers 422 Unprocessable Entity: {\"error\": \"too warm\"}").count(), 2);
     assert!(reasons.contains("413 Payload Too Large: xxx"), "{reasons}");
     scene.until_drained();
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn an_answer_that_the_bridge_has_never_heard_of_rejects_its_message_once_others_are_accepted() {
+    let scene = Scene::with(Server::start(), "--partitions 1");
+    scene.database.answer(|request| if request.body == "{\"n\":0}" { (599, "", "odd".to_owned()) } else { plain(204) });
+    scene.publish_numbers(0..1);
+    let _bridge = start(&scene, "");
+    assert!(scene.until_state("waiting")["error"].as_str().unwrap().contains("-0-0 on plant/0;"));
+    scene.publish_numbers(1..20);
+    assert!(scene.dead_letters(1).contains("599"));
+    until_numbers(&scene.database, 1..20);
 }
 
 #[test]

@@ -6,6 +6,7 @@
 mod scene;
 
 mod access;
+mod administration;
 mod backlogs;
 mod commands;
 mod database_connections;
@@ -15,5 +16,6 @@ mod manual;
 mod mqtt;
 mod outages;
 mod proof;
+mod refusals;
 mod released;
 mod rows;

@@ -189,6 +189,37 @@ fn an_outage_and_a_missing_right_are_waited_out_and_only_content_makes_dead_lett
 
 #[test]
 #[ignore = "e2e/test databases"]
+fn a_message_that_the_other_broker_refuses_in_any_way_holds_up_no_other() {
+    let (scene, folder) = (Scene::with((), "--partitions 2"), tempfile::tempdir().unwrap());
+    std::fs::write(folder.path().join("acl"), "topic readwrite #\ntopic deny plant/secret\n").unwrap();
+    let hub = Mosquitto::start(folder, "acl_file FOLDER/acl\nmessage_size_limit 1000\nmax_packet_size 5000");
+    let mut there = listener(hub.address, "#");
+    // With 5.0 the code is one that no PUBACK may have, and with 3.1.1 the connection is closed without a word.
+    for (version, bytes, reason) in
+        [("5.0", 2_000, "Packet too large"), ("3.1.1", 6_000, "the broker disconnects for it")]
+    {
+        let bridge = running(&outbound(scene.address, hub.address, &format!("version: '{version}'")));
+        scene.publish([("plant/a", "x".repeat(bytes).as_str()), ("plant/a", "after")]);
+        gets(&mut there, "plant/a", "after");
+        until(|| scene.ctl("queue peek failed"), |letters| letters.contains(reason));
+        scene.until_drained();
+        bridge.stop();
+    }
+
+    let bridge = running(&outbound(scene.address, hub.address, ""));
+    scene.publish([("plant/secret", "1")]);
+    bridge.until_logged("on plant/secret; it waits");
+    scene.publish_numbers(0..16);
+    assert!(there.message().topic.starts_with("plant/"), "the other partition flows");
+    scene.until_state("waiting");
+    let log = bridge.log();
+    let id = log.split_once("(message ").unwrap().1.split(' ').next().unwrap();
+    scene.ctl(&format!("queue reject readings --group sql --id {id}"));
+    scene.until_drained();
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
 fn inbound_messages_wait_at_the_other_broker_and_a_lost_session_or_message_is_told() {
     let (scene, mut hub) = (Scene::with((), ""), Mosquitto::start(tempfile::tempdir().unwrap(), ""));
     let mut here = listener(scene.address, "plant/#");

@@ -39,7 +39,7 @@ fn what_cannot_be_mapped_or_stored_is_a_dead_letter_and_the_rest_flows() {
     );
     let messages = [
         ("oven", r#"{"temp":21,"ts":1767355200,"tags":["a,b"]}"#, ""),
-        ("oven", "warm", "where: the payload is not JSON"),
+        ("oven", "warm", ""),
         ("oven", r#"{"temp":"warm"}"#, "column Temp: "),
         ("oven", r#"{"other":1}"#, ""),
         ("oven", r#"{"temp":900}"#, "violates check constraint"),
@@ -57,12 +57,12 @@ fn what_cannot_be_mapped_or_stored_is_a_dead_letter_and_the_rest_flows() {
         "SELECT string_agg(concat_ws(' ', \"Temp\", extract(epoch FROM at)::bigint, tags[1]), '|' ORDER BY row) FROM readings",
         "21 1767355200 a,b|22.5 1767355200|23 1767355200",
     );
-    let letters = scene.dead_letters(7);
+    let letters = scene.dead_letters(6);
     for (.., reason) in messages {
         bridge.until_logged(reason);
         assert!(letters.contains(reason), "{reason}: {letters}");
     }
-    ["written_total 3", "filtered_total 1", "rejected_total 7"].into_iter().for_each(|line| bridge.until_metric(line));
+    ["written_total 3", "filtered_total 2", "rejected_total 6"].into_iter().for_each(|line| bridge.until_metric(line));
 
     scene.database.ask("INSERT INTO devices VALUES ('kiln')");
     scene.ctl("queue redrive failed");
@@ -87,4 +87,48 @@ fn behind_a_pooler_commits_are_durable_and_the_session_stays_as_it_was() {
     scene.dead_letters(200);
     assert_eq!(scene.database.ask("SELECT DISTINCT mode FROM readings"), "on");
     assert_eq!(psql(&pooler.url(), all).unwrap(), before);
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn each_element_is_a_row_and_a_conflict_updates_or_is_ignored() {
+    let scene = Scene::new("--partitions 1");
+    scene.database.ask("CREATE TABLE readings (device text PRIMARY KEY, at integer, temp real CHECK (temp < 100))");
+    let start = |keys: &str| {
+        let columns = "columns: { device: item.device, at: item.at, temp: item.temp }";
+        Bridge::start(&scene.config(&format!("{columns}, {keys}"), "each: json"), "")
+    };
+    let publish = |lists: &[&[(&str, u32, u32)]]| {
+        let element =
+            |(device, at, temp): &(&str, u32, u32)| serde_json::json!({"device": device, "at": at, "temp": temp});
+        scene.publish(
+            lists.iter().map(|list| ("plant/a", serde_json::Value::from_iter(list.iter().map(element)).to_string())),
+        );
+    };
+    let until_rows = |rows| {
+        scene.until_answer(
+            "SELECT string_agg(concat_ws(' ', device, at, temp), '|' ORDER BY device) FROM readings",
+            rows,
+        )
+    };
+    publish(&[
+        &[("a", 2, 20), ("b", 1, 10), ("a", 1, 19)],
+        &[],
+        &[("c", 1, 30), ("e", 2, 500)],
+        &[("b", 3, 11)],
+        &[("b", 2, 12)],
+    ]);
+    let bridge = start("onConflict: update, latestBy: at");
+    until_rows("a 2 20|b 3 11");
+    assert!(scene.dead_letters(1).contains("violates check constraint"));
+    bridge.stop();
+
+    publish(&[&[("a", 1, 1)], &[("a", 0, 2)]]);
+    let bridge = start("onConflict: update");
+    until_rows("a 0 2|b 3 11");
+    bridge.stop();
+
+    publish(&[&[("a", 9, 9), ("d", 1, 1), ("d", 2, 2)]]);
+    let _bridge = start("onConflict: ignore");
+    until_rows("a 0 2|b 3 11|d 1 1");
 }

@@ -63,8 +63,13 @@ pub(crate) fn until<T: std::fmt::Debug>(mut look: impl FnMut() -> T, is_wanted: 
 impl Scene {
     /// `flags` are further ones of `ctl queue declare`.
     pub(crate) fn new(flags: &str) -> Scene {
+        Scene::configured("", flags)
+    }
+
+    /// With further lines of the broker's configuration.
+    pub(crate) fn configured(lines: &str, flags: &str) -> Scene {
         let database = Postgres::start();
-        Scene { url: database.own_url(), ..Scene::with(database, flags) }
+        Scene { url: database.own_url(), ..Scene::start(database, lines, flags) }
     }
 
     #[track_caller]
@@ -98,10 +103,14 @@ impl Scene {
 impl<D> Scene<D> {
     /// With another target than a database, or with none.
     pub(crate) fn with(database: D, flags: &str) -> Scene<D> {
+        Scene::start(database, "", flags)
+    }
+
+    fn start(database: D, lines: &str, flags: &str) -> Scene<D> {
         let address = free_address();
         let listener = format!("listeners: [{{ url: \"mqtt://{address}\", allow_anonymous: true }}]");
         let mut scene = Scene { broker: None, address, listener, url: String::new(), database };
-        scene.start_broker(tempfile::tempdir().unwrap(), "");
+        scene.start_broker(tempfile::tempdir().unwrap(), lines);
         scene.ctl("queue declare failed --dead-letters --partitions 1 --group alarm --group later --metadata");
         scene.declare(flags);
         scene
@@ -115,7 +124,7 @@ impl<D> Scene<D> {
 
     fn start_broker(&mut self, folder: tempfile::TempDir, more: &str) {
         let config = format!(
-            "node: {{ workers: 1 }}\ndata_dir: FOLDER/data\nreplication: {{ shards: 2 }}\nlimits: {{ packet_bytes_max: 16777216 }}\n\
+            "node: {{ name: only, workers: 1 }}\ndata_dir: FOLDER/data\nreplication: {{ shards: 2 }}\nlimits: {{ packet_bytes_max: 16777216 }}\n\
              {}\n{more}",
             self.listener
         );

@@ -6,7 +6,9 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use mqtt_model::message::QoS;
-use mqtt_model::protocol::{PacketType, ProtocolError, ReasonCode, Version, decode, frame};
+use mqtt_model::protocol::{
+    Acknowledgement, Packet, PacketType, Properties, ProtocolError, ReasonCode, Version, decode, frame,
+};
 use tokio::time::{Instant, timeout};
 
 use super::handshake::{self, Accepted};
@@ -74,6 +76,10 @@ impl Driver {
         Ok(self.wire.close(self.timeout).await?)
     }
 
+    pub(crate) fn note_progress(&mut self) {
+        self.keep_alive.heard(Instant::now());
+    }
+
     pub(crate) fn is_within_retained_message(&self) -> bool {
         let is_retained = |first: &u8| first >> 4 == PacketType::Publish as u8 && first & RETAIN != 0;
         self.wire.is_skipping() || self.wire.input.first().is_some_and(is_retained)
@@ -129,6 +135,17 @@ impl Driver {
             Ok(Some((packet, length))) => {
                 session.receive(packet)?;
                 self.wire.consume(length);
+                Ok(true)
+            }
+            // Mosquitto refuses a large message with a code that no PUBACK may have.
+            Err(_) if let [0x40, length @ 3..=0x7f, high, low, code @ 0x80..=0xff, ..] = self.wire.input[..] => {
+                let (packet_id, reason) = (u16::from_be_bytes([high, low]), ReasonCode(code));
+                session.receive(Packet::PubAck(Acknowledgement {
+                    packet_id,
+                    reason,
+                    properties: Properties::default(),
+                }))?;
+                self.wire.skip(2 + usize::from(length));
                 Ok(true)
             }
             Err(error) if self.reports_unreadable => self.skip_message(session, error),

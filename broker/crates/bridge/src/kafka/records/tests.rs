@@ -16,7 +16,7 @@ fn compiled(source: &str) -> Expression {
 /// The record, "left out", or the reason of the dead letter.
 fn outcome(mapping: &Mapping, entry: &Entry<'_>) -> String {
     let mut records = Records::default();
-    match map_entry(entry, None, |message| records.push(mapping, "east", message)) {
+    match map_entry(entry, &crate::mapping::Selection::default(), |message| records.push(mapping, "east", message)) {
         Ok(Some(true)) => {
             assert_eq!(records.get(0).headers().last(), Some(("mqtt-id", entry.id().to_string().as_bytes())));
             records.get(0).preview()

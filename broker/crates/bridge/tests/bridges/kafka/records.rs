@@ -1,9 +1,10 @@
 //! What becomes of messages, of topics that are missing or strict, and of a backlog.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use super::{Kafka, trial};
-use crate::scene::{Scene, until};
+use crate::scene::{Bridge, Scene, until};
 
 #[test]
 #[ignore = "e2e/soak kafka"]
@@ -38,6 +39,43 @@ fn a_missing_topic_is_waited_for_and_a_replaced_one_is_filled_again() {
     kafka.until_numbers("readings", 100);
     bridge.until_metric("rejected_total 0");
     bridge.stop();
+}
+
+#[test]
+#[ignore = "e2e/soak kafka"]
+fn a_position_outlives_the_name_of_its_bridge_and_a_list_becomes_records() {
+    let scene = Scene::with(Kafka::start(), "--partitions 2");
+    scene.database.create("readings");
+    for (round, name) in (0..).zip(["a", "b", "a"]) {
+        scene.publish(
+            (10 * round..10 * round + 10).map(|n| (format!("plant/{n}"), format!("[{}, {}]", 2 * n, 2 * n + 1))),
+        );
+        let bridge = Bridge::start(&format!("{}name: {name}\neach: json\n", scene.to_kafka("")), "");
+        scene.database.until_numbers("readings", 20 * round + 20);
+        scene.until_drained();
+        bridge.stop();
+    }
+}
+
+#[test]
+#[ignore = "e2e/soak kafka"]
+fn a_record_with_an_unknown_error_is_a_dead_letter_while_others_are_taken() {
+    let mut kafka = Kafka::start();
+    // It takes no record whose time is not that of Kafka to the millisecond.
+    kafka.tool("TopicCommand", "--create --topic odd --partitions 1 --config message.timestamp.before.max.ms=0");
+    for delivery in ["exactlyOnce", "atLeastOnce"] {
+        kafka.create(delivery);
+        let scene = Scene::with(kafka, "--partitions 1");
+        scene.publish([("plant/odd", "{}")]);
+        scene.publish_numbers(0..50);
+        let topic = format!("\"has(json.n) ? '{delivery}' : 'odd'\"");
+        let bridge = scene.outbound(&format!("topicFrom: {topic}, delivery: {delivery}"));
+        assert!(scene.dead_letters(1).contains("refuses the record"));
+        until(|| BTreeSet::from_iter(scene.database.numbers(delivery)).len(), |count| *count == 50);
+        assert!(delivery == "atLeastOnce" || scene.database.numbers(delivery).len() == 50);
+        bridge.stop();
+        kafka = scene.database;
+    }
 }
 
 #[test]

@@ -1,0 +1,91 @@
+//! One message that a table refuses, and a table that refuses all.
+
+use crate::commands::run;
+use crate::scene::{Bridge, COLUMNS, Scene, TABLE, until};
+
+/// Has the table refuse the rows that meet a condition, with this code.
+fn refuse(scene: &Scene, condition: &str, code: &str) {
+    scene.database.ask(&format!(
+        "CREATE OR REPLACE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS
+             $$ BEGIN IF {condition} THEN RAISE 'not today' USING ERRCODE = '{code}'; END IF; RETURN NEW; END $$;
+         CREATE OR REPLACE TRIGGER refuse BEFORE INSERT ON readings FOR EACH ROW EXECUTE FUNCTION refuse()"
+    ));
+}
+
+const ROWS: &str = "SELECT string_agg(n::text, ' ' ORDER BY row) FROM readings";
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn an_unknown_error_rejects_its_message_and_one_that_waits_is_rejected_by_hand() {
+    let scene = Scene::new("--partitions 1");
+    scene.database.ask(TABLE);
+    refuse(&scene, "NEW.n = 1", "ZZ123");
+    scene.publish_numbers(0..3);
+    let bridge = scene.bridge(COLUMNS);
+    assert!(scene.dead_letters(1).contains("PostgreSQL: not today"));
+    scene.until_answer(ROWS, "0 2");
+
+    refuse(&scene, "NEW.n = 4", "55000");
+    scene.publish_numbers(3..6);
+    bridge.until_logged("on plant/4; it waits");
+    scene.until_answer(ROWS, "0 2 3");
+    let error = scene.until_state("waiting")["error"].as_str().unwrap().to_owned();
+    let id = error.split_once("(message ").unwrap().1.split(' ').next().unwrap();
+    scene.ctl(&format!("queue reject readings --group sql --id {id}"));
+    scene.until_answer(ROWS, "0 2 3 5");
+
+    // A corrected mapping is tried on the dead letters, which then become one row each.
+    let letters = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(
+        &letters,
+        until(|| scene.ctl("queue peek failed -o json"), |said| said.contains("by an administrator")),
+    )
+    .unwrap();
+    let (has_run, shown) =
+        run(&format!("--dry-run --dead-letters {}", letters.path().display()), &scene.config(COLUMNS, ""));
+    assert!(has_run && shown.contains(&format!("{id} plant/4 -> {{\"topic\":\"plant/4\",\"n\":4}}")), "{shown}");
+    refuse(&scene, "false", "55000");
+    scene.ctl("queue redrive failed");
+    scene.until_numbers(6);
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn without_a_dead_letter_queue_nothing_is_discarded_while_every_message_is_refused() {
+    let scene = Scene::new("--partitions 1");
+    scene.ctl("queue declare readings --filter plant/# --group sql");
+    scene.database.ask(TABLE);
+    let (is_valid, said) = run("--check", &scene.config(COLUMNS, ""));
+    assert!(is_valid && said.contains("has no dead-letter queue"), "{said}");
+    refuse(&scene, "NEW.n >= 2", "23514");
+    scene.publish_numbers(0..2);
+    let bridge = Bridge::start(&scene.config(COLUMNS, ""), "");
+    scene.until_numbers(2);
+    scene.publish_numbers(2..200);
+    bridge.until_logged("on plant/2; every message since is refused");
+    assert_eq!(scene.backlog(), "198");
+
+    // Beside others that it takes, the refused ones are discarded.
+    refuse(&scene, "NEW.n BETWEEN 2 AND 149", "23514");
+    scene.until_answer("SELECT count(*), max(n) FROM readings", "52|199");
+    bridge.until_metric("rejected_total 148");
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn a_check_finds_what_only_a_write_would_meet() {
+    let mut scene = Scene::new("--partitions 1");
+    scene.database.ask(&format!(
+        "{TABLE}; CREATE ROLE app LOGIN; GRANT CREATE ON SCHEMA public TO app;
+         CREATE TABLE ruled (topic text, n integer); CREATE RULE twice AS ON INSERT TO ruled DO ALSO NOTIFY changes;
+         CREATE TABLE parted (topic text, n integer, site text NOT NULL) PARTITION BY RANGE (n);
+         CREATE TABLE rest PARTITION OF parted DEFAULT; GRANT INSERT ON readings, ruled, parted TO app"
+    ));
+    scene.url = scene.url.replace("mqtt@", "app:secret@");
+    for (table, words) in
+        [("readings", "sequence readings_row_seq"), ("ruled", "rules"), ("parted", "`site` is NOT NULL")]
+    {
+        let (is_valid, said) = run("--check", &scene.config(&format!("table: {table}, {COLUMNS}"), ""));
+        assert!(!is_valid && said.contains(words), "{said}");
+    }
+}
