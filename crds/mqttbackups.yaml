@@ -278,6 +278,183 @@ spec:
                       type: object
                     maxItems: 16
                     type: array
+                  podTemplate:
+                    description: Labels and placement of the pod, as in a pod template of Kubernetes.
+                    properties:
+                      metadata:
+                        description: Labels and annotations of the pod.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              maxLength: 4096
+                              type: string
+                            description: Further annotations.
+                            maxProperties: 64
+                            type: object
+                          labels:
+                            additionalProperties:
+                              maxLength: 4096
+                              type: string
+                            description: Further labels.
+                            maxProperties: 64
+                            type: object
+                        type: object
+                      spec:
+                        description: Settings of the pod.
+                        properties:
+                          affinity:
+                            description: The pod's `nodeAffinity`.
+                            properties:
+                              nodeAffinity:
+                                properties:
+                                  preferredDuringSchedulingIgnoredDuringExecution:
+                                    items:
+                                      properties:
+                                        preference:
+                                          properties:
+                                            matchExpressions:
+                                              items:
+                                                properties:
+                                                  key:
+                                                    maxLength: 317
+                                                    type: string
+                                                  operator:
+                                                    maxLength: 317
+                                                    type: string
+                                                  values:
+                                                    items:
+                                                      maxLength: 317
+                                                      type: string
+                                                    maxItems: 64
+                                                    type: array
+                                                required:
+                                                - key
+                                                - operator
+                                                type: object
+                                              maxItems: 64
+                                              type: array
+                                            matchFields:
+                                              items:
+                                                properties:
+                                                  key:
+                                                    maxLength: 317
+                                                    type: string
+                                                  operator:
+                                                    maxLength: 317
+                                                    type: string
+                                                  values:
+                                                    items:
+                                                      maxLength: 317
+                                                      type: string
+                                                    maxItems: 64
+                                                    type: array
+                                                required:
+                                                - key
+                                                - operator
+                                                type: object
+                                              maxItems: 64
+                                              type: array
+                                          type: object
+                                        weight:
+                                          maximum: 100.0
+                                          minimum: 1.0
+                                          type: integer
+                                      required:
+                                      - weight
+                                      - preference
+                                      type: object
+                                    maxItems: 64
+                                    type: array
+                                  requiredDuringSchedulingIgnoredDuringExecution:
+                                    properties:
+                                      nodeSelectorTerms:
+                                        items:
+                                          properties:
+                                            matchExpressions:
+                                              items:
+                                                properties:
+                                                  key:
+                                                    maxLength: 317
+                                                    type: string
+                                                  operator:
+                                                    maxLength: 317
+                                                    type: string
+                                                  values:
+                                                    items:
+                                                      maxLength: 317
+                                                      type: string
+                                                    maxItems: 64
+                                                    type: array
+                                                required:
+                                                - key
+                                                - operator
+                                                type: object
+                                              maxItems: 64
+                                              type: array
+                                            matchFields:
+                                              items:
+                                                properties:
+                                                  key:
+                                                    maxLength: 317
+                                                    type: string
+                                                  operator:
+                                                    maxLength: 317
+                                                    type: string
+                                                  values:
+                                                    items:
+                                                      maxLength: 317
+                                                      type: string
+                                                    maxItems: 64
+                                                    type: array
+                                                required:
+                                                - key
+                                                - operator
+                                                type: object
+                                              maxItems: 64
+                                              type: array
+                                          type: object
+                                        maxItems: 64
+                                        type: array
+                                    required:
+                                    - nodeSelectorTerms
+                                    type: object
+                                type: object
+                            type: object
+                          nodeSelector:
+                            additionalProperties:
+                              maxLength: 4096
+                              type: string
+                            description: Labels of the nodes on which the pod may run. It replaces that of the brokers.
+                            maxProperties: 64
+                            type: object
+                          priorityClassName:
+                            description: The pod's priority class, which may not be one of the system.
+                            maxLength: 317
+                            type: string
+                          tolerations:
+                            description: Further tolerations.
+                            items:
+                              properties:
+                                effect:
+                                  maxLength: 317
+                                  type: string
+                                key:
+                                  maxLength: 317
+                                  type: string
+                                operator:
+                                  maxLength: 317
+                                  type: string
+                                tolerationSeconds:
+                                  format: int64
+                                  type: integer
+                                value:
+                                  maxLength: 317
+                                  type: string
+                              type: object
+                            maxItems: 64
+                            type: array
+                        type: object
+                    type: object
                   resources:
                     description: CPU and memory. Where nothing is set, a Job requests 100m CPU and 256Mi, and has the limits of a broker.
                     properties:

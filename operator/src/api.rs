@@ -19,6 +19,7 @@ mod load_balancers;
 mod login;
 mod monitoring;
 mod network;
+mod pod_template;
 mod queue;
 mod rebalance;
 mod secret_key;
@@ -46,11 +47,13 @@ pub use behaviour::{
 };
 #[doc(hidden)]
 pub use behaviour::{Presence, Sessions};
+pub(crate) use bridge::{
+    BRIDGE_CONTAINER, BridgeResource, BridgeSpec, CertificateSecret, KafkaSource, Side, Subscription,
+};
 #[doc(hidden)]
 pub use bridge::{
     BridgeColumns, BridgeConnection, BridgeSource, BridgeTarget, MqttBridge, MqttBridgeSpec, MqttBridgeStatus,
 };
-pub(crate) use bridge::{CertificateSecret, KafkaSource, Side, Subscription};
 #[doc(hidden)]
 pub use confinement::ConfinedNamespace;
 pub use definitions::{crds, listener_policy};
@@ -68,6 +71,7 @@ pub use login::LoginFormat;
 pub use login::{Algorithm, Jwt, LoginServer, WithoutAnswer};
 pub use monitoring::Monitoring;
 pub use network::NetworkPolicySettings;
+pub(crate) use pod_template::{PodTemplate, literal_variable, loads_code};
 pub use queue::{
     Group, GroupStatus, Keep, MqttQueue, MqttQueueSpec, MqttQueueStatus, OWNER_ANNOTATION, Order, QueueColumns,
     QueueDeletionPolicy,

@@ -11,6 +11,7 @@ mod job;
 mod job_state;
 mod needs;
 mod pod;
+mod pod_template;
 mod prune;
 pub(crate) mod restore;
 mod retention;

@@ -16,7 +16,7 @@ mod round;
 mod state;
 mod tell;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::{StreamExt, stream};
 use kube::ResourceExt;
@@ -30,7 +30,7 @@ use self::{
     tell::{BridgeState, tell},
 };
 use crate::{
-    api::{MqttBridge, MqttBroker},
+    api::{BridgeResource, MqttBroker},
     broker::{names::Names, observe::Observed, status::Outcome},
     broker_client::cluster_version,
     controller::Context,
@@ -114,8 +114,18 @@ async fn tell_all(broker: &Names, verdict: &Verdict, context: &Context) {
     tell(resources(broker, context).into_iter().map(state).collect(), broker, None, context).await;
 }
 
+/// The namespace, the `MqttQueue` and the group that each outbound bridge of a broker reads.
+pub(crate) fn groups(broker: &Names, context: &Context) -> BTreeSet<[String; 3]> {
+    let outbound = context.caches.mqtt_bridges.naming(broker).filter(|bridge| !bridge.spec.is_inbound());
+    let group = |bridge: Arc<BridgeResource>| {
+        let BridgeNames { queue, group, .. } = BridgeNames::of(&bridge, broker, None);
+        [bridge.namespace().unwrap_or_default(), queue, group]
+    };
+    outbound.map(group).collect()
+}
+
 /// The resources of a broker, the oldest first.
-fn resources(broker: &Names, context: &Context) -> Vec<Arc<MqttBridge>> {
+fn resources(broker: &Names, context: &Context) -> Vec<Arc<BridgeResource>> {
     let mut bridges = context.caches.mqtt_bridges.of_broker(broker);
     bridges.sort_by_cached_key(|bridge| (bridge.creation_timestamp().map(|time| time.0), bridge.uid()));
     bridges
@@ -123,7 +133,7 @@ fn resources(broker: &Names, context: &Context) -> Vec<Arc<MqttBridge>> {
 
 /// Returns whether nothing is left of deleted bridges. A failure is only logged: the next round tries again.
 async fn sweep(
-    judged: &[(Arc<MqttBridge>, Result<(), Verdict>)],
+    judged: &[(Arc<BridgeResource>, Result<(), Verdict>)],
     is_complete: bool,
     broker: &Names,
     observed: &Observed,
@@ -132,7 +142,7 @@ async fn sweep(
     let (Some((address, token)), Ok(cluster)) = (observed.serving_broker(), observed.known_cluster()) else {
         return false;
     };
-    let name = |bridge: &MqttBridge| BridgeNames::of(bridge, broker, Some(&cluster.cluster_id)).in_broker;
+    let name = |bridge: &BridgeResource| BridgeNames::of(bridge, broker, Some(&cluster.cluster_id)).in_broker;
     let resources = leftovers::Resources {
         admitted: judged.iter().filter(|(_, verdict)| verdict.is_ok()).map(|(bridge, _)| name(bridge)).collect(),
         existing: is_complete.then(|| context.caches.mqtt_bridges.naming(broker).map(|bridge| name(&bridge)).collect()),

@@ -19,7 +19,7 @@ pub(crate) use self::{
     brokers::serve_brokers,
 };
 use crate::{
-    api::{MqttBridge, MqttBroker, MqttQueue, MqttUser},
+    api::{BridgeResource, MqttBroker, MqttQueue, MqttUser},
     broker::{
         build::{Applied, BuildInput, Prepared, Resources, build},
         cluster_record::ClusterRecord,
@@ -244,7 +244,7 @@ pub(crate) struct CacheWriters {
     pub(crate) certificates: Writer<Certificate>,
     pub(crate) mqtt_users: Writer<MqttUser>,
     pub(crate) mqtt_queues: Writer<MqttQueue>,
-    pub(crate) mqtt_bridges: Writer<MqttBridge>,
+    pub(crate) mqtt_bridges: Writer<BridgeResource>,
     pub(crate) pods: Writer<Pod>,
     pub(crate) claims: Writer<k8s_openapi::api::core::v1::PersistentVolumeClaim>,
 }

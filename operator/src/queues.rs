@@ -19,7 +19,7 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 use futures_util::{Stream, StreamExt, stream};
 use kube::{Resource, ResourceExt};
 use mqtt_admin_api::{cluster::Cluster, message_queues::MessageQueue};
-use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
 use tokio::time::sleep;
 
 pub(crate) use self::orphans::condition;
@@ -32,7 +32,7 @@ use self::{
 };
 use crate::{
     api::{MqttBroker, MqttBrokerStatus, MqttQueue, QueueDeletionPolicy, condition::AVAILABLE},
-    bridges::is_of_bridge,
+    bridges::{self, is_of_bridge},
     broker::{
         names::{ADMIN_PORT, Names},
         observe::Observed,
@@ -76,7 +76,11 @@ pub(crate) async fn look_after(
     context: &Context,
 ) -> Option<Duration> {
     let version = observed.known_cluster().ok().map(|cluster| cluster.cluster_version);
-    let host = Host { names: Names::of(broker), auth: &broker.spec.auth, version: version.map(cluster_version) };
+    let names = Names::of(broker);
+    let can_reserve =
+        ExactVersion::ALL.into_iter().any(|one| one.has_opening_terms() && Some(one.number().into()) <= version);
+    let groups_of_bridges = if can_reserve { bridges::groups(&names, context) } else { Default::default() };
+    let host = Host { names, auth: &broker.spec.auth, version: version.map(cluster_version), groups_of_bridges };
     let queues = resources(&host.names, context);
     let frozen = frozen(&host.names, outcome);
     let fingerprints: Vec<u64> = queues.iter().map(|queue| fingerprint(&**queue)).collect();

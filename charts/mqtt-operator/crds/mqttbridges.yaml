@@ -152,6 +152,11 @@ spec:
                 required:
                 - name
                 type: object
+              each:
+                description: 'A CEL expression that gives a list, such as `json.readings`. Each element becomes a row, a record or a line, and is the variable `item`. Unset: each message becomes one.'
+                maxLength: 4096
+                minLength: 1
+                type: string
               from:
                 description: 'What the bridge reads: from the broker `filters`, or `queue` and `group`; into the broker `mqtt` or `kafka`.'
                 properties:
@@ -504,6 +509,238 @@ spec:
                 x-kubernetes-validations:
                 - message: idSuffix may have only small letters, digits and '-'
                   rule: self.matches('^[a-z0-9-]+$')
+              podTemplate:
+                description: Labels and placement of the pod, as in a pod template of Kubernetes.
+                properties:
+                  metadata:
+                    description: Labels and annotations of the pod.
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          maxLength: 4096
+                          type: string
+                        description: Further annotations.
+                        maxProperties: 64
+                        type: object
+                      labels:
+                        additionalProperties:
+                          maxLength: 4096
+                          type: string
+                        description: Further labels.
+                        maxProperties: 64
+                        type: object
+                    type: object
+                  spec:
+                    description: Settings of the pod.
+                    properties:
+                      affinity:
+                        description: The pod's `nodeAffinity`.
+                        properties:
+                          nodeAffinity:
+                            properties:
+                              preferredDuringSchedulingIgnoredDuringExecution:
+                                items:
+                                  properties:
+                                    preference:
+                                      properties:
+                                        matchExpressions:
+                                          items:
+                                            properties:
+                                              key:
+                                                maxLength: 317
+                                                type: string
+                                              operator:
+                                                maxLength: 317
+                                                type: string
+                                              values:
+                                                items:
+                                                  maxLength: 317
+                                                  type: string
+                                                maxItems: 64
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          maxItems: 64
+                                          type: array
+                                        matchFields:
+                                          items:
+                                            properties:
+                                              key:
+                                                maxLength: 317
+                                                type: string
+                                              operator:
+                                                maxLength: 317
+                                                type: string
+                                              values:
+                                                items:
+                                                  maxLength: 317
+                                                  type: string
+                                                maxItems: 64
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          maxItems: 64
+                                          type: array
+                                      type: object
+                                    weight:
+                                      maximum: 100.0
+                                      minimum: 1.0
+                                      type: integer
+                                  required:
+                                  - weight
+                                  - preference
+                                  type: object
+                                maxItems: 64
+                                type: array
+                              requiredDuringSchedulingIgnoredDuringExecution:
+                                properties:
+                                  nodeSelectorTerms:
+                                    items:
+                                      properties:
+                                        matchExpressions:
+                                          items:
+                                            properties:
+                                              key:
+                                                maxLength: 317
+                                                type: string
+                                              operator:
+                                                maxLength: 317
+                                                type: string
+                                              values:
+                                                items:
+                                                  maxLength: 317
+                                                  type: string
+                                                maxItems: 64
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          maxItems: 64
+                                          type: array
+                                        matchFields:
+                                          items:
+                                            properties:
+                                              key:
+                                                maxLength: 317
+                                                type: string
+                                              operator:
+                                                maxLength: 317
+                                                type: string
+                                              values:
+                                                items:
+                                                  maxLength: 317
+                                                  type: string
+                                                maxItems: 64
+                                                type: array
+                                            required:
+                                            - key
+                                            - operator
+                                            type: object
+                                          maxItems: 64
+                                          type: array
+                                      type: object
+                                    maxItems: 64
+                                    type: array
+                                required:
+                                - nodeSelectorTerms
+                                type: object
+                            type: object
+                        type: object
+                      containers:
+                        description: The container `mqtt-bridge` with its `env`, such as `HTTPS_PROXY`.
+                        items:
+                          properties:
+                            env:
+                              items:
+                                properties:
+                                  name:
+                                    maxLength: 253
+                                    pattern: ^[A-Za-z_][A-Za-z0-9_]*$
+                                    type: string
+                                  value:
+                                    maxLength: 8192
+                                    type: string
+                                  valueFrom:
+                                    properties:
+                                      configMapKeyRef:
+                                        properties:
+                                          key:
+                                            maxLength: 317
+                                            type: string
+                                          name:
+                                            maxLength: 317
+                                            type: string
+                                        required:
+                                        - name
+                                        - key
+                                        type: object
+                                      secretKeyRef:
+                                        properties:
+                                          key:
+                                            maxLength: 317
+                                            type: string
+                                          name:
+                                            maxLength: 317
+                                            type: string
+                                        required:
+                                        - name
+                                        - key
+                                        type: object
+                                    type: object
+                                required:
+                                - name
+                                type: object
+                              maxItems: 64
+                              type: array
+                            name:
+                              enum:
+                              - mqtt-bridge
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        maxItems: 1
+                        type: array
+                      nodeSelector:
+                        additionalProperties:
+                          maxLength: 4096
+                          type: string
+                        description: Labels of the nodes on which the pod may run. It replaces that of the brokers.
+                        maxProperties: 64
+                        type: object
+                      priorityClassName:
+                        description: The pod's priority class, which may not be one of the system.
+                        maxLength: 317
+                        type: string
+                      tolerations:
+                        description: Further tolerations.
+                        items:
+                          properties:
+                            effect:
+                              maxLength: 317
+                              type: string
+                            key:
+                              maxLength: 317
+                              type: string
+                            operator:
+                              maxLength: 317
+                              type: string
+                            tolerationSeconds:
+                              format: int64
+                              type: integer
+                            value:
+                              maxLength: 317
+                              type: string
+                          type: object
+                        maxItems: 64
+                        type: array
+                    type: object
+                type: object
               resources:
                 description: |-
                   CPU and memory of the bridge. Unless they are set here, it requests 50m CPU and 48Mi, and is limited to 128Mi of memory, or to
@@ -1137,6 +1374,30 @@ spec:
                           the bridge creates, which takes any message.
                         maxProperties: 200
                         type: object
+                      conflictKey:
+                        description: 'With `update`: the columns of the constraint. Defaults to the primary key, or the only unique constraint, among `columns`.'
+                        items:
+                          maxLength: 256
+                          minLength: 1
+                          type: string
+                        maxItems: 32
+                        type: array
+                      latestBy:
+                        description: 'With `update`: a row replaces only one whose value in this column is not greater. Unset: the row that is written last stays.'
+                        maxLength: 256
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      onConflict:
+                        description: |-
+                          What becomes of a row that violates a unique constraint: `reject` makes its message a dead letter, `ignore` leaves the row out, and
+                          `update` replaces the row that the table has. Defaults to `reject`.
+                        enum:
+                        - reject
+                        - ignore
+                        - update
+                        nullable: true
+                        type: string
                       passwordSecret:
                         description: Secret with the password, which replaces that of the URL. `key` defaults to `password`.
                         nullable: true
@@ -1197,6 +1458,8 @@ spec:
                       rule: '!has(self.url) || !self.url.matches(''://[^/@]*:.*@|[?&]password='')'
                     - message: 'to.postgres.url must name no file, since the pod has none of yours: use caSecret'
                       rule: '!has(self.url) || !self.url.matches(''[?&]ssl(cert=|key=|rootcert=[^&]*[./%])'')'
+                    - message: 'to.postgres.conflictKey and latestBy need onConflict: update'
+                      rule: '!has(self.conflictKey) && !has(self.latestBy) || has(self.onConflict) && self.onConflict == ''update'''
                 type: object
                 x-kubernetes-validations:
                 - message: to needs exactly one of postgres, mqtt, http and kafka
@@ -1220,6 +1483,8 @@ spec:
               rule: '!has(self.where) || !(has(self.from.mqtt) || has(self.from.kafka))'
             - message: 'the direction can''t change: make a new MqttBridge'
               rule: has(self.to) == has(oldSelf.to)
+            - message: each needs to.postgres, to.kafka, or to.http with the format jsonLines or lineProtocol
+              rule: '!has(self.each) || has(self.to) && (has(self.to.postgres) || has(self.to.kafka) || has(self.to.http) && has(self.to.http.format) && self.to.http.format != ''single'')'
           status:
             default:
               observedGeneration: -1

@@ -206,7 +206,7 @@ fn the_settings_of_the_scripts_overwrite_no_variable_of_the_tests() {
 }
 
 /// Capitalized words in the operator's sources that are not reasons.
-const NO_REASONS: [&str; 37] = [
+const NO_REASONS: [&str; 39] = [
     "Always",
     "Bound",
     "ClusterIP",
@@ -216,6 +216,7 @@ const NO_REASONS: [&str; 37] = [
     "Deleting",
     "ErrImageNeverPull",
     "ErrImagePull",
+    "Exists",
     "FallbackToLogsOnError",
     "False",
     "IfNotPresent",
@@ -226,6 +227,7 @@ const NO_REASONS: [&str; 37] = [
     "MqttQueue",
     "Namespace",
     "Never",
+    "NoExecute",
     "Node",
     "OOMKilled",
     "Pending",

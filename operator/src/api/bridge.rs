@@ -5,6 +5,7 @@ mod http;
 mod kafka;
 mod mqtt;
 mod postgres;
+mod resource;
 mod schema;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
@@ -17,7 +18,12 @@ use self::{
     mqtt::{MqttSource, MqttTarget},
     postgres::PostgresTarget,
 };
-pub(crate) use self::{kafka::KafkaSource, mqtt::Subscription, schema::CertificateSecret};
+pub(crate) use self::{
+    kafka::KafkaSource,
+    mqtt::Subscription,
+    resource::{BRIDGE_CONTAINER, BridgeResource, BridgeSpec},
+    schema::CertificateSecret,
+};
 use super::{
     BrokerRef, Resources, SecretKey,
     status::{conditions, time},

@@ -86,6 +86,8 @@ pub(super) async fn prepare(
         return Err(format!("no broker of {broker} is ready: see its status"));
     }
     needs::check(owner, task, context).await?;
+    let mut template = pod::template(task, brokers, container, &context.settings.cluster_domain);
+    super::pod_template::of(owner, context).await?.apply(&mut template)?;
     // The Job of a backup stays until its result is in the status.
     let (retries, timeout_seconds, repeat_seconds) = match task.verb {
         Verb::Backup => (BACKUP_RETRIES, timeout_seconds, None),
@@ -106,7 +108,7 @@ pub(super) async fn prepare(
         "spec": {
             "backoffLimit": retries, "activeDeadlineSeconds": timeout_seconds, "ttlSecondsAfterFinished": repeat_seconds,
             "podReplacementPolicy": "Failed", "podFailurePolicy": { "rules": failure_rules },
-            "template": pod::template(task, brokers, container, &context.settings.cluster_domain),
+            "template": template,
         },
     }))
 }

@@ -11,7 +11,7 @@ use super::{
     pod::{S3_KEYS, Task},
 };
 use crate::{
-    api::{BackupStorage, CA_KEY, CONSENT_LABEL, IDENTITY_KEY, JobSettings},
+    api::{BackupStorage, CA_KEY, CONSENT_LABEL, IDENTITY_KEY, JobSettings, loads_code},
     controller::{Child, Context},
     kubernetes::api_error,
 };
@@ -82,10 +82,9 @@ fn check_name(name: &str) -> Result<(), String> {
         return Err(format!("the variable {name} is not for Jobs: use spec.encryption or restoreFrom.identity"));
     }
     let sends_file = upper.ends_with("_TOKEN_FILE");
-    let loads_code = upper.starts_with("LD_") || ["GCONV_PATH", "PATH"].contains(&upper.as_str());
     let redirects = ["HOSTALIASES", "LOCALDOMAIN", "RES_OPTIONS"].contains(&upper.as_str());
     let configures = upper.starts_with("MQTT_BROKER_") && !upper.starts_with("MQTT_BROKER_LOG");
-    if sends_file || loads_code || redirects || configures {
+    if sends_file || loads_code(name) || redirects || configures {
         return Err(format!("the variable {name} could give away the admin token of the Job: remove it"));
     }
     Ok(())

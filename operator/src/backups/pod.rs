@@ -7,7 +7,9 @@ use k8s_openapi::api::core::v1::{Container, PodSpec};
 use serde_json::{Value, json};
 
 use crate::{
-    api::{Amount, BackupStorage, CA_KEY, IDENTITY_KEY, JobSettings, S3Storage, SecretKey, TOKEN_KEY, Variable},
+    api::{
+        Amount, BackupStorage, CA_KEY, IDENTITY_KEY, JobSettings, S3Storage, SecretKey, TOKEN_KEY, literal_variable,
+    },
     broker::names::{ADMIN_PORT, Names},
     kubernetes::quantity,
 };
@@ -155,8 +157,7 @@ fn arguments(task: Task<'_>, cluster_domain: &str) -> Vec<String> {
 
 /// Those of the storage come last, and so hold.
 fn variables(task: Task<'_>) -> Vec<Value> {
-    let written = task.job.iter().flat_map(|job| &job.env);
-    let written = written.map(|one| json!(Variable { value: one.value.as_deref().map(literal), ..one.clone() }));
+    let written = task.job.iter().flat_map(|job| &job.env).map(literal_variable);
     written.chain(task.storage.s3.iter().flat_map(s3_variables)).collect()
 }
 

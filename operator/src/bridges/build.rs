@@ -11,12 +11,14 @@ use super::{
     rights,
 };
 use crate::{
-    api::{Access, Amount, MqttBridgeSpec, MqttUser, Permission, Resources, Side},
+    api::{
+        Access, Amount, BRIDGE_CONTAINER, BridgeSpec, MqttBridgeSpec, MqttUser, Permission, Resources, Side,
+        literal_variable, loads_code,
+    },
     broker::names::{BROKER_CONTAINER, RESTART_HASH_ANNOTATION},
     kubernetes::{content_hash, quantity},
 };
 
-pub(super) const CONTAINER: &str = "mqtt-bridge";
 const PROGRAM: &str = "/usr/local/bin/mqtt-bridge";
 const CONFIG_FILE: &str = "config.yaml";
 pub(super) const METRICS_PORT: i32 = 9090;
@@ -32,9 +34,13 @@ const MEMORY_LIMIT: &str = "128Mi";
 /// librdkafka has threads and buffers of its own for each of Kafka's brokers.
 const KAFKA_MEMORY_LIMIT: &str = "256Mi";
 
+/// Kubernetes gives a dead node these taints after at most 50 seconds, and would leave the pod there for five more minutes.
+const DEAD_NODE_TAINTS: [&str; 2] = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
+const DEAD_NODE_SECONDS: i64 = 5;
+
 /// What the program of a bridge is given.
 pub(super) struct Program<'a> {
-    pub spec: &'a MqttBridgeSpec,
+    pub spec: &'a BridgeSpec,
     pub names: &'a BridgeNames,
     pub config: Config,
     /// The authority of the listener's certificate, if it is known.
@@ -81,8 +87,14 @@ impl Program<'_> {
         json!({ "data": data })
     }
 
-    /// One pod with this image. It runs on the nodes of the `brokers` if it is in their namespace.
-    pub(super) fn deployment(&self, image: &str, brokers: &PodSpec, is_beside_brokers: bool) -> Value {
+    /// One pod with this image. It runs on the nodes of the `brokers` if it is in their namespace. The error is about `podTemplate`.
+    pub(super) fn deployment(&self, image: &str, brokers: &PodSpec, is_beside_brokers: bool) -> Result<Value, String> {
+        let variables = Vec::from_iter(self.spec.pod_template.variables());
+        if let Some(variable) =
+            variables.iter().find(|variable| loads_code(&variable.name) || variable.name.starts_with("OPENSSL_"))
+        {
+            return Err(format!("podTemplate: the variable {} could load other code: remove it", variable.name));
+        }
         let secrets = self.config.secret_files.iter().map(|SecretFile { secret, key, file }| {
             json!({ "secret": { "name": secret, "items": [{ "key": key, "path": file }] } })
         });
@@ -92,10 +104,11 @@ impl Program<'_> {
         let placed = is_beside_brokers.then_some(brokers);
         let memory_limit = if self.spec.side().is_some_and(Side::is_kafka) { KAFKA_MEMORY_LIMIT } else { MEMORY_LIMIT };
         let container = json!({
-            "name": CONTAINER,
+            "name": BRIDGE_CONTAINER,
             "image": image,
             "imagePullPolicy": broker.and_then(|broker| broker.image_pull_policy.as_ref()),
             "command": [PROGRAM, "--config", format!("{FOLDER}/{CONFIG_FILE}")],
+            "env": (!variables.is_empty()).then(|| Value::from_iter(variables.into_iter().map(literal_variable))),
             "ports": [{ "name": "metrics", "containerPort": METRICS_PORT }],
             "livenessProbe": {
                 "httpGet": { "path": "/healthz", "port": "metrics" }, "periodSeconds": 10, "timeoutSeconds": 5, "failureThreshold": 6,
@@ -106,6 +119,10 @@ impl Program<'_> {
             "terminationMessagePolicy": "FallbackToLogsOnError",
             "volumeMounts": [{ "name": "config", "mountPath": FOLDER, "readOnly": true }],
         });
+        let leaves_dead_node = DEAD_NODE_TAINTS.map(|key| {
+            json!({ "key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": DEAD_NODE_SECONDS })
+        });
+        let of_brokers = placed.into_iter().flat_map(|pod| pod.tolerations.iter().flatten()).map(|one| json!(one));
         let pod = json!({
             "automountServiceAccountToken": false,
             "enableServiceLinks": false,
@@ -113,18 +130,21 @@ impl Program<'_> {
             "securityContext": { "runAsNonRoot": true, "seccompProfile": { "type": "RuntimeDefault" } },
             "imagePullSecrets": brokers.image_pull_secrets,
             "nodeSelector": placed.and_then(|pod| pod.node_selector.as_ref()),
-            "tolerations": placed.and_then(|pod| pod.tolerations.as_ref()),
+            "tolerations": Value::from_iter(leaves_dead_node.into_iter().chain(of_brokers)),
             "containers": [container],
             "volumes": [{ "name": "config", "projected": { "sources": sources } }],
         });
         let annotations = json!({ RESTART_HASH_ANNOTATION: content_hash::of(&self.config.content) });
-        json!({ "spec": {
+        let mut template =
+            json!({ "metadata": { "labels": self.names.labels(), "annotations": annotations }, "spec": pod });
+        self.spec.pod_template.apply(&mut template)?;
+        Ok(json!({ "spec": {
             "replicas": 1,
             // Two pods would take each other's client ids.
             "strategy": { "type": "Recreate" },
             "selector": { "matchLabels": self.names.labels() },
-            "template": { "metadata": { "labels": self.names.labels(), "annotations": annotations }, "spec": pod },
-        } })
+            "template": template,
+        } }))
     }
 }
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::names::{BRIDGE_LABEL, BridgeNames};
 use crate::{
-    api::MqttBridge,
+    api::BridgeResource,
     broker::{
         apply::is_as_wanted,
         names::{APPLIED_HASH_ANNOTATION, OPERATOR},
@@ -21,7 +21,7 @@ use crate::{
 
 /// The objects of one bridge.
 pub(super) struct Children<'a> {
-    pub bridge: &'a MqttBridge,
+    pub bridge: &'a BridgeResource,
     pub names: &'a BridgeNames,
     /// Why nothing may change.
     pub frozen: Option<&'a Verdict>,
@@ -94,7 +94,7 @@ impl Children<'_> {
     /// Adds the metadata and the defaults of the type. The hash tells when a field is no longer set.
     fn complete<K: Child + Serialize>(&self, name: &str, mut object: Value) -> Result<Value, serde_json::Error> {
         let owner = json!({
-            "apiVersion": MqttBridge::api_version(&()), "kind": MqttBridge::kind(&()),
+            "apiVersion": BridgeResource::api_version(&()), "kind": BridgeResource::kind(&()),
             "name": self.names.resource, "uid": self.bridge.uid(), "controller": true,
         });
         object["metadata"] = json!({

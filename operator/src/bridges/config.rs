@@ -12,7 +12,7 @@ use super::{
     connection::{Connection, Login},
     names::BridgeNames,
 };
-use crate::api::{CA_KEY, CertificateSecret, MqttBridgeSpec, SecretKey, Side, TOKEN_KEY, URL_KEY};
+use crate::api::{BridgeSpec, CA_KEY, CertificateSecret, SecretKey, Side, TOKEN_KEY, URL_KEY};
 
 /// Where the configuration and the credentials are mounted.
 pub(super) const FOLDER: &str = "/etc/mqtt-bridge";
@@ -21,7 +21,7 @@ const PASSWORD_KEY: &str = "password";
 
 /// What a configuration is made of.
 pub(super) struct Input<'a> {
-    pub spec: &'a MqttBridgeSpec,
+    pub spec: &'a BridgeSpec,
     pub side: Side<'a>,
     pub names: &'a BridgeNames,
     pub connection: &'a Connection,
@@ -67,8 +67,10 @@ impl Config {
             content["from"] = json!({ "queue": queue, "group": names.group });
             content["to"] = json!({ kind: section });
         }
-        if let Some(condition) = &spec.condition {
-            content["where"] = json!(condition);
+        for (key, expression) in [("where", &spec.condition), ("each", &spec.each)] {
+            if let Some(expression) = expression {
+                content[key] = json!(expression);
+            }
         }
         Self { content, secret_files: mounts.0 }
     }

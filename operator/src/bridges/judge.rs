@@ -6,7 +6,7 @@ use kube::ResourceExt;
 
 use super::names::BridgeNames;
 use crate::{
-    api::{MqttBridge, MqttBroker},
+    api::{BridgeResource, MqttBroker},
     broker::names::Names,
     kubernetes::readiness::Verdict,
     settings::Settings,
@@ -19,12 +19,12 @@ const BRIDGES_MAX: usize = 128;
 /// Decides about each bridge. They come oldest first, and of two that name one group, the older one reads it.
 pub(super) fn judge(
     broker: &MqttBroker,
-    bridges: &[Arc<MqttBridge>],
+    bridges: &[Arc<BridgeResource>],
     settings: &Settings,
-) -> Vec<(Arc<MqttBridge>, Result<(), Verdict>)> {
+) -> Vec<(Arc<BridgeResource>, Result<(), Verdict>)> {
     let host = Names::of(broker);
     let (mut readers, mut count) = (BTreeMap::new(), 0);
-    let mut verdict = |bridge: &MqttBridge| {
+    let mut verdict = |bridge: &BridgeResource| {
         let namespace = bridge.namespace().unwrap_or_default();
         admit(broker, &namespace, settings)?;
         let BridgeNames { resource, queue, group, .. } = BridgeNames::of(bridge, &host, None);
@@ -69,13 +69,13 @@ mod tests {
     use super::*;
     use crate::fixtures::{broker, settings};
 
-    fn bridge(namespace: &str, name: &str) -> Arc<MqttBridge> {
+    fn bridge(namespace: &str, name: &str) -> Arc<BridgeResource> {
         let spec = json!({"brokerRef": {"name": "mqtt"}, "from": {"filters": ["a"]}, "to": {}});
         let metadata = json!({"name": name, "namespace": namespace});
         Arc::new(serde_json::from_value(json!({"metadata": metadata, "spec": spec})).unwrap())
     }
 
-    fn refusals(bridges: &[Arc<MqttBridge>], settings: &Settings) -> Vec<&'static str> {
+    fn refusals(bridges: &[Arc<BridgeResource>], settings: &Settings) -> Vec<&'static str> {
         let judged = judge(&broker("{auth: {allowedNamespaces: [operator]}}"), bridges, settings);
         judged.into_iter().filter_map(|(_, verdict)| Some(verdict.err()?.reason)).collect()
     }

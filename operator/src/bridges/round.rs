@@ -18,7 +18,7 @@ use super::{
     state,
 };
 use crate::{
-    api::{CA_KEY, MqttBridge, MqttBroker, MqttQueue, MqttUser, Side},
+    api::{BRIDGE_CONTAINER, BridgeResource, CA_KEY, MqttBroker, MqttQueue, MqttUser, Side},
     broker::{image, names::Names, observe::Observed},
     controller::Context,
     kubernetes::{
@@ -39,7 +39,11 @@ pub(super) struct Round<'a> {
 
 impl Round<'_> {
     /// Makes the objects of a bridge as far as they can be made, and says how it is. `report` is what it has told the brokers.
-    pub(super) async fn look_after(&self, bridge: &MqttBridge, report: Option<&Bridge>) -> Result<Verdict, Verdict> {
+    pub(super) async fn look_after(
+        &self,
+        bridge: &BridgeResource,
+        report: Option<&Bridge>,
+    ) -> Result<Verdict, Verdict> {
         let (spec, settings, host) = (&bridge.spec, &self.context.settings, Names::of(self.broker));
         let side = side_of(bridge)?;
         let names = &BridgeNames::of(bridge, &host, self.cluster_id);
@@ -154,6 +158,7 @@ impl Round<'_> {
         let (image, brokers) =
             self.image(deployment.as_ref()).ok_or_else(|| Verdict::unknown("they have no StatefulSet"))?;
         let desired = program.deployment(&image, brokers, children.bridge.namespace() == self.broker.namespace());
+        let desired = desired.map_err(|message| Verdict::no("Invalid", message))?;
         children.put(name, config_map, program.config_map()).await?;
         children.put(name, deployment, desired).await
     }
@@ -166,13 +171,13 @@ impl Round<'_> {
         let wanted = image::of_spec(template)?;
         let is_rolling = self.observed.pods.iter().any(|(_, pod)| image::of_pod(pod, Some(set)) != Some(wanted));
         let containers = present.and_then(|present| Some(&present.spec.as_ref()?.template.spec.as_ref()?.containers));
-        let own = containers.into_iter().flatten().find(|container| container.name == build::CONTAINER);
+        let own = containers.into_iter().flatten().find(|container| container.name == BRIDGE_CONTAINER);
         Some((own.and_then(|own| own.image.as_ref()).filter(|_| is_rolling).unwrap_or(wanted).clone(), template))
     }
 }
 
 /// The other side of a bridge. This repeats the rules of the definition on which the pod's safety rests.
-fn side_of(bridge: &MqttBridge) -> Result<Side<'_>, Verdict> {
+fn side_of(bridge: &BridgeResource) -> Result<Side<'_>, Verdict> {
     let invalid = |message: &str| Verdict::no("Invalid", message);
     let side = bridge.spec.side();
     let side =
@@ -192,7 +197,7 @@ fn name_in_broker(queue: &MqttQueue) -> Result<&str, Verdict> {
 }
 
 /// Whether the bridge ran with its present spec in the last round.
-fn was_ready(bridge: &MqttBridge) -> bool {
+fn was_ready(bridge: &BridgeResource) -> bool {
     let ready = bridge.status.as_ref().and_then(|status| readiness::ready(&status.conditions));
     ready.is_some_and(|ready| ready.status == "True" && ready.observed_generation == bridge.metadata.generation)
 }

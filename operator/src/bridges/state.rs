@@ -8,9 +8,9 @@ use k8s_openapi::{
 use kube::{Resource, ResourceExt};
 use mqtt_admin_api::bridges::{Bridge, State};
 
-use super::{build::CONTAINER, connection::Connection};
+use super::connection::Connection;
 use crate::{
-    api::{MqttQueue, MqttUser},
+    api::{BRIDGE_CONTAINER, MqttQueue, MqttUser},
     broker::status::one_line,
     confinement::NARROWED,
     kubernetes::readiness::{self, Verdict},
@@ -137,7 +137,7 @@ pub(super) fn of_pods(
 /// Why the program does not run, if its pod says.
 fn hindrance(pod: &Pod) -> Option<String> {
     let status = pod.status.as_ref()?;
-    let Some(container) = status.container_statuses.iter().flatten().find(|one| one.name == CONTAINER) else {
+    let Some(container) = status.container_statuses.iter().flatten().find(|one| one.name == BRIDGE_CONTAINER) else {
         let mut conditions = status.conditions.iter().flatten();
         return conditions.find(|one| one.type_ == "PodScheduled" && one.status == "False")?.message.clone();
     };

@@ -10,7 +10,7 @@ use mqtt_admin_api::bridges::Bridge;
 
 use super::{CONCURRENCY, names::BridgeNames};
 use crate::{
-    api::{BridgeColumns, MqttBridge, MqttBridgeStatus},
+    api::{BridgeColumns, BridgeResource, MqttBridgeStatus},
     broker::{
         names::Names,
         status::{one_line, whole_seconds},
@@ -27,7 +27,7 @@ const WRITES_MAX: usize = 500;
 
 /// What is to be said of a resource.
 pub(super) struct BridgeState {
-    pub bridge: Arc<MqttBridge>,
+    pub bridge: Arc<BridgeResource>,
     pub verdict: Verdict,
     /// What it has told the brokers, if that is known.
     pub report: Option<Bridge>,
@@ -81,7 +81,7 @@ fn status(
     }
 }
 
-fn said(bridge: &MqttBridge) -> Option<&Condition> {
+fn said(bridge: &BridgeResource) -> Option<&Condition> {
     readiness::ready(&bridge.status.as_ref()?.conditions)
 }
 

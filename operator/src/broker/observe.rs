@@ -30,7 +30,7 @@ use mqtt_admin_api::cluster::Cluster;
 use serde::de::DeserializeOwned;
 
 use crate::{
-    api::{Listener, MqttBridge, MqttBroker, MqttQueue, MqttUser, URL_KEY},
+    api::{BridgeResource, Listener, MqttBroker, MqttQueue, MqttUser, URL_KEY},
     backups::{Verdict, advice::Newest},
     broker::{
         names::{BROKER_LABEL, Names, USER_FILES_MAX, broker_of},
@@ -77,7 +77,7 @@ pub(crate) struct Caches {
     /// All message queues.
     pub mqtt_queues: Watched<MqttQueue>,
     /// The same of bridges.
-    pub mqtt_bridges: Watched<MqttBridge>,
+    pub mqtt_bridges: Watched<BridgeResource>,
     /// Pods with our label.
     pub pods: Store<Pod>,
     /// Volume claims with our label.

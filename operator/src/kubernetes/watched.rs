@@ -24,7 +24,7 @@ use kube::{
 use serde::Serialize;
 
 use crate::{
-    api::{BrokerRef, MqttBridge, MqttQueue, MqttUser},
+    api::{BridgeResource, BrokerRef, MqttQueue, MqttUser},
     broker::{names::Names, stored::Stored},
     controller::{Child, changes_in_cache},
     kubernetes::kind::Kind,
@@ -70,7 +70,7 @@ impl Dependent for MqttQueue {
     }
 }
 
-impl Dependent for MqttBridge {
+impl Dependent for BridgeResource {
     /// `helm upgrade` installs no new definition.
     fn watched_kind() -> Kind {
         Kind::optional("MqttBridge")

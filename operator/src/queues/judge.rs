@@ -1,5 +1,7 @@
 //! What the brokers are to have for an `MqttQueue`, or why not. Pure: everybody who may write one anywhere can name any broker.
 
+use std::collections::BTreeSet;
+
 use kube::ResourceExt;
 use mqtt_admin_api::{
     message_queues::{self, Declaration, GroupDeclaration, MessageQueue},
@@ -33,6 +35,8 @@ pub(super) struct Host<'a> {
     pub names: Names,
     pub auth: &'a Auth,
     pub version: Option<ClusterVersion>,
+    /// The namespace, the queue and the group of each bridge. Empty while the brokers cannot reserve a group.
+    pub groups_of_bridges: BTreeSet<[String; 3]>,
 }
 
 /// The parts of a resource that say which queue is its own.
@@ -236,8 +240,21 @@ impl Host<'_> {
         // The schema bounds all numbers, and the brokers refuse the greatest.
         let narrow = |number: i32| Some(u16::try_from(number).unwrap_or(u16::MAX));
         let is_adaptive = self.version.is_some_and(ClusterVersion::has_adaptive_prefetch);
+        // A bridge that names a group which is in use must not lock its workers out.
+        let is_reserved = |name: &String| {
+            let own = self
+                .own(queue, held)
+                .and_then(|own| self::groups(&own.declaration).iter().find(|one| one.name == *name));
+            self.groups_of_bridges.contains(&[namespace.to_owned(), queue.name_any(), name.clone()])
+                && own.is_none_or(|own| own.prefetch == Some(0))
+        };
         let group =
             |Group { name, order, ack_timeout_seconds, prefetch, deliveries_max, dead_letter_queue, metadata }| {
+                let (prefetch, is_adaptive) = match prefetch {
+                    _ if is_reserved(&name) => (0, false),
+                    0 => (UNSET_PREFETCH, is_adaptive),
+                    _ => (prefetch, false),
+                };
                 GroupDeclaration {
                     name,
                     order: Some(match order {
@@ -245,8 +262,8 @@ impl Host<'_> {
                         Order::None => message_queues::Order::None,
                     }),
                     ack_timeout_seconds: Some(ack_timeout_seconds.cast_unsigned()),
-                    prefetch: narrow(if prefetch == 0 { UNSET_PREFETCH } else { prefetch }),
-                    adaptive_prefetch: (prefetch == 0 && is_adaptive).then_some(true),
+                    prefetch: narrow(prefetch),
+                    adaptive_prefetch: is_adaptive.then_some(true),
                     metadata: metadata.then_some(true),
                     deliveries_max: narrow(deliveries_max),
                     dead_letter_queue: dead_letter_queue.map(|name| self.queue_name(namespace, &name)),

@@ -8,9 +8,10 @@ use tokio::time::{sleep, timeout};
 
 use super::{deletions, finalizer, is_deleted};
 use crate::{
-    api::MqttQueue,
+    api::{BridgeResource, MqttQueue},
+    bridges::is_of_bridge,
     controller::Scope,
-    kubernetes::{api_error, lease::Candidate},
+    kubernetes::{api_error, lease::Candidate, readiness::Verdict},
 };
 
 /// After this time the uninstall goes on anyway: a resource that still has its finalizer says how to remove it.
@@ -56,7 +57,10 @@ async fn release_some(
         };
         for queue in queues.into_iter().filter(finalizer::is_on) {
             let released = async {
-                if is_deleted(&queue) || goes_with(&queue, helm_release) {
+                if is_deleted(&queue)
+                    || goes_with(&queue, helm_release)
+                    || goes_with_bridge(&queue, client, helm_release).await?
+                {
                     deletions::record(&queue, client).await?;
                 }
                 finalizer::remove(&queue, client).await
@@ -68,9 +72,23 @@ async fn release_some(
     failure.map_or(Ok(count), |verdict| Err(verdict.message))
 }
 
+/// Whether the garbage collector will delete a queue, because Helm deletes its bridge.
+async fn goes_with_bridge(queue: &MqttQueue, client: &Client, helm_release: &str) -> Result<bool, Verdict> {
+    if !is_of_bridge(queue) {
+        return Ok(false);
+    }
+    let api = Api::<BridgeResource>::namespaced(client.clone(), &queue.namespace().unwrap_or_default());
+    let bridges = api.list(&ListParams::default()).await;
+    let bridges = bridges.map_err(|error| Verdict::not_yet("Pending", api_error::in_words(&error)))?;
+    let owns = |bridge: &&BridgeResource| {
+        queue.owner_references().iter().any(|owner| Some(&owner.uid) == bridge.metadata.uid.as_ref())
+    };
+    Ok(bridges.iter().find(owns).is_none_or(|bridge| goes_with(bridge, helm_release)))
+}
+
 /// Whether Helm is about to delete a resource.
-fn goes_with(queue: &MqttQueue, helm_release: &str) -> bool {
-    let annotation = |key: &str| queue.annotations().get(key).map(String::as_str);
+fn goes_with(resource: &impl ResourceExt, helm_release: &str) -> bool {
+    let annotation = |key: &str| resource.annotations().get(key).map(String::as_str);
     let release = annotation("meta.helm.sh/release-namespace").zip(annotation("meta.helm.sh/release-name"));
     release.is_some() && release == helm_release.split_once('/') && annotation("helm.sh/resource-policy").is_none()
 }

@@ -42,6 +42,22 @@ pub struct PostgresTarget {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "expressions")]
     pub columns: BTreeMap<String, String>,
+
+    /// What becomes of a row that violates a unique constraint: `reject` makes its message a dead letter, `ignore` leaves the row out, and
+    /// `update` replaces the row that the table has. Defaults to `reject`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("enum" = ["reject", "ignore", "update"]))]
+    pub on_conflict: Option<String>,
+
+    /// With `update`: the columns of the constraint. Defaults to the primary key, or the only unique constraint, among `columns`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32), inner(length(min = 1, max = 256)))]
+    pub conflict_key: Vec<String>,
+
+    /// With `update`: a row replaces only one whose value in this column is not greater. Unset: the row that is written last stays.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 256))]
+    pub latest_by: Option<String>,
 }
 
 fn target_rules() -> Value {
@@ -55,6 +71,10 @@ fn target_rules() -> Value {
         (
             "!has(self.url) || !self.url.matches('[?&]ssl(cert=|key=|rootcert=[^&]*[./%])')",
             "to.postgres.url must name no file, since the pod has none of yours: use caSecret",
+        ),
+        (
+            "!has(self.conflictKey) && !has(self.latestBy) || has(self.onConflict) && self.onConflict == 'update'",
+            "to.postgres.conflictKey and latestBy need onConflict: update",
         ),
     ])
 }

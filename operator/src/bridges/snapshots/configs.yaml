@@ -218,6 +218,7 @@ postgres-full:
     passwordFile: /etc/mqtt-bridge/broker-password
     url: mqtts://broker:8883
     user: ann
+  each: json.readings
   from:
     group: sql
     queue: plant
@@ -230,6 +231,10 @@ postgres-full:
       columns:
         caSecret: topic
         temp: json.temp
+      conflictKey:
+      - caSecret
+      latestBy: temp
+      onConflict: update
       passwordFile: /etc/mqtt-bridge/postgres-password
       table: plant.readings
       url: postgres://app@db/plant

@@ -9,9 +9,13 @@ postgres-full:
     certificateSecret: { name: ann-tls }
   from: { queue: plant, group: sql }
   where: has(json.temp)
+  each: json.readings
   idSuffix: site-7
   to:
     postgres:
+      onConflict: update
+      conflictKey: [caSecret]
+      latestBy: temp
       url: postgres://app@db/plant
       passwordSecret: { name: db-app }
       caSecret: { name: db-ca }

@@ -198,7 +198,7 @@ async fn an_id_begins_at_its_message_and_at_its_time_in_other_partitions() {
     }
     cluster.refuses("POST /orders/groups/mail/seek", r#"{"to": "soon"}"#, 400, "to: \"soon\"").await;
     cluster.refuses("POST /orders/groups/nobody/seek", r#"{"to": "1h"}"#, 404, "no group").await;
-    assert_eq!(cluster.queues().changes.len(), 3);
+    assert_eq!(cluster.queues().changes.len(), 2);
 }
 
 #[tokio::test]

@@ -302,6 +302,67 @@ async fn a_deleted_bridge_leaves_its_messages_and_stores_no_more_until_it_comes_
 }
 
 #[tokio::test]
+async fn the_uninstall_hook_records_the_queues_of_a_bridge_that_helm_deletes() {
+    for (release, filter) in [("all", "$suspended"), ("other", "plant/#")] {
+        let mut stage = Stage::with_bridge().await;
+        stage.catalog.lock().unwrap().backlog = Some(5);
+        let annotations = json!({"meta.helm.sh/release-namespace": "ns", "meta.helm.sh/release-name": release});
+        stage.server.change(&path("ns/mqttbridges/readings"), |bridge| bridge["metadata"]["annotations"] = annotations);
+        let client = stage.context.client.clone();
+        let hook =
+            crate::kubernetes::lease::Candidate::new(client.clone(), "ns", "lease".to_owned(), "hook".to_owned());
+        crate::release_queues(&client, &hook, &crate::controller::Scope::All, "ns/all").await;
+        for object in ["mqttbridges/readings", "mqttqueues/readings", "mqttqueues/readings-dead"] {
+            stage.server.remove(&path(&format!("ns/{object}")));
+        }
+        stage.rounds().await;
+        assert_eq!(stage.declared("readings")["filters"], json!([filter]), "{release}");
+        tokio::time::resume();
+    }
+}
+
+#[tokio::test]
+async fn a_group_that_is_declared_for_a_bridge_is_reserved_and_one_in_use_is_not() {
+    for (version, reserved) in [(5, 32), (6, 0)] {
+        let mut stage = Stage::for_bridges().await;
+        stage.cluster.lock().unwrap()["cluster_version"] = json!(version);
+        stage.queue("ns/jobs", "{filters: [jobs/#], groups: [{name: sql}]}");
+        stage.round().await;
+        stage.bridge("ns/readings", READINGS).await;
+        stage.bridge("ns/late", OF_QUEUE).await;
+        let prefetch = |queue| stage.declared(queue)["groups"][0]["prefetch"].take();
+        assert_eq!([prefetch("readings"), prefetch("jobs")], [reserved, 32]);
+        assert!(stage.round().await.is_empty());
+        tokio::time::resume();
+    }
+}
+
+#[tokio::test]
+async fn the_pod_takes_labels_placement_and_variables_and_leaves_a_dead_node() {
+    let mut stage = Stage::with_bridge().await;
+    let with = |template: &str| READINGS.replacen('{', &format!("{{podTemplate: {template}, "), 1);
+    let spec = "{nodeSelector: {pool: edge}, tolerations: [{operator: Exists, effect: NoSchedule}], \
+                containers: [{name: mqtt-bridge, env: [{name: HTTPS_PROXY, value: $(A)}]}]}";
+    stage.bridge("ns/readings", &with(&format!("{{metadata: {{labels: {{team: a}}}}, spec: {spec}}}"))).await;
+    let template = stage.template();
+    let pod = &template["spec"];
+    assert_eq!((&template["metadata"]["labels"]["team"], &pod["nodeSelector"]["pool"]), (&json!("a"), &json!("edge")));
+    assert_eq!(pod["containers"][0]["env"], json!([{"name": "HTTPS_PROXY", "value": "$$(A)"}]));
+    let seconds = pod["tolerations"].as_array().unwrap().iter().map(|one| one["tolerationSeconds"].as_i64());
+    assert_eq!(Vec::from_iter(seconds), [None, Some(5), Some(5)]);
+    for (refused, words) in [
+        ("{metadata: {labels: {app.kubernetes.io/name: mqtt-broker}}}", "the label"),
+        ("{metadata: {annotations: {container.apparmor.security.beta.kubernetes.io/a: unconfined}}}", "the annotation"),
+        ("{spec: {priorityClassName: system-node-critical}}", "the priority class"),
+        ("{spec: {containers: [{name: mqtt-bridge, env: [{name: LD_PRELOAD, value: a}]}]}}", "LD_PRELOAD"),
+    ] {
+        stage.bridge("ns/readings", &with(refused)).await;
+        stage.bridge_says("ns/readings", "False", "Invalid", words);
+        assert_eq!(stage.template(), template);
+    }
+}
+
+#[tokio::test]
 async fn objects_of_others_are_left_alone_and_restored_ones_are_adopted() {
     let mut stage = Stage::with_bridge().await;
     stage.queue("ns/jobs", "{filters: [jobs/#]}");

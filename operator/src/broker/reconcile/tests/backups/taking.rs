@@ -193,3 +193,18 @@ async fn default_resources_give_way_to_those_that_are_set() {
         assert_eq!(stage.pod_of_job()["containers"][0]["resources"], expected);
     }
 }
+
+#[tokio::test]
+async fn a_job_has_the_pod_template_of_its_backup_or_its_schedule() {
+    let job = json!({"podTemplate": {"metadata": {"labels": {"team": "a"}}, "spec": {"nodeSelector": {"pool": "b"}}}});
+    let single = Stage::with_backup_that_has("job", job.clone()).await;
+    single.backup("once").await;
+    let scheduled = Stage::with_new_schedule().await;
+    scheduled.server.change(SCHEDULE, |schedule| schedule["spec"]["job"] = job);
+    scheduled.remove_jobs();
+    scheduled.backup(AT_ONCE).await;
+    for stage in [single, scheduled] {
+        assert_eq!(stage.all(JOBS)[0]["spec"]["template"]["metadata"]["labels"]["team"], "a");
+        assert_eq!(stage.pod_of_job()["nodeSelector"], json!({"pool": "b"}));
+    }
+}
