@@ -61,15 +61,16 @@ fn a_position_outlives_the_name_of_its_bridge_and_a_list_becomes_records() {
 #[ignore = "e2e/soak kafka"]
 fn a_record_with_an_unknown_error_is_a_dead_letter_while_others_are_taken() {
     let mut kafka = Kafka::start();
-    // It takes no record whose time is not that of Kafka to the millisecond.
-    kafka.tool("TopicCommand", "--create --topic odd --partitions 1 --config message.timestamp.before.max.ms=0");
+    // It takes no record that has lingered in the producer.
+    kafka.tool("TopicCommand", "--create --topic odd --partitions 1 --config message.timestamp.before.max.ms=300");
     for delivery in ["exactlyOnce", "atLeastOnce"] {
         kafka.create(delivery);
         let scene = Scene::with(kafka, "--partitions 1");
         scene.publish([("plant/odd", "{}")]);
         scene.publish_numbers(0..50);
         let topic = format!("\"has(json.n) ? '{delivery}' : 'odd'\"");
-        let bridge = scene.outbound(&format!("topicFrom: {topic}, delivery: {delivery}"));
+        let bridge =
+            scene.outbound(&format!("topicFrom: {topic}, delivery: {delivery}, options: {{ linger.ms: '500' }}"));
         assert!(scene.dead_letters(1).contains("refuses the record"));
         until(|| BTreeSet::from_iter(scene.database.numbers(delivery)).len(), |count| *count == 50);
         assert!(delivery == "atLeastOnce" || scene.database.numbers(delivery).len() == 50);
