@@ -20,8 +20,9 @@ const LOG_BYTES_MAX: u64 = 512 << 20;
 const FREE_PARTS_MIN: u64 = 32;
 /// The cap of that threshold, for large stores.
 const FREE_BYTES_MIN: u64 = 8 << 20;
-/// A full store accepts new data again below this fill level, so that refusals do not come and go with every message.
-const RESUME_PERCENT: u64 = 95;
+/// A full store accepts new data again when one part in so many of its room is free, so that refusals do not come and go with every
+/// message. The space rule keeps more than that free.
+const RESUME_PARTS: u64 = 32;
 
 /// Consumed queue segments may take one part in so many of the capacity before they count as live data.
 const CONSUMED_PARTS: u64 = 8;
@@ -139,7 +140,9 @@ impl Budget {
         let needed = demand.live_bytes + queues.all + demand.largest_bytes;
         let live_bytes = demand.live_bytes + queues.all - queues.consumed.min(capacity / CONSUMED_PARTS);
         let live_percent = percent(live_bytes + demand.largest_bytes, live_max(capacity, size_bytes));
-        let is_full = space.free_bytes <= free_min || live_percent >= if was_full { RESUME_PERCENT } else { 100 };
+        let live_bytes_max = live_max(capacity, size_bytes).saturating_sub(demand.largest_bytes);
+        let margin = if was_full { live_bytes_max / RESUME_PARTS } else { 0 };
+        let is_full = space.free_bytes <= free_min || live_bytes + margin >= live_bytes_max;
 
         let segment_bytes = (capacity / SEGMENT_PARTS).max(SEGMENT_BYTES_MIN);
         let log_min = SEGMENTS_MIN * segment_bytes;
@@ -239,6 +242,15 @@ mod tests {
         assert_eq!([383, 384].map(|one| fill(one, one, false).is_full), [false, true]);
         assert!(!fill(700, 44, false).is_full, "small groups need little room");
         assert_eq!([383, 360].map(|one| fill(one, one, true).is_full), [true, false]);
+    }
+
+    #[test]
+    fn k14_a_store_that_was_full_resumes_at_the_limit_of_the_space_rule_however_large_its_snapshot_is() {
+        for largest in [0, 100, 300] {
+            let queues = QueueBytes { all: ((768 - largest) / 16 * 15 - largest) * MIB, consumed: 0 };
+            let budget = Budget::of(space(1_024, 768, 0), None, live(largest, largest), queues, true);
+            assert!(!budget.fill.is_full, "{largest} MiB: {budget:?}");
+        }
     }
 
     #[test]

@@ -49,6 +49,8 @@ pub(super) struct Judge {
     accounts: Vec<Account>,
     messages: u64,
     last: Look,
+    /// Something was published to all devices since then.
+    has_broadcast: bool,
     pub drops: usize,
     pub refusals: usize,
 }
@@ -82,7 +84,7 @@ impl Judge {
         let account = |queue| Account { queue, owed: VecDeque::new(), sent: BTreeSet::new(), refused: 0 };
         let accounts = Vec::from_iter(Queue::all(shape).map(account));
         let last = Look { reports: vec![Report::default(); accounts.len()], ..Look::default() };
-        Judge { shape, accounts, messages: 0, last, drops: 0, refusals: 0 }
+        Judge { shape, accounts, messages: 0, last, has_broadcast: false, drops: 0, refusals: 0 }
     }
 
     pub(super) fn new_message(&mut self, to: Option<Queue>, expires: bool) -> Message {
@@ -92,6 +94,7 @@ impl Judge {
 
     /// `None`: the publisher got no answer.
     pub(super) fn published(&mut self, message: Message, is_accepted: Option<bool>) {
+        self.has_broadcast |= message.to.is_none();
         let is_for = |queue| message.to.map_or(matches!(queue, Queue::Device(_)), |to| to == queue);
         for account in self.accounts.iter_mut().filter(|account| is_for(account.queue)) {
             account.sent.insert(message.number);
@@ -135,7 +138,7 @@ impl Judge {
             violations
                 .extend(against_refusal.map(|why| format!("{queue:?} refused {refused} at {size} bytes, but {why}")));
         }
-        self.last = look;
+        (self.last, self.has_broadcast) = (look, false);
         assert!(violations.is_empty(), "{violations:#?}\n{}", self.describe());
         for (account, change) in self.accounts.iter_mut().zip(changes) {
             account.owed.drain(..change.dropped);
@@ -184,7 +187,10 @@ impl Judge {
         let refused = all.iter().filter(|other| other.refused > 0 || !other.can_shrink());
         let next_largest =
             refused.map(|other| other.offered).chain([self.room_bytes(look) / FLOOR_PARTS]).max().unwrap_or(0);
-        let could_give_way = all.iter().any(|other| other.can_shrink() && other.private > 2 * next_largest);
+        // Each shard stores a broadcast, so a burst of them can outrun a queue that is making room.
+        let is_outrun = |other: &Change| self.has_broadcast && other.dropped > 0;
+        let could_give_way =
+            all.iter().any(|other| other.can_shrink() && other.private > 2 * next_largest && !is_outrun(other));
         first_of([(could_give_way, "a far larger queue could have made room")]).or_else(|| self.against_loss(look))
     }
 

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mqtt_model::faults::{self, Bug};
 use mqtt_model::identity::{NodeId, ShardId};
-use mqtt_shard::space::holders::{HolderUsage, Scope};
+use mqtt_shard::space::holders::{HolderUsage, Scope, holder_usage};
 use mqtt_shard::space::quota::QuotaUsage;
 use mqtt_shard::space::{Outlook, SessionSizes, Usage};
 use mqtt_storage::{Fill, QueueRoom, queue_room_beside};
@@ -33,8 +33,10 @@ const CHANGE_PARTS: u64 = 128;
 const KEPT_HEADROOM_PARTS: u64 = 64;
 /// The messages in flight from a node, and those that no report has yet, each take at most one part in so many of a limit.
 const UNREPORTED_PARTS: u64 = 64;
-/// The size that a snapshot reaches with the unsealed messages of sessions and of message queues.
-const USUAL_SNAPSHOT_BYTES: u64 = 2 * mqtt_shard::limits::SEGMENT_BYTES as u64;
+/// The size that the unsealed messages of sessions and of message queues reach in a snapshot.
+const USUAL_UNSEALED_BYTES: u64 = 2 * mqtt_shard::limits::SEGMENT_BYTES as u64;
+/// At most one part in so many of a store is set aside for their second copy.
+const UNSEALED_PARTS: u64 = 6;
 /// After so many ticks without a report of new data, no space is taken back.
 const IDLE_TICKS: u32 = 2;
 /// Publishers wait for space to be taken back for so many ticks at most.
@@ -105,9 +107,17 @@ pub(super) struct Stores {
 
 struct Store {
     capacity: Capacity,
-    /// The live bytes of each shard in the last plan, unless it was being restored.
-    live_bytes: BTreeMap<ShardId, u64>,
+    /// The size of each shard in the last plan, unless it was being restored.
+    sizes: BTreeMap<ShardId, Size>,
     plan: Option<Plan>,
+}
+
+/// What a shard takes of a store.
+#[derive(Clone, Copy)]
+struct Size {
+    live_bytes: u64,
+    /// From cluster version 6 on.
+    snapshot_bytes: Option<u64>,
 }
 
 /// What publishers have lately asked of the stores.
@@ -155,12 +165,10 @@ impl ScopeReport {
 }
 
 impl Stores {
-    /// Whether a report has more retained messages and wills than the last. They are in snapshots, which take from the capacity as they grow.
+    /// Whether a report has a larger snapshot than the last, which takes from the capacity.
     pub(super) fn enlarges_snapshot(&self, shard: ShardId, report: &ScopeReport) -> bool {
-        let retained =
-            |report: &Report| report.holders.as_ref().map(|holders| holders.retained_bytes + holders.will_bytes);
-        let last = self.reports.get(&shard).and_then(|(_, last)| retained(last));
-        matches!(report, ScopeReport::Store(report) if retained(report) > last)
+        let last = self.reports.get(&shard).and_then(|(_, last)| Size::of(last).snapshot_bytes);
+        matches!(report, ScopeReport::Store(report) if Size::of(report).snapshot_bytes > last)
     }
 
     /// Called at intervals, and when a setting changes: announces this node's capacity if it has changed.
@@ -168,17 +176,23 @@ impl Stores {
         if !io.deps.directory.cluster_version().has_space_rule() {
             return;
         }
-        let (mut overhead, mut largest) = (0, 0);
+        let (mut overhead, mut largest, mut unsealed) = (0, 0, 0);
         for group in replicas.groups() {
             let counted = group.with(|shard| shard.live_bytes().saturating_sub(shard.sealed_live_bytes()));
             let snapshot_bytes = group.state_size().live_bytes;
-            (overhead, largest) = (overhead + snapshot_bytes.saturating_sub(counted), largest.max(snapshot_bytes));
+            overhead += snapshot_bytes.saturating_sub(counted);
+            if snapshot_bytes > largest {
+                let HolderUsage { retained_bytes, will_bytes, .. } =
+                    group.with(|shard| holder_usage(shard, None, Vec::new()));
+                (largest, unsealed) = (snapshot_bytes, snapshot_bytes.saturating_sub(retained_bytes + will_bytes));
+            }
         }
         let Some(room) = queue_room_beside(&io.deps.log, largest) else { return };
         let room = if faults::has(Bug::DropForForeignFiles) { room } else { usable(room) };
         let limit = |room: u64| {
-            // The room excludes a second copy of the largest snapshot. In a small store, its growth alone would take all slack.
-            let room = room - USUAL_SNAPSHOT_BYTES.saturating_sub(largest).min(room / SLACK_PARTS);
+            // The room excludes a second copy of the largest snapshot. In a small store, its usual growth alone would take all slack.
+            let usual = USUAL_UNSEALED_BYTES.min((room + largest) / UNSEALED_PARTS);
+            let room = room.saturating_sub(usual.saturating_sub(unsealed));
             (room - room / SLACK_PARTS).saturating_sub(overhead)
         };
         let own_bytes = io.deps.log.fill().map_or(0, |fill| fill.live_bytes);
@@ -207,8 +221,7 @@ impl Stores {
     }
 
     pub(super) fn announced(&mut self, node: NodeId, capacity: Capacity) {
-        self.stores.entry(node).or_insert(Store { capacity, live_bytes: BTreeMap::new(), plan: None }).capacity =
-            capacity;
+        self.stores.entry(node).or_insert(Store { capacity, sizes: BTreeMap::new(), plan: None }).capacity = capacity;
         self.has_news = true;
     }
 
@@ -388,10 +401,8 @@ impl Store {
         let limit = alone_bytes.min(now_bytes.max(majority_bytes));
         let live: u64 = reports.iter().map(|(_, report)| report.usage.live_bytes).sum();
         let serving = reports.iter().filter(|(_, report)| !report.usage.is_restoring);
-        let serving = serving.map(|(shard, report)| (*shard, report.usage.live_bytes)).collect();
-        let before = std::mem::replace(&mut self.live_bytes, serving);
-        let growth: i64 =
-            self.live_bytes.iter().filter_map(|(shard, bytes)| Some(*bytes as i64 - *before.get(shard)? as i64)).sum();
+        let serving = serving.map(|(shard, report)| (*shard, Size::of(report))).collect();
+        let growth = growth(&std::mem::replace(&mut self.sizes, serving), &self.sizes);
         let kept_max = (limit / KEPT_HEADROOM_PARTS) as i64;
         let kept = self.plan.as_ref().map_or(kept_max, |plan| kept_max.min(plan.headroom - growth));
         let kept = if traffic == Traffic::Refused { kept.min(alone_bytes as i64 - live as i64) } else { kept };
@@ -401,6 +412,25 @@ impl Store {
         };
         self.plan = Some(Plan::of(&Rule::of(ScopeKind::Store, room, floor, reports), has_new_data));
     }
+}
+
+impl Size {
+    fn of(report: &Report) -> Size {
+        let snapshot_bytes = report.holders.as_ref().map(|holders| holders.snapshot_bytes);
+        Size { live_bytes: report.usage.live_bytes, snapshot_bytes }
+    }
+}
+
+/// By how much the shards that a store had before and still has have grown: their live bytes, and the second copy of the largest snapshot.
+fn growth(before: &BTreeMap<ShardId, Size>, now: &BTreeMap<ShardId, Size>) -> i64 {
+    let (mut live_bytes, mut largest_before, mut largest_now) = (0, 0, 0);
+    for (old, new) in now.iter().filter_map(|(shard, new)| Some((before.get(shard)?, new))) {
+        live_bytes += new.live_bytes as i64 - old.live_bytes as i64;
+        if let Some((old, new)) = old.snapshot_bytes.zip(new.snapshot_bytes) {
+            (largest_before, largest_now) = (largest_before.max(old), largest_now.max(new));
+        }
+    }
+    live_bytes + largest_now as i64 - largest_before as i64
 }
 
 /// The room to plan with. Queues that are crowded out drop nothing for that: the node becomes full, and the others go on.

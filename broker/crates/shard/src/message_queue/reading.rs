@@ -21,7 +21,7 @@ const PASSED_RUNS_MAX: usize = 4;
 impl Shard {
     /// Reads the next messages into the window of a group, if it has room. `None` if the replica has to supply them first.
     pub(super) fn read_window(&mut self, id: PartitionId, name: &str) -> Option<()> {
-        let plenty_bytes = self.heads_bytes_plenty();
+        let plenty_bytes = self.windows_bytes_plenty();
         let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
         let partition = partitions.get_mut(&id)?;
         let (group, is_dead_letter) = (partition.groups.get_mut(name)?, partition.queue.declaration.dead_letters);
@@ -72,7 +72,7 @@ impl Shard {
 
     /// Has a group read again in this entry if it should. `has_leased_all`: its members have all that they can get of its window.
     pub(super) fn plan_read(&mut self, id: PartitionId, name: &str, has_leased_all: bool) -> Option<()> {
-        let plenty_bytes = self.heads_bytes_plenty();
+        let plenty_bytes = self.windows_bytes_plenty();
         let MessageQueues { partitions, totals, .. } = &mut self.message_queues;
         let partition = partitions.get_mut(&id)?;
         let group = partition.groups.get_mut(name)?;

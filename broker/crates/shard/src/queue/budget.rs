@@ -72,6 +72,18 @@ impl Shard {
         of_budget.min(limits::HEADS_BYTES_PLENTY as u64) as usize
     }
 
+    /// The same for the windows of groups. They are copies of messages that stay stored, so in a filling store they get none of the room
+    /// for tails.
+    pub(crate) fn windows_bytes_plenty(&self) -> usize {
+        self.heads_bytes_plenty() - self.filling_store_bytes().map_or(0, |_| limits::SEGMENT_BYTES)
+    }
+
+    /// The limit of the store while that is filling, from cluster version 6 on.
+    pub(crate) fn filling_store_bytes(&self) -> Option<u64> {
+        let limits = self.space.limits().filter(|limits| limits.is_filling && self.exact_version.has_holder_rule())?;
+        Some(limits.store_bytes)
+    }
+
     /// The disk budget, unless a setting is the limit.
     pub fn queue_budget(&self) -> Option<u64> {
         let applies =

@@ -10,6 +10,7 @@ use mqtt_model::identity::ClientId;
 use mqtt_model::spill_buffer::SpillBuffer;
 use smallvec::SmallVec;
 
+use crate::backlog::run::Item;
 use crate::backlog::sealing::{Candidates, Sealing};
 use crate::backlog::segments::SegmentIo;
 use crate::backlog::{Backlog, Part};
@@ -18,6 +19,11 @@ use crate::limits;
 use crate::queue::{Account, QueueTotals, Queued};
 use crate::session::Session;
 use crate::state_machine::Shard;
+
+/// In a filling store, a head takes one part in so many of its queue out of a run at a time.
+const PORTION_QUEUE_PARTS: usize = 64;
+/// It may always take one part in so many of the store.
+const PORTION_STORE_PARTS: u64 = 4_096;
 
 #[derive(Default)]
 pub(crate) struct SessionBacklogs {
@@ -92,6 +98,14 @@ impl Shard {
         }
     }
 
+    /// The bytes that a session takes out of a run at a time, and only while its head has fewer; `None` for whole runs. They need
+    /// room in the next snapshot before their segment is freed, so a returning fleet must not take all that it has.
+    fn portion_bytes(&self, session: &Session) -> Option<usize> {
+        let (queue, of_store) = (&session.durable.queue, (self.filling_store_bytes()? / PORTION_STORE_PARTS) as usize);
+        let bytes = (queue.bytes() / PORTION_QUEUE_PARTS).max(of_store).max(limits::RUN_BYTES_MIN);
+        (session.holder.is_some() && queue.backlog.oldest_run().is_some()).then_some(bytes)
+    }
+
     /// Takes one step of the work for backlogs at the end of an entry. False if there is none.
     pub(crate) fn tend_backlogs(&mut self, effects: &mut Vec<Effect>) -> bool {
         if let Some(client_id) = self.backlogs.refills.first().cloned() {
@@ -108,7 +122,9 @@ impl Shard {
     }
 
     fn refill(&mut self, client_id: ClientId, effects: &mut Vec<Effect>) {
-        let bytes_max = self.head_bytes_max();
+        let portion_bytes = self.sessions.get(&client_id).and_then(|session| self.portion_bytes(session));
+        let portion_bytes = portion_bytes.unwrap_or(usize::MAX);
+        let bytes_max = self.head_bytes_max().min(portion_bytes);
         let Some(session) = self.sessions.get_mut(&client_id).filter(|session| session.wants_refill(bytes_max)) else {
             self.backlogs.refills.remove(&client_id);
             return;
@@ -121,6 +137,7 @@ impl Shard {
         }
         let taken = take_oldest(
             &mut queue.backlog,
+            portion_bytes,
             &mut self.queued,
             account,
             &mut self.segment_io,
@@ -167,6 +184,7 @@ impl Shard {
         }
         let taken = take_oldest(
             backlog,
+            usize::MAX,
             &mut self.queued,
             Account::NOBODY,
             &mut self.segment_io,
@@ -244,10 +262,11 @@ impl Shard {
     }
 }
 
-/// Takes the oldest run out of a backlog, or else its oldest message; `totals` counts them as in memory. `None` if the replica has to
-/// supply the run first.
+/// Takes the oldest run out of a backlog, up to the message that reaches `bytes_max`, or else its oldest message; `totals` counts them as
+/// in memory. `None` if the replica has to supply the run first.
 fn take_oldest(
     backlog: &mut Backlog,
+    bytes_max: usize,
     totals: &mut QueueTotals,
     account: Account<'_>,
     io: &mut SegmentIo,
@@ -255,9 +274,10 @@ fn take_oldest(
     version: ClusterVersion,
 ) -> Option<SmallVec<[Queued; 1]>> {
     let Some(run) = backlog.oldest_run() else { return Some(backlog.pop().into_iter().collect()) };
-    let items = io.read(Part::Run(run), totals.segments())?;
+    let mut items = io.read(Part::Run(run), totals.segments())?;
     let is_shared = run.is_shared() && version.has_shared_copies();
-    backlog.drop_some(u64::MAX, totals, account);
+    let count = if run.amount().bytes > bytes_max { count_reaching(&items, bytes_max) } else { items.len() };
+    backlog.keep_in_run(0, &items.split_off(count), totals, account);
     let mut taken: SmallVec<[Queued; 1]> = items.into_iter().map(|item| item.into_queued(spill_buffer)).collect();
     if faults::has(Bug::RepeatSegment) {
         taken.extend(taken.clone());
@@ -269,4 +289,14 @@ fn take_oldest(
         totals.add(account, queued);
     }
     Some(taken)
+}
+
+/// The number of the first messages that have so many bytes together, or of all.
+fn count_reaching(items: &[Item], bytes: usize) -> usize {
+    let mut sum = 0;
+    let last = items.iter().position(|item| {
+        sum += item.size();
+        sum >= bytes
+    });
+    last.map_or(items.len(), |index| index + 1)
 }

@@ -43,6 +43,8 @@ pub struct HolderUsage {
     pub offline_state_bytes: u64,
     /// The size of the wills. A quota has none.
     pub will_bytes: u64,
+    /// The size of the shard's next snapshot, which the replica knows. A quota has none.
+    pub snapshot_bytes: u64,
     /// The users whose sessions hold most. They are measured only while the scope is filling.
     pub users: UserBytes,
 }
@@ -208,6 +210,7 @@ pub fn holder_usage(shard: &Shard, quota: Option<usize>, users: UserBytes) -> Ho
             retained_bytes: shard.retained.lasting_bytes() as u64,
             offline_state_bytes: shard.retained.offline_state_bytes() as u64,
             will_bytes: shard.will_bytes(),
+            snapshot_bytes: 0,
             users,
         },
     }

@@ -107,6 +107,20 @@ fn k14_only_a_queue_above_the_drop_level_a_small_one_and_a_reader_get_messages_i
 }
 
 #[test]
+fn k14_a_fleet_that_returns_to_a_filling_store_takes_little_into_the_snapshot_and_gets_everything() {
+    let (mut replicas, devices) = (replicas(), Vec::from_iter((0..20).map(|number| format!("device-{number}"))));
+    for device in &devices {
+        replicas.leave_subscribed(device, device);
+        replicas.publish(device, 0..150);
+    }
+    let (snapshot_bytes, live_bytes) = (replicas.restart(), replicas.leader.live_bytes());
+    devices.iter().for_each(|device| _ = replicas.connect(device));
+    assert!(replicas.restart() < snapshot_bytes + live_bytes as usize / 16);
+    assert!(replicas.leader.live_bytes() < live_bytes + live_bytes / 1_000, "no message counts twice");
+    devices.iter().for_each(|device| assert_eq!(replicas.drain(device), Vec::from_iter(0..150)));
+}
+
+#[test]
 fn k14_a_queue_that_keeps_its_oldest_loses_new_messages_only_as_the_largest_holder() {
     for (overflow, count, refused) in
         [(Overflow::DropNewest, 600, 0), (Overflow::DropNewest, 300, 1), (Overflow::Refuse, 600, 1)]

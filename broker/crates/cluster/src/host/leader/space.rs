@@ -3,7 +3,7 @@
 
 mod survey;
 
-use mqtt_shard::space::holders::{AddedCommand, Scope, has_holder_rule, holder_usage};
+use mqtt_shard::space::holders::{AddedCommand, HolderUsage, Scope, has_holder_rule, holder_usage};
 use mqtt_shard::space::quota::{QuotaCommand, Quotas};
 use mqtt_shard::space::{SessionSizes, SpaceCommand};
 use mqtt_shard::{Command, Shard};
@@ -233,6 +233,8 @@ impl Leader {
             }),
             None => {
                 let (voters, usage) = (self.group.replication_status().voters, self.read(|state| state.usage(now_ms)));
+                let snapshot_bytes = self.group.state_size().live_bytes;
+                let holders = holders.map(|holders| HolderUsage { snapshot_bytes, ..holders });
                 ScopeReport::Store(Report { voters, usage, sessions, holders })
             }
         })

@@ -57,6 +57,24 @@ fn k14_a_forgotten_session_makes_room_down_to_the_floor_and_no_further() {
 }
 
 #[test]
+fn k14_the_largest_holder_also_makes_room_for_the_second_copy_of_a_growing_snapshot() {
+    let with_snapshot = |size: u64| {
+        let mut report = retained(size, 0);
+        report.holders.iter_mut().for_each(|holders| holders.snapshot_bytes = size * MIB);
+        report
+    };
+    let mut stores = holding([sessions(&[600]), with_snapshot(0)]);
+    stores.holds(1, with_snapshot(30));
+    let capacity = Capacity { now_bytes: 610 * MIB, alone_bytes: 610 * MIB, state: StoreState::Open };
+    NODES.into_iter().for_each(|node| stores.announced(node, capacity));
+    stores.plan();
+    stores.holds(1, with_snapshot(34));
+    assert_eq!(stores.all_orders(), []);
+    stores.holds(1, with_snapshot(36));
+    assert_eq!(stores.all_orders().len(), 1, "6 MiB and their second copy exceed the headroom of 10");
+}
+
+#[test]
 fn k14_a_lower_floor_lets_smaller_queues_drop() {
     let mut stores = holding([sessions(&[41]), sessions(&[1; 600])]);
     assert_eq!(stores.all_orders(), []);
