@@ -52,7 +52,7 @@ pub(crate) struct Http {
     /// What the files said, and when.
     endpoint: RefCell<Option<(Rc<Endpoint>, Instant)>>,
     deliveries: Deliveries,
-    /// The size of a large message whose request has timed out, and how often. It may be too slow, and cannot be halved.
+    /// The size of a large message whose request has timed out, and how often. It cannot be halved, and a proxy may hide its progress.
     slow_message: Cell<(usize, u32)>,
     /// Until when the server has asked all partitions to wait, and its words.
     pause: RefCell<Option<(Instant, String)>>,
@@ -120,7 +120,7 @@ impl Http {
             timeout.saturating_mul(2_u32.saturating_pow(timeouts)).min(Duration::from_secs(HTTP_TIMEOUT_SECONDS.1));
         let begun_at = Instant::now();
         let sent = endpoint.send(method, format.request(records), timeout).await;
-        if records.len() == 1 && bytes >= SLOW_MESSAGE_BYTES_MIN && begun_at.elapsed() >= timeout {
+        if sent.is_err() && records.len() == 1 && bytes >= SLOW_MESSAGE_BYTES_MIN && begun_at.elapsed() >= timeout {
             self.slow_message.set((bytes, timeouts + 1));
         }
         self.reached_at.set(sent.is_ok().then(Instant::now));

@@ -2,7 +2,6 @@
 //! rejected for its content. It reports what holds it up to the bridge's health.
 
 mod pace;
-mod send_queue;
 mod window;
 
 use std::num::NonZeroU32;
@@ -20,7 +19,6 @@ use mqtt_model::protocol::{PropertiesBuilder, PropertyId};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use self::pace::Pace;
-use self::send_queue::SendQueue;
 use self::window::Window;
 pub(crate) use self::window::{Outcome, Outgoing};
 use crate::broker::Broker;
@@ -29,6 +27,7 @@ use crate::health::{Health, Part};
 use crate::limits::{
     ACKNOWLEDGEMENT_TIMEOUT, BACKOFF, FLOW_CHECK_INTERVAL, LINK_BYTES_PER_SECOND_MIN, SUBSCRIBE_FILTERS_MAX,
 };
+use crate::send_queue::SendQueue;
 
 /// `T` is the token by which the caller recognizes a message.
 pub(crate) struct Link<'a, T> {

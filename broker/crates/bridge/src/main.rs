@@ -18,6 +18,7 @@ mod inbound;
 mod link;
 mod outbound;
 mod reader;
+mod send_queue;
 
 mod batch;
 mod delivery;

@@ -144,7 +144,7 @@ impl Postgres {
         if batch.before.is_none() {
             positions.adopt_by_history(connection, &batch.after).await?;
         }
-        let commit = Commit { connection, positions, rows: &rows, pace: &self.pace };
+        let commit = Commit { connection, positions, rows: &rows, tickets: &tickets, pace: &self.pace };
         // A message is only rejected for the table as it is now.
         let is_unaltered = async || match self.describe(connection).await?.as_ref() == Some(&*table) {
             true => Ok(()),

@@ -13,8 +13,8 @@ use hyper::service::Service as _;
 use hyper::{Request, Response, Uri};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::Connect;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
-use hyper_util::client::legacy::connect::{Connect, HttpConnector};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use rustls::{ClientConfig, RootCertStore};
@@ -23,6 +23,7 @@ use tokio::net::lookup_host;
 use tokio::time::timeout;
 
 use super::proxy::{PROXIES, Proxy, host_and_port, is_private};
+use super::socket::TcpConnector;
 use super::{single, tls};
 
 /// Connections to one server that are kept without a request.
@@ -35,7 +36,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 const AGENT: &str = concat!("mqtt-broker/", env!("CARGO_PKG_VERSION"));
 
 type Body = Full<Bytes>;
-type Connector = HttpsConnector<HttpConnector>;
+type Connector = HttpsConnector<TcpConnector>;
 type TunnelClient = Client<HttpsConnector<Tunnel<Connector>>, Body>;
 
 pub(super) struct Connections {
@@ -51,7 +52,7 @@ impl Connections {
         let tunnelled = |proxy: &'static Proxy| anyhow::Ok((proxy, client(secured(config.clone(), tunnel(proxy)?))));
         Ok(Connections {
             config: config.clone(),
-            direct: client(secured(config.clone(), tcp(None))),
+            direct: client(secured(config.clone(), TcpConnector::new(None))),
             tunnelled: PROXIES.https.as_ref().map(tunnelled).transpose()?,
             forwarded: PROXIES.http.as_ref().map(|proxy| connector_to(proxy).map(|to| (proxy, to))).transpose()?,
         })
@@ -79,7 +80,7 @@ impl Connections {
     /// Opens the connection that a request would take, and closes it. Of a proxy that forwards, that says nothing about the server.
     pub(super) async fn probe(&self, uri: &Uri) -> Result<()> {
         let directly = async || {
-            let connector = TowerToHyperService::new(secured(self.config.clone(), tcp(None)));
+            let connector = TowerToHyperService::new(secured(self.config.clone(), TcpConnector::new(None)));
             close(connector.call(uri.clone()).await).await
         };
         let scheme = uri.scheme_str().filter(|_| !PROXIES.is_bypassed(uri));
@@ -153,15 +154,7 @@ fn connector_to(proxy: &Proxy) -> Result<Connector> {
     let has_tls = proxy.address.scheme_str() == Some("https");
     let trusted = has_tls.then(|| tls::trusting(None)).and_then(Result::ok);
     let config = trusted.map_or_else(|| tls::trusting(Some(RootCertStore::empty())), Ok)?;
-    Ok(secured(config, tcp(Some(PROXY_CONNECT_TIMEOUT))))
-}
-
-fn tcp(timeout: Option<Duration>) -> HttpConnector {
-    let mut connector = HttpConnector::new();
-    connector.enforce_http(false);
-    connector.set_nodelay(true);
-    connector.set_connect_timeout(timeout);
-    connector
+    Ok(secured(config, TcpConnector::new(Some(PROXY_CONNECT_TIMEOUT))))
 }
 
 fn secured<C>(config: ClientConfig, connector: C) -> HttpsConnector<C> {

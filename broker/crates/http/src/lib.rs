@@ -6,6 +6,7 @@
 mod connections;
 mod proxy;
 mod single;
+mod socket;
 pub mod tls;
 
 use std::time::Duration;
@@ -22,6 +23,7 @@ use url::Url;
 
 use self::connections::Connections;
 pub use self::single::send_over;
+pub use self::socket::RequestSocket;
 
 /// Redirects that one request follows.
 const REDIRECTS_MAX: usize = 5;
@@ -111,15 +113,18 @@ impl HttpClient {
     /// Sends a request of whose answer the status counts. Of the body, it returns what arrives soon, up to `bytes_max` bytes.
     ///
     /// # Errors
-    /// If no status arrives within `timeout`.
+    /// If `timeout` ends before the status arrives. Its result is the time to name in the error.
     pub async fn submit(
         &self,
         request: Request<Bytes>,
         bytes_max: usize,
-        timeout: Duration,
+        timeout: impl Future<Output = Duration>,
     ) -> Result<Response<Bytes>> {
-        let answer = timeout_at(Instant::now() + timeout, self.0.request(request.map(Full::new))).await;
-        let answer = answer.map_err(|_| anyhow!("no answer within {timeout:?}"))?;
+        let answer = tokio::select! {
+            biased;
+            answer = self.0.request(request.map(Full::new)) => answer,
+            waited = timeout => bail!("no answer within {waited:?}"),
+        };
         let (head, mut body) = answer.map_err(tls::explain)?.into_parts();
         let (deadline, mut bytes) = (Instant::now() + BEGINNING_TIMEOUT, Vec::new());
         while bytes.len() < bytes_max

@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::net::SocketAddr;
+use std::os::fd::{AsFd as _, OwnedFd};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -34,6 +35,8 @@ pub struct Login {
     pub driver: Driver,
     /// The local address and port, and the remote port.
     pub ends: Option<String>,
+    /// A second descriptor of a TCP socket. It keeps the connection open, so it must not outlive the driver.
+    pub socket: Option<OwnedFd>,
 }
 
 enum Address {
@@ -152,16 +155,17 @@ impl Connector {
         }
         let Ok(tls) =
             MakeTlsConnect::<Box<dyn Stream>>::make_tls_connect(&mut MakeRustlsConnect::new(config), &host.name);
-        let (ends, stream): (_, Box<dyn Stream>) = match address {
+        let (ends, socket, stream): (_, _, Box<dyn Stream>) = match address {
             Address::Tcp(address) => {
                 let stream = socket::connect(*address).await?;
                 let local = stream.local_addr()?;
-                (Some(format!("{} {} {}", local.ip(), local.port(), address.port())), Box::new(stream))
+                let ends = format!("{} {} {}", local.ip(), local.port(), address.port());
+                (Some(ends), stream.as_fd().try_clone_to_owned().ok(), Box::new(stream))
             }
-            Address::Unix(path) => (None, Box::new(UnixStream::connect(path).await?)),
+            Address::Unix(path) => (None, None, Box::new(UnixStream::connect(path).await?)),
         };
         let connected = startup.connect_raw(stream, tls).await;
-        Ok(connected.map(|(client, task)| Login { client, driver: Driver::spawn(task), ends }))
+        Ok(connected.map(|(client, task)| Login { client, driver: Driver::spawn(task), ends, socket }))
     }
 }
 

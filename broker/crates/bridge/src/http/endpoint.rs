@@ -1,5 +1,6 @@
 //! The way to the server, with what its files said at one time. Every secret of the target is here, and none leaves in a text.
 
+use std::os::fd::AsFd as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, USER_AGENT};
 use hyper::{Method, Request, Response, Uri};
-use mqtt_http::HttpClient;
+use mqtt_http::{HttpClient, RequestSocket};
 use mqtt_runtime::bounded_file;
 use mqtt_runtime::limits::VALUE_FILE_BYTES_MAX;
 use percent_encoding::percent_decode_str;
@@ -20,6 +21,7 @@ use crate::broker::TlsFiles;
 use crate::config::Credential;
 use crate::limits::HTTP_ANSWER_BYTES_MAX;
 use crate::mapping::json;
+use crate::send_queue::{self, until_stalled};
 
 const AGENT: &str = concat!("mqtt-bridge/", env!("CARGO_PKG_VERSION"));
 /// Parameters of InfluxDB and ClickHouse that are no secret, and that their errors quote.
@@ -147,6 +149,8 @@ impl Endpoint {
             headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
             headers.extend(content.headers);
             headers.extend(self.headers.clone());
+            let socket = RequestSocket::of(&mut request);
+            let timeout = until_stalled(timeout, || send_queue::length(socket.duplicate()?.as_fd()), || {});
             self.client.submit(request, HTTP_ANSWER_BYTES_MAX.0, timeout).await
         };
         sent.await.map_err(|error| self.explain(&error))

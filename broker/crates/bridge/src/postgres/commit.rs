@@ -4,13 +4,13 @@ use std::cell::Cell;
 use std::ops::Range;
 use std::sync::LazyLock;
 
-use super::connection::{BEGIN, Connection, Error, Parameter};
+use super::connection::{Connection, Error, Parameter};
 use super::positions::Positions;
 use super::rows::{Array, Mapping, Rows, insertion};
 use super::table::Table;
 use crate::batch::{Batch, Ticket};
 use crate::evidence::Cause;
-use crate::limits::{BATCH_MESSAGES_MAX, DOUBTS_MAX};
+use crate::limits::{BATCH_MESSAGES_MAX, DATABASE_BYTES_PER_SECOND_MIN, DOUBTS_MAX};
 use crate::target::Failure;
 
 /// A bug that a test plants in a debug build, to prove that it would find it: a bridge that has lost a race inserts its rows anyway.
@@ -22,6 +22,8 @@ pub(super) struct Commit<'a> {
     pub connection: &'a Connection,
     pub positions: Positions<'a>,
     pub rows: &'a Rows<'a>,
+    /// One for each message of the rows.
+    pub tickets: &'a [Ticket<'a>],
     pub pace: &'a Pace,
 }
 
@@ -64,13 +66,13 @@ impl Commit<'_> {
             Ok(moved) if moved.is_empty() => Err(Failure::MOVED),
             Ok(_) => Ok(true),
             Err(error) if error.refusal().is_some() => Ok(false),
-            Err(error) => Err(self.failure(error, self.rows.len())),
+            Err(error) => Err(self.failure(error, 0..self.rows.len())),
         }
     }
 
     /// Commits the batch without the messages that the server refuses, unless one of those has to wait.
     pub(super) async fn in_steps<'a>(&self, batch: &mut Batch<'a>, tickets: &[Ticket<'a>]) -> Result<(), Failure> {
-        self.connection.execute(&BEGIN).await?;
+        self.connection.execute(self.connection.begin()).await?;
         // What fails without any row, such as a missing right or a trigger on the statement, is not the fault of a message.
         self.insert("SAVEPOINT step", 0..0).await?;
         let before_step = self.insert_in_steps(batch, tickets).await?;
@@ -103,7 +105,7 @@ impl Commit<'_> {
                 (from, length, before_step, doubts_in_a_row) = (from + length, 2 * length, KEEP, 0);
                 continue;
             };
-            let Some(refusal) = error.refusal() else { return Err(self.failure(error, length)) };
+            let Some(refusal) = error.refusal() else { return Err(self.failure(error, from..from + length)) };
             if length == 1 {
                 let (ticket, is_of_content) = (tickets[from], refusal.cause == Cause::Content);
                 let needs_evidence = batch.evidence.doubt(&ticket, &refusal.cause);
@@ -133,23 +135,33 @@ impl Commit<'_> {
 
     fn arrays(&self, messages: Range<usize>) -> Vec<Array<'_>> {
         let arrays = self.rows.arrays(messages);
-        self.connection.expect_bytes(arrays.iter().map(|array| array.elements.len()).sum());
+        self.connection.expect_bytes(bytes_of(&arrays));
         arrays
     }
 
-    /// A statement that has taken too long would do so again, unless it gets fewer messages.
-    fn failure(&self, error: Error, messages: usize) -> Failure {
-        if error.is_statement_timeout() {
-            self.pace.messages_max.set((messages / 4).max(1));
+    /// A statement that has taken too long would do so again, unless it gets fewer messages, or a single large one more time.
+    fn failure(&self, error: Error, messages: Range<usize>) -> Failure {
+        if self.connection.is_statement_timeout(&error) {
+            self.pace.messages_max.set((messages.len() / 4).max(1));
+            if messages.len() == 1 && bytes_of(&self.rows.arrays(messages.clone())) > DATABASE_BYTES_PER_SECOND_MIN {
+                self.connection.note_slow_link();
+            }
         }
         self.pace.has_deadlocked.update(|before| before || error.is_deadlock());
-        error.into()
+        match self.tickets.get(messages.start).filter(|_| !messages.is_empty()) {
+            Some(first) => Failure::Unavailable(format!("{error} (next is {first})")),
+            None => error.into(),
+        }
     }
 }
 
 /// Ends a step that has succeeded, and one that has failed.
 const KEEP: &str = "RELEASE step; SAVEPOINT step";
 const UNDO: &str = "ROLLBACK TO step";
+
+fn bytes_of(arrays: &[Array<'_>]) -> usize {
+    arrays.iter().map(|array| array.elements.len()).sum()
+}
 
 fn parameters<'a>(arrays: &'a [Array<'_>]) -> Vec<Parameter<'a>> {
     arrays.iter().map(|array| (array as _, array.array_type())).collect()

@@ -1,37 +1,32 @@
 //! One connection: transactions with the bridge's settings, a timeout on every answer, and the meaning of errors.
 
 use std::cell::Cell;
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::rc::Rc;
 use std::sync::LazyLock;
 use std::time::Duration;
 
 use futures_util::future::join3;
 use mqtt_postgres::socket::Driver;
 use mqtt_postgres::{Login, commit_durably, words};
-use tokio::time::timeout;
+use tokio::time::Instant;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{Client, Row};
 
 use crate::evidence::{Cause, Refusal};
 use crate::limits::{
-    ANSWER_TIMEOUT, DATABASE_BUFFER_BYTES_MAX, DATABASE_BYTES_PER_SECOND_MIN, LOCK_TIMEOUT, STATEMENT_TIMEOUT,
-    TRANSACTION_IDLE_TIMEOUT,
+    ANSWER_TIMEOUT, DATABASE_BUFFER_BYTES_MAX, DATABASE_BYTES_PER_SECOND_MIN, LOCK_TIMEOUT, SLOW_STATEMENT_TRANSFER,
+    STATEMENT_TIMEOUT, TRANSACTION_IDLE_TIMEOUT,
 };
+use crate::send_queue::{self, until_stalled};
 use crate::target::Failure;
 
 /// Held while a table is created, since readers and bridges start together.
 const CREATION_LOCK: i64 = 0x6d71_7474_6272_6467;
 
-/// Begins a transaction. A deferred constraint would fail at the commit, where nothing tells which row has broken it.
-pub(super) static BEGIN: LazyLock<String> = LazyLock::new(|| {
-    let [idle_ms, lock_ms, statement_ms] =
-        [TRANSACTION_IDLE_TIMEOUT, LOCK_TIMEOUT, STATEMENT_TIMEOUT].map(|limit| limit.as_millis());
-    format!(
-        "BEGIN ISOLATION LEVEL READ COMMITTED; SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL idle_in_transaction_session_timeout TO {idle_ms};
-         SET LOCAL lock_timeout TO {lock_ms}; SET LOCAL statement_timeout TO {statement_ms}; {}",
-        commit_durably(true)
-    )
-});
+/// The commands that begin a transaction, with the server's timeout for statements and without.
+static BEGIN: LazyLock<[String; 2]> = LazyLock::new(|| [STATEMENT_TIMEOUT, Duration::ZERO].map(begin));
 
 /// A parameter of a statement.
 pub(super) type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
@@ -41,6 +36,10 @@ pub(super) struct Connection {
     /// Bytes of the parameters of the statement that is sent next, if they are many.
     next_bytes: Cell<usize>,
     has_large_buffers: Cell<bool>,
+    /// Shared by all connections. The server's timeout includes the time in which a statement arrives, so on a slow link only that of
+    /// the bridge applies.
+    is_link_slow: Rc<Cell<bool>>,
+    socket: Option<OwnedFd>,
     _driver: Driver,
 }
 
@@ -54,12 +53,33 @@ pub(super) enum Error {
 
 impl Connection {
     /// Refuses a server that takes no writes, so that the next host of the URL is tried.
-    pub(super) async fn examine(Login { client, driver, .. }: Login) -> Result<Connection, mqtt_postgres::Error> {
+    pub(super) async fn examine(
+        Login { client, driver, socket, .. }: Login,
+        is_link_slow: Rc<Cell<bool>>,
+    ) -> Result<Connection, mqtt_postgres::Error> {
         let answer = client.query_typed_one("SELECT current_setting('transaction_read_only') = 'off'", &[]).await;
         if !answer.and_then(|row| row.try_get(0)).map_err(mqtt_postgres::Error::of_login)? {
             return Err(mqtt_postgres::Error::Away("the server does not allow writes".to_owned()));
         }
-        Ok(Connection { client, next_bytes: Cell::new(0), has_large_buffers: Cell::new(false), _driver: driver })
+        let (next_bytes, has_large_buffers) = Default::default();
+        Ok(Connection { client, next_bytes, has_large_buffers, is_link_slow, socket, _driver: driver })
+    }
+
+    /// The commands that begin a transaction.
+    pub(super) fn begin(&self) -> &'static str {
+        &BEGIN[usize::from(self.is_link_slow.get())]
+    }
+
+    /// Whether a statement has failed because it took too long.
+    pub(super) fn is_statement_timeout(&self, error: &Error) -> bool {
+        match error {
+            Error::Database(error) => error.code() == Some(&SqlState::QUERY_CANCELED),
+            Error::Late(_) => self.is_link_slow.get(),
+        }
+    }
+
+    pub(super) fn note_slow_link(&self) {
+        self.is_link_slow.set(true);
     }
 
     pub(super) fn is_reusable(&self) -> bool {
@@ -77,7 +97,7 @@ impl Connection {
         // Requests are sent in the order in which they are first polled. After an error, COMMIT rolls back.
         let Connection { client, .. } = self;
         let all = join3(
-            client.batch_execute(&BEGIN),
+            client.batch_execute(self.begin()),
             client.query_typed(statement, parameters),
             client.batch_execute("COMMIT"),
         );
@@ -107,7 +127,7 @@ impl Connection {
     /// Runs a `CREATE TABLE IF NOT EXISTS`.
     pub(super) async fn create(&self, statement: &str) -> Result<(), Failure> {
         let created = self
-            .execute(&format!("{}; SELECT pg_advisory_xact_lock({CREATION_LOCK}); {statement}; COMMIT", *BEGIN))
+            .execute(&format!("{}; SELECT pg_advisory_xact_lock({CREATION_LOCK}); {statement}; COMMIT", self.begin()))
             .await;
         let statement = statement.split_whitespace().collect::<Vec<_>>().join(" ");
         created
@@ -117,8 +137,26 @@ impl Connection {
     async fn within<T>(&self, work: impl Future<Output = T>) -> Result<T, Error> {
         let limit =
             ANSWER_TIMEOUT + Duration::from_secs((self.next_bytes.take() / DATABASE_BYTES_PER_SECOND_MIN) as u64);
-        timeout(limit, work).await.map_err(|_| Error::Late(limit))
+        let (slow_from, length) =
+            (Instant::now() + SLOW_STATEMENT_TRANSFER, || send_queue::length(self.socket.as_ref()?.as_fd()));
+        let on_flow = || self.is_link_slow.update(|is_slow| is_slow || Instant::now() > slow_from);
+        tokio::select! {
+            biased;
+            result = work => Ok(result),
+            limit = until_stalled(limit, length, on_flow) => Err(Error::Late(limit)),
+        }
     }
+}
+
+/// A deferred constraint would fail at the commit, where nothing tells which row has broken it.
+fn begin(statement_timeout: Duration) -> String {
+    let [idle_ms, lock_ms, statement_ms] =
+        [TRANSACTION_IDLE_TIMEOUT, LOCK_TIMEOUT, statement_timeout].map(|limit| limit.as_millis());
+    format!(
+        "BEGIN ISOLATION LEVEL READ COMMITTED; SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL idle_in_transaction_session_timeout TO {idle_ms};
+         SET LOCAL lock_timeout TO {lock_ms}; SET LOCAL statement_timeout TO {statement_ms}; {}",
+        commit_durably(true)
+    )
 }
 
 impl Error {
@@ -128,6 +166,8 @@ impl Error {
         let error = error.as_db_error()?;
         let code = error.code().code();
         let cause = match (code.get(..2)?, code) {
+            // Extensions such as PostGIS raise this for a value that they cannot parse.
+            (_, "XX000") => Cause::Unknown(code.to_owned()),
             // A sequence has run out; connections, transactions, logins, resources, operators, the system, foreign servers, corruption.
             (_, "2200H" | "55P03")
             | ("08" | "25" | "28" | "40" | "53" | "57" | "58" | "72" | "F0" | "HV" | "XX", _) => return None,
@@ -143,10 +183,6 @@ impl Error {
 
     pub(super) fn is_deadlock(&self) -> bool {
         matches!(self, Error::Database(error) if error.code() == Some(&SqlState::T_R_DEADLOCK_DETECTED))
-    }
-
-    pub(super) fn is_statement_timeout(&self) -> bool {
-        matches!(self, Error::Database(error) if error.code() == Some(&SqlState::QUERY_CANCELED))
     }
 }
 

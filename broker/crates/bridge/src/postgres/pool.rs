@@ -2,6 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::path::PathBuf;
+use std::rc::Rc;
 
 use anyhow::{Result, anyhow, ensure};
 use mqtt_postgres::{Connector, Keys, Url};
@@ -33,6 +34,7 @@ pub(super) struct Pool {
     connector: Mutex<Option<Connector>>,
     /// When the database has last refused a connection while it served another.
     refused_at: Cell<Option<Instant>>,
+    is_link_slow: Rc<Cell<bool>>,
 }
 
 /// Counts a connection as lent, also until the future that uses it is dropped.
@@ -58,8 +60,9 @@ impl Login {
 
 impl Pool {
     pub(super) fn new(login: Login) -> Pool {
-        let (idle, lent, returned, connector, refused_at) = Default::default();
-        Pool { login, seats: Semaphore::new(DATABASE_CONNECTIONS_MAX), idle, lent, returned, connector, refused_at }
+        let (idle, lent, returned, connector, refused_at, is_link_slow) = Default::default();
+        let seats = Semaphore::new(DATABASE_CONNECTIONS_MAX);
+        Pool { login, seats, idle, lent, returned, connector, refused_at, is_link_slow }
     }
 
     /// `HOST/DATABASE` and a space; empty while the URL cannot be read.
@@ -114,7 +117,8 @@ impl Pool {
         let url = self.login.url().map_err(|error| Failure::Unavailable(format!("{error:#}")))?;
         connector.take_if(|connector| *connector.url() != url);
         let connector = connector.get_or_insert_with(|| Connector::new(url, fastrand::u16(..).into()));
-        connector.connect(Connection::examine).await.map_err(|error| Failure::Unavailable(error.to_string()))
+        let examine = async |login| Connection::examine(login, self.is_link_slow.clone()).await;
+        connector.connect(examine).await.map_err(|error| Failure::Unavailable(error.to_string()))
     }
 }
 

@@ -10,6 +10,7 @@ use std::time::Duration;
 use self::server::{Request, Server, plain};
 use crate::commands::run;
 use crate::scene::{Bridge, Scene, until};
+use crate::slow_link::slow_link;
 
 fn config(scene: &Scene<Server>, keys: &str) -> String {
     let keys = keys.replace("SERVER", &scene.database.address.to_string());
@@ -92,6 +93,17 @@ fn an_outage_is_waited_out_and_repeats_nothing_that_was_accepted() {
         assert!(failed.status != 429 || next.at >= failed.at + Duration::from_secs(1));
     }
     scene.until_drained();
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn no_request_times_out_while_its_bytes_flow() {
+    let scene = Scene::with(Server::start(), "--partitions 1");
+    let url = format!("url: \"http://{}\", timeoutSeconds: 2", slow_link(scene.database.address, 200_000));
+    scene.publish([("plant/camera", "x".repeat(1_000_000))]);
+    let bridge = Bridge::start(&config(&scene, &url), "");
+    bridge.until_metric("written_total 1");
+    assert!(!bridge.log().contains("no answer"), "{}", bridge.log());
 }
 
 #[test]

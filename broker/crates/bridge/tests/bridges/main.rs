@@ -4,6 +4,7 @@
 #![allow(clippy::disallowed_methods, reason = "processes live in real time")]
 
 mod scene;
+mod slow_link;
 
 mod access;
 mod administration;

@@ -3,6 +3,7 @@
 use mqtt_test_support::servers::{Server as _, psql};
 
 use crate::scene::{Bridge, COLUMNS, Scene, TABLE};
+use crate::slow_link::slow_link;
 
 #[test]
 #[ignore = "e2e/test databases"]
@@ -60,6 +61,22 @@ fn a_lock_and_a_slow_trigger_only_delay_the_rows() {
     bridge.until_logged("statement timeout");
     scene.until_numbers(300);
     bridge.until_metric("rejected_total 0");
+}
+
+/// Each message travels for longer than the server's timeout, and than that of the bridge.
+#[test]
+#[ignore = "e2e/soak bridges"]
+fn large_messages_pass_a_slow_link_with_one_timeout_at_most() {
+    let mut scene = Scene::new("--partitions 1");
+    let server = scene.database.address();
+    scene.url = scene.url.replace(&server.to_string(), &slow_link(server, 10_000).to_string());
+    let bridge = scene.bridge("");
+    for count in ["1", "2"] {
+        scene.publish([("plant/camera", "x".repeat(220_000))]);
+        bridge.until_metric(&format!("written_total {count}"));
+    }
+    assert_eq!(scene.database.ask("SELECT count(*) FROM readings"), "2");
+    assert!(!bridge.log().contains("no answer"), "{}", bridge.log());
 }
 
 /// Gives both tables the content that they had at `SAVE`, while the bridge stays connected.

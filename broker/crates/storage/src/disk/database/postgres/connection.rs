@@ -121,7 +121,7 @@ impl Connector {
     }
 
     /// Checks that the server takes writes and keeps them.
-    async fn examine(&self, Login { client, driver, ends }: Login) -> Result<Connection, Error> {
+    async fn examine(&self, Login { client, driver, ends, .. }: Login) -> Result<Connection, Error> {
         let questions = format!(
             "BEGIN;
              SELECT current_setting('transaction_read_only'), current_setting('fsync'), current_setting('synchronous_standby_names'),
