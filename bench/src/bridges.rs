@@ -66,6 +66,10 @@ impl Bench<'_> {
                 let server = Postgres::start()?;
                 self.take_turns(case, |bench, turn| bench.drain(turn, &server.create_table(&turn.name())?));
             }
+            Case::Updates => {
+                let server = Postgres::start()?;
+                self.take_turns(case, |bench, turn| bench.drain(turn, &server.create_latest_values(&turn.name())?));
+            }
             Case::Kafka => {
                 let server = Kafka::start()?;
                 self.take_turns(case, |bench, turn| bench.drain(turn, &server.create_topic(&turn.name())?));

@@ -120,10 +120,11 @@ impl Programs {
 
 fn bridge(turn: Turn, source: SocketAddr, to: &Destination, options: &Options) -> String {
     let (name, queue) = (turn.name(), turn.root());
+    let on_conflict = if turn.case == Case::Updates { ", onConflict: update, latestBy: time" } else { "" };
     let to = match to {
         Destination::Postgres(url) => format!(
             "postgres: {{ url: '{url}', table: {name}, columns: {{ time: json.ts, topic: topic, seq: json.seq, temp: json.temp, \
-             humidity: json.humidity, pressure: json.pressure, status: json.status, trace: json.trace }} }}"
+             humidity: json.humidity, pressure: json.pressure, status: json.status, trace: json.trace }}{on_conflict} }}"
         ),
         Destination::Kafka(target) => format!("kafka: {{ brokers: ['{target}'], topic: {name} }}"),
         Destination::Mqtt(target) => format!("mqtt: {{ url: 'mqtt://{target}', inFlight: {} }}", options.in_flight),

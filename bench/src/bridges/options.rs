@@ -53,6 +53,8 @@ pub struct Options {
 pub(super) enum Case {
     /// A backlog into PostgreSQL, beside Telegraf
     Postgres,
+    /// The same as updates of one row for each topic, beside those inserts
+    Updates,
     /// A backlog into another broker, beside Mosquitto's bridge
     Mqtt,
     /// A backlog into Kafka, beside Telegraf
@@ -74,6 +76,7 @@ impl Case {
     pub(super) fn title(self) -> &'static str {
         match self {
             Case::Postgres => "into PostgreSQL",
+            Case::Updates => "updates in PostgreSQL",
             Case::Mqtt => "into another broker",
             Case::Kafka => "into Kafka",
             Case::Delay => "PUBACK to a visible row",
@@ -93,9 +96,14 @@ impl Options {
 
     /// The chosen contenders of a case. This project's bridge is the first, so that the other one has the warmer server.
     pub(super) fn turns(&self, case: Case) -> impl Iterator<Item = Turn> + use<> {
-        let peer = if case == Case::Mqtt { Contender::Mosquitto } else { Contender::Telegraf };
+        let peer = match case {
+            Case::Updates => None,
+            Case::Mqtt => Some(Contender::Mosquitto),
+            Case::Postgres | Case::Kafka | Case::Delay => Some(Contender::Telegraf),
+        };
         let chosen = self.contenders.clone();
-        let contenders = [Contender::Bridge, peer].into_iter().filter(move |contender| chosen.contains(contender));
+        let contenders = std::iter::once(Contender::Bridge).chain(peer);
+        let contenders = contenders.filter(move |contender| chosen.contains(contender));
         contenders.map(move |contender| Turn { case, contender })
     }
 }

@@ -33,6 +33,9 @@ pub(super) struct Table<'a> {
     name: String,
 }
 
+/// A table with a row for each topic.
+pub(super) struct LatestValues<'a>(Table<'a>);
+
 struct Connection {
     client: Client,
     runtime: Runtime,
@@ -62,6 +65,13 @@ impl Postgres {
         ))?;
         self.connection.ask("CHECKPOINT")?;
         Ok(Table { server: self, name: name.into() })
+    }
+
+    /// The same with the topic as the primary key.
+    pub(super) fn create_latest_values(&self, name: &str) -> Result<LatestValues<'_>> {
+        let table = self.create_table(name)?;
+        self.connection.ask(&format!("ALTER TABLE {name} ADD PRIMARY KEY (topic)"))?;
+        Ok(LatestValues(table))
     }
 }
 
@@ -111,6 +121,29 @@ impl Target for Table<'_> {
         let [rows, right, different] = counted[..].try_into()?;
         ensure!(rows == right, "{} of {rows} rows lack a value, or have a wrong number, topic or time", rows - right);
         Ok(Counts { lost: u64::from(messages) - different, repeated: rows - different })
+    }
+}
+
+impl Target for LatestValues<'_> {
+    fn destination(&self) -> Destination {
+        self.0.destination()
+    }
+
+    fn process_id(&self) -> u32 {
+        self.0.process_id()
+    }
+
+    fn progress(&self) -> Result<u64> {
+        self.0.progress()
+    }
+
+    /// A row stands for its message and for the earlier ones of its topic.
+    fn count(&self, messages: u32) -> Result<Counts> {
+        let Table { server, name } = &self.0;
+        let Counts { repeated, .. } = self.0.count(messages)?;
+        let passed: u64 =
+            server.connection.ask(&format!("SELECT seq::bigint / {DEVICES} + 1 FROM {name}"))?.iter().sum();
+        Ok(Counts { lost: u64::from(messages) - passed, repeated })
     }
 }
 

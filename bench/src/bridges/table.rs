@@ -53,11 +53,15 @@ impl Tables {
         parts.iter().filter(|(_, rows)| !rows.is_empty()).map(|(head, rows)| format!("\n{head}{rows}")).collect()
     }
 
-    /// A line that compares this project's bridge with a peer, if both have delivered something.
-    fn ratio(&self, turn: Turn, peer: &Drained) -> Option<String> {
-        let ours = self.ours(turn.case).filter(|_| turn.contender != Contender::Bridge && peer.delivered > 0)?;
-        let (case, name) = (turn.case.title(), turn.contender.name());
-        Some(format!("- {case}: {:.2} times as fast as {name}\n", rate(ours) / rate(peer)))
+    /// A line that compares this project's bridge with a peer, or its updates with its inserts, if both have delivered something.
+    fn ratio(&self, turn: Turn, drained: &Drained) -> Option<String> {
+        let (ours, other, name) = match (turn.case, turn.contender) {
+            (Case::Updates, _) => (drained, self.ours(Case::Postgres)?, "inserts"),
+            (_, Contender::Bridge) => return None,
+            (case, peer) => (self.ours(case)?, drained, peer.name()),
+        };
+        let case = turn.case.title();
+        (other.delivered > 0).then(|| format!("- {case}: {:.2} times as fast as {name}\n", rate(ours) / rate(other)))
     }
 
     fn ours(&self, case: Case) -> Option<&Drained> {
