@@ -207,7 +207,7 @@ impl<'a> Batch<'a> {
         }
         let reason = self.reasons.get(reason).cloned().unwrap_or_else(|| reason.into());
         self.reasons.insert(reason.clone());
-        self.after.reject(place, reason.clone());
+        self.after.reject(place, id, reason.clone());
         self.tally.rejected.push((id, reason));
     }
 }

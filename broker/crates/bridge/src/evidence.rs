@@ -53,6 +53,8 @@ struct Doubt {
     /// The refusals since this time, at which the doubt began or the target took a later message.
     refusals: u32,
     since: Instant,
+    /// It is rejected, and only waits for the other messages of its batch.
+    is_confirmed: bool,
 }
 
 /// Whether the target has taken a message that was stored after a doubted one.
@@ -99,7 +101,13 @@ impl Evidence {
             };
             let witness =
                 if self.last_accepted.get().is_some_and(is_recent) { Witness::Earlier } else { Witness::None };
-            let doubt = Doubt { stored_at_ms: ticket.stored_at_ms, witness, refusals: 0, since: Instant::now() };
+            let doubt = Doubt {
+                stored_at_ms: ticket.stored_at_ms,
+                witness,
+                refusals: 0,
+                since: Instant::now(),
+                is_confirmed: false,
+            };
             self.doubts.borrow_mut().entry(key(ticket.place)).or_insert(doubt);
         }
         needs_evidence
@@ -153,7 +161,7 @@ impl Evidence {
     /// Whether a message of the partition has a witness, so that further refusals soon reject it.
     pub(crate) fn awaits_confirmation(&self, partition: u16) -> bool {
         let doubts = self.doubts.borrow();
-        let is_alone = doubts.len() == 1;
+        let is_alone = is_alone(&doubts);
         doubts.range(keys_below(partition, u64::MAX)).any(|(_, doubt)| doubt.has_witness(is_alone))
     }
 
@@ -178,11 +186,12 @@ impl Evidence {
     /// A passing error may hit one message and spare another, so the refusal has to last.
     fn confirms(&self, ticket: &Ticket<'_>, code: &str) -> bool {
         let mut doubts = self.doubts.borrow_mut();
-        let is_alone = doubts.len() == 1;
+        let is_alone = is_alone(&doubts);
         let Some(doubt) = doubts.get_mut(&key(ticket.place)) else { return false };
         doubt.refusals = doubt.refusals.saturating_add(1);
         let has_lasted = doubt.refusals >= CONFIRMATIONS_MIN && doubt.since.elapsed() >= CONFIRMATION_TIME_MIN;
-        if has_lasted && doubt.has_witness(is_alone) {
+        if doubt.is_confirmed || (has_lasted && doubt.has_witness(is_alone)) {
+            doubt.is_confirmed = true;
             self.confirmed.replace(Some((code.to_owned(), Instant::now())));
             return true;
         }
@@ -194,6 +203,11 @@ impl Doubt {
     fn has_witness(&self, is_alone: bool) -> bool {
         self.witness == Witness::Since || (self.witness == Witness::Earlier && is_alone)
     }
+}
+
+/// Whether at most one doubt is open.
+fn is_alone(doubts: &BTreeMap<(u16, u64, u64), Doubt>) -> bool {
+    doubts.values().filter(|doubt| !doubt.is_confirmed).nth(1).is_none()
 }
 
 fn key(Id { history, partition, offset }: Id) -> (u16, u64, u64) {
@@ -246,6 +260,20 @@ mod tests {
                 let found = is_rejected(has_dead_letters, cause.clone(), accepted).await;
                 assert_eq!(found, expected, "{has_dead_letters:?} {cause:?} {accepted:?}");
             }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn one_witness_serves_for_two_messages_that_are_refused_one_after_the_other() {
+        let (evidence, cause) =
+            (Evidence { has_dead_letters: Some(true).into(), ..Evidence::default() }, Cause::Unknown("500".to_owned()));
+        let refuse = |offset| (0..CONFIRMATIONS_MIN).any(|_| evidence.rejects(&ticket(offset), &cause));
+        assert!(!refuse(1));
+        evidence.accepted(3);
+        for offset in [1, 2] {
+            assert!(!refuse(offset));
+            sleep(CONFIRMATION_TIME_MIN).await;
+            assert!(refuse(offset), "{offset}");
         }
     }
 

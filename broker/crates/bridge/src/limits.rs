@@ -26,8 +26,8 @@ pub(crate) const BATCH_MESSAGES_MAX: usize = 8_000;
 
 /// Histories of a partition that a position remembers.
 pub(crate) const HISTORIES_MAX: usize = mqtt_pages::HISTORIES_MAX;
-/// Rejections that a position keeps although they are committed, for a broker that is restored to a time before that.
-pub(crate) const COMMITTED_REJECTIONS_MAX: usize = 256;
+/// Rejections and redrives that a position keeps although they are committed, for a broker that is restored to a time before that.
+pub(crate) const COMMITTED_REJECTIONS_MAX: usize = 1_000;
 /// Different reasons in one batch. Further messages are rejected for a common one.
 pub(crate) const REASONS_MAX: usize = 1_000;
 /// Bytes of a value that a reason quotes.
@@ -82,10 +82,12 @@ pub(crate) const TRANSACTION_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) const LOCK_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long the server works on a statement. After that, statements get fewer rows.
 pub(crate) const STATEMENT_TIMEOUT: Duration = Duration::from_secs(12);
-/// How long the bridge waits for an answer.
+/// How long the bridge waits for an answer, once no bytes leave any more.
 pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 /// That timeout grows by a second for so many bytes of the statement.
 pub(crate) const DATABASE_BYTES_PER_SECOND_MIN: usize = 64 << 10;
+/// The link to a database is slow if the bytes of a statement are still leaving after so long.
+pub(crate) const SLOW_STATEMENT_TRANSFER: Duration = Duration::from_secs(5);
 /// The types of a table's columns are read again when they are so old.
 pub(crate) const DESCRIPTION_AGE_MAX: Duration = Duration::from_secs(1);
 
@@ -105,7 +107,7 @@ pub(crate) const DEAD_LETTER_BYTES_MAX: usize = 64 << 10;
 pub(crate) const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 /// That timeout grows by a second for so many bytes in flight.
 pub(crate) const LINK_BYTES_PER_SECOND_MIN: usize = 4 << 10;
-/// How often a link with messages in flight looks whether their bytes are leaving.
+/// How often the bridge looks whether the bytes of its requests and messages are leaving.
 pub(crate) const FLOW_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Filters in one SUBSCRIBE. Some brokers take no more.
 pub(crate) const SUBSCRIBE_FILTERS_MAX: usize = 8;

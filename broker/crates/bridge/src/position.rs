@@ -10,6 +10,9 @@ use mqtt_pages::{Id, Page, Resume};
 
 use crate::limits::{COMMITTED_REJECTIONS_MAX, HISTORIES_MAX};
 
+/// In place of a reason: the message was a dead letter, and the target has got it through a redrive.
+const REDRIVEN: &str = "";
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Position {
     /// The last seek that the target has seen.
@@ -19,6 +22,7 @@ pub(crate) struct Position {
     /// Histories, the latest last, each with the highest offset that the target has passed, with a message or without.
     pub histories: Vec<(u64, u64)>,
     /// The reasons of rejected messages, by offset and history. Without them, a crash before the PUBACK would lose the dead letters.
+    /// Messages that were [`REDRIVEN`] are here too, since a restored broker has their dead letters again.
     pub rejected: BTreeMap<(u64, u64), Rc<str>>,
 }
 
@@ -35,7 +39,8 @@ impl Position {
         if page.sought_at_ms > self.sought_at_ms {
             self.follow_seek(page.committed);
         }
-        page.entries.retain(|entry| self.take(entry.place));
+        page.entries
+            .retain(|entry| self.take(entry.place) && entry.origin.is_none_or(|origin| self.take_redriven(origin)));
         // The page may end with messages that have expired or are for another group.
         self.take(Id { history: page.history, offset: page.next.saturating_sub(1), ..Id::default() });
         // A page that only repeats messages does not take `next` back, since a predecessor may yet commit what it has written.
@@ -48,18 +53,29 @@ impl Position {
         }
     }
 
-    pub(crate) fn reject(&mut self, place: Id, reason: Rc<str>) {
+    /// `id` differs from `place` if the message was redriven.
+    pub(crate) fn reject(&mut self, place: Id, id: Id, reason: Rc<str>) {
+        if let Some(earlier) = self.rejected.get_mut(&(id.offset, id.history)) {
+            earlier.clone_from(&reason);
+        }
         self.rejected.insert((place.offset, place.history), reason);
     }
 
     pub(crate) fn rejection(&self, place: Id) -> Option<&str> {
-        self.rejected.get(&(place.offset, place.history)).map(Rc::as_ref)
+        self.rejected.get(&(place.offset, place.history)).map(Rc::as_ref).filter(|reason| *reason != REDRIVEN)
     }
 
     /// An administrator wants the messages from an offset on again. The histories below it stay, for a broker that is restored to them.
     fn follow_seek(&mut self, offset: u64) {
         let below = |(history, highest): &(u64, u64)| Some((*history, offset.checked_sub(1)?.min(*highest)));
         *self = Position { histories: self.histories.iter().filter_map(below).collect(), ..Position::default() };
+    }
+
+    /// Whether a message with another origin than its place is new to the target. A dead-letter queue has those of other histories,
+    /// and may have them several times.
+    fn take_redriven(&mut self, Id { history, offset, .. }: Id) -> bool {
+        let is_own = self.histories.iter().any(|(known, _)| *known == history);
+        !is_own || self.rejected.insert((offset, history), REDRIVEN.into()).is_none_or(|before| &*before != REDRIVEN)
     }
 
     /// Whether the message is new to the target, which has it from now on.

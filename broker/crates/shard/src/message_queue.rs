@@ -59,7 +59,7 @@ pub use declaration::{Declaration, GroupDeclaration, Order, is_for_bridge};
 pub use metadata::Origin;
 pub use queries::PageRead;
 pub(crate) use rejections::RejectionsRecord;
-pub use rejections::reject_by_hand;
+pub use rejections::{defer_rejection, reject_by_hand};
 pub use status::{GroupStatus, MessagePage, PartitionStatus, Query, QueryAnswer, QueuedMessage};
 
 /// The partitions of a shard, and the members of their groups.

@@ -15,7 +15,7 @@ use mqtt_model::message::{EncodedMessage, Subscription};
 use crate::command::{Effect, Numbered};
 use crate::legacy::sweep::FullSweep;
 use crate::limits;
-use crate::message_queue::pages::Committing;
+use crate::message_queue::pages::{Committing, Reader, ReaderCommand};
 use crate::message_queue::{Change, PartitionId};
 use crate::outbox::Requester;
 use crate::presence::Routed;
@@ -56,6 +56,8 @@ pub(crate) enum Rest {
     Command(Numbered),
     /// A change of a partition that waits for a run.
     Change(Requester, PartitionId, Change),
+    /// The opening of a group that waits for a run.
+    Open(Requester, Reader, ReaderCommand),
     /// A commit of pages that waits for a run.
     Commit(Requester, Committing),
     /// Due events of presence, with their receivers.
@@ -86,6 +88,9 @@ impl Shard {
             }
             Rest::Change((origin, seq), partition, change) => {
                 (origin, seq, self.change_partition((origin, seq), partition, change, effects))
+            }
+            Rest::Open((origin, seq), reader, command) => {
+                (origin, seq, self.reader_command((origin, seq), reader, command, effects))
             }
             Rest::Commit((origin, seq), commit) => (origin, seq, self.commit((origin, seq), commit, effects)),
             Rest::PublishPresence((origin, seq), events) => {

@@ -8,14 +8,17 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use futures_util::future::join_all;
+use mqtt_admin_api::bridges::State as BridgeState;
 use mqtt_admin_api::message_queues::{MessageQueue, OfGroup, Purged, Redriven, Reject, Seek, Until};
 use mqtt_model::cluster_version::ExactVersion;
 use mqtt_shard::message_queue::{
-    Change, DeclaredQueue, MessageId, PartitionId, PartitionStatus, Query as PartitionQuery, Start, reject_by_hand,
+    Change, DeclaredQueue, MessageId, PartitionId, PartitionStatus, Query as PartitionQuery, Start, defer_rejection,
+    reject_by_hand,
 };
 use tokio::time::sleep;
 
 use super::access::{Access, Unanswered, partitions};
+use super::bridges::reported;
 use super::position::{Cursor, Position, find};
 use super::{Failure, Parameters, group_of};
 use crate::limits::{QUEUE_POLL_INTERVAL, QUEUE_WORK_TIME};
@@ -99,12 +102,21 @@ pub(crate) async fn reject(
     }
     let place = find(&access, queue, id, Some(&group)).await?.id;
     let partition = PartitionId { queue: queue.id, index: place.partition };
-    if access.change(partition, reject_by_hand(&group, place.offset)).await? == 0 {
+    let rejection = if has_running_bridge(&shared, &name, &group).await? { defer_rejection } else { reject_by_hand };
+    if access.change(partition, rejection(&group, place.offset)).await? == 0 {
         let what =
             format!("message {id} is finished or rejected, or the members of group {group} have not come to it yet");
         return Err(Failure(StatusCode::CONFLICT, what));
     }
     Ok(Json(access.describe(queue).await))
+}
+
+/// Whether a bridge may be writing messages of the group.
+async fn has_running_bridge(shared: &Shared, queue: &str, group: &str) -> Result<bool, Failure> {
+    let bridges =
+        reported(shared).await.map_err(|_| Failure::unavailable("the statuses of the bridges cannot be read"))?;
+    let mut statuses = bridges.into_iter().map(|bridge| bridge.status);
+    Ok(statuses.any(|status| status.queue == queue && status.group == group && status.state != BridgeState::Stopped))
 }
 
 /// Makes up to one change in each partition; returns the number of messages.

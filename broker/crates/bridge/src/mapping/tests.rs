@@ -92,6 +92,7 @@ fn an_error_names_its_cause() {
         ("json.temp * 2", r#"{"temp":"warm"}"#, "takes no string and int"),
         ("unixSeconds(json)", "1e30", "no number of a time"),
         ("parseTime(text, '%F %R', 'Europe/Berlin')", "2026-10-25 02:30", "ambiguous"),
+        ("parseTime(text, '%d.%m.%Y')", "01.07.26", "write %y"),
         ("parseTime(text, '%F', 'Europe/Atlantis')", "2026-10-25", "Europe/Atlantis"),
         ("has(json.a)", &long, "limit of 50000 members"),
         ("json[0]", &long, "limit of 50000 members"),

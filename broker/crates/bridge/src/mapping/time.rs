@@ -54,8 +54,9 @@ pub(super) fn parse(text: &str, format: &str, zone: Option<&str>) -> Result<Date
     };
     let at = parsed().map_err(|error| format!("{}: {error}", quoted(text)))?;
     DateTime::from_timestamp_micros(at.as_microsecond())
+        .filter(|at| at.year() >= 1000)
         .map(|at| at.fixed_offset())
-        .ok_or_else(|| "the time is out of range".to_owned())
+        .ok_or_else(|| format!("{}: the year is before 1000; write %y for a year of two digits", quoted(text)))
 }
 
 /// A number, or a date with the year first. A time without an offset is in UTC.

@@ -38,7 +38,7 @@ fn a_restored_broker_repeats_its_old_history_and_reuses_offsets_in_a_new_one() {
 fn only_a_later_seek_brings_messages_again() {
     let mut position = Position::default();
     pass(&mut position, page(1, 0..3));
-    position.reject(place(1, 1), "bad".into());
+    position.reject(place(1, 1), place(1, 1), "bad".into());
     assert_eq!(pass(&mut position, Page { sought_at_ms: 5, ..page(1, 1..3) }), [1, 2]);
     assert_eq!(position.rejection(place(1, 1)), None);
     assert_eq!(pass(&mut position, Page { sought_at_ms: 5, ..page(1, 1..3) }), [0; 0]);
@@ -57,12 +57,28 @@ fn the_broker_is_told_of_each_history_also_of_a_page_without_messages_and_below_
 }
 
 #[test]
+fn a_message_is_written_by_one_redrive_unless_that_is_rejected_too() {
+    let mut position = Position::default();
+    pass(&mut position, page(1, 0..1));
+    let redrive = |position: &mut Position, origin, offset| {
+        let mut page = page(1, offset..offset + 1);
+        page.entries[0].origin = Some(origin);
+        pass(position, page).len()
+    };
+    assert_eq!(redrive(&mut position, place(1, 0), 1), 1);
+    position.reject(place(1, 1), place(1, 0), "bad".into());
+    assert_eq!([2, 3].map(|offset| redrive(&mut position, place(1, 0), offset)), [1, 0]);
+    assert_eq!(position.rejection(place(1, 0)), None);
+    assert_eq!([4, 5].map(|offset| redrive(&mut position, place(9, 0), offset)), [1, 1], "of another queue");
+}
+
+#[test]
 fn histories_and_committed_rejections_are_bounded() {
     let mut position = Position::default();
-    pass(&mut position, page(0, 0..900));
-    (0..900).for_each(|offset| position.reject(place(0, offset), "bad".into()));
-    pass(&mut position, Page { committed: 500, ..page(0, 900..901) });
-    assert_eq!(position.rejected.keys().next(), Some(&(500 - COMMITTED_REJECTIONS_MAX as u64, 0)));
+    pass(&mut position, page(0, 0..1_900));
+    (0..1_900).for_each(|offset| position.reject(place(0, offset), place(0, offset), "bad".into()));
+    pass(&mut position, Page { committed: 1_500, ..page(0, 1_900..1_901) });
+    assert_eq!(position.rejected.keys().next(), Some(&(1_500 - COMMITTED_REJECTIONS_MAX as u64, 0)));
     (1..=HISTORIES_MAX as u64).for_each(|history| drop(pass(&mut position, page(history, 0..1))));
     assert_eq!((position.histories.len(), position.rejected.len()), (HISTORIES_MAX, 0));
 }

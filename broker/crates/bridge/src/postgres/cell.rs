@@ -67,7 +67,7 @@ impl Kind {
             (Kind::Number, _) => written.and_then(number_in).ok_or_else(|| unfit("number"))?.0.into(),
             (Kind::Integer, _) => match written.and_then(number_in) {
                 Some((text, _)) if text.parse::<i64>().is_ok() => text.into(),
-                Some((_, number)) if number.fract() == 0.0 => number.to_string().into(),
+                Some((text, _)) if let Some(digits) = whole_number(text) => digits.into(),
                 _ => return Err(unfit("whole number")),
             },
             (Kind::Bool, Value::Document(text)) => text.trim().trim_matches('"').into(),
@@ -92,6 +92,18 @@ impl Kind {
     }
 }
 
+/// The digits of a decimal number whose fraction is zero, such as `21.0` or `1.5e3`. A float would lose some.
+fn whole_number(text: &str) -> Option<String> {
+    let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let fraction = fraction.trim_end_matches('0');
+    let digits: i128 = format!("{whole}{fraction}").parse().ok()?;
+    let exponent = exponent.parse::<i32>().ok()?.checked_sub(fraction.len().try_into().ok()?)?;
+    let scale = 10_i128.checked_pow(exponent.unsigned_abs())?;
+    let number = if exponent < 0 { (digits % scale == 0).then(|| digits / scale) } else { digits.checked_mul(scale) };
+    number.map(|number| number.to_string())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -110,6 +122,10 @@ mod tests {
             ("bigint", "9007199254740993", "9007199254740993"),
             ("integer", "21.0", "21"),
             ("integer", "1e3", "1000"),
+            ("integer", "-1200e-2", "-12"),
+            ("integer", "-0.0", "0"),
+            ("bigint", "9007199254740993.0", "9007199254740993"),
+            ("bigint", "1.234567890123456789e18", "1234567890123456789"),
             ("smallint", "true", "1"),
             ("integer", "null", "NULL"),
             ("timestamp with time zone", "1767355200", NOON),
@@ -150,6 +166,7 @@ mod tests {
     fn what_would_be_guessed_or_cut_is_refused() {
         for (type_name, json, expected) in [
             ("integer", "21.5", "21.5 is no whole number"),
+            ("bigint", "4503599627370497.5", "is no whole number"),
             ("real", r#""21,5""#, r#""21,5" is no number"#),
             ("real", r#""""#, r#""" is no number"#),
             ("date", r#""01/02/2026""#, "is no time"),

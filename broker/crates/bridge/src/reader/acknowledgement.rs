@@ -58,8 +58,11 @@ mod tests {
             Page { entries: places.map(|place| Entry { place, ..Entry::default() }).collect(), ..Page::default() };
         let mut position = Position::default();
         for Entry { place, .. } in &page.entries[1..] {
-            position
-                .reject(*place, format!("column temp: the value of the message {} is no number", place.offset).into());
+            position.reject(
+                *place,
+                *place,
+                format!("column temp: the value of the message {} is no number", place.offset).into(),
+            );
         }
         for (bytes_max, first) in
             [(1 << 20, "column temp: the value of the message 1 is no number"), (10_000, "column temp: the value o")]

@@ -1,7 +1,13 @@
 //! One message that a table refuses, and a table that refuses all.
 
+use mqtt_test_support::servers::psql;
+use serde_json::Value;
+
 use crate::commands::run;
 use crate::scene::{Bridge, COLUMNS, Scene, TABLE, until};
+
+/// In the table of `ctl queue show`.
+const DEAD_LETTERS_COLUMN: usize = 7;
 
 /// Has the table refuse the rows that meet a condition, with this code.
 fn refuse(scene: &Scene, condition: &str, code: &str) {
@@ -47,6 +53,43 @@ fn an_unknown_error_rejects_its_message_and_one_that_waits_is_rejected_by_hand()
     refuse(&scene, "false", "55000");
     scene.ctl("queue redrive failed");
     scene.until_numbers(6);
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn an_internal_error_of_an_extension_rejects_its_message() {
+    let scene = Scene::new("--partitions 1");
+    scene.database.ask(TABLE);
+    refuse(&scene, "NEW.n = 1", "XX000");
+    scene.publish_numbers(0..3);
+    let _bridge = scene.bridge(COLUMNS);
+    assert!(scene.dead_letters(1).contains("PostgreSQL: not today"));
+    scene.until_answer(ROWS, "0 2");
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn a_message_that_is_rejected_by_hand_while_it_is_written_is_no_dead_letter() {
+    let scene = Scene::new("--partitions 1");
+    scene.database.ask(TABLE);
+    let _bridge = scene.bridge(COLUMNS);
+    scene.until_state("running");
+    let sleeping = "FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+    std::thread::scope(|scope| {
+        let url = &scene.url;
+        scope.spawn(|| psql(url, "BEGIN; LOCK readings IN SHARE MODE; SELECT pg_sleep(90); COMMIT"));
+        scene.until_answer(&format!("SELECT count(*) {sleeping}"), "1");
+        scene.publish_numbers(0..1);
+        scene.until_answer("SELECT count(*) FROM pg_locks WHERE NOT granted", "1");
+        let peeked: Value = serde_json::from_str(&scene.ctl("queue peek readings -o json")).unwrap();
+        scene.ctl(&format!("queue reject readings --group sql --id {}", peeked["messages"][0]["id"].as_str().unwrap()));
+        scene.database.ask(&format!("SELECT pg_cancel_backend(pid) {sleeping}"));
+    });
+    scene.publish_numbers(1..2);
+    scene.until_drained();
+    // On a busy machine, the statement may have given up its wait for the lock.
+    let (rows, letters) = (scene.database.ask(ROWS), scene.of_group(DEAD_LETTERS_COLUMN));
+    assert!(matches!((&*rows, &*letters), ("0 1", "0") | ("1", "1")), "rows {rows} and {letters} dead letters");
 }
 
 #[test]

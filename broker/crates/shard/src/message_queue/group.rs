@@ -44,6 +44,8 @@ pub(super) struct Group {
     pub reader: Option<MemberKey>,
     /// The kept messages that became its dead letters while it was read in pages. No page has them again.
     pub rejected: Offsets,
+    /// The messages that are rejected when its reader next opens it, unless the target has them.
+    pub deferred_rejections: BTreeSet<u64>,
 }
 
 /// The plain part of a group.

@@ -2,12 +2,19 @@
 //!
 //! A dead letter is in its queue, or was redriven and has a later place in its partition. So a replay leaves it out, and each message
 //! ends once.
+//!
+//! A bridge may be writing the very message that is rejected by hand. Such a rejection is *deferred* until the bridge opens its group
+//! again, and is void if the target has the message by then.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use mqtt_pages::Resume;
+
 use super::MessageQueues;
-use super::address::PartitionId;
+use super::address::{MessageId, PartitionId};
 use super::command::{Change, Start};
+use super::group::Group;
 use super::metadata::Origin;
 use super::offsets::Offsets;
 use crate::command::{Effect, Outcome, Refusal};
@@ -16,15 +23,21 @@ use crate::state_machine::Shard;
 
 /// No name of a group has a slash. Exported types have no room for rejections, so a name with this ending stands for them.
 const MARK: &str = "/rejected";
+const DEFERRED_MARK: &str = "/deferred";
 const REASON: &str = "rejected by an administrator";
 
-/// The marks of all groups, in the order of the partitions and of the names.
-pub(crate) type RejectionsRecord = Vec<Offsets>;
+/// The rejections of all groups and the deferred ones, in the order of the partitions and of the names.
+pub(crate) type RejectionsRecord = Vec<(Offsets, BTreeSet<u64>)>;
 
 /// The change that makes a dead letter of the message at an offset. It is answered with 1, or with 0 if the message is finished, or
 /// waits for a group of members that has not read it.
 pub fn reject_by_hand(group: &str, offset: u64) -> Change {
     Change::Seek(marked(group), Start::Offset(offset))
+}
+
+/// The same for a group whose bridge is running.
+pub fn defer_rejection(group: &str, offset: u64) -> Change {
+    Change::Seek(marked(&format!("{group}{DEFERRED_MARK}")), Start::Offset(offset))
 }
 
 pub(super) fn marked(group: &str) -> Arc<str> {
@@ -39,12 +52,25 @@ pub(super) fn unmarked(name: &str) -> Option<&str> {
 impl MessageQueues {
     pub(crate) fn rejections_record(&self) -> RejectionsRecord {
         let groups = self.partitions.values().flat_map(|partition| partition.groups.values());
-        groups.map(|group| group.rejected.clone()).collect()
+        groups.map(|group| (group.rejected.clone(), group.deferred_rejections.clone())).collect()
     }
 
     pub(crate) fn restore_rejections(&mut self, record: RejectionsRecord) {
         let groups = self.partitions.values_mut().flat_map(|partition| partition.groups.values_mut());
-        groups.zip(record).for_each(|(group, rejected)| group.rejected = rejected);
+        groups.zip(record).for_each(|(group, record)| (group.rejected, group.deferred_rejections) = record);
+    }
+}
+
+impl Group {
+    /// Whether a message waits for its reader of pages.
+    fn pages_have(&self, offset: u64) -> bool {
+        self.progress.is_paged && self.needs(offset) && !self.rejected.contains(offset)
+    }
+
+    fn is_written(&self, MessageId { history, offset, .. }: MessageId, target: Option<&Resume>) -> bool {
+        let Some(Resume::After { sought_at_ms, histories }) = target else { return false };
+        *sought_at_ms >= self.progress.sought_at_ms
+            && histories.iter().any(|(its, next)| *its == history && *next > offset)
     }
 }
 
@@ -54,7 +80,7 @@ impl Shard {
         self.traffic.bytes() < limits::SHARD_OUTBOX_BYTES_MAX / 2 && !self.is_dead_letter_queue_full(id, group)
     }
 
-    /// Applies [`reject_by_hand`]. `None`: the replica has to supply a run first.
+    /// Applies [`reject_by_hand`] or [`defer_rejection`]. `None`: the replica has to supply a run first.
     pub(super) fn reject(
         &mut self,
         id: PartitionId,
@@ -65,13 +91,47 @@ impl Shard {
         if !self.exact_version.has_rejection_marks() {
             return Some(Outcome::Refused(Refusal::Unavailable));
         }
+        let (name, is_deferred) = name.strip_suffix(DEFERRED_MARK).map_or((name, false), |name| (name, true));
         if !self.has_room_for_dead_letters(id, name) {
             return Some(Outcome::Refused(Refusal::Quota));
         }
         let is_rejected = self.move_dead_letter(id, name, offset, Some(REASON), effects).is_some()
-            || self.reject_unread(id, name, offset, effects).is_some();
+            || if is_deferred {
+                self.defer_unread(id, name, offset)
+            } else {
+                self.reject_unread(id, name, offset, effects)
+            }
+            .is_some();
         self.message_queues.wake(id);
         self.segment_io.awaited().is_none().then_some(Outcome::Stored(is_rejected.into()))
+    }
+
+    /// Carries out the deferred rejections of a group whose reader has this target. It stops if the replica has to supply a run.
+    pub(super) fn settle_rejections(
+        &mut self,
+        id: PartitionId,
+        name: &str,
+        target: Option<&Resume>,
+        effects: &mut Vec<Effect>,
+    ) -> Option<()> {
+        loop {
+            let partition = self.message_queues.partitions.get(&id)?;
+            let group = partition.groups.get(name)?;
+            let offset = *group.deferred_rejections.first()?;
+            if !group.is_written(partition.message_id(offset), target) {
+                self.reject_unread(id, name, offset, effects);
+            }
+            let partition =
+                self.message_queues.partitions.get_mut(&id).filter(|_| self.segment_io.awaited().is_none())?;
+            partition.groups.get_mut(name)?.deferred_rejections.remove(&offset);
+        }
+    }
+
+    fn defer_unread(&mut self, id: PartitionId, name: &str, offset: u64) -> Option<()> {
+        let partition = self.message_queues.partitions.get_mut(&id)?;
+        let is_stored = offset < partition.log.end() && !partition.sweep.removed.contains(offset);
+        let group = partition.groups.get_mut(name).filter(|group| is_stored && group.pages_have(offset))?;
+        group.deferred_rejections.insert(offset).then(|| group.reader = None)
     }
 
     /// The reader may have the message in a page, so it has to open the group again.
@@ -80,10 +140,7 @@ impl Shard {
         let partition = partitions.get_mut(&id).filter(|partition| !partition.sweep.removed.contains(offset))?;
         let (queue, message_id) = (partition.queue.clone(), partition.message_id(offset));
         let to = queue.declaration.group(name)?.dead_letter_queue.as_ref()?;
-        let group = partition.groups.get_mut(name)?;
-        if !group.progress.is_paged || !group.needs(offset) || group.rejected.contains(offset) {
-            return None;
-        }
+        let group = partition.groups.get_mut(name).filter(|group| group.pages_have(offset))?;
         let items = self.segment_io.read(partition.log.part_from(Start::Offset(offset)), totals.segments())?;
         self.work += items.len();
         let item = items.iter().find(|item| item.offset == offset)?;

@@ -37,6 +37,13 @@ struct Day {
 }
 
 impl Day {
+    fn begin(scene: Scene) -> Day {
+        scene.database.ask(TABLE);
+        let mut day = Day { scene, bridge: None, renames: 0, published: 0 };
+        day.start_bridge("readings");
+        day
+    }
+
     fn start_bridge(&mut self, table: &str) {
         let config = self.scene.config(&format!("table: {table}, {COLUMNS}"), &format!("name: b{}", self.renames));
         self.bridge.insert(Bridge::start(&config, "")).until_metric("running 1");
@@ -126,9 +133,10 @@ impl Day {
 
 /// Returns how many messages have ended more than once.
 fn run(scene: Scene, acts: &[Act]) -> usize {
-    scene.database.ask(TABLE);
-    let mut day = Day { scene, bridge: None, renames: 0, published: 0 };
-    day.start_bridge("readings");
+    let mut day = Day::begin(scene);
+    // A backup without any message proves nothing to a bridge of another name, which the next test shows.
+    day.publish();
+    day.scene.until_drained();
     for act in [BackUp].iter().chain(acts) {
         println!("{act:?}");
         day.act(*act);
@@ -138,6 +146,38 @@ fn run(scene: Scene, acts: &[Act]) -> usize {
     until(|| missing(day.ends()), Vec::is_empty);
     day.scene.until_drained();
     day.ends().len() - day.published as usize
+}
+
+#[test]
+#[ignore = "e2e/test databases"]
+fn the_dead_letters_of_a_restored_broker_are_not_written_by_a_second_redrive() {
+    let mut day = Day::begin(Scene::new("--partitions 2 --keep-seconds 3600"));
+    day.act(Constrain);
+    until(|| day.peek("failed").len(), |count| *count == 5);
+    day.scene.back_up_broker();
+    day.act(Redrive);
+    day.scene.until_numbers(day.published);
+    day.scene.restore_broker();
+    day.act(Redrive);
+    day.publish();
+    day.scene.until_drained();
+    day.scene.until_numbers(day.published);
+}
+
+/// The position of an empty table may be that of another broker's queue.
+#[test]
+#[ignore = "e2e/test databases"]
+fn a_renamed_bridge_stops_at_a_backup_without_messages_and_replays_on_request() {
+    let mut day = Day::begin(Scene::new("--partitions 2 --keep-seconds 3600"));
+    day.act(BackUp);
+    day.publish();
+    day.act(RenameBridge);
+    day.act(Load);
+    day.publish();
+    day.bridge.as_ref().unwrap().until_logged("the target has no position");
+    assert_eq!(day.ends(), [0; 0]);
+    day.scene.ctl("queue seek readings --group sql --to earliest");
+    day.scene.until_numbers(day.published);
 }
 
 #[test]

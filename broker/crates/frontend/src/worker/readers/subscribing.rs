@@ -194,8 +194,9 @@ impl Core {
                 ReasonCode::IMPLEMENTATION_SPECIFIC_ERROR,
                 format!(
                     "the target lacks offsets {from} to {} of partition {index} of queue {queue:?}, which group {group:?} has \
-                     passed and the queue no longer has in full; `mqtt-broker ctl queue seek` accepts the gap, and the queue's \
-                     `keep` prevents the next",
+                     passed and the queue no longer has in full; `mqtt-broker ctl queue seek {queue} --group {group} --to earliest` \
+                     accepts the gap and writes all kept messages again, and `--to current` writes none of them. The queue's `keep` \
+                     prevents the next gap",
                     kept_from - 1
                 ),
             ),
@@ -204,7 +205,7 @@ impl Core {
                 format!(
                     "the target lacks offsets {from} to {} of history {history:016x} of partition {index} of queue {queue:?}, which \
                      only the target had since the broker was restored or the queue was declared anew; restore a later state of the \
-                     target, or accept the gap with `mqtt-broker ctl queue seek` for group {group:?}",
+                     target, or accept the gap with `mqtt-broker ctl queue seek {queue} --group {group} --to current`",
                     next - 1
                 ),
             ),

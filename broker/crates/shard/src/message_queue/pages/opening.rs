@@ -13,10 +13,11 @@ use crate::message_queue::partition::Partition;
 use crate::message_queue::{MessageQueues, announce};
 use crate::outbox::Requester;
 use crate::state_machine::Shard;
+use crate::steps::Rest;
 
 impl Shard {
     /// Applies a command. `None`: it is answered when the replica has supplied a run.
-    pub(in crate::message_queue) fn reader_command(
+    pub(crate) fn reader_command(
         &mut self,
         requester: Requester,
         reader: Reader,
@@ -26,7 +27,16 @@ impl Shard {
         match command {
             _ if !self.version.has_pages() => Some(Outcome::Refused(Refusal::Unavailable)),
             ReaderCommand::Open(ref resume) => {
-                self.open_group((requester.0, reader.membership), &reader, &Terms::decode(resume.as_ref()), effects);
+                let terms = Terms::decode(resume.as_ref());
+                let group = self.message_queues.group_of(&reader);
+                if group.is_some_and(|(partition, group)| partition.plan_opening(group, &terms).is_ok()) {
+                    self.settle_rejections(reader.partition, &reader.group, terms.resume.as_ref(), effects);
+                }
+                if self.segment_io.awaited().is_some() {
+                    self.defer(Rest::Open(requester, reader, command));
+                    return None;
+                }
+                self.open_group((requester.0, reader.membership), &reader, &terms, effects);
                 Some(self.reader_outcome(requester.0, &reader, &command))
             }
             ReaderCommand::Commit(span, rejections) => self.begin_commit(requester, reader, span, rejections, effects),

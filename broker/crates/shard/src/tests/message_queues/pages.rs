@@ -7,7 +7,7 @@ use mqtt_pages::{Entry, Page, Rejection, Resume};
 use super::version_5::{REFUSED, expiring, with_dead_letters};
 use super::*;
 use crate::message_queue::pages::*;
-use crate::message_queue::reject_by_hand;
+use crate::message_queue::{defer_rejection, reject_by_hand};
 
 /// What a test keeps of a page.
 #[derive(Debug)]
@@ -360,6 +360,22 @@ fn a_message_that_is_rejected_by_hand_is_one_dead_letter_and_in_no_further_page(
     queues.open(1, None);
     assert_eq!(queues.read_all(1, 0), Vec::from_iter((0..600).filter(|number| *number != 1)));
     assert_eq!(queues.counts(), [0, 599, 1, 0]);
+}
+
+#[test]
+fn a_deferred_rejection_makes_a_dead_letter_only_of_a_message_that_the_target_lacks() {
+    let mut queues = keeping_with_dead_letters();
+    queues.publish(0..600, 1);
+    queues.open(1, Some(Resume::Empty));
+    let span = queues.page(1, 0).unwrap().span;
+    let answers = [1, 1, 2, 600].map(|offset| queues.change("jobs", defer_rejection("a", offset)));
+    assert_eq!(answers, [1, 0, 1, 0].map(Outcome::Stored));
+    assert_eq!(queues.commit(1, span, Vec::new()), Outcome::NotFound, "the reader is fenced");
+    queues.replicas.restart();
+    queues.open(1, after(2));
+    queues.relay();
+    assert_eq!(queues.dead_letters(), [(2, Some("rejected by an administrator".to_owned()))]);
+    assert_eq!(queues.read_all(1, 0), Vec::from_iter((0..600).filter(|number| *number != 2)));
 }
 
 #[test]
