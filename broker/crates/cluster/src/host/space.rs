@@ -31,6 +31,10 @@ const CROWDED_BYTES: u64 = 128 << 20;
 const CHANGE_PARTS: u64 = 128;
 /// One part in so many of the limit stays as headroom when anything but growth has used that up.
 const KEPT_HEADROOM_PARTS: u64 = 64;
+/// The floor follows a falling limit by one part in so many for each tick, since a burst enlarges the snapshots only for a moment.
+const FLOOR_DECAY_PARTS: u64 = 64;
+/// It lags by one part in so many of the limit at most.
+const FLOOR_LAG_PARTS: u64 = 4;
 /// The messages in flight from a node, and those that no report has yet, each take at most one part in so many of a limit.
 const UNREPORTED_PARTS: u64 = 64;
 /// The size that the unsealed messages of sessions and of message queues reach in a snapshot.
@@ -109,6 +113,8 @@ struct Store {
     capacity: Capacity,
     /// The size of each shard in the last plan, unless it was being restored.
     sizes: BTreeMap<ShardId, Size>,
+    /// The limit of which the floor is a part.
+    recent_limit: u64,
     plan: Option<Plan>,
 }
 
@@ -213,6 +219,7 @@ impl Stores {
         self.outrun_ticks = if self.is_outrun(io) { self.outrun_ticks.saturating_add(1) } else { 0 };
         self.has_news |= self.ticks_until_idle == 1;
         self.ticks_until_idle = self.ticks_until_idle.saturating_sub(1);
+        self.stores.values_mut().for_each(|store| store.recent_limit -= store.recent_limit / FLOOR_DECAY_PARTS);
         let floor = io.deps.directory.drop_floor();
         self.has_news |= std::mem::replace(&mut self.floor, floor) != floor;
         self.quotas.set_floor(floor);
@@ -221,7 +228,8 @@ impl Stores {
     }
 
     pub(super) fn announced(&mut self, node: NodeId, capacity: Capacity) {
-        self.stores.entry(node).or_insert(Store { capacity, sizes: BTreeMap::new(), plan: None }).capacity = capacity;
+        let store = Store { capacity, sizes: BTreeMap::new(), recent_limit: 0, plan: None };
+        self.stores.entry(node).or_insert(store).capacity = capacity;
         self.has_news = true;
     }
 
@@ -410,6 +418,8 @@ impl Store {
             true => ((now_bytes, now_bytes as i64 - live as i64), true),
             false => ((limit, kept.max(limit as i64 - live as i64)), traffic != Traffic::Idle),
         };
+        self.recent_limit = self.recent_limit.clamp(limit, limit + limit / FLOOR_LAG_PARTS);
+        let floor = floor.scaled(self.recent_limit, limit);
         self.plan = Some(Plan::of(&Rule::of(ScopeKind::Store, room, floor, reports), has_new_data));
     }
 }

@@ -82,6 +82,11 @@ impl DropFloor {
         (0.0..=Self::PERCENT_MAX).contains(&percent).then(|| DropFloor::of(percent))
     }
 
+    /// The floor that has as many bytes in a limit of `to` as this one has in one of `from`.
+    pub(in crate::host) fn scaled(self, from: u64, to: u64) -> DropFloor {
+        DropFloor { per_million: scaled(self.per_million, from, to) }
+    }
+
     fn of(percent: f64) -> DropFloor {
         DropFloor { per_million: (percent * 1e4) as u64 }
     }

@@ -75,6 +75,15 @@ fn k14_the_largest_holder_also_makes_room_for_the_second_copy_of_a_growing_snaps
 }
 
 #[test]
+fn k14_a_limit_that_falls_for_a_moment_does_not_lower_the_floor() {
+    let mut stores = holding([sessions(&[600])]);
+    for (limit, floor) in [(512, 80), (256, 40)] {
+        NODES.into_iter().for_each(|node| stores.leave(node, limit));
+        assert_eq!(stores.holder_limits(0).dropping_bytes_min, floor * MIB, "{limit} MiB");
+    }
+}
+
+#[test]
 fn k14_a_lower_floor_lets_smaller_queues_drop() {
     let mut stores = holding([sessions(&[41]), sessions(&[1; 600])]);
     assert_eq!(stores.all_orders(), []);
