@@ -5,6 +5,7 @@ mod pace;
 mod window;
 
 use std::num::NonZeroU32;
+use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, ensure};
@@ -57,7 +58,7 @@ pub(crate) struct Settings {
 /// What [`Link::next`] returns.
 pub(crate) enum Report<T> {
     /// The oldest message is finished.
-    Finished(Message, T, Outcome),
+    Finished(Rc<Outgoing>, T, Outcome),
     /// A message has arrived.
     Received(Result<Message, Unreadable>, Receipt),
     /// The connection has ended or was not made. No receipt may be used from now on.
@@ -107,8 +108,8 @@ impl<'a, T> Link<'a, T> {
         self.window.is_empty() || (self.setbacks > 0 && self.window.in_flight() == 0)
     }
 
-    pub(crate) fn push(&mut self, message: Outgoing, token: T) {
-        self.window.push(message, token);
+    pub(crate) fn push(&mut self, message: impl Into<Rc<Outgoing>>, token: T) {
+        self.window.push(message.into(), token);
     }
 
     /// Puts a message in the place of the one that was just reported as finished.

@@ -8,6 +8,7 @@ mod route;
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::num::NonZeroU32;
+use std::rc::Rc;
 
 use anyhow::Result;
 use mqtt_client::{Connection, Error, Event, Message, Options, QoS, ReasonCode, Version};
@@ -106,7 +107,7 @@ impl Mqtt {
     }
 
     /// Has the relay publish messages. `None` is skipped.
-    async fn publish(&self, messages: Vec<Option<Outgoing>>) -> Result<Answer, String> {
+    async fn publish(&self, messages: Vec<Option<Rc<Outgoing>>>) -> Result<Answer, String> {
         let ((reply, answer), mut outcomes) =
             (oneshot::channel(), vec![Some(delivery::Outcome::Accepted); messages.len()]);
         self.jobs.send(Job { messages, reply }).map_err(|_| STOPS)?;
@@ -173,11 +174,8 @@ impl Target for Mqtt {
         let (mut messages, partition) = (Vec::new(), batch.partition);
         let tickets = batch.map(|message| {
             let expires_at = self.clocks.borrow_mut().entry(partition).or_default().expiry(message.entry, arrived);
-            messages.push(self.outbound(message.entry)?.map(|message| Outgoing {
-                expires_at,
-                is_of_queue: true,
-                ..message.into()
-            }));
+            let outgoing = |message: Message| Rc::new(Outgoing { expires_at, is_of_queue: true, ..message.into() });
+            messages.push(self.outbound(message.entry)?.map(outgoing));
             Ok(())
         })?;
         let bounds =

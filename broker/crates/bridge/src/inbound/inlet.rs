@@ -61,7 +61,8 @@ impl<'a, T> Inlet<'a, T> {
     /// it must be also when the inlet is empty. It is cancel-safe.
     pub(crate) async fn next(&mut self) -> T {
         loop {
-            let Report::Finished(message, (token, is_dead_letter), outcome) = self.link.next().await else { continue };
+            let Report::Finished(outgoing, (token, is_dead_letter), outcome) = self.link.next().await else { continue };
+            let message = &outgoing.message;
             match outcome {
                 Outcome::Rejected(reason) if !is_dead_letter => {
                     let letter = self.dead_letter(&message.topic, &message.payload, &reason);

@@ -5,6 +5,7 @@
 //! connection shows itself.
 
 use std::collections::VecDeque;
+use std::rc::Rc;
 
 use mqtt_client::Message;
 use tokio::time::Instant;
@@ -13,7 +14,6 @@ use crate::evidence::Refusal;
 use crate::limits::MESSAGE_OVERHEAD_BYTES;
 
 /// A message to be published.
-#[derive(Clone)]
 pub(crate) struct Outgoing {
     /// Without a Message Expiry Interval, which is added when it is sent.
     pub message: Message,
@@ -52,7 +52,8 @@ pub(super) struct Window<T> {
 }
 
 struct Slot<T> {
-    outgoing: Outgoing,
+    /// A reader keeps it too, to send it again after a refusal.
+    outgoing: Rc<Outgoing>,
     token: T,
     state: State,
 }
@@ -100,29 +101,29 @@ impl<T> Window<T> {
         &self.slots[(number - self.first) as usize].outgoing
     }
 
-    pub(super) fn push(&mut self, outgoing: Outgoing, token: T) {
+    pub(super) fn push(&mut self, outgoing: Rc<Outgoing>, token: T) {
         self.bytes += outgoing.message.size() + MESSAGE_OVERHEAD_BYTES;
         self.slots.push_back(Slot { outgoing, token, state: State::Waiting });
     }
 
     /// Puts a message in the place of the one that [`Window::pop`] has just returned.
     pub(super) fn push_front(&mut self, outgoing: Outgoing, token: T) {
-        self.push(outgoing, token);
+        self.push(outgoing.into(), token);
         self.slots.rotate_right(1);
         self.first -= 1;
         self.cursor = self.first;
     }
 
     /// Removes the oldest message, if it is finished.
-    pub(super) fn pop(&mut self) -> Option<(Message, T, Outcome)> {
+    pub(super) fn pop(&mut self) -> Option<(Rc<Outgoing>, T, Outcome)> {
         let slot = self.slots.pop_front_if(|slot| matches!(slot.state, State::Finished(_)))?;
-        let Slot { outgoing: Outgoing { message, .. }, token, state: State::Finished(outcome) } = slot else {
+        let Slot { outgoing, token, state: State::Finished(outcome) } = slot else {
             return None;
         };
-        self.bytes -= message.size() + MESSAGE_OVERHEAD_BYTES;
+        self.bytes -= outgoing.message.size() + MESSAGE_OVERHEAD_BYTES;
         self.first += 1;
         self.cursor = self.cursor.max(self.first);
-        Some((message, token, outcome))
+        Some((outgoing, token, outcome))
     }
 
     /// The number of the message that may be sent now.

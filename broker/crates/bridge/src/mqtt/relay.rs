@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::pin::pin;
+use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::OptionFuture;
@@ -21,7 +22,7 @@ use crate::link::{self, Link, Outcome, Outgoing, Report};
 /// Messages of a reader's batch.
 pub(super) struct Job {
     /// `None` is skipped.
-    pub messages: Vec<Option<Outgoing>>,
+    pub messages: Vec<Option<Rc<Outgoing>>>,
     /// Gets the index and the outcome of each message that was not acknowledged, once all are finished.
     pub reply: oneshot::Sender<Vec<(usize, Outcome)>>,
 }

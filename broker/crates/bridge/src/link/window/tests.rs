@@ -2,12 +2,16 @@ use mqtt_client::QoS;
 
 use super::*;
 
+fn on(topic: String) -> Rc<Outgoing> {
+    Rc::new(Message::new(topic, "", QoS::AtLeastOnce).into())
+}
+
 /// Whatever a broker refuses, in whatever order it answers, and whenever the connection ends.
 #[test]
 fn every_message_is_accepted_and_the_last_copies_of_a_topic_are_in_order() {
     for seed in 0..200 {
         let (mut random, mut window) = (fastrand::Rng::with_seed(seed), Window::new());
-        (0..100_u64).for_each(|n| window.push(Message::new(format!("t/{}", n % 3), "", QoS::AtLeastOnce).into(), n));
+        (0..100_u64).for_each(|n| window.push(on(format!("t/{}", n % 3)), n));
         let (mut answers, mut accepted, mut finished) = (Vec::new(), Vec::new(), Vec::new());
         while !window.is_empty() {
             while let Some(number) = window.due(8) {
@@ -37,7 +41,7 @@ fn every_message_is_accepted_and_the_last_copies_of_a_topic_are_in_order() {
 #[test]
 fn after_a_failure_one_message_is_in_flight() {
     let mut window = Window::new();
-    (0..20).for_each(|n| window.push(Message::new(format!("t/{n}"), "", QoS::AtLeastOnce).into(), ()));
+    (0..20).for_each(|n| window.push(on(format!("t/{n}")), ()));
     let send = |window: &mut Window<()>| {
         std::iter::from_fn(|| window.due(100).inspect(|number| window.sent(*number))).collect::<Vec<_>>()
     };
