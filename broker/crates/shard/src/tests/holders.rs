@@ -114,7 +114,10 @@ fn k14_a_fleet_that_returns_to_a_filling_store_takes_little_into_the_snapshot_an
         replicas.publish(device, 0..150);
     }
     let (snapshot_bytes, live_bytes) = (replicas.restart(), replicas.leader.live_bytes());
-    devices.iter().for_each(|device| _ = replicas.connect(device));
+    for device in &devices {
+        let epoch = replicas.connect(device);
+        replicas.say(NODE_A, close(device, epoch, CloseCause::Normal));
+    }
     assert!(replicas.restart() < snapshot_bytes + live_bytes as usize / 16);
     assert!(replicas.leader.live_bytes() < live_bytes + live_bytes / 1_000, "no message counts twice");
     devices.iter().for_each(|device| assert_eq!(replicas.drain(device), Vec::from_iter(0..150)));
