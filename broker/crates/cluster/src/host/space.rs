@@ -45,6 +45,8 @@ const UNSEALED_PARTS: u64 = 6;
 const IDLE_TICKS: u32 = 2;
 /// Publishers wait for space to be taken back for so many ticks at most.
 const PAUSE_TICKS_MAX: u32 = 3;
+/// The same while a database has many dead rows. Its vacuum takes seconds.
+const VACUUM_PAUSE_TICKS_MAX: u32 = 20;
 
 /// The live bytes that a store can take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -379,7 +381,8 @@ impl Stores {
             bytes_in_flight as u64
                 > (plan.headroom.max(0) as u64 / 8).max(plan.admission.outlook.limit_bytes / UNREPORTED_PARTS)
         };
-        (is_outrun && self.outrun_ticks < PAUSE_TICKS_MAX) || self.plans().any(is_too_much)
+        let ticks_max = || if io.deps.log.dead_bytes() > 0 { VACUUM_PAUSE_TICKS_MAX } else { PAUSE_TICKS_MAX };
+        (is_outrun && self.outrun_ticks < ticks_max()) || self.plans().any(is_too_much)
     }
 
     /// Whether a store fills faster than orders take space back, or than this node deletes the files.
