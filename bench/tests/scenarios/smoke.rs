@@ -121,6 +121,7 @@ fn every_bridge_delivers_a_small_backlog_and_loses_nothing() {
             );
         }
     }
+    assert!(stdout.contains("times as fast as inserts"), "the updates were not measured");
     for program in ["mqtt-bridge", "Telegraf"] {
         assert_eq!(row(&stdout, program), [100], "the messages whose delay was measured");
     }
