@@ -39,8 +39,7 @@ impl Position {
         if page.sought_at_ms > self.sought_at_ms {
             self.follow_seek(page.committed);
         }
-        page.entries
-            .retain(|entry| self.take(entry.place) && entry.origin.is_none_or(|origin| self.take_redriven(origin)));
+        page.entries.retain(|entry| self.take(entry.place) && self.take_redriven(entry.place, entry.id()));
         // The page may end with messages that have expired or are for another group.
         self.take(Id { history: page.history, offset: page.next.saturating_sub(1), ..Id::default() });
         // A page that only repeats messages does not take `next` back, since a predecessor may yet commit what it has written.
@@ -55,7 +54,9 @@ impl Position {
 
     /// `id` differs from `place` if the message was redriven.
     pub(crate) fn reject(&mut self, place: Id, id: Id, reason: Rc<str>) {
-        if let Some(earlier) = self.rejected.get_mut(&(id.offset, id.history)) {
+        if let Some(earlier) =
+            self.rejected.get_mut(&(id.offset, id.history)).filter(|_| id.partition == place.partition)
+        {
             earlier.clone_from(&reason);
         }
         self.rejected.insert((place.offset, place.history), reason);
@@ -71,10 +72,12 @@ impl Position {
         *self = Position { histories: self.histories.iter().filter_map(below).collect(), ..Position::default() };
     }
 
-    /// Whether a message with another origin than its place is new to the target. A dead-letter queue has those of other histories,
-    /// and may have them several times.
-    fn take_redriven(&mut self, Id { history, offset, .. }: Id) -> bool {
-        let is_own = self.histories.iter().any(|(known, _)| *known == history);
+    /// False if an earlier redrive has brought the message. Only ids of this partition count: a dead-letter queue has others, and may
+    /// have them several times.
+    fn take_redriven(&mut self, place: Id, id: Id) -> bool {
+        let Id { history, partition, offset } = id;
+        let is_own =
+            id != place && partition == place.partition && self.histories.iter().any(|(known, _)| *known == history);
         !is_own || self.rejected.insert((offset, history), REDRIVEN.into()).is_none_or(|before| &*before != REDRIVEN)
     }
 

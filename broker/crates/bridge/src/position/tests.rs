@@ -70,6 +70,7 @@ fn a_message_is_written_by_one_redrive_unless_that_is_rejected_too() {
     assert_eq!([2, 3].map(|offset| redrive(&mut position, place(1, 0), offset)), [1, 0]);
     assert_eq!(position.rejection(place(1, 0)), None);
     assert_eq!([4, 5].map(|offset| redrive(&mut position, place(9, 0), offset)), [1, 1], "of another queue");
+    assert_eq!(redrive(&mut position, Id { partition: 1, ..place(1, 0) }, 6), 1, "of another partition");
 }
 
 #[test]
