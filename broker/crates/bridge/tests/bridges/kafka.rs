@@ -1,5 +1,6 @@
 //! The bridge between a broker and a real Kafka on loopback. It needs the feature `kafka`. `kcat` is the other client.
 
+mod cluster;
 mod inbound;
 mod logins;
 mod manual;
@@ -31,11 +32,15 @@ impl Kafka {
     }
 
     fn with(folder: tempfile::TempDir, port: u16, settings: &[String]) -> Kafka {
-        let mut command = Command::new(SERVER);
-        command.arg(folder.path()).arg(port.to_string()).arg("num.partitions=3").args(settings);
-        let mut kafka = Kafka { process: Process::new(command, folder.path().join("log")), port, folder };
+        let mut kafka = Kafka::stopped(folder, port, settings);
         kafka.run();
         kafka
+    }
+
+    fn stopped(folder: tempfile::TempDir, port: u16, settings: &[String]) -> Kafka {
+        let mut command = Command::new(SERVER);
+        command.arg(folder.path()).arg(port.to_string()).arg("num.partitions=3").args(settings);
+        Kafka { process: Process::new(command, folder.path().join("log")), port, folder }
     }
 
     fn run(&mut self) {
