@@ -40,7 +40,7 @@ const STAGED_ADDED: [(AddedBug, fn(u64)); 5] = [
     (AddedBug::SkipPreVote, links::a_node_that_flaps),
     (AddedBug::SkipProbation, links::a_node_that_flaps),
     (AddedBug::DropFromSmaller, space::holders_that_cannot_shrink),
-    (AddedBug::OverfillDeadLetters, space::holders_that_cannot_shrink),
+    (AddedBug::OverfillDeadLetters, space::dead_letters_beyond_the_store),
     (AddedBug::RefuseReplacements, space::holders_that_cannot_shrink),
 ];
 

@@ -201,3 +201,8 @@ fn what_cannot_be_dropped_is_refused_and_costs_nobody_a_message() {
     let test = "space::what_cannot_be_dropped_is_refused_and_costs_nobody_a_message";
     try_all(test, 1, holders_that_cannot_shrink);
 }
+
+/// A worker rejects more than a store can hold.
+pub(crate) fn dead_letters_beyond_the_store(seed: u64) {
+    run(seed, &[Step::Fill(BACK_END, 10), Step::Reject(130), Step::Commands]);
+}
