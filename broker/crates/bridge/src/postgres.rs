@@ -219,6 +219,22 @@ impl Target for Postgres {
         Ok(format!("{}: {found}", self.description()))
     }
 
+    async fn peek_positions(&self, partition: u16) -> Result<(Option<Position>, Vec<Position>), Failure> {
+        let read = async |connection: &Connection| {
+            let table = match self.describe(connection).await? {
+                Some(table) => table,
+                None => Table::planned(connection, &self.name).await?,
+            };
+            if !table.has_positions {
+                return Ok((None, Vec::new()));
+            }
+            let positions = self.positions(&table, partition);
+            let earlier = positions.earlier(connection).await?.into_iter().map(|earlier| earlier.position).collect();
+            Ok((positions.read(connection).await?, earlier))
+        };
+        self.pool.with(read).await
+    }
+
     async fn preview(&self) -> impl Fn(&Message<'_>) -> Result<String, String> {
         let table = self.pool.with(async |connection| self.describe(connection).await).await;
         let unknown = |failure: &Failure| {

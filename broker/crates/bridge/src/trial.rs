@@ -4,6 +4,7 @@ pub(crate) mod dead_letters;
 
 use anyhow::{Result, anyhow, ensure};
 use futures_util::future::try_join_all;
+use mqtt_client::ReasonCode;
 use mqtt_pages::{Entry, Page};
 use mqtt_runtime::note;
 use mqtt_runtime::terminal::print;
@@ -13,14 +14,21 @@ use crate::config::Config;
 use crate::limits::DRY_RUN_TIMEOUT;
 use crate::mapping::Message;
 use crate::position::Position;
-use crate::reader::subscription::Subscription;
+use crate::reader::subscription::{Start, Subscription, reason_code};
 use crate::target::Target;
 
 /// Says what is wrong with the broker and with the target.
 pub(crate) async fn check(config: &Config, target: &impl Target) -> Result<()> {
-    let (of_broker, of_target) = tokio::join!(check_broker(config), target.check());
+    let (partitions, of_target) = tokio::join!(check_group(config), target.check());
     let of_target = of_target.map_err(|failure| format!("{}: {failure}", target.description()));
-    report([of_broker, of_target])
+    let Config { broker, queue, group, .. } = config;
+    let of_broker = match partitions {
+        Ok(count) if of_target.is_ok() => {
+            try_join_all((0..count).map(|index| check_position(config, target, index))).await.map(drop)
+        }
+        other => other.map(drop),
+    };
+    report([of_broker.map(|()| format!("broker {}: the queue {queue} has the group {group}", broker.url)), of_target])
 }
 
 /// Prints what a check has found on each side.
@@ -36,17 +44,45 @@ pub(crate) fn report(findings: [Result<String, String>; 2]) -> Result<()> {
     Ok(print("the configuration is valid")?)
 }
 
-/// The broker grants a subscription if it has the queue and the group, and the user may read all that the queue stores.
-async fn check_broker(config: &Config) -> Result<String, String> {
-    let Config { broker, queue, group, .. } = config;
-    let subscription = Subscription::peek(config, 0).await.map_err(|error| broker.blame(error))?;
+/// Fails unless the queue has the group, that has no members, and the user may take its messages. Returns the number of partitions.
+async fn check_group(config: &Config) -> Result<u16, String> {
+    let Config { broker, group, .. } = config;
+    let subscription = Subscription::check(config, 0, Start::OfGroup).await.map_err(|error| broker.blame(error))?;
     if subscription.has_dead_letters == Some(false) {
         note!(
             "warning: the group {group} has no dead-letter queue, so a rejected message is discarded, and one with an unknown error waits"
         );
     }
+    let partitions = subscription.partitions;
     subscription.disconnect().await;
-    Ok(format!("broker {}: the queue {queue} has the group {group}", broker.url))
+    Ok(partitions)
+}
+
+/// Fails if the partition would stop at a gap. It offers the broker the same positions as a bridge that starts.
+async fn check_position<T: Target>(config: &Config, target: &T, index: u16) -> Result<(), String> {
+    if !T::STORES_POSITIONS {
+        return Ok(());
+    }
+    let read =
+        async || target.peek_positions(index).await.map_err(|error| format!("{}: {error}", target.description()));
+    let offer = async |start| Subscription::check(config, index, start).await.map(Subscription::disconnect);
+    let positions = read().await?;
+    let (own, earlier) = &positions;
+    for position in earlier.iter().filter(|position| own.is_none() && !position.histories.is_empty()) {
+        if let Ok(disconnect) = offer(Start::IfProven(Some(position))).await {
+            disconnect.await;
+            return Ok(());
+        }
+    }
+    match offer(if own.is_some() { Start::After(own.as_ref()) } else { Start::IfProven(None) }).await {
+        Ok(disconnect) => disconnect.await,
+        // A running bridge has moved its position and the group in between.
+        Err(error)
+            if reason_code(&error) == Some(ReasonCode::IMPLEMENTATION_SPECIFIC_ERROR) && read().await? != positions => {
+        }
+        Err(error) => return Err(config.broker.blame(error)),
+    }
+    Ok(())
 }
 
 /// Prints what the first `limit` messages of each partition would become.

@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 pub const PARTITIONS_PROPERTY: &str = "partitions";
 /// In SUBSCRIBE, with the value `true`: the reader gets the messages that the group has not finished, and changes nothing.
 pub const PEEK_PROPERTY: &str = "peek";
+/// In SUBSCRIBE, beside [`PEEK_PROPERTY`]: the reader is refused as it would be if it opened the group. The value is a [`Resume`], or
+/// `group` for a reader without one. A broker that does not know it only lets the reader peek.
+pub const CHECK_PROPERTY: &str = "check";
 /// In SUBSCRIBE: a [`Resume`] that is refused unless it shares a history with the partition, or is empty while the group has no commits.
 /// A broker that knows it ignores [`Resume::PROPERTY`] beside it, and repeats it in SUBACK with the value `true`.
 pub const STRICT_PROPERTY: &str = "strict";

@@ -165,6 +165,12 @@ impl<const IS_EXACT: bool> Target for Kafka<IS_EXACT> {
         Ok(format!("{}: {found}", self.description))
     }
 
+    async fn peek_positions(&self, partition: u16) -> Result<(Option<Position>, Vec<Position>), Failure> {
+        let writers = self.writers;
+        let (own, earlier) = blocking(move || writers.peek_positions(partition)).await.map_err(unavailable)?;
+        Ok((own.and_then(|own| own.position()), earlier.iter().filter_map(Stored::position).collect()))
+    }
+
     async fn preview(&self) -> impl Fn(&Message<'_>) -> Result<String, String> {
         let writers = self.writers;
         let unknown = |error: &anyhow::Error| note!("{}: {error:#}", self.description);

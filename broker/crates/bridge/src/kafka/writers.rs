@@ -110,7 +110,7 @@ impl Writers {
     /// The positions of bridges with other names, by those names.
     pub(super) fn earlier_positions(&'static self, partition: u16) -> Result<Vec<(String, Stored)>> {
         let session = self.take(partition).map_or_else(|| self.open(partition), Ok)?;
-        let found = session.earlier_positions(partition);
+        let found = session.cluster.earlier_positions(&session.topic_ids, partition);
         lock(&self.sessions).insert(partition, Some(session));
         Ok(found)
     }
@@ -122,7 +122,10 @@ impl Writers {
         drop((self.take(partition), Writer::open(&self.access, Some(earlier.transactional_id(partition)), 1)));
         let mut session = self.open(partition).map_err(Setback::Failed)?;
         if session.position.is_some()
-            || !session.earlier_positions(partition).contains(&(name.to_owned(), position.clone()))
+            || !session
+                .cluster
+                .earlier_positions(&session.topic_ids, partition)
+                .contains(&(name.to_owned(), position.clone()))
         {
             return Ok(false);
         }
@@ -171,6 +174,18 @@ impl Writers {
             Writer::check_right(&self.access, format!("{bridge}-check"))?;
         }
         Ok(found.join(", and "))
+    }
+
+    /// The position of a partition and those of other names, without a writer.
+    pub(super) fn peek_positions(&'static self, partition: u16) -> Result<(Option<Stored>, Vec<Stored>)> {
+        let Some(Names { topic, .. }) = &self.names else { return Ok((None, Vec::new())) };
+        if lock(&self.cluster).is_none() && Probe::new(&self.access)?.describe(topic)?.is_none() {
+            return Ok((None, Vec::new()));
+        }
+        let cluster = self.cluster()?;
+        let topic_ids = self.topic_ids(&cluster)?;
+        let (position, _) = self.read_position(&cluster, &topic_ids, partition, drop)?;
+        Ok((position, cluster.earlier_positions(&topic_ids, partition).into_iter().map(|(_, stored)| stored).collect()))
     }
 
     /// Kafka's id for itself, for `--dry-run`.
@@ -247,22 +262,31 @@ impl Writers {
         let cluster = self.cluster()?;
         let topic_ids = self.topic_ids(&cluster)?;
         let writer = self.writer(partition)?;
-        let (mut position, mut offset) = (None, -1);
-        if let (Some(names), Some(positions)) = (&self.names, &cluster.positions) {
-            // Only now that no predecessor can commit does the high watermark bound what it has written.
-            let (_, end) = cluster.heed(cluster.probe.offsets(&names.topic, PARTITION))?;
-            positions.wait_until_stable(&self.access, end, |partitions| self.fence_predecessors(partitions))?;
-            if let (_, Some((at, value))) = cluster.heed(positions.catch_up(&cluster.probe, partition))? {
-                let stored = value.map(|value| Stored::decode(&value, &topic_ids)).transpose();
-                let damaged = || format!("the record {} in the topic {} is damaged", names.key(partition), names.topic);
-                // A position for a topic that was replaced proves that the new one has nothing.
-                let stored = stored
-                    .with_context(damaged)?
-                    .map(|stored| stored.unwrap_or_else(|| Stored::of(&Position::default())));
-                (position, offset) = (stored, at);
-            }
-        }
+        // Only now that no predecessor can commit does the high watermark bound what it has written.
+        let (position, offset) =
+            self.read_position(&cluster, &topic_ids, partition, |partitions| self.fence_predecessors(partitions))?;
         Ok(Session { cluster, writer, topic_ids, position, offset })
+    }
+
+    /// The position of a partition and the offset of its record, or -1. See [`Positions::wait_until_stable`] for `fence`.
+    fn read_position(
+        &self,
+        cluster: &Cluster,
+        topic_ids: &TopicIds,
+        partition: u16,
+        fence: impl FnMut(BTreeSet<u16>),
+    ) -> Result<(Option<Stored>, i64)> {
+        let (Some(names), Some(positions)) = (&self.names, &cluster.positions) else { return Ok((None, -1)) };
+        let (_, end) = cluster.heed(cluster.probe.offsets(&names.topic, PARTITION))?;
+        positions.wait_until_stable(&self.access, end, fence)?;
+        let (_, latest) = cluster.heed(positions.catch_up(&cluster.probe, partition))?;
+        let Some((offset, value)) = latest else { return Ok((None, -1)) };
+        let stored = value.map(|value| Stored::decode(&value, topic_ids)).transpose();
+        let damaged = || format!("the record {} in the topic {} is damaged", names.key(partition), names.topic);
+        // A position for a topic that was replaced proves that the new one has nothing.
+        let stored =
+            stored.with_context(damaged)?.map(|stored| stored.unwrap_or_else(|| Stored::of(&Position::default())));
+        Ok((stored, offset))
     }
 
     fn writer(&self, partition: u16) -> Result<Writer> {
@@ -349,14 +373,12 @@ impl Writers {
     }
 }
 
-impl Session {
-    fn earlier_positions(&self, partition: u16) -> Vec<(String, Stored)> {
-        let others = self.cluster.positions.iter().flat_map(|positions| positions.others(partition));
-        others.filter_map(|(name, value)| Some((name, Stored::decode(&value, &self.topic_ids).ok()??))).collect()
-    }
-}
-
 impl Cluster {
+    fn earlier_positions(&self, topic_ids: &TopicIds, partition: u16) -> Vec<(String, Stored)> {
+        let others = self.positions.iter().flat_map(|positions| positions.others(partition));
+        others.filter_map(|(name, value)| Some((name, Stored::decode(&value, topic_ids).ok()??))).collect()
+    }
+
     fn is_sound(&self) -> bool {
         let observer = self.probe.observer();
         !self.is_broken.load(Relaxed) && !observer.was_down() && !observer.is_refused()

@@ -2,11 +2,12 @@
 //! path, and replaces the operators on numbers by those of [`functions`].
 
 use cel::IdedExpr;
-use cel::common::ast::{CallExpr, ComprehensionExpr, EntryExpr, Expr};
+use cel::common::ast::{CallExpr, ComprehensionExpr, EntryExpr, Expr, LiteralValue};
 
 use super::functions::{self, ENVIRONMENT};
 use super::message::VARIABLES;
 use super::path::Path;
+use super::time;
 use crate::config::suggestion;
 
 /// No name that a user can write begins like this.
@@ -81,6 +82,13 @@ impl Walk {
         let is_operator = !name.starts_with(char::is_alphabetic) || name.contains('@');
         if !has_namespace && !is_operator && ENVIRONMENT.function(name).is_none() {
             return Err(format!("there is no function `{name}`{}", suggestion(name, functions::SUGGESTED)));
+        }
+        if name == "parseTime" {
+            let literal = |index: usize| match &call.args.get(index)?.expr {
+                Expr::Literal(LiteralValue::String(text)) => Some(text.inner()),
+                _ => None,
+            };
+            time::check(literal(1), literal(2)).map_err(|error| format!("parseTime: {error}"))?;
         }
         // The interpreter builds the result of a loop in place only with its own `+`.
         let accumulates =

@@ -59,6 +59,12 @@ pub(super) fn parse(text: &str, format: &str, zone: Option<&str>) -> Result<Date
         .ok_or_else(|| format!("{}: the year is before 1000; write %y for a year of two digits", quoted(text)))
 }
 
+/// Fails for a format or a zone with which [`parse`] could read no time.
+pub(super) fn check(format: Option<&str>, zone: Option<&str>) -> Result<(), jiff::Error> {
+    let at = jiff::Timestamp::UNIX_EPOCH.to_zoned(zone.map_or(Ok(TimeZone::UTC), TimeZone::get)?);
+    format.map_or(Ok(()), |format| strtime::format(format, &at).map(drop))
+}
+
 /// A number, or a date with the year first. A time without an offset is in UTC.
 pub(crate) fn of_text(text: &str) -> Option<DateTime<Utc>> {
     if let Some((_, number)) = number_in(text) {

@@ -50,6 +50,10 @@ impl TableName {
         self.schema.as_ref().map(|schema| schema.folded.clone())
     }
 
+    pub(super) fn table(&self) -> String {
+        self.table.folded.clone()
+    }
+
     /// For a statement: as SQL reads the name, and with its capitals. YAML takes the quotes off `"Readings"`, so either may be meant.
     pub(super) fn spellings(&self) -> [String; 2] {
         let spell = |choose: fn(&Identifier) -> &str| {

@@ -7,7 +7,7 @@ use super::cell::Kind;
 use super::conflict::OnConflict;
 use super::connection::{Connection, Parameter};
 use super::names::{Identifier, TableName, quote};
-use super::positions::POSITIONS;
+use super::positions::{self, POSITIONS};
 use super::rows::Mapping;
 use crate::config::suggestion;
 use crate::target::Failure;
@@ -95,6 +95,15 @@ impl Table {
             on_conflict: on_conflict.resolve(connection, &table.beside(&table.name), &table.columns).await?,
             ..table
         }))
+    }
+
+    /// Where the bridge would create the table. It has no columns.
+    pub(super) async fn planned(connection: &Connection, name: &TableName) -> Result<Table, Failure> {
+        let question = "SELECT coalesce($1, current_schema()::text, '')";
+        let answer = connection.transaction(question, &[(&name.schema(), Type::TEXT)]).await?;
+        let schema: String = answer.first().map(|row| row.try_get(0)).transpose()?.unwrap_or_default();
+        let has_positions = positions::exist(connection, Some(&schema)).await?;
+        Ok(Table { schema, name: name.table(), has_positions, columns: Vec::new(), on_conflict: OnConflict::Reject })
     }
 
     /// Fails if a default needs a sequence that the user may not use. Only a row would show that.

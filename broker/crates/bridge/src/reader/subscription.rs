@@ -10,8 +10,8 @@ use futures_util::FutureExt as _;
 use mqtt_client::{Connection, Error, Event, Options, QoS, ReasonCode, Receipt, RefusedFilter};
 use mqtt_model::protocol::{Properties, PropertiesBuilder, PropertyValue};
 use mqtt_pages::{
-    BRIDGE_ID_PREFIX, DEAD_LETTERS_PROPERTY, PARTITIONS_PROPERTY, PEEK_PROPERTY, Page, Partition, Resume,
-    STRICT_PROPERTY,
+    BRIDGE_ID_PREFIX, CHECK_PROPERTY, DEAD_LETTERS_PROPERTY, PARTITIONS_PROPERTY, PEEK_PROPERTY, Page, Partition,
+    Resume, STRICT_PROPERTY,
 };
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -38,7 +38,7 @@ pub(crate) struct Subscription {
 
 /// Where the pages are to begin.
 #[derive(Clone, Copy)]
-pub(super) enum Start<'a> {
+pub(crate) enum Start<'a> {
     /// At the group's position.
     OfGroup,
     /// After this position of the target, which has nothing without one.
@@ -48,7 +48,7 @@ pub(super) enum Start<'a> {
 }
 
 /// The code with which the broker has refused a subscription or ended a connection.
-pub(super) fn reason_code(error: &anyhow::Error) -> Option<ReasonCode> {
+pub(crate) fn reason_code(error: &anyhow::Error) -> Option<ReasonCode> {
     match error.downcast_ref()? {
         Error::Subscription(RefusedFilter { reason, .. }) => Some(reason.code),
         Error::Disconnected(reason) if reason.code == ReasonCode::SESSION_TAKEN_OVER => Some(reason.code),
@@ -84,8 +84,24 @@ impl Subscription {
 
     /// Gets the messages that wait for the group, beside its reader or its members. Its acknowledgements commit nothing.
     pub(crate) async fn peek(config: &Config, index: u16) -> Result<Subscription> {
-        let client_id = format!("bridge-{}-check-{:08x}", config.name, fastrand::u32(..));
-        let properties = PropertiesBuilder::new().user(PEEK_PROPERTY, "true");
+        Subscription::peek_with(config, index, PropertiesBuilder::new()).await
+    }
+
+    /// The same, but it fails as [`Subscription::open`] would. Before cluster version 6 it only peeks.
+    pub(crate) async fn check(config: &Config, index: u16, start: Start<'_>) -> Result<Subscription> {
+        let check = |value: &str| PropertiesBuilder::new().user(CHECK_PROPERTY, value);
+        let properties = match start {
+            Start::OfGroup => check("group"),
+            Start::After(position) => check(&Position::resume(position).value()),
+            Start::IfProven(position) => check("group").user(STRICT_PROPERTY, &Position::resume(position).value()),
+        };
+        Subscription::peek_with(config, index, properties).await
+    }
+
+    async fn peek_with(config: &Config, index: u16, properties: PropertiesBuilder) -> Result<Subscription> {
+        // The broker finds the bridge's name before the last hyphen.
+        let client_id = format!("{BRIDGE_ID_PREFIX}{}-check{:08x}", config.name, fastrand::u32(..));
+        let properties = properties.user(PEEK_PROPERTY, "true");
         Subscription::subscribe(config, client_id, index, properties, Arc::new(Semaphore::new(1))).await
     }
 

@@ -6,6 +6,7 @@ use mqtt_test_support::numbered::connected;
 use mqtt_test_support::servers::Server as _;
 use mqtt_test_support::wire::{Connect, V5};
 
+use crate::commands::run;
 use crate::scene::{Bridge, COLUMNS, Scene, TABLE, until};
 
 const SAVE: &str =
@@ -49,6 +50,8 @@ fn a_lost_position_stops_the_bridge_until_a_seek_and_a_planted_bug_is_found() {
     bridge.stop();
     scene.database.ask("TRUNCATE mqtt_bridge_positions");
     scene.publish_numbers(100..200);
+    let (is_valid, said) = run("--check", &scene.config(COLUMNS, ""));
+    assert!(!is_valid && said.contains("the target has no position for partition"), "{said}");
     let bridge = scene.bridge(COLUMNS);
     assert!(
         scene.until_state("gap")["error"].as_str().unwrap().contains("queue seek readings --group sql --to current")
@@ -80,6 +83,8 @@ fn a_position_outlives_other_names_of_the_bridge_and_the_table_without_kept_mess
         scene.publish_numbers(end.max(100) - 100..end);
         // The first address of the broker is not served.
         let config = scene.config(&format!("table: {table}, {COLUMNS}"), &format!("name: {name}"));
+        let (is_valid, said) = run("--check", &config);
+        assert!(is_valid, "{said}");
         let (served, away) = (format!("\"mqtt://{}\"", scene.address), mqtt_test_support::broker::free_address());
         let bridge = Bridge::start(&config.replace(&served, &format!("[\"mqtt://{away}\", {served}]")), "");
         bridge.until_metric("running 1");
@@ -88,6 +93,10 @@ fn a_position_outlives_other_names_of_the_bridge_and_the_table_without_kept_mess
         bridge.stop();
     }
     assert_eq!(scene.database.ask("SELECT count(*) FROM mqtt_bridge_positions"), "2");
+
+    // Beside the first table, another has no position.
+    let (is_valid, said) = run("--check", &scene.config("table: another", "name: b"));
+    assert!(!is_valid && said.contains("queue seek readings --group sql"), "{said}");
 }
 
 #[test]

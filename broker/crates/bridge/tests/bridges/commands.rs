@@ -89,20 +89,24 @@ fn a_dry_run_reads_beyond_the_pages_in_flight_and_leaves_a_running_bridge_alone(
 
 #[test]
 #[ignore = "e2e/test databases"]
-fn a_check_tests_the_right_to_read() {
+fn a_check_tests_the_rights_to_read_and_to_take() {
     let (mut scene, folder) = (Scene::new(""), tempfile::tempdir().unwrap());
     let (files, address) = (folder.path().display(), scene.address);
-    ["all", "some"].iter().for_each(|user| passwd(&folder.path().join("users"), user, "right-secret", &[]));
-    std::fs::write(folder.path().join("acl"), "user all\ntopic read plant/#\nuser some\ntopic read plant/a\n").unwrap();
+    ["all", "some", "reader"].iter().for_each(|user| passwd(&folder.path().join("users"), user, "right-secret", &[]));
+    let rules = "user all\ntopic read plant/#\ntopic write $bridges/named\nuser reader\ntopic read plant/#\n\
+                 user some\ntopic read plant/a\ntopic write $bridges/named\n";
+    std::fs::write(folder.path().join("acl"), rules).unwrap();
     scene.listener = format!(
         "listeners: [{{ url: \"mqtt://{address}\" }}]\nauth: {{ password_file: {files}/users, acl_file: {files}/acl }}"
     );
     scene.kill_and_start_broker();
     let check = |user: &str| {
         let login = format!("broker: {{ user: {user}, passwordFile: password,");
-        run("--check", &scene.config("", "").replace("broker: {", &login))
+        run("--check", &scene.config("", "name: named").replace("broker: {", &login))
     };
     until(|| check("all"), |(is_valid, _)| *is_valid);
     let (is_valid, said) = check("some");
     assert!(!is_valid && said.contains("the queue stores \"plant/#\", and the user may not read"), "{said}");
+    let (is_valid, said) = check("reader");
+    assert!(!is_valid && said.contains("only a bridge may take"), "{said}");
 }

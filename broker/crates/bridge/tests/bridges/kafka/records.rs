@@ -50,11 +50,16 @@ fn a_position_outlives_the_name_of_its_bridge_and_a_list_becomes_records() {
         scene.publish(
             (10 * round..10 * round + 10).map(|n| (format!("plant/{n}"), format!("[{}, {}]", 2 * n, 2 * n + 1))),
         );
-        let bridge = Bridge::start(&format!("{}name: {name}\neach: json\n", scene.to_kafka("")), "");
+        let config = format!("{}name: {name}\neach: json\n", scene.to_kafka(""));
+        let (is_valid, said) = trial("--check", &config);
+        assert!(is_valid, "{said}");
+        let bridge = Bridge::start(&config, "");
         scene.database.until_numbers("readings", 20 * round + 20);
         scene.until_drained();
         bridge.stop();
     }
+    let (is_valid, said) = trial("--check", &scene.to_kafka("positionsTopic: elsewhere"));
+    assert!(!is_valid && said.contains("the target has no position"), "{said}");
 }
 
 #[test]

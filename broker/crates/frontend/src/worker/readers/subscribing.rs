@@ -8,8 +8,8 @@ use mqtt_model::protocol::{
     PacketType, Properties, PropertiesBuilder, PropertyId, ReasonCode, SubAck, Subscribe, Version,
 };
 use mqtt_pages::{
-    BRIDGE_ID_PREFIX, DEAD_LETTERS_PROPERTY, HISTORIES_MAX, PARTITIONS_PROPERTY, PEEK_PROPERTY, Partition, Resume,
-    STRICT_PROPERTY, TOPIC_PREFIX,
+    BRIDGE_ID_PREFIX, CHECK_PROPERTY, DEAD_LETTERS_PROPERTY, HISTORIES_MAX, PARTITIONS_PROPERTY, PEEK_PROPERTY,
+    Partition, Resume, STRICT_PROPERTY, TOPIC_PREFIX,
 };
 use mqtt_runtime::memory::Pressure;
 use mqtt_shard::Outcome;
@@ -92,29 +92,16 @@ impl Core {
             let words = "the name of the queue begins with no prefix of the user's confinement";
             return Err((ReasonCode::NOT_AUTHORIZED, words.to_owned()));
         }
-        let wrong_resume = || {
-            let form = format!("SOUGHT_AT_MS and up to {HISTORIES_MAX} of HISTORY-NEXT, separated by spaces");
-            unfit(&format!("the user property \"resume\" must be \"empty\", or {form}"))
-        };
-        let resume = user_properties(subscribe.properties, Resume::PROPERTY).next();
-        let resume = resume.map(|value| Resume::parse(value).ok_or_else(wrong_resume)).transpose()?;
-        let peeks = match user_properties(subscribe.properties, PEEK_PROPERTY).next() {
-            None => false,
-            Some("true") if resume.is_none() => true,
-            Some(_) => return Err(unfit("the user property \"peek\" must be \"true\", and come without \"resume\"")),
-        };
         let client = self.connections.get(key).and_then(|connection| connection.client());
-        let is_bridge = resume.is_some() || client.is_some_and(|client| client.client_id.starts_with(BRIDGE_ID_PREFIX));
-        if !peeks && !client.is_some_and(|client| may_commit_pages(&self.policy, client, topic)) {
+        let has_bridge_id = client.is_some_and(|client| client.client_id.starts_with(BRIDGE_ID_PREFIX));
+        let has_terms = self.exact_version.borrow().has_opening_terms();
+        let (terms, peeks) =
+            read_terms(subscribe.properties, has_bridge_id, has_terms).map_err(|words| unfit(&words))?;
+        if (!peeks || terms.is_check) && !client.is_some_and(|client| may_commit_pages(&self.policy, client, topic)) {
             self.connections.counters.subscriptions_denied += 1;
             let words = "only a bridge may take the messages of a group; allow its user to publish on $bridges/NAME";
             return Err((ReasonCode::NOT_AUTHORIZED, words.to_owned()));
         }
-        let has_terms = self.exact_version.borrow().has_opening_terms();
-        let strict = user_properties(subscribe.properties, STRICT_PROPERTY).next().filter(|_| has_terms);
-        let strict = strict.map(|value| Resume::parse(value).ok_or_else(wrong_resume)).transpose()?;
-        let terms =
-            Terms { is_strict: strict.is_some(), resume: strict.or(resume), is_transient: !is_bridge && has_terms };
         if self.readers.len() >= READERS_MAX.div_ceil(self.peers.workers()) {
             self.connections.counters.refused_subscriptions_max += 1;
             let words =
@@ -134,12 +121,12 @@ impl Core {
         })
     }
 
-    /// The catalog has come: asks the shard to open the group, if there is one and the client may read it. A reader that peeks
-    /// needs no shard for its SUBACK.
+    /// The catalog has come: asks the shard to open the group, if there is one and the client may read it. A reader that only
+    /// peeks needs no shard for its SUBACK.
     pub(super) fn open_group(&mut self, key: ConnectionKey, catalog: &Catalog, shards: u16) {
         let worker = self.index;
         let Some(reader) = self.reader(key) else { return };
-        let (number, terms, peeks) = (reader.number, reader.terms.clone(), reader.peeks);
+        let (number, terms, peeks) = (reader.number, reader.terms.clone(), reader.peeks && !reader.terms.is_check);
         let source = match find(catalog, shards, &reader.topic, Membership { worker, number }) {
             Ok(source) => source,
             Err(words) => return self.refuse_reader(key, (ReasonCode::TOPIC_FILTER_INVALID, words)),
@@ -254,6 +241,33 @@ impl Core {
             self.connections.mark_dirty(key.slot);
         }
     }
+}
+
+/// What the user properties of a SUBSCRIBE ask for, and whether the reader peeks. Without `has_terms`, only those of version 5 count.
+fn read_terms(properties: Properties<'_>, has_bridge_id: bool, has_terms: bool) -> Result<(Terms, bool), String> {
+    let property = |name| user_properties(properties, name).next();
+    let parse = |value: Option<&str>| {
+        let form = || format!("SOUGHT_AT_MS and up to {HISTORIES_MAX} of HISTORY-NEXT, separated by spaces");
+        let wrong = || format!("the user property \"resume\" must be \"empty\", or {}", form());
+        value.map(|value| Resume::parse(value).ok_or_else(wrong)).transpose()
+    };
+    let resume = parse(property(Resume::PROPERTY))?;
+    let peeks = match property(PEEK_PROPERTY) {
+        None => false,
+        Some("true") if resume.is_none() => true,
+        Some(_) => return Err("the user property \"peek\" must be \"true\", and come without \"resume\"".to_owned()),
+    };
+    if !has_terms {
+        return Ok((Terms { resume, ..Terms::default() }, peeks));
+    }
+    let (strict, check) = (parse(property(STRICT_PROPERTY))?, property(CHECK_PROPERTY).filter(|_| peeks));
+    let terms = Terms {
+        is_strict: strict.is_some(),
+        is_transient: resume.is_none() && !has_bridge_id,
+        is_check: check.is_some(),
+        resume: strict.or(resume).or(parse(check.filter(|value| *value != "group"))?),
+    };
+    Ok((terms, peeks))
 }
 
 /// Whether a session has no subscription, and no message that would share its packet ids with pages.

@@ -28,6 +28,9 @@ impl Shard {
             _ if !self.version.has_pages() => Some(Outcome::Refused(Refusal::Unavailable)),
             ReaderCommand::Open(ref resume) => {
                 let terms = Terms::decode(resume.as_ref());
+                if terms.is_check {
+                    return Some(self.reader_outcome(requester.0, &reader, &command));
+                }
                 let group = self.message_queues.group_of(&reader);
                 if group.is_some_and(|(partition, group)| partition.plan_opening(group, &terms).is_ok()) {
                     self.settle_rejections(reader.partition, &reader.group, terms.resume.as_ref(), effects);
@@ -49,7 +52,12 @@ impl Shard {
         match (command, group.check_reader((node, reader.membership))) {
             (ReaderCommand::Open(_), Ok(())) => Outcome::Reading(Opened::At(group.state.next)),
             (ReaderCommand::Open(resume), Err(fenced)) => {
-                partition.plan_opening(group, &Terms::decode(resume.as_ref())).map_or_else(Outcome::Reading, |_| fenced)
+                let terms = Terms::decode(resume.as_ref());
+                match partition.plan_opening(group, &terms) {
+                    Err(refusal) => Outcome::Reading(refusal),
+                    Ok((position, _)) if terms.is_check => Outcome::Reading(Opened::At(position)),
+                    Ok(_) => fenced,
+                }
             }
             (ReaderCommand::Commit(..), Err(fenced)) => fenced,
             (ReaderCommand::Commit(span, _), Ok(())) if span.next <= group.progress.committed => Outcome::Done,

@@ -7,6 +7,7 @@ const STRICT: u64 = 1;
 const TRANSIENT: u64 = 2;
 const HAS_TARGET: u64 = 4;
 const HAS_POSITION: u64 = 8;
+const CHECK: u64 = 16;
 
 /// What a reader asks for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,13 +18,15 @@ pub struct Terms {
     pub is_strict: bool,
     /// It is no bridge, so it does not reserve the group: the first member takes that over.
     pub is_transient: bool,
+    /// It only asks what the answer would be. See [`mqtt_pages::CHECK_PROPERTY`].
+    pub is_check: bool,
 }
 
 impl Terms {
     /// The argument of [`ReaderCommand::Open`](super::ReaderCommand::Open).
     pub fn encode(self) -> Option<Resume> {
         let flag = |is_set: bool, flag: u64| if is_set { flag } else { 0 };
-        let flags = flag(self.is_strict, STRICT) | flag(self.is_transient, TRANSIENT);
+        let flags = flag(self.is_strict, STRICT) | flag(self.is_transient, TRANSIENT) | flag(self.is_check, CHECK);
         let (flags, sought_at_ms, mut histories) = match self.resume {
             resume if flags == 0 => return resume,
             None => (flags, 0, Vec::new()),
@@ -53,6 +56,7 @@ impl Terms {
             resume: (flags & HAS_TARGET != 0).then_some(resume),
             is_strict: flags & STRICT != 0,
             is_transient: flags & TRANSIENT != 0,
+            is_check: flags & CHECK != 0,
         }
     }
 }
@@ -66,8 +70,9 @@ mod tests {
         let after = |count| Some(Resume::After { sought_at_ms: 5, histories: vec![(7, 9); count] });
         for resume in [None, Some(Resume::Empty), after(0), after(1), after(HISTORIES_MAX)] {
             assert_eq!(Terms { resume: resume.clone(), ..Terms::default() }.encode(), resume);
-            for (is_strict, is_transient) in [(false, false), (true, false), (false, true), (true, true)] {
-                let terms = Terms { resume: resume.clone(), is_strict, is_transient };
+            for bits in 0..8 {
+                let [is_strict, is_transient, is_check] = [1, 2, 4].map(|bit| bits & bit != 0);
+                let terms = Terms { resume: resume.clone(), is_strict, is_transient, is_check };
                 assert_eq!(Terms::decode(terms.clone().encode().as_ref()), terms);
             }
         }

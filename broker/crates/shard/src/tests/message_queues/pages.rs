@@ -380,7 +380,7 @@ fn a_deferred_rejection_makes_a_dead_letter_only_of_a_message_that_the_target_la
 
 #[test]
 fn a_strict_reader_is_refused_unless_its_position_is_proven_or_nothing_is_committed() {
-    let strict = |resume| Terms { resume, is_strict: true, is_transient: false }.encode();
+    let strict = |resume| Terms { resume, is_strict: true, ..Terms::default() }.encode();
     let mut queues = keeping_with_dead_letters();
     queues.publish(0..4, 1);
     assert_eq!((queues.open(1, strict(Some(Resume::Empty))), queues.read_all(1, 0).len()), (at(0), 4));
@@ -389,6 +389,17 @@ fn a_strict_reader_is_refused_unless_its_position_is_proven_or_nothing_is_commit
     assert_eq!(opened, [gap(0, 4), gap(0, 4), at(4), at(2)]);
     queues.change("jobs", Change::Seek("a".into(), Start::Offset(3)));
     assert_eq!(queues.open(1, strict(Some(Resume::Empty))), at(3));
+}
+
+#[test]
+fn a_check_gets_the_answer_of_an_opening_and_leaves_the_group_to_its_reader() {
+    let check = |resume| Terms { resume, is_strict: true, is_check: true, ..Terms::default() }.encode();
+    let mut queues = keeping_with_dead_letters();
+    queues.publish(0..4, 1);
+    assert_eq!((queues.open(1, None), queues.read_all(1, 0).len()), (at(0), 4));
+    assert_eq!([Some(Resume::Empty), after(2)].map(|resume| queues.open(2, check(resume))), [gap(0, 4), at(2)]);
+    queues.publish(4..5, 1);
+    assert_eq!(queues.read_all(1, 4), [4]);
 }
 
 #[test]
