@@ -1,6 +1,7 @@
 //! The HTTP response of a login server that was written for EMQX 5 or later. Where the broker cannot enforce a rule, it allows less than
 //! EMQX or refuses the answer, and never allows more.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,7 +37,13 @@ struct AclRule {
     qos: Value,
     #[serde(default)]
     retain: Value,
+    /// Such as `ipaddr` and `clientid_re`. Each release of EMQX may add conditions.
+    #[serde(flatten)]
+    others: BTreeMap<String, Value>,
 }
+
+/// Fields of a rule that only describe it.
+const ANNOTATIONS: [&str; 3] = ["id", "comment", "description"];
 
 #[derive(Clone, Copy, Deserialize, PartialEq)]
 #[serde(rename_all = "lowercase")]
@@ -118,6 +125,11 @@ impl AclRule {
             self.permission == Permission::Deny || !self.has_condition(),
             "rights do not depend on `qos` or `retain` here; remove them from the rule"
         );
+        let mut conditions =
+            self.others.iter().filter(|(name, value)| !value.is_null() && !ANNOTATIONS.contains(&name.as_str()));
+        if let Some((name, _)) = conditions.next().filter(|_| self.permission == Permission::Allow) {
+            bail!("the broker does not evaluate {name:?}; have the server decide by it, and leave it out of the rule");
+        }
         let topics = self.topic.as_ref().map(std::slice::from_ref).or(self.topics.as_deref());
         for topic in topics.context("it has no `topic`")? {
             let (mut effect, mut action) = (self.effect(), self.access());
@@ -296,11 +308,21 @@ mod tests {
             answer["acl"][0][key] = value.clone();
             answer
         };
-        for (key, value) in [("qos", json!([0, 1, 2])), ("qos", json!("0,1,2")), ("retain", json!("all"))] {
+        for (key, value) in [
+            ("qos", json!([0, 1, 2])),
+            ("qos", json!("0,1,2")),
+            ("retain", json!("all")),
+            ("ipaddr", json!(null)),
+            ("id", json!(7)),
+        ] {
             assert_eq!(rights(&with("allow", key, &value), "", "a"), "rw");
         }
         assert_eq!(rights(&with("deny", "retain", &json!(true)), "pattern #", "a"), "--");
+        assert_eq!(rights(&with("deny", "ipaddr", &json!("192.0.2.0/24")), "pattern #", "a"), "--");
         for (permission, key, value) in [
+            ("allow", "ipaddr", json!("192.0.2.0/24")),
+            ("allow", "clientid_re", json!("^pump-")),
+            ("allow", "a_condition_of_the_future", json!(false)),
             ("allow", "qos", json!([0, 1])),
             ("allow", "retain", json!(false)),
             ("allow", "topic", json!(" a")),
