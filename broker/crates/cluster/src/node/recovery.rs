@@ -130,6 +130,14 @@ impl Survey {
         2 * left > all
     }
 
+    fn has_control_majority(&self) -> bool {
+        let ends = |node: &NodeId| self.replicas.get(node)?.get(&GroupId::CONTROL);
+        let Some(voters) = self.newest(GroupId::CONTROL).and_then(|node| ends(&node)).map(|end| &end.voters) else {
+            return false;
+        };
+        voters.is_empty() || 2 * voters.iter().filter_map(ends).count() > voters.len()
+    }
+
     /// What a recovery would do, in a cluster that works as it is, or does not.
     fn plan(&self, works: bool) -> RecoveryPlan {
         let control = &self.control;
@@ -174,7 +182,12 @@ impl ClusterNode {
 
     fn plan(&self, survey: &Survey) -> RecoveryPlan {
         let overview = self.membership.borrow().overview();
-        survey.plan(self.has_lease() && overview.without_leader(survey.control.shards).is_empty())
+        // A lease outlasts the majority by some seconds.
+        survey.plan(
+            self.has_lease()
+                && survey.has_control_majority()
+                && overview.without_leader(survey.control.shards).is_empty(),
+        )
     }
 
     async fn survey(&self) -> Result<Survey, String> {
@@ -247,7 +260,21 @@ impl ClusterNode {
         Ok(())
     }
 
+    /// The survey as it is once this node has noticed the loss of the control group's majority.
+    async fn after_lease(&self, survey: Survey) -> Result<Survey, String> {
+        let (began, given_up) = (Instant::now(), survey.given_up());
+        if !self.has_lease() || survey.has_control_majority() {
+            return Ok(survey);
+        }
+        while self.has_lease() && began.elapsed() < STEP_TIMEOUT {
+            sleep(Duration::from_millis(50)).await;
+        }
+        let survey = self.survey().await?;
+        (survey.given_up() == given_up).then_some(survey).ok_or_else(|| "other members can be reached now".to_owned())
+    }
+
     async fn carry_out(&self, survey: Survey) -> Result<(), String> {
+        let survey = self.after_lease(survey).await?;
         let (given_up, number) = (survey.given_up(), survey.control.recovery_number() + 1);
         if !self.has_lease() {
             let newest = survey.newest(GroupId::CONTROL).ok_or("no replica of the control group is left")?;
@@ -337,8 +364,11 @@ impl ClusterNode {
         if let Some(cluster) = self.own_cluster() {
             self.save_identity(cluster, false).await?;
         }
-        let leads = self.replicas.get(group).is_some_and(|replica| replica.led_term().is_some());
-        anyhow::ensure!(!leads, "{group} has a leader again");
+        // A leader steps down some seconds after it has lost its majority.
+        while self.replicas.get(group).is_some_and(|replica| replica.led_term().is_some()) {
+            anyhow::ensure!(began.elapsed() <= RESUME_TIMEOUT / 2, "{group} has a leader again");
+            sleep(Duration::from_millis(20)).await;
+        }
         self.stop_replica(group).await;
         if mqtt_replication::go_on_alone(&self.log.group(group), self.myself().node, number).await? {
             tracing::warn!(%group, recovery = number, "this node's replica goes on alone");

@@ -55,6 +55,24 @@ pub(super) async fn stored(cluster: &Cluster, name: &str, token: u32, topics: &[
 const TOPICS: [&str; 9] = ["t0", "t1", "t2", "t3", "t4", "t5", "t6", "t7", "t8"];
 
 #[test]
+fn k11_a_recovery_that_is_ordered_at_once_comes_to_its_end_whoever_has_led() {
+    for [survivor, one, other] in [["a", "b", "c"], ["b", "a", "c"], ["c", "a", "b"]] {
+        simulate(async |mut cluster| {
+            cluster.start(&["a", "b", "c"]).await;
+            cluster.until_whole().await;
+            store(&cluster, survivor, 1, &TOPICS).await;
+            let _dead = [cluster.kill(one).await, cluster.kill(other).await];
+            assert_eq!(cluster.node(survivor).recover(&[one, other]).await, Ok(()));
+            let has_recovered = |cluster: &Cluster| {
+                let status = cluster.node(survivor).status();
+                status.members.len() == 1 && status.serving && status.without_leader == 0
+            };
+            cluster.until("it has recovered", has_recovered).await;
+        });
+    }
+}
+
+#[test]
 fn k11_one_survivor_of_three_goes_on_when_a_person_says_so_and_whoever_was_given_up_stays_outside() {
     simulate(async |mut cluster| {
         cluster.start(&["a", "b", "c"]).await;
