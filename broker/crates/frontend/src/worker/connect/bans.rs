@@ -64,7 +64,7 @@ impl Core {
 
     #[cold]
     fn disconnect_banned(&mut self) {
-        let (now_ms, mut disconnected) = (self.now_ms(), 0);
+        let mut disconnected = 0;
         for _ in 0..BAN_CHECKS_MAX {
             let Some(slot) = self.banning.next_slot() else {
                 if let Some(number) = self.banning.unreported.take() {
@@ -72,22 +72,28 @@ impl Core {
                 }
                 return;
             };
-            if let Some(connection) = self.connections.at(slot)
-                && let Some(session) = connection.session()
-                && self
-                    .banning
-                    .naming(connection, &session.params.client_id, connection.user.as_deref(), now_ms)
-                    .is_some()
-            {
-                // 0x8A is for CONNACK only (table 2-6).
-                let why = ReasonCode::ADMINISTRATIVE_ACTION.with_reason("the client is banned; its session stays");
-                self.close(slot, Some(why), Ending::WithoutWill);
-                disconnected += 1;
-            }
+            disconnected += usize::from(self.disconnect_if_banned(slot));
             if disconnected == BAN_DISCONNECTS_MAX {
                 return;
             }
         }
+    }
+
+    /// Disconnects the client at `slot` if a ban names it. True if so.
+    pub(super) fn disconnect_if_banned(&mut self, slot: u32) -> bool {
+        let is_named = |connection: &Connection| {
+            let client_id = connection.session().map(|session| &session.params.client_id);
+            client_id.is_some_and(|id| {
+                self.banning.naming(connection, id, connection.user.as_deref(), self.now_ms()).is_some()
+            })
+        };
+        let is_banned = !self.banning.bans.is_empty() && self.connections.at(slot).is_some_and(is_named);
+        if is_banned {
+            // 0x8A is for CONNACK only (table 2-6).
+            let why = ReasonCode::ADMINISTRATIVE_ACTION.with_reason("the client is banned; its session stays");
+            self.close(slot, Some(why), Ending::WithoutWill);
+        }
+        is_banned
     }
 
     /// Refuses a CONNECT of this user, claimed or proven, if a ban names it. True if so.
@@ -100,10 +106,13 @@ impl Core {
         is_banned
     }
 
-    /// The same for a CONNECT that was admitted before the ban. Returns its client id if so.
+    /// The same for a CONNECT that was admitted before the ban, unless it has Clean Start. Returns its client id if so.
     pub(crate) fn refuse_opening_if_banned(&mut self, key: ConnectionKey) -> Option<ClientId> {
         let connection = self.connections.at(key.slot).filter(|connection| connection.generation == key.generation)?;
         let State::Opening(opening) = &connection.state else { return None };
+        if opening.clean_start {
+            return None;
+        }
         let who = Who { user: connection.user.as_deref().unwrap_or_default(), ..(&opening.params).into() };
         let params = self.log_if_banned(key.slot, who).then(|| opening.params.clone())?;
         self.send_refusal(key.slot, params.version, ReasonCode::BANNED.into(), params.packet_bytes_max);

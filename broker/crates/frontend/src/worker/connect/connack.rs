@@ -18,7 +18,7 @@ use crate::worker::access::lost_access;
 use crate::worker::availability::{MEMORY_FULL, Outage};
 use crate::worker::subscribe::filter_work;
 use crate::worker::timeouts::silence_ticks_max;
-use crate::worker::{Core, Counters};
+use crate::worker::{Core, Counters, Ending};
 
 /// A session whose subscriptions are being restored.
 pub(crate) struct Restoring {
@@ -46,7 +46,8 @@ impl Core {
         match (std::mem::replace(&mut connection.state, State::Closing { shut: false }), outcome) {
             // The policy has changed while the shard was asked.
             (State::Opening(opening), Outcome::Opened { epoch, .. })
-                if let Some(lost) = lost_access(&self.policy, connection, &opening.params.client_id) =>
+                if !opening.clean_start
+                    && let Some(lost) = lost_access(&self.policy, connection, &opening.params.client_id) =>
             {
                 self.refuse_opening(key.slot, &opening.params, ReasonCode::NOT_AUTHORIZED.with_reason(lost.words));
                 self.close_unused(opening.params.client_id, epoch, CloseCause::Normal);
@@ -57,7 +58,8 @@ impl Core {
                 let mut session = Session::new(ConnectParams { epoch, persistent, ..opening.params });
                 if subscriptions.is_empty() {
                     self.begin_session(key, session, opening.keep_alive_seconds);
-                    return self.send_connack(key, &connack);
+                    self.send_connack(key, &connack);
+                    return self.disconnect_if_unwelcome(key);
                 }
                 session.hold();
                 self.begin_session(key, session, opening.keep_alive_seconds);
@@ -75,6 +77,19 @@ impl Core {
                     self.close_unused(client_id, epoch, cause);
                 }
             }
+        }
+    }
+
+    /// A CONNECT with Clean Start has discarded the earlier session, which a refused one must not. So if a ban or other rules have
+    /// arrived while its shard was asked, it is accepted, and disconnected before its next packet.
+    fn disconnect_if_unwelcome(&mut self, key: ConnectionKey) {
+        if self.disconnect_if_banned(key.slot) {
+            return;
+        }
+        let lost =
+            |connection: &Connection| lost_access(&self.policy, connection, &connection.session()?.params.client_id);
+        if let Some(lost) = self.connections.at(key.slot).and_then(lost) {
+            self.close(key.slot, Some(ReasonCode::NOT_AUTHORIZED.with_reason(lost.words)), Ending::WithoutWill);
         }
     }
 

@@ -2,6 +2,7 @@
 
 use mqtt_model::identity::Principal;
 use mqtt_model::message::{Message, MessageFields};
+use mqtt_model::protocol::PropertiesBuilder;
 use mqtt_model::protocol::Version;
 use mqtt_shard::CloseCause;
 use mqtt_shard::ban::{Ban, BanChange, BanKind, Bans};
@@ -26,19 +27,25 @@ fn closed(told: &[ToCluster]) -> usize {
 }
 
 #[test]
-fn a_client_that_is_banned_while_its_shard_is_asked_is_refused() {
-    run_test(async {
-        let node = Node::start(1);
-        node.cluster.borrow_mut().holds_openings = true;
-        let mut client = node.open(0).await;
-        client.connect_with_will("pump", b"gone").await;
-        node.until("it is asked", |cluster| cluster.told.iter().any(|told| matches!(told, ToCluster::Open(_)))).await;
-        ban(&node, &["pump"]).await;
-        node.cluster.borrow_mut().holds_openings = false;
-        node.answer_openings();
-        assert_eq!(client.receive().await, [0x20, 3, 0, 0x8a, 0]);
-        node.until("the session is closed", |cluster| closed(&cluster.told) == 1).await;
-    });
+fn a_client_that_is_banned_while_its_shard_is_asked_is_refused_unless_it_has_cleaned_its_session() {
+    for clean_start in [false, true] {
+        run_test(async move {
+            let node = Node::start(1);
+            node.cluster.borrow_mut().holds_openings = true;
+            let mut client = node.open(0).await;
+            client.connect_with(Version::V5, "pump", clean_start, &PropertiesBuilder::new()).await;
+            node.until("it is asked", |cluster| cluster.told.iter().any(|told| matches!(told, ToCluster::Open(_))))
+                .await;
+            ban(&node, &["pump"]).await;
+            node.cluster.borrow_mut().holds_openings = false;
+            node.answer_openings();
+            assert_eq!(client.receive().await[3], if clean_start { 0 } else { 0x8a });
+            if clean_start {
+                client.expect_disconnect(0x98).await;
+            }
+            node.until("the session is closed", |cluster| closed(&cluster.told) == 1).await;
+        });
+    }
 }
 
 #[test]
