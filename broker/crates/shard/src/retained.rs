@@ -5,6 +5,7 @@ pub(crate) mod backlog;
 pub(crate) mod entry;
 pub(crate) mod inspection;
 pub(crate) mod newer_topics;
+mod offline_states;
 pub(crate) mod publisher_epochs;
 pub(crate) mod recent_pages;
 
@@ -12,12 +13,14 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use mqtt_model::cluster_version::ExactVersion;
 use mqtt_model::flow::Amount;
 use mqtt_model::message::{Message, MessageView};
 use mqtt_model::presence;
 use mqtt_model::trie::{self, LevelMap, Topic};
 
 use self::entry::{RetainedEntry, RetainedView};
+use self::offline_states::OfflineStates;
 use crate::command::{Outcome, Refusal, Sender};
 use crate::limits;
 use crate::shares::{Full, Shares};
@@ -32,7 +35,9 @@ pub(crate) struct Retained {
     shares: Shares,
     /// The messages that expire, by time: first those of publishers, and then the states of presence.
     expiries: [BTreeSet<(u64, Arc<str>)>; 2],
-    /// The size of those states.
+    /// Those states again, by namespace.
+    offline_states: OfflineStates,
+    /// Their size.
     offline_state_bytes: usize,
     pub quotas: RetainedLedgers,
     pub snapshots: OpenSnapshots<Topic, RetainedEntry>,
@@ -83,7 +88,10 @@ impl Retained {
         self.shares.add(message.author, Amount::item(message.size()));
         self.quotas.resize(&topic, message.size() as isize);
         if let Some(at_ms) = message.expires_at_ms {
-            self.offline_state_bytes += if is_state(&topic) { message.size() } else { 0 };
+            if is_state(&topic) {
+                self.offline_state_bytes += message.size();
+                self.offline_states.insert(at_ms, topic.clone());
+            }
             self.expiries_of(&topic).insert((at_ms, topic));
         }
     }
@@ -118,7 +126,10 @@ impl Retained {
         self.shares.subtract(message.author, Amount::item(message.size()));
         self.quotas.resize(message.topic, -(message.size() as isize));
         if let Some(at_ms) = message.expires_at_ms {
-            self.offline_state_bytes -= if is_state(message.topic) { message.size() } else { 0 };
+            if is_state(message.topic) {
+                self.offline_state_bytes -= message.size();
+                self.offline_states.remove(at_ms, message.topic);
+            }
             self.expiries_of(message.topic).remove(&(at_ms, message.topic.into()));
         }
     }
@@ -131,10 +142,13 @@ impl Retained {
         self.expiries.iter().filter_map(BTreeSet::first).min()
     }
 
-    /// Removes the state of presence that would expire first. False if none expires.
-    pub(crate) fn remove_oldest_state(&mut self) -> bool {
-        let [_, states] = &self.expiries;
-        states.first().cloned().map(|(_, topic)| self.remove(&topic)).is_some()
+    /// Removes the state of presence that would expire first, in the namespace that has most. False if none expires.
+    pub(crate) fn remove_oldest_state(&mut self, version: ExactVersion) -> bool {
+        let topic = match version.has_presence_shares() {
+            true => self.offline_states.first_of_largest(),
+            false => self.expiries[1].first().map(|(_, topic)| topic),
+        };
+        topic.cloned().map(|topic| self.remove(&topic)).is_some()
     }
 
     /// The usage of the messages of all users.

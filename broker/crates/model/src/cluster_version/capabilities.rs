@@ -107,6 +107,8 @@ capabilities! {
     has_rejection_marks: V6..;
     /// A reader of pages can demand proof of its position, and only a bridge or a declaration reserves a group.
     has_opening_terms: V6..;
+    /// An offline presence state that has to make room is one of the namespace that has most.
+    has_presence_shares: V6..;
     /// A QoS 2 exchange remembers which of its copies were refused, and a retransmission repeats only those.
     has_refused_copies: V6..;
     /// No queue shrinks by a message in the middle of a QoS 2 exchange.

@@ -70,7 +70,7 @@ impl Shard {
         None
     }
 
-    /// An old state never stays. Without room, the state of a new client displaces the one that would expire first.
+    /// An old state never stays. Without room, the state of a new client displaces an offline one.
     fn retain_state(&mut self, event: &Event, mut state: Message) {
         let expiry_ms = u64::from(event.peer.offline_expiry_seconds) * 1000;
         let expires = event.reason != Reason::Connected && expiry_ms > 0;
@@ -78,7 +78,7 @@ impl Shard {
         fields.author = Some(AUTHOR.into());
         fields.expires_at_ms = expires.then(|| self.now_ms.saturating_add(expiry_ms));
         let is_new = !self.retained.contains(&state.topic);
-        let displaces = is_new && self.lacks_room_for(&state) && self.retained.remove_oldest_state();
+        let displaces = is_new && self.lacks_room_for(&state) && self.retained.remove_oldest_state(self.exact_version);
         self.refused_retained_share += u64::from(displaces);
         if is_new && !displaces {
             self.retain(state, 0);

@@ -131,8 +131,10 @@ impl Shard {
                 self.retained.count_some(after.as_deref()).map(|last| Reclaim::CountRetained(Some(last)))
             }
             Reclaim::DropOfflineStates(bytes) => {
-                let mut drop_one =
-                    || self.retained.offline_state_bytes() as u64 > bytes && self.retained.remove_oldest_state();
+                let mut drop_one = || {
+                    self.retained.offline_state_bytes() as u64 > bytes
+                        && self.retained.remove_oldest_state(self.exact_version)
+                };
                 (0..limits::APPLY_WORK_MAX / 8).all(|_| drop_one()).then_some(Reclaim::DropOfflineStates(bytes))
             }
         };

@@ -204,6 +204,30 @@ fn k13_without_room_a_new_client_displaces_the_state_that_would_expire_first() {
 }
 
 #[test]
+fn k13_a_namespace_with_ever_new_client_ids_displaces_only_its_own_states() {
+    for (is_upgraded, kept_of_sales) in [(false, 0), (true, 15)] {
+        let (mut given, mut policy) = (Given::default(), QueuePolicy::default());
+        policy.per_shard.retained_messages_max = 100;
+        given.say(NODE_A, Command::SetQueues(policy));
+        given.say(NODE_A, Command::SetVersion(ClusterVersion::NEWEST));
+        if is_upgraded {
+            upgrade(&mut given.shard);
+        }
+        let ids =
+            |namespace: &'static str, numbers: std::ops::Range<u32>| numbers.map(move |n| format!("{namespace}.{n}"));
+        for client_id in
+            ids("sales", 0..10).chain(ids("lab", 0..200)).chain(ids("sales", 10..15)).chain(ids("lab", 200..300))
+        {
+            let epoch = given.arrive(NODE_A, &client_id, Peer { offline_expiry_seconds: 600, ..peer("a:1") }).unwrap();
+            given.say(NODE_A, close(&client_id, epoch, CloseCause::Normal));
+            given.now_ms += 1;
+            given.say(NODE_B, PresenceCommand::Publish(given.batch(&Fanout::default())).into());
+        }
+        assert_eq!(ids("sales", 0..15).filter(|client_id| given.state(client_id).is_some()).count(), kept_of_sales);
+    }
+}
+
+#[test]
 fn k9_due_events_and_their_copies_are_bounded() {
     let (mut given, large) = (Given::default(), Peer { user: Some("u".repeat(60_000).into()), ..peer("a:1") });
     let mut refusal = (0..).map(|number| {
