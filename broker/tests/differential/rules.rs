@@ -17,7 +17,7 @@ use super::seen::{Delivery, Seen};
 use super::sessions::{Session, Sessions};
 
 /// In the order in which they are applied.
-pub(super) const RULES: [&Rule; 24] = [
+pub(super) const RULES: [&Rule; 23] = [
     &answers::REASON_STRINGS,
     &answers::REASON_CODES,
     &answers::NO_SUBSCRIBERS,
@@ -40,7 +40,6 @@ pub(super) const RULES: [&Rule; 24] = [
     &pipelining::QOS2_BEFORE_PUBREL,
     &pipelining::REPLACED_SUBSCRIPTION,
     &pipelining::CHANGED_MEANWHILE,
-    &pipelining::RESEND_ORDER,
     &pipelining::HASTY_END,
 ];
 

@@ -31,8 +31,6 @@ pub(super) struct Session {
     pub is_resumed: bool,
     /// A connection has ended in a [hasty](Step::is_hasty) write, and what was sent to it may still be unanswered.
     pub was_hasty: bool,
-    /// It has published in a write that subscribed.
-    pub has_pipelined: bool,
     pub subscriptions: BTreeMap<String, Subscription>,
     /// The will, until it is published or discarded.
     pub will: Option<Message>,
@@ -115,9 +113,6 @@ impl Sessions {
             let session = &mut self.of[client];
             match packet {
                 Packet::Publish(message, _) => {
-                    // A message that returns to its publisher is still under way at a later SUBSCRIBE.
-                    let end = if session.wants(message.topic) { step.packets.len() } else { id.into() };
-                    session.has_pipelined |= step.packets[..end].iter().any(|one| matches!(one, Packet::Subscribe(..)));
                     if self.publish(client, message) {
                         self.wanted.push(id);
                     }

@@ -438,7 +438,10 @@ impl Shard {
             self.delete(&client_id, effects);
             return Some(1 + has / SESSION_WORK);
         }
-        (self.presence.end_delay(self.now_ms) || self.retained.remove_expired(self.now_ms)).then_some(1)
+        (self.end_overdue_postponement()
+            || self.presence.end_delay(self.now_ms)
+            || self.retained.remove_expired(self.now_ms))
+        .then_some(1)
     }
 }
 

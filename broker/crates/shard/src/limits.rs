@@ -275,6 +275,9 @@ pub(crate) const PAGE_ENTRIES_MAX: usize = 2_000;
 /// Histories of a partition that a backup names although they have no message left: as many as a reader's target remembers.
 pub(crate) const PAST_HISTORIES_MAX: usize = mqtt_pages::HISTORIES_MAX;
 
+/// Bytes of the live messages that wait for the retained messages of a persistent session. At the limit, they are sent first.
+pub(crate) const POSTPONED_BYTES_MAX: usize = 1 << 20;
+
 /// The bytes that a due event of presence counts for beside its client id and user name.
 pub(crate) const PRESENCE_EVENT_BYTES: usize = 256;
 /// Bytes of the due events of one shard. At the limit, a CONNECT with presence is refused: 0x88 Server unavailable.
@@ -285,6 +288,10 @@ pub(crate) const PRESENCE_STATES_BYTES_MIN: usize = 4 << 20;
 pub(crate) const PRESENCE_BATCH_BYTES_MAX: usize = 64 << 10;
 /// Bytes in the outboxes beyond which the copies of an event are dropped and counted. The rest of the outboxes stays for publishers.
 pub(crate) const PRESENCE_OUTBOX_BYTES_MAX: usize = SHARD_OUTBOX_BYTES_MAX / 2;
+/// Events that a queue whose policy is to refuse stores beyond its `messages_max`. Further ones are dropped and counted.
+pub(crate) const PRESENCE_RESERVE_ITEMS: u64 = 100_000;
+/// The same beyond its `bytes_max`.
+pub(crate) const PRESENCE_RESERVE_BYTES: u64 = 64 << 20;
 /// Milliseconds for which an event waits while the outboxes have more than a quarter of that.
 pub(crate) const PRESENCE_WAIT_MS: u64 = 5_000;
 

@@ -15,6 +15,8 @@ mod finished;
 mod group;
 mod legacy;
 mod members;
+#[doc(hidden)]
+pub mod message_status;
 mod metadata;
 mod offsets;
 #[doc(hidden)]
@@ -221,7 +223,7 @@ impl Shard {
                 }
                 partition.turn_away(overflow)
             }
-            _ => partition.make_room(bytes, free, self.version, totals),
+            _ => partition.make_room(&queued, free, self.exact_version, totals),
         };
         if self.version.has_backlog_gaps() {
             partition.end_restored_ids();

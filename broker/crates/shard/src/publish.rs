@@ -208,6 +208,9 @@ impl Shard {
             self.work += filter_work(topic);
         }
         let is_held = session.holder.is_some();
+        if is_held && !session.durable.retained_backlog.is_empty() {
+            self.postpone(&client_id, message);
+        }
         identifiers.sort_unstable();
         let queued = Queued { message: message.clone(), qos, retain, received: false, identifiers: identifiers.into() };
         self.check_space(&client_id, queued.size(), is_promised, effects)?;

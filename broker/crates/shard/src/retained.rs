@@ -6,6 +6,7 @@ pub(crate) mod entry;
 pub(crate) mod inspection;
 pub(crate) mod newer_topics;
 mod offline_states;
+pub(crate) mod postponement;
 pub(crate) mod publisher_epochs;
 pub(crate) mod recent_pages;
 

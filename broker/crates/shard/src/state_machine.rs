@@ -271,6 +271,7 @@ impl Shard {
             self.presence.next_due_ms(),
             self.retained.next_due_ms(),
             self.recent_pages.next_due_ms(),
+            self.backlogs.postponements.next_due_ms(),
         ];
         [expiry, self.sweep_due_ms(), self.message_queues.next_due_ms(self.version)]
             .into_iter()

@@ -13,6 +13,7 @@ mod memory;
 mod message_queues;
 mod model;
 mod overflow;
+mod postponement;
 mod presence;
 mod queue_policy;
 mod quotas;

@@ -31,20 +31,6 @@ pub(super) const CHANGED_MEANWHILE: Rule = Rule {
     effects: &[Avoids(subscribing_to_changes)],
 };
 
-pub(super) const RESEND_ORDER: Rule = Rule {
-    name: "resend-order",
-    example: || {
-        let withholds = Step { answers: Some(Answers::Nothing), ..connects(0, kept(), &[retain("a/b", 1)]) };
-        vec![withholds, says(0, &[subscribe("a/+", 1), publish("a/c", 1)]), connects(0, kept(), &[])]
-    },
-    effects: &[Explains(|view, mosquitto, ours| {
-        // Both brokers seem to resend early behind a message that is too large for the new connection.
-        for seen in [mosquitto, ours] {
-            seen.retain(|seen| !(matches!(seen, Seen::ResentEarly(_)) && view.session().has_pipelined));
-        }
-    })],
-};
-
 pub(super) const HASTY_END: Rule = Rule {
     name: "hasty-end",
     example: || vec![connects(0, kept(), &[subscribe("a", 1), Packet::Disconnect(0, None)])],

@@ -3,10 +3,13 @@
 //!
 //! A message waits if it matches such a subscription, or if an earlier one waits. At a limit of time or size all are sent, and the
 //! remaining retained messages follow them. Those of a persistent queue keep their numbers, and are only written later.
+//!
+//! A resend follows these numbers, so from cluster version 6 on no numbered message passes another: the shard puts the retained ones first.
 
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
+use mqtt_model::cluster_version::ExactVersion;
 use mqtt_model::message::Message;
 use mqtt_model::trie::Trie;
 use mqtt_shard::Delivery;
@@ -112,19 +115,26 @@ impl Postponed {
         deliveries: Vec<Delivery>,
         bounds: BacklogBounds,
         receive_maximum: u16,
+        version: ExactVersion,
     ) -> Vec<Delivery> {
         let mut ready = Vec::new();
         for delivery in deliveries {
             let message = delivery.message.view();
-            if delivery.received || message.recipient.is_some() {
+            // The copies of retained messages have no serial number.
+            let is_retained_copy = delivery.retain && message.serial == 0;
+            let is_shared = message.recipient.is_some();
+            if (is_retained_copy || is_shared) && version.has_postponements() && !self.queued.is_empty() {
+                self.end_all();
+                ready.extend(std::iter::from_fn(|| self.next_queued()));
+            }
+            if delivery.received || is_shared {
                 ready.push(delivery);
                 continue;
             }
             if message.retain {
                 self.enqueued.remove(message.topic);
             }
-            // The copies of retained messages have no serial number.
-            if delivery.retain && message.serial == 0 {
+            if is_retained_copy {
                 self.sends_retained(message.topic);
                 ready.extend(std::iter::from_fn(|| self.next_queued()));
                 ready.push(delivery);

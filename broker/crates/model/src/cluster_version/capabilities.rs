@@ -109,6 +109,12 @@ capabilities! {
     has_opening_terms: V6..;
     /// An offline presence state that has to make room is one of the namespace that has most.
     has_presence_shares: V6..;
+    /// A queue whose policy is to refuse stores presence events beyond its limits.
+    has_presence_reserve: V6..;
+    /// The live messages of a persistent session wait for its retained ones in the shard, before they get their numbers.
+    has_postponements: V6..;
+    /// A leased message that has expired before it was sent does not count as acknowledged.
+    has_expired_leases: V6..;
     /// A QoS 2 exchange remembers which of its copies were refused, and a retransmission repeats only those.
     has_refused_copies: V6..;
     /// No queue shrinks by a message in the middle of a QoS 2 exchange.

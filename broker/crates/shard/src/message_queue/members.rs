@@ -139,6 +139,18 @@ impl MessageQueues {
         }
     }
 
+    /// Ends a lease whose message was not sent. If that has expired, it counts as expired, and not as acknowledged.
+    fn take_back(&mut self, key: LeaseKey, lease: Lease, now_ms: u64) {
+        self.settle(key, Verdict::Denied);
+        let Some(Partition { groups, sweep, .. }) = self.partitions.get_mut(&lease.partition) else { return };
+        let Some(group) = groups.get_mut(&lease.group) else { return };
+        let job = group.window().get(&lease.offset).filter(|job| job.lease.is_none());
+        if job.is_some_and(|job| job.queued.message.expires_at_ms() <= now_ms) {
+            group.finish(lease.offset, &mut self.totals);
+            sweep.expired += 1;
+        }
+    }
+
     /// Ends a lease, and returns it if its message has failed for good in a group with a dead-letter queue. The message is still in
     /// the window then.
     fn settle(&mut self, key: LeaseKey, verdict: Verdict) -> Option<Lease> {
@@ -198,12 +210,10 @@ impl Shard {
                 self.work += verdicts.len();
                 for (number, verdict) in verdicts {
                     // A late verdict from before its node was fenced may have the number of a newer lease.
-                    if self
-                        .message_queues
-                        .leases
-                        .get(&(member.0, number))
-                        .is_none_or(|lease| lease.membership != member.1)
-                    {
+                    let lease = self.message_queues.leases.get(&(member.0, number));
+                    let Some(lease) = lease.filter(|lease| lease.membership == member.1) else { continue };
+                    if verdict == Verdict::Denied && self.exact_version.has_expired_leases() {
+                        self.message_queues.take_back((member.0, number), lease.clone(), self.now_ms);
                         continue;
                     }
                     if let Some(Lease { partition, group, offset, .. }) =

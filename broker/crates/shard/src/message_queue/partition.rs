@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use mqtt_model::cluster_version::ClusterVersion;
+use mqtt_model::cluster_version::{ClusterVersion, ExactVersion};
 use serde::{Deserialize, Serialize};
 
 use super::address::{MessageId, PartitionId, QueueRoute};
@@ -14,6 +14,7 @@ use super::sweep::Sweep;
 use crate::backlog::Backlog;
 use crate::limits;
 use crate::queue::budget::protected_room;
+use crate::queue::overflow::may_use_reserve;
 use crate::queue::{Account, QueueTotals, Queued};
 use crate::queue_policy::Overflow;
 
@@ -194,34 +195,46 @@ impl Partition {
         Some(limit? / u64::from(self.queue.declaration.partitions.max(1)))
     }
 
-    /// Decides about a message of so many bytes while `free` are left in the shard. Finished messages give way to it first.
+    /// Decides about a message while `free` bytes are left in the shard. Finished messages give way to it first.
     pub(super) fn make_room(
         &mut self,
-        bytes: usize,
+        queued: &Queued,
         free: usize,
-        version: ClusterVersion,
+        version: ExactVersion,
         totals: &mut QueueTotals,
     ) -> Admission {
+        let bytes = queued.size();
         let ((messages_max, bytes_max), before) = (self.limits(), self.log.amount().bytes);
         let overflow = self.queue.declaration.overflow;
         let can_fit = bytes as u64 <= bytes_max && bytes <= protected_room(0, free + before);
         for _ in 0..DROPS_MAX {
             let (has, first) = (self.held(), self.log.first());
             let is_within_limits = (has.items as u64) < messages_max && (has.bytes + bytes) as u64 <= bytes_max;
-            if is_within_limits && bytes <= protected_room(has.bytes, free + (before - has.bytes)) {
+            let has_room = bytes <= protected_room(has.bytes, free + (before - has.bytes));
+            if is_within_limits && has_room {
                 break;
             }
             let is_history = first < self.acknowledged_to();
-            if can_fit && !is_history && version.has_backlog_gaps() && self.give_way(totals) {
+            if can_fit && !is_history && version.exported().has_backlog_gaps() && self.give_way(totals) {
                 continue;
             }
             if !can_fit || self.log.is_empty() || !(is_history || overflow == Overflow::DropOldest) {
-                return self.turn_away(overflow);
+                let is_reserved =
+                    has_room && may_use_reserve(version, overflow, queued) && self.is_within_reserve(bytes);
+                return if is_reserved { Admission::Store } else { self.turn_away(overflow) };
             }
             self.state.dropped += u64::from(!is_history);
             self.drop_below(first + 1, totals);
         }
         Admission::Store
+    }
+
+    /// Whether a presence event of so many bytes fits into this partition's share of the limits and the reserve.
+    fn is_within_reserve(&self, bytes: usize) -> bool {
+        let ((messages_max, bytes_max), has) = (self.limits(), self.held());
+        let beyond = |limit: u64, reserve| limit.saturating_add(self.share_of(Some(reserve)).unwrap_or_default());
+        (has.items as u64) < beyond(messages_max, limits::PRESENCE_RESERVE_ITEMS)
+            && (has.bytes + bytes) as u64 <= beyond(bytes_max, limits::PRESENCE_RESERVE_BYTES)
     }
 
     /// Counts a new message for which there is no room.

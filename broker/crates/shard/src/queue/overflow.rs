@@ -1,7 +1,9 @@
 //! The handling of messages for a full queue, under the settings of `queue_policy`.
 
+use mqtt_model::cluster_version::ExactVersion;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::QoS;
+use mqtt_model::presence;
 
 use crate::command::Effect;
 use crate::limits;
@@ -44,6 +46,12 @@ impl QueueLimits {
         }
         self.share(free) >= session.durable.queue.bytes() + bytes
             && totals.admits(session.account(), bytes, free, shard_max)
+    }
+
+    /// The limits for a presence event, which has no publisher that could be refused.
+    fn with_presence_reserve(self) -> QueueLimits {
+        let messages_max = self.messages_max.saturating_add(limits::PRESENCE_RESERVE_ITEMS);
+        QueueLimits { messages_max, bytes_max: self.bytes_max.saturating_add(limits::PRESENCE_RESERVE_BYTES), ..self }
     }
 
     fn is_full(&self, session: &Session, bytes: usize) -> bool {
@@ -161,7 +169,12 @@ impl Shard {
         let Some(session) = self.sessions.get_mut(client_id) else { return Err(self.queue_policy.overflow) };
         let (policy, bytes) = (self.queue_policy.limits(session.class), queued.size());
         let has_room = |session: &Session, totals: &QueueTotals| {
-            !policy.is_full(session, bytes) && policy.is_within_share(session, bytes, totals, room)
+            let is_within_reserve = || {
+                may_use_reserve(self.exact_version, policy.overflow, &queued)
+                    && !policy.with_presence_reserve().is_full(session, bytes)
+            };
+            (!policy.is_full(session, bytes) || is_within_reserve())
+                && policy.is_within_share(session, bytes, totals, room)
         };
         let mut dropped = 0;
         let mut fits = has_room(session, &self.queued);
@@ -200,4 +213,11 @@ impl Shard {
 /// Whether a message may leave a queue: not in the middle of a QoS 2 exchange ([MQTT-4.3.3-7]).
 pub(crate) fn may_drop(queued: &Queued, number: u64, sent_to: u64) -> bool {
     !queued.received && (queued.qos != QoS::ExactlyOnce || number > sent_to)
+}
+
+/// Whether a full queue stores a message all the same, within a reserve: a presence event can be neither refused nor slowed down (K19).
+pub(crate) fn may_use_reserve(version: ExactVersion, overflow: Overflow, queued: &Queued) -> bool {
+    overflow == Overflow::Refuse
+        && version.has_presence_reserve()
+        && queued.message.encoded().view().topic.starts_with(presence::TOPIC_PREFIX)
 }

@@ -17,6 +17,7 @@ use crate::backlog::{Backlog, Part};
 use crate::command::Effect;
 use crate::limits;
 use crate::queue::{Account, QueueTotals, Queued};
+use crate::retained::postponement::Postponements;
 use crate::session::Session;
 use crate::state_machine::Shard;
 
@@ -34,6 +35,8 @@ pub(crate) struct SessionBacklogs {
     has_grown: bool,
     /// Backlogs of deleted sessions with messages of shared subscriptions, which other members are still to get.
     pub orphans: VecDeque<Backlog>,
+    /// Sessions whose backlogs wait for retained messages.
+    pub postponements: Postponements,
 }
 
 impl SessionBacklogs {
@@ -44,12 +47,20 @@ impl SessionBacklogs {
         }
     }
 
+    /// Ends the postponement of a session that has no retained messages outstanding.
+    pub(crate) fn check_postponement(&mut self, session: &Session) {
+        if session.durable.retained_backlog.is_empty() && self.postponements.until_ms.contains_key(&session.client_id) {
+            self.postponements.remove(&session.client_id);
+            self.check(session);
+        }
+    }
+
     /// Appends a message to a session's queue: to the head while that has room, and to the backlog from then on.
     pub(crate) fn push(&mut self, session: &mut Session, queued: Queued, now_ms: u64, head_bytes_max: usize) {
         let queue = &session.durable.queue;
         let has_room = queue.head().bytes < limits::RUN_BYTES_MIN
             || (session.holder.is_some() && session.has_head_room(head_bytes_max));
-        if has_room && queue.backlog.is_empty() {
+        if has_room && queue.backlog.is_empty() && !self.postponements.is_waiting(&session.client_id) {
             return session.durable.queue.push(queued);
         }
         let (bytes, backlog) = (queued.size(), &mut *session.durable.queue.backlog);
@@ -125,7 +136,10 @@ impl Shard {
         let portion_bytes = self.sessions.get(&client_id).and_then(|session| self.portion_bytes(session));
         let portion_bytes = portion_bytes.unwrap_or(usize::MAX);
         let bytes_max = self.head_bytes_max().min(portion_bytes);
-        let Some(session) = self.sessions.get_mut(&client_id).filter(|session| session.wants_refill(bytes_max)) else {
+        let is_due = |session: &&mut Session| {
+            session.wants_refill(bytes_max) && !self.backlogs.postponements.is_waiting(&client_id)
+        };
+        let Some(session) = self.sessions.get_mut(&client_id).filter(is_due) else {
             self.backlogs.refills.remove(&client_id);
             return;
         };

@@ -18,6 +18,8 @@ const GROWING_MS: u64 = 10_000;
 /// Where the messages of a page go.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Placement {
+    /// To the head, before the live messages that are postponed for them.
+    Ahead,
     /// To the head, together with the tail before them.
     Head,
     /// Where a published message would.
@@ -31,14 +33,17 @@ impl Shard {
         if bytes > 0 && self.is_near_limits(session, bytes) {
             return None;
         }
+        if self.backlogs.postponements.is_waiting(client_id) {
+            let has_room = session.durable.queue.head().bytes < self.page_head_bytes_max();
+            let may_add = self.has_plenty_for_pages() || page.was_queued || bytes <= LARGE_PAGE_BYTES;
+            return (bytes == 0 || (has_room && may_add)).then_some(Placement::Ahead);
+        }
         if self.space.limits().is_none() || bytes < PAGE_BYTES_MIN {
             return Some(Placement::End);
         }
-        let is_plenty = self.queued.interned().bytes() < self.heads_bytes_plenty() / 4;
-        let head_bytes_max = self.head_bytes_max().min(if is_plenty { usize::MAX } else { limits::RUN_BYTES_MAX });
         let queue = &session.durable.queue;
-        let has_room = queue.head().bytes < head_bytes_max && queue.backlog.oldest_run().is_none();
-        if has_room && (is_plenty || page.was_queued || bytes <= LARGE_PAGE_BYTES) {
+        let has_room = queue.head().bytes < self.page_head_bytes_max() && queue.backlog.oldest_run().is_none();
+        if has_room && (self.has_plenty_for_pages() || page.was_queued || bytes <= LARGE_PAGE_BYTES) {
             return Some(Placement::Head);
         }
         let is_growing = !queue.backlog.is_empty() && self.now_ms < queue.backlog.next_time(0, 0) + GROWING_MS;
@@ -47,6 +52,16 @@ impl Shard {
         }
         self.next_rationed_page_ms = self.now_ms + (bytes / RATIONED_BYTES_PER_MS) as u64;
         Some(if has_room { Placement::Head } else { Placement::End })
+    }
+
+    /// Whether the copies that sessions share take little memory.
+    fn has_plenty_for_pages(&self) -> bool {
+        self.queued.interned().bytes() < self.heads_bytes_plenty() / 4
+    }
+
+    /// The size up to which the head of a queue takes pages.
+    fn page_head_bytes_max(&self) -> usize {
+        self.head_bytes_max().min(if self.has_plenty_for_pages() { usize::MAX } else { limits::RUN_BYTES_MAX })
     }
 
     /// Half of the queue, and of the shard, stays free for new messages. Others may keep the shard fuller for ever, so an empty queue

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use mqtt_model::identity::ClientId;
 use mqtt_model::message::QoS;
 use mqtt_model::sparse::{EmptyValue, Sparse};
+use mqtt_model::trie::levels;
 use serde::{Deserialize, Serialize};
 
 use crate::backlog::Backlog;
@@ -22,6 +23,7 @@ use crate::retained::newer_topics::NewerTopics;
 use crate::retained::recent_pages::StoredPage;
 use crate::session::Durable;
 use crate::session::connections::held;
+use crate::session::subscriptions::filter_work;
 use crate::small_map::SmallMap;
 use crate::state_machine::Shard;
 
@@ -69,6 +71,16 @@ impl RetainedBacklog {
         if !self.places.is_empty() {
             self.newer.insert(topic);
         }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.places.is_empty()
+    }
+
+    /// Whether a topic matches a filter whose retained messages are outstanding. Adds the cost of the search to `work`.
+    pub(crate) fn matches(&self, topic: &str, work: &mut usize) -> bool {
+        let mut filters = self.places.iter().inspect(|(filter, _)| *work += filter_work(filter));
+        filters.any(|(filter, _)| levels::matches(filter.as_bytes(), topic.as_bytes()))
     }
 
     pub(crate) fn is_superseded(&self, topic: &str) -> bool {
@@ -159,6 +171,7 @@ impl Shard {
         self.recent_pages.mark_queued(page);
         effects.push(Effect::Deliverable(client_id.clone()));
         let Some(session) = held(&mut self.sessions, client_id, epoch) else { return Outcome::Stale };
+        self.backlogs.check_postponement(session);
         Outcome::Pending(session.durable.retained_backlog.place(filter).cloned())
     }
 
@@ -177,15 +190,17 @@ impl Shard {
         let copy = self.queued.intern(queued.message.clone());
         let queued = Queued { message: copy.clone(), ..queued.clone() };
         self.queued.add(session.account(), &queued);
-        if placement == Placement::Head {
-            let queue = &mut *session.durable.queue;
-            while let Some(earlier) = queue.backlog.if_any().and_then(Backlog::pop) {
-                queue.push(earlier);
+        match placement {
+            Placement::Ahead => session.durable.queue.push(queued),
+            Placement::Head => {
+                let queue = &mut *session.durable.queue;
+                while let Some(earlier) = queue.backlog.if_any().and_then(Backlog::pop) {
+                    queue.push(earlier);
+                }
+                queue.backlog = Default::default();
+                queue.push(queued);
             }
-            queue.backlog = Default::default();
-            queue.push(queued);
-        } else {
-            self.backlogs.push(session, queued, self.now_ms, head_bytes_max);
+            Placement::End => self.backlogs.push(session, queued, self.now_ms, head_bytes_max),
         }
         self.plan_sweep([client_id], copy.expires_at_ms());
         Some(copy)

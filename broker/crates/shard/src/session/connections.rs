@@ -203,6 +203,7 @@ impl Shard {
             durable.queue.if_any().into_iter().for_each(Queue::shrink);
             durable.pack_retained_backlog();
         }
+        self.backlogs.postponements.remove(client_id);
         self.backlogs.check(session);
         session.tell_members(false, effects);
         self.work += session.memberships_work();

@@ -99,6 +99,7 @@ impl Shard {
             {
                 // A worker does not report the end of a read at QoS 0.
                 retained_backlog.end(&subscription.filter);
+                self.backlogs.check_postponement(session);
             }
             let Subscription { mut filter, options } = subscription;
             if shared {
@@ -133,6 +134,7 @@ impl Shard {
             }
             if let Some(retained_backlog) = session.retained_backlog_if_any() {
                 retained_backlog.end(&filter);
+                self.backlogs.check_postponement(session);
             }
             request.codes.push(if existed { SUCCESS } else { NO_SUBSCRIPTION_EXISTED });
             if shared_filter(&filter).is_some() {

@@ -14,6 +14,7 @@ use crate::broadcasts::Broadcasts;
 use crate::message_queue::{PartitionRecord, RejectionsRecord};
 use crate::outbox::leases::LeaseRecord;
 use crate::queue::stored::Stored;
+use crate::retained::postponement::PostponementsRecord;
 use crate::session::read_rules::ReadRulesRecord;
 use crate::space::holders::HolderRecord;
 use crate::state_machine::Shard;
@@ -44,6 +45,7 @@ pub(super) struct Frozen {
     pub holder_limits: HolderRecord,
     pub read_rules: ReadRulesRecord,
     pub rejections: RejectionsRecord,
+    pub postponements: PostponementsRecord,
 }
 
 impl Freezing {
@@ -84,6 +86,7 @@ impl Freezing {
             holder_limits: shard.holder_record(),
             read_rules: shard.read_rules.by_client.clone(),
             rejections: shard.message_queues.rejections_record(),
+            postponements: shard.backlogs.postponements.until_ms.clone(),
         }
     }
 }

@@ -20,6 +20,7 @@ use crate::presence::Presence;
 use crate::queue::stored::{Stored, StoredRecord};
 use crate::queue::{Account, Queued, QueuedRecord};
 use crate::retained::entry::{RetainedEntry, RetainedRecord};
+use crate::retained::postponement::Postponements;
 use crate::retained::publisher_epochs::PublisherEpochs;
 use crate::session::shared_subscriptions::Strays;
 use crate::session::subscriptions::filter_work;
@@ -116,6 +117,9 @@ impl Shard {
         }
         if self.exact_version.has_rejection_marks() {
             self.message_queues.restore_rejections(reader.collect().await?);
+        }
+        if self.exact_version.has_postponements() {
+            self.backlogs.postponements = Postponements::restored(reader.collect().await?);
         }
         reader.budget.drop_all(messages).await;
         Ok(client_ids)

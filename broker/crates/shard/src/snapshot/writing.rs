@@ -213,6 +213,9 @@ impl Writer {
         if frozen.version.has_rejection_marks() {
             head.push(&frozen.rejections);
         }
+        if frozen.version.has_postponements() {
+            head.push(&frozen.postponements);
+        }
         Image { head: head.finish(), kept: out.messages.places.all }
     }
 }

@@ -48,6 +48,9 @@ fn k1_k5_each_session_gets_the_broadcasts_of_its_time_once_and_in_order() {
     restarted.shard.restore(&snapshot).unwrap();
     for replica in [&mut given, &mut restarted] {
         replica.tick_through_broadcasts();
+        // Nobody reads the retained messages of the connected ones.
+        replica.now_ms += mqtt_model::limits::RETAINED_FIRST_MS;
+        replica.say(NODE_A, Command::Tick);
         let special =
             [&wakes, &leaves, &addressed, &renewed, "joins"].map(|client_id| replica.joined_payloads(client_id));
         assert_eq!(special, ["12", "1", "1x2", "2", "x2"]);

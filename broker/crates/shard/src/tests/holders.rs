@@ -63,6 +63,8 @@ fn subscribe(replicas: &mut Replicas, client_id: &str, user: &str, filter: &str)
     let options = SubscriptionOptions { qos: QoS::ExactlyOnce, ..Default::default() };
     let subscriptions = vec![Subscription { filter: filter.into(), options }];
     replicas.say(NODE_A, Command::Subscribe { client_id: client_id.into(), epoch, subscriptions });
+    let (client_id, filter) = (client_id.into(), filter.into());
+    replicas.say(NODE_A, Command::Enqueue { client_id, epoch, filter, messages: Vec::new(), next: None });
     epoch
 }
 

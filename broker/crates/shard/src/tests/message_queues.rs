@@ -548,3 +548,38 @@ fn a_suspended_member_keeps_its_sent_topics_and_returns_the_others() {
     queues.settle(&[sent], Verdict::Done);
     assert_eq!(queues.status("jobs").backlog, 0);
 }
+
+#[test]
+fn k19_a_full_message_queue_that_refuses_messages_stores_presence_events() {
+    let mut queues =
+        Queues::of(&[Declaration { messages_max: Some(1), overflow: Overflow::Refuse, ..jobs(&[group("g")]) }]);
+    let address = PartitionAddress { partition: queues.partition("jobs"), group: None }.text();
+    let event = || Command::Publish(numbered("$SYS/presence/a", 9).with_recipient(address.clone()).into());
+    let refused = Outcome::Refused(Refusal::Quota);
+    assert_eq!(queues.publish(0..2, 1), [Outcome::Stored(1), refused.clone()]);
+    assert_eq!(queues.replicas.say(NODE_B, event()), refused, "before version 6");
+    queues.replicas.say(NODE_A, Command::SetVersion(ClusterVersion::V5));
+    queues.replicas.upgrade();
+    assert_eq!(queues.replicas.say(NODE_B, event()), Outcome::Stored(1));
+    assert_eq!(queues.publish(2..3, 1), [refused]);
+}
+
+#[test]
+fn a_leased_message_that_has_expired_does_not_count_as_acknowledged() {
+    let mut queues = Queues::of(&[jobs(&[group("g")])]);
+    queues.replicas.say(NODE_A, Command::SetVersion(ClusterVersion::V5));
+    queues.replicas.upgrade();
+    queues.join(1, "$share/g/jobs/#", 10);
+    let address = PartitionAddress { partition: queues.partition("jobs"), group: None }.text();
+    let mut message = numbered("jobs/a", 1).with_recipient(address);
+    message.fields_mut().expires_at_ms = Some(queues.replicas.now_ms + 500);
+    queues.replicas.say(NODE_B, Command::Publish(message.into()));
+    for _ in 0..2 {
+        let got = queues.leases();
+        assert_eq!(numbers(&got), [1], "it is leased again until it has expired");
+        queues.replicas.now_ms += 300;
+        queues.settle(&got, Verdict::Denied);
+    }
+    let PartitionStatus { expired, backlog, groups, .. } = queues.status("jobs");
+    assert_eq!((expired, backlog, groups[0].acknowledged), (1, 0, 0));
+}

@@ -295,3 +295,22 @@ fn states_are_listed_by_state_and_text_in_pages_and_counted() {
     assert_eq!(ids(Wanted { after: Some(topic("a/3").into()), ..offline }), ["a/4"]);
     assert_eq!(list(Wanted::default()), Listing { online: 1, offline: 4, ..Listing::default() });
 }
+
+#[test]
+fn k19_a_full_queue_that_refuses_messages_stores_events_within_its_reserve() {
+    let mut given = Given::fleet(0);
+    given.queues(Overflow::Refuse, 1, 1 << 10);
+    let (epoch, _) = given.open(NODE_A, durable("watcher", 1));
+    for filter in ["$SYS/presence/#", "t"] {
+        given.subscribe("watcher", epoch, filter, QoS::AtLeastOnce);
+    }
+    given.say(NODE_A, close("watcher", epoch, CloseCause::Normal));
+    assert_eq!([(); 2].map(|()| given.publish("t", "x")), [Outcome::Stored(1), Outcome::Refused(Refusal::Quota)]);
+    (0..3).for_each(|number| _ = given.arrive(NODE_A, &device(number), peer("192.0.2.7:1")));
+    let batch = given.batch(&Fanout { here: true, ..Fanout::default() });
+    given.say(NODE_B, PresenceCommand::Publish(batch).into());
+    assert_eq!(given.queue("watcher").len(), 4);
+    let beyond = "x".repeat(limits::PRESENCE_RESERVE_BYTES as usize / 2);
+    let outcomes = [(); 2].map(|()| given.publish(&topic("large"), &beyond));
+    assert_eq!(outcomes, [Outcome::Stored(1), Outcome::Refused(Refusal::Quota)]);
+}

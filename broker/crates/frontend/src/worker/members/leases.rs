@@ -73,7 +73,8 @@ impl Core {
         {
             let Some(content) = content_of(&message, now_ms) else {
                 counters.dropped_expired += 1;
-                members.settle(lease, Verdict::Done);
+                let is_told_apart = self.exact_version.borrow().has_expired_leases();
+                members.settle(lease, if is_told_apart { Verdict::Denied } else { Verdict::Done });
                 continue;
             };
             // A partition does not know the user of a member.

@@ -764,13 +764,19 @@ fn connect<'a>(properties: &'a PropertiesBuilder, login: Option<(&'a str, &'a [u
 }
 
 #[test]
-fn a_user_who_is_removed_while_his_session_is_being_opened_is_refused() {
-    run_test_in_real_time(async {
+fn a_user_who_is_removed_while_the_session_is_being_opened_is_refused_or_disconnected() {
+    [false, true].into_iter().for_each(remove_user_during_connect);
+}
+
+fn remove_user_during_connect(clean_start: bool) {
+    run_test_in_real_time(async move {
         let node = Node::start(1);
         node.policy.send_replace(with_user("ann"));
         node.cluster.borrow_mut().holds_openings = true;
         let mut client = node.open(0).await;
-        client.send(connect(&PropertiesBuilder::new(), Some(("ann", b"secret")))).await;
+        let properties = PropertiesBuilder::new();
+        let Packet::Connect(clean) = connect(&properties, Some(("ann", b"secret"))) else { unreachable!() };
+        client.send(Packet::Connect(Connect { clean_start, ..clean })).await;
         node.until("it is opened", |cluster| cluster.told.iter().any(|told| matches!(told, ToCluster::Open(_)))).await;
         node.policy.send_replace(with_user("bob"));
         // A CONNECT makes the worker follow the policy at once.
@@ -779,7 +785,10 @@ fn a_user_who_is_removed_while_his_session_is_being_opened_is_refused() {
         assert_eq!(other.receive().await[3], 0x86);
         node.cluster.borrow_mut().holds_openings = false;
         node.answer_openings();
-        assert_eq!(client.receive().await[3], 0x87);
+        assert_eq!(client.receive().await[3], if clean_start { 0 } else { 0x87 });
+        if clean_start {
+            client.expect_disconnect(0x87).await;
+        }
         node.until("it is closed", |cluster| cluster.told.iter().any(|told| matches!(told, ToCluster::Close(_)))).await;
     });
 }

@@ -295,6 +295,25 @@ fn k8_retained_messages_pass_the_live_ones_of_a_persistent_queue_while_the_windo
 }
 
 #[test]
+fn from_version_6_on_the_messages_of_a_persistent_queue_are_sent_in_the_order_of_their_numbers() {
+    run_test(async {
+        let node = Node::start(1);
+        node.version.send_replace(mqtt_model::cluster_version::ExactVersion::V6);
+        let mut client = connect_persistent(&node, "client").await;
+        offer(&node, [(vec![retained("a", Q1)], None)]);
+        client.subscribe("#", Q1, 1).await;
+        node.until("it is queued", |cluster| matches!(cluster.told.last(), Some(ToCluster::Enqueue { .. }))).await;
+        let begun = tokio::time::Instant::now();
+        deliver(&node, 1, retained("1", Q1), true);
+        deliver(&node, 2, retained("a", Q1), false);
+        for topic in ["1", "a"] {
+            assert_eq!(receive_publish(&mut client).await.0, topic);
+        }
+        assert_eq!(begun.elapsed().as_secs(), 0);
+    });
+}
+
+#[test]
 fn k8_a_retained_message_does_not_pass_a_queued_one_of_its_topic() {
     run_test(async {
         let node = Node::start(1);
