@@ -143,7 +143,7 @@ impl Barriers {
     pub(super) fn tick(&mut self, all: impl Fn() -> Everybody) -> Step {
         let (mut step, (members, _)) = (Step::default(), all());
         for (number, mut barrier) in std::mem::take(&mut self.in_flight) {
-            barrier.ticks += 1;
+            barrier.ticks = if barrier.lacks_own_shard() { 0 } else { barrier.ticks + 1 };
             barrier.outstanding.retain(|to| match (*to, barrier.stage) {
                 (_, Stage::Arrivals) if barrier.ticks >= ARRIVALS_TIMEOUT_TICKS => false,
                 (Target::Shard(shard), Stage::Outboxes(scope)) => waits_for_shard(scope, shard, barrier.ticks),
@@ -189,6 +189,11 @@ impl Barriers {
 }
 
 impl Barrier {
+    /// Whether the shard that is to be read has not answered. After an outage, the others get their full time once it is back.
+    fn lacks_own_shard(&self) -> bool {
+        matches!(self.stage, Stage::Outboxes(Some(shard)) if self.outstanding.contains(&Target::Shard(shard)))
+    }
+
     fn ask(&self, number: u64, step: &mut Step) {
         step.requests.extend(self.outstanding.iter().map(|to| (*to, self.request(number, *to))));
     }
@@ -296,6 +301,17 @@ mod tests {
             }
             assert_eq!(barriers.tick(everybody).reads.is_empty(), !given_up, "{scope:?}");
         }
+    }
+
+    #[test]
+    fn k8_after_an_outage_of_all_shards_a_read_waits_for_the_last_one() {
+        let (mut barriers, everybody) = (Barriers::default(), || (members(&[1]), 2));
+        let number = number_of(&barriers.join(Some(ShardId(0)), 1, everybody));
+        barriers.answered(number, NODES[0], everybody);
+        (0..3 * RETAINED_TIMEOUT_TICKS).for_each(|_| drop(barriers.tick(everybody)));
+        assert_eq!(barriers.answered(number, SHARDS[0], everybody), Step::default());
+        assert_eq!(asked(&barriers.tick(everybody)), [SHARDS[1]]);
+        assert_eq!(barriers.answered(number, SHARDS[1], everybody).reads, [1]);
     }
 
     #[test]
