@@ -141,6 +141,10 @@ pub(crate) const FIELD_NAME_BYTES_MAX: usize = 256;
 
 /// The shortest time between two publications of the status.
 pub(crate) const STATUS_INTERVAL_MIN: Duration = Duration::from_millis(500);
+/// The longest one. It brings back a status that somebody has deleted.
+pub(crate) const STATUS_INTERVAL_MAX: Duration = Duration::from_secs(30);
+/// The time between two that differ only in their counts.
+pub(crate) const STATUS_COUNTS_INTERVAL: Duration = Duration::from_secs(5);
 /// Bytes of an error in the status.
 pub(crate) const ERROR_BYTES_MAX: usize = 1_000;
 /// How often the log repeats an error that lasts.

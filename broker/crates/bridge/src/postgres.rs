@@ -206,6 +206,7 @@ impl Target for Postgres {
             Some(table) => {
                 commit::explain(connection, &table).await?;
                 table.check_sequences(connection).await?;
+                table.check_policies(connection).await?;
                 self.positions(&table, 0).check(connection).await?;
                 Ok("the table takes these columns")
             }

@@ -3,10 +3,10 @@
 use anyhow::Result;
 use mqtt_admin_api::bridges::{STATUS_TOPIC_PREFIX, State, Status};
 use mqtt_client::{Connection, Event, Message, Options, PublishError, QoS, ReasonCode};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 
 use crate::bridge::Bridge;
-use crate::limits::{BACKOFF, STATUS_INTERVAL_MIN};
+use crate::limits::{BACKOFF, STATUS_COUNTS_INTERVAL, STATUS_INTERVAL_MAX, STATUS_INTERVAL_MIN};
 
 struct Publisher<'a> {
     bridge: &'a Bridge,
@@ -35,17 +35,21 @@ impl Publisher<'_> {
     async fn serve(&mut self) -> Result<()> {
         let bridge = self.bridge;
         let client_id = format!("bridge-{}-status", bridge.config.name);
-        let options = Options { client_id, will: Some(self.message(true)), ..Options::default() };
+        let options = Options { client_id, will: Some(self.message(self.will())), ..Options::default() };
         let connecting = bridge.config.broker.connect(options, |stream| stream);
         let Some(mut connection) = bridge.unless_stopping(connecting).await.transpose()? else { return Ok(()) };
         let (mut changes, since) = (bridge.health.status.subscribe(), Instant::now());
-        let (mut is_stale, mut not_before) = (true, since);
+        let (mut is_stale, mut not_before, mut published) = (true, since, Status::default());
+        let mut counting = interval(STATUS_COUNTS_INTERVAL);
+        counting.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
                 () = bridge.stopping() => return self.take_leave(connection).await,
                 _ = changes.changed() => is_stale = true,
+                _ = counting.tick() => is_stale |= self.status() != published || not_before.elapsed() >= STATUS_INTERVAL_MAX,
                 () = sleep_until(not_before), if is_stale => {
-                    connection.publish(self.message(false), false)?;
+                    published = self.status();
+                    connection.publish(self.message(published.clone()), false)?;
                     (is_stale, not_before) = (false, Instant::now() + STATUS_INTERVAL_MIN);
                 }
                 event = connection.next() => match event? {
@@ -62,18 +66,26 @@ impl Publisher<'_> {
 
     /// The token of a message says whether it is the last.
     async fn take_leave(&self, mut connection: Connection<bool>) -> Result<()> {
-        connection.publish(self.message(true), true)?;
+        connection.publish(self.message(Status { state: State::Stopped, error: None, ..self.status() }), true)?;
         while !matches!(connection.next().await?, Event::Published(true, _)) {}
         Ok(connection.disconnect().await?)
     }
 
-    fn message(&self, has_stopped: bool) -> Message {
+    fn status(&self) -> Status {
         let Bridge { config, health, .. } = self.bridge;
         let (queue, group, target) = (config.queue.clone(), config.group.clone(), (self.other_side)());
-        let mut status = Status { queue, group, target, ..health.status.borrow().clone() };
-        if has_stopped {
-            (status.state, status.error) = (State::Stopped, None);
-        }
+        let counts = health.counts.borrow();
+        let [written, filtered, rejected] = [counts.written, counts.filtered, counts.rejected].map(Some);
+        Status { queue, group, target, written, filtered, rejected, ..health.status.borrow().clone() }
+    }
+
+    /// The counts would be old when it is published.
+    fn will(&self) -> Status {
+        Status { state: State::Stopped, error: None, written: None, filtered: None, rejected: None, ..self.status() }
+    }
+
+    fn message(&self, status: Status) -> Message {
+        let config = &self.bridge.config;
         let payload = serde_json::to_vec(&status).expect("a status has only texts and numbers");
         let message = Message::new(format!("{STATUS_TOPIC_PREFIX}{}", config.name), payload, QoS::AtLeastOnce);
         Message { retain: true, ..message }

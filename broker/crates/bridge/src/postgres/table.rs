@@ -35,6 +35,13 @@ const DESCRIBE: &str = "
     FROM relation JOIN pg_namespace ON pg_namespace.oid = relnamespace, columns
     WHERE (SELECT typtype FROM pg_type WHERE oid = type) <> 'd' ORDER BY attnum";
 
+/// A row if row-level security applies to the user, and no policy lets it insert.
+const LACKS_POLICY: &str = "
+    SELECT WHERE row_security_active(to_regclass($1)) AND NOT EXISTS (
+        SELECT FROM pg_policy, unnest(polroles) AS role
+        WHERE polrelid = to_regclass($1) AND polpermissive AND polcmd IN ('a', '*')
+            AND CASE WHEN role = 0 THEN true ELSE pg_has_role(role, 'USAGE') END)";
+
 /// The sequences that the defaults of other columns than these need, and that the user may not use.
 const FORBIDDEN_SEQUENCES: &str = "
     SELECT refobjid::regclass::text FROM pg_attrdef
@@ -113,6 +120,17 @@ impl Table {
             connection.transaction(FORBIDDEN_SEQUENCES, &[(&name, Type::TEXT), (&columns, Type::TEXT_ARRAY)]).await?;
         let Some(sequence) = forbidden.first().map(|row| row.try_get::<_, &str>(0)).transpose()? else { return Ok(()) };
         Err(Failure::Unavailable(format!("permission denied for sequence {sequence}; grant USAGE on it")))
+    }
+
+    /// Fails if row-level security refuses every row.
+    pub(super) async fn check_policies(&self, connection: &Connection) -> Result<(), Failure> {
+        let name = self.beside(&self.name);
+        match connection.transaction(LACKS_POLICY, &[(&name, Type::TEXT)]).await?.is_empty() {
+            true => Ok(()),
+            false => Err(Failure::Unavailable(format!(
+                "the table {name} has row-level security, and no policy lets the user insert; create one FOR INSERT"
+            ))),
+        }
     }
 
     /// The name in a statement of a table in the same schema.

@@ -122,13 +122,20 @@ fn a_check_finds_what_only_a_write_would_meet() {
         "{TABLE}; CREATE ROLE app LOGIN; GRANT CREATE ON SCHEMA public TO app;
          CREATE TABLE ruled (topic text, n integer); CREATE RULE twice AS ON INSERT TO ruled DO ALSO NOTIFY changes;
          CREATE TABLE parted (topic text, n integer, site text NOT NULL) PARTITION BY RANGE (n);
-         CREATE TABLE rest PARTITION OF parted DEFAULT; GRANT INSERT ON readings, ruled, parted TO app"
+         CREATE TABLE rest PARTITION OF parted DEFAULT; CREATE TABLE secured (topic text, n integer);
+         ALTER TABLE secured ENABLE ROW LEVEL SECURITY; GRANT INSERT ON readings, ruled, parted, secured TO app"
     ));
     scene.url = scene.url.replace("mqtt@", "app:secret@");
-    for (table, words) in
-        [("readings", "sequence readings_row_seq"), ("ruled", "rules"), ("parted", "`site` is NOT NULL")]
-    {
+    for (table, words) in [
+        ("readings", "sequence readings_row_seq"),
+        ("ruled", "rules"),
+        ("parted", "`site` is NOT NULL"),
+        ("secured", "row-level"),
+    ] {
         let (is_valid, said) = run("--check", &scene.config(&format!("table: {table}, {COLUMNS}"), ""));
         assert!(!is_valid && said.contains(words), "{said}");
     }
+    scene.database.ask("CREATE POLICY writers ON secured FOR INSERT TO app WITH CHECK (true)");
+    let (is_valid, said) = run("--check", &scene.config(&format!("table: secured, {COLUMNS}"), ""));
+    assert!(is_valid, "{said}");
 }
