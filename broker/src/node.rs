@@ -193,6 +193,7 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
         tokens: tokens.clone(),
         set_log_filter,
     };
+    let (settings, quotas_in_force) = (added.workers.subscribe(), quotas.subscribe());
     let (told, absence) = (monitor.clone(), absence_seconds_max.clone());
     tokio::spawn(reloader.run_telling(requests, Some(added), move |report, config| {
         told.reloaded(report);
@@ -206,6 +207,8 @@ pub async fn start(config: Config, run: Run, set_log_filter: Option<SetLogFilter
     let state = AdminState {
         probe,
         absence_seconds_max,
+        settings,
+        quotas: quotas_in_force,
         monitor,
         clock,
         cluster: cluster.clone(),

@@ -62,6 +62,9 @@ impl AddedConfig {
         let workers = WorkerSettings {
             tcp_keepalive_seconds: file.tcp_keepalive_seconds.map(tcp_keepalive_seconds).transpose()?,
             wait_for_slow_subscribers: file.wait_for_slow_subscribers.unwrap_or(false),
+            consumer_stall_seconds: file
+                .consumer_stall_seconds
+                .unwrap_or(WorkerSettings::default().consumer_stall_seconds),
         };
         let trusted_proxies = TrustedProxies::new(file.trusted_proxies, file.listeners.unwrap_or_default())?;
         let drop_floor = file.drop_floor_percent.map(drop_floor).transpose()?.unwrap_or_default();

@@ -36,7 +36,11 @@ impl AddedInForce {
         if trusted_proxies != self.trusted_proxies {
             report.restart_needed.push("trusted_proxies".to_owned());
         }
-        let WorkerSettings { tcp_keepalive_seconds, wait_for_slow_subscribers } = self.workers.send_replace(workers);
+        let WorkerSettings { tcp_keepalive_seconds, wait_for_slow_subscribers, consumer_stall_seconds } =
+            self.workers.send_replace(workers);
+        if consumer_stall_seconds != workers.consumer_stall_seconds {
+            report.reloaded.push("consumer_stall_seconds".to_owned());
+        }
         if tcp_keepalive_seconds != workers.tcp_keepalive_seconds {
             report.reloaded.push("tcp_keepalive_seconds".to_owned());
         }

@@ -95,17 +95,32 @@ async function oneFailureLeavesTheRest({ operator }) {
   await operator.page.unroute(isHistory);
 }
 
+async function aLostFileIsToldAndLoadedAgain({ operator }) {
+  await operator.page.route((url) => url.pathname.endsWith("/chart.js"), (route) => route.abort(), { times: 1 });
+  await operator.page.reload();
+  await operator.sees("Health", "The console could not load");
+  await operator.sees("Totals", "Clients");
+}
+
 async function workWithMessageQueuesAndGroups({ operator }) {
   await operator.visit("groups");
   await operator.sees("Shared subscriptions", "$share/alarms/", "scada");
   await operator.looks("groups");
   await operator.visit("message-queues");
-  await operator.sees("Message queues", "orders Ready 3");
+  await operator.sees("Message queues", /orders (Ready|Stalled) 3/);
   await operator.looks("message-queues");
   await operator.follow("orders");
   await operator.follow("Peek");
   await operator.sees("Backlog of billing, oldest first", '{"order":1}', '{"order":3}');
   await operator.looks("message-queue");
+  await operator.rows("Backlog of billing, oldest first").first().getByRole("link").first().click();
+  await operator.sees("Receivers", /Queue orders Backlog 3/, /billing.* 3 waiting, 0 in flight/);
+  await operator.sees(operator.rows("Newest messages in orders").first(), "Waiting");
+  await operator.looks("flow");
+  await operator.visit("overview");
+  await operator.sees("Totals", "3 in message queues");
+  await operator.sees("Message queues", "orders 3");
+  await operator.visit("message-queue", { name: "orders" });
   await operator.press("Purge the backlog of billing");
   await operator.agrees("Purge", "Purged 3 messages");
   await operator.visit("message-queue", { name: "failed" });
@@ -215,7 +230,7 @@ async function loseTheLastNode({ operator, plant }) {
 }
 
 const ROUNDS = [
-  ["all", [aReadingTokenChangesNothing, aFailedReloadIsAFinding, usersTextStaysText, refreshingDisturbsNobody, oneFailureLeavesTheRest]],
+  ["all", [aReadingTokenChangesNothing, aFailedReloadIsAFinding, usersTextStaysText, refreshingDisturbsNobody, oneFailureLeavesTheRest, aLostFileIsToldAndLoadedAgain]],
   ["all", [workWithMessageQueuesAndGroups, tryAsAClient, navigateOnAPhone, ...JOBS]],
   ["one-down", [loseOneNode, ...JOBS]],
   ["two-down", [loseTheMajority, loseTheLastNode]],

@@ -3,6 +3,7 @@
 //!
 //! - [`long`]: queues of sessions in segments, and their limits. [`settings`]: classes and the limits of a shard.
 //! - [`groups`] and [`administration`]: message queues, in the [`scene`] that they share. [`pages`]: their groups with a [`reader`].
+//! - [`health`]: what each surface says of a broken consumer. [`flow`]: where a message has gone.
 //! - [`presence`]: its events in both kinds of queues, through a kill and a restore.
 //! - [`quotas`]: both kinds of queues, and retained messages, within the quota of a team. [`full_store`]: who is refused, and how.
 //! - [`backup`]: all of it in a backup, and restored. [`backup_s3`]: in S3. [`backup_sent`]: restored by `ctl`. These two run
@@ -16,12 +17,15 @@ mod backup_files;
 mod backup_s3;
 mod backup_sent;
 mod bridges;
+mod flow;
 mod full_store;
 mod groups;
+mod health;
 mod long;
 mod members;
 mod pages;
 mod presence;
+mod prometheus;
 mod quotas;
 mod reader;
 mod relay;

@@ -13,17 +13,22 @@ pub(crate) struct Scene {
 
 impl Scene {
     pub(crate) fn start() -> Scene {
-        Scene::start_in(tempfile::tempdir().unwrap())
+        Scene::configured("")
+    }
+
+    /// With further lines in its configuration.
+    pub(crate) fn configured(lines: &str) -> Scene {
+        Scene::start_in(tempfile::tempdir().unwrap(), lines)
     }
 
     pub(crate) fn restart(self) -> Scene {
-        Scene::start_in(self.broker.kill())
+        Scene::start_in(self.broker.kill(), "")
     }
 
-    fn start_in(folder: tempfile::TempDir) -> Scene {
+    fn start_in(folder: tempfile::TempDir, lines: &str) -> Scene {
         let address = free_address();
         let config = format!(
-            "node: {{ workers: 2 }}\nreplication: {{ shards: 4 }}\ndata_dir: FOLDER/data\nlisteners: [{{ url: \"mqtt://{address}\" }}]"
+            "{lines}\nnode: {{ workers: 2 }}\nreplication: {{ shards: 4 }}\ndata_dir: FOLDER/data\nlisteners: [{{ url: \"mqtt://{address}\" }}]"
         );
         Scene { broker: Broker::start(folder, &config), address }
     }
@@ -42,6 +47,22 @@ impl Scene {
         let mut client = self.connect(&Connect::clean(V5, "publisher"));
         let id = client.publish(1, topic, payload);
         client.answered(PUBACK, id)
+    }
+
+    /// All that a command of `ctl` prints.
+    #[track_caller]
+    pub(crate) fn ctl(&self, line: &str) -> String {
+        let ran = self.broker.ctl(line.split(' ')).output().unwrap();
+        let said = String::from_utf8([ran.stdout, ran.stderr].concat()).unwrap();
+        assert!(ran.status.success(), "{line}: {said}");
+        said
+    }
+
+    /// Retains the status of a bridge.
+    pub(crate) fn report(&self, name: &str, status: &Value) {
+        let message =
+            serde_json::json!({ "topic": format!("$bridges/{name}"), "payload": status.to_string(), "retain": true });
+        assert_eq!(self.broker.call("POST /api/v1/publish", &message.to_string()).0, 200);
     }
 
     /// Publishes each to `jobs/a`, where it must be stored.

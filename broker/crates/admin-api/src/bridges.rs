@@ -3,8 +3,14 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::monitoring::Finding;
+
 /// What the topic of a bridge's status begins with; its name follows.
 pub const STATUS_TOPIC_PREFIX: &str = "$bridges/";
+
+schemas! {
+    BridgeName: { "type": "string", "pattern": "^[^/+#]+$", "examples": ["readings.sql"] }
+}
 
 operations! {
     /// The bridges that have reported their status, with the backlog of each.
@@ -14,17 +20,26 @@ operations! {
     list_bridges: GET "/bridges" {
         answer: 200 BridgeList,
     }
+
+    /// One bridge, also if the list has omitted it.
+    get_bridge: GET "/bridges/{name}" {
+        path: [name: BridgeName],
+        answer: 200 Bridge,
+    }
 }
 
 /// All bridges.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct BridgeList {
     /// Ordered by name.
     pub bridges: Vec<Bridge>,
+    /// Prefixes of names, such as `lab.`, under which too many messages are retained to read them all. The empty one stands for all names.
+    #[serde(default)]
+    pub omitted: Vec<String>,
 }
 
 /// A bridge, and the figures of its group.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Bridge {
     /// The `name` of its configuration.
@@ -36,6 +51,8 @@ pub struct Bridge {
     pub backlog: Option<u64>,
     /// The age of the oldest of these; also null without a backlog.
     pub oldest_age_seconds: Option<u64>,
+    /// What health has found about it.
+    pub finding: Option<Finding>,
 }
 
 /// What a bridge says about itself.
@@ -57,6 +74,12 @@ pub struct Status {
     pub last_error: Option<String>,
     /// When that occurred.
     pub last_error_at_ms: Option<u64>,
+    /// The messages that it has written since its start. The three counts are null after it has lost the broker.
+    pub written: Option<u64>,
+    /// Those that it has filtered out.
+    pub filtered: Option<u64>,
+    /// Those that it has rejected.
+    pub rejected: Option<u64>,
 }
 
 impl Status {
@@ -86,4 +109,18 @@ pub enum State {
     #[serde(other)]
     #[schemars(skip)]
     Unknown,
+}
+
+impl State {
+    /// The value as the API writes it.
+    pub fn name(self) -> &'static str {
+        match self {
+            State::Starting => "starting",
+            State::Running => "running",
+            State::Waiting => "waiting",
+            State::Gap => "gap",
+            State::Stopped => "stopped",
+            State::Unknown => "unknown",
+        }
+    }
 }

@@ -25,3 +25,7 @@ pub const REBALANCE_RATE_MAX: u32 = 10_000;
 pub const REBALANCE_RETURN_SECONDS_DEFAULT: u32 = 30;
 /// The longest wait that may be asked for.
 pub const REBALANCE_RETURN_SECONDS_MAX: u32 = 3600;
+/// The messages of each queue that `GET /api/v1/flow` shows by default, and the dead letters of a publisher.
+pub const FLOW_MESSAGES_DEFAULT: usize = 20;
+/// The most that it shows.
+pub const FLOW_MESSAGES_MAX: usize = 100;

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use self::declaration::QueueGroupName;
 pub use self::declaration::{Declaration, GroupDeclaration, Keep, Order};
 use crate::message::Payload;
+use crate::monitoring::Finding;
 
 const POSITION: &str = "^(earliest|latest|([0-9]{1,19}[smhd])+|[0-9a-f]{16}-(0|[1-9][0-9]{0,3})-(0|[1-9][0-9]{0,18}))$";
 
@@ -67,7 +68,8 @@ operations! {
     /// The `messages` that it keeps, or that a group has not finished; they stay.
     ///
     /// `since` is a duration (`1h`), an RFC 3339 time, an id, `earliest` or `latest`. `next`, given as `after`, continues without gap or
-    /// repetition, also with messages that come later; `more` says that there are some already. 410 if the position is gone.
+    /// repetition, also with messages that come later; `more` says that there are some already. 410 if the position is gone. With `topic`
+    /// or `publisher`, a request searches for two seconds at most, and `searched` counts the messages that it has looked at.
     read_message_queue: GET "/message-queues/{name}/messages" {
         path: [name: QueueName],
         query: ReadQuery,
@@ -166,6 +168,8 @@ pub struct MessageQueue {
     pub dropped: Option<u64>,
     /// Messages that have expired in it.
     pub expired: Option<u64>,
+    /// The quota for which it counts.
+    pub quota: Option<String>,
     /// The figures of its groups.
     #[serde(default)]
     pub groups: Vec<GroupFigures>,
@@ -194,6 +198,10 @@ pub struct GroupFigures {
     pub dead_lettered: Option<u64>,
     /// Messages that it has given up without a dead-letter queue.
     pub discarded: Option<u64>,
+    /// The bridge that reads it, as known a few seconds ago.
+    pub bridge: Option<String>,
+    /// What health has found about it or its bridge.
+    pub finding: Option<Finding>,
 }
 
 /// The backlog of a queue or group.
@@ -214,6 +222,12 @@ paged_query! {
         #[serde(default, skip_serializing_if = "String::is_empty")]
         #[schemars(extend("default" = "earliest", "anyOf" = [{ "$ref": "#/components/schemas/QueuePosition" }, { "const": "" }]))]
         pub since: String,
+        /// Only those whose topic this topic filter matches.
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        pub topic: String,
+        /// Only those from this client id.
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        pub publisher: String,
     }
 }
 
@@ -226,6 +240,9 @@ pub struct QueuedMessages {
     pub next: String,
     /// The queue has stored more already. If not, `next` gives what it stores later.
     pub more: bool,
+    /// The messages that it has looked at, also those that `topic` or `publisher` leave out.
+    #[serde(default)]
+    pub searched: u64,
 }
 
 /// A message in a queue.
@@ -238,6 +255,8 @@ pub struct QueuedMessage {
     pub stored_at_ms: u64,
     /// Its topic.
     pub topic: String,
+    /// The client id of its publisher.
+    pub publisher: String,
     /// Its QoS.
     pub qos: u8,
     /// Its RETAIN flag.

@@ -37,7 +37,20 @@ const FINDING_KINDS: &[&str] = &[
     "quota_full",
     "memory_filling",
     "memory_full",
+    CONSUMER_STALLED,
+    CONSUMER_REJECTING,
+    BRIDGE_DOWN,
+    BRIDGES_OMITTED,
 ];
+
+/// The oldest message of a group, a bridge or a connected client does not move.
+pub const CONSUMER_STALLED: &str = "consumer_stalled";
+/// A group or a bridge gives up many of its messages.
+pub const CONSUMER_REJECTING: &str = "consumer_rejecting";
+/// A bridge does not run.
+pub const BRIDGE_DOWN: &str = "bridge_down";
+/// The statuses of some bridges were not read.
+pub const BRIDGES_OMITTED: &str = "bridges_omitted";
 
 operations! {
     /// Whether the cluster is healthy: `status`, `summary`, and `findings`, each with its `next_step`. Always 200.
@@ -105,6 +118,8 @@ pub struct Totals {
     pub queued_messages: Option<u64>,
     /// Without those of the probe.
     pub retained_messages: Option<u64>,
+    /// The backlogs of all message queues, as they were a few seconds ago.
+    pub message_queue_backlog: Option<u64>,
 }
 
 /// How a member is.
@@ -158,6 +173,10 @@ pub struct Finding {
     pub client_id: Option<String>,
     /// The message queue that it is about.
     pub queue: Option<String>,
+    /// The group of that queue.
+    pub group: Option<String>,
+    /// The bridge that it is about.
+    pub bridge: Option<String>,
 }
 
 impl Finding {
@@ -294,4 +313,6 @@ pub enum EventKind {
     Storage,
     Memory,
     ProbeLost,
+    Consumer,
+    Backup,
 }

@@ -15,7 +15,9 @@ use crate::operation::BASE_PATH;
 const MODULES: &[fn(&mut Document)] = &[
     crate::backups::describe,
     crate::bans::describe,
+    crate::flow::describe,
     crate::bridges::describe,
+    crate::quotas::describe,
     crate::clients::describe,
     crate::cluster::describe,
     crate::message_queues::describe,

@@ -18,7 +18,13 @@ use super::{Shared, refuse};
 pub(super) const PARTS: &str = "/backup/parts";
 
 pub(super) async fn cut(State(shared): State<Arc<Shared>>, body: Bytes) -> Response {
-    answer(&shared, postcard::from_bytes(&body).ok()).await
+    let request = postcard::from_bytes(&body).ok();
+    let is_cut = request == Some(BackupRequest::Cut);
+    let response = answer(&shared, request).await;
+    if is_cut && response.status().is_success() {
+        shared.node.monitor.backup_began();
+    }
+    response
 }
 
 pub(super) async fn part(State(shared): State<Arc<Shared>>, body: Bytes) -> Response {

@@ -133,6 +133,12 @@ pub(super) fn has_contact(status: &Status) -> bool {
     status.serving || !status.leaders.is_empty()
 }
 
+/// Whether this is the one node that speaks for the cluster where all would say the same.
+pub(super) fn leads_first_shard(status: &Status) -> bool {
+    let own = status.members.iter().find(|member| member.name == status.name);
+    status.leaders.get(&ShardId(0)).is_some_and(|(leader, _)| own.is_some_and(|own| own.origin.node == *leader))
+}
+
 /// The shards as far as this node knows: without contact, it knows of no leader and of no replica in sync.
 pub(super) fn shard_counts(status: &Status) -> ShardCounts {
     let total = status.shards.into();

@@ -25,6 +25,7 @@ mod probe;
 mod proofs;
 mod publish;
 mod queue_limits;
+mod quotas;
 mod rebalance;
 mod recovery;
 mod refusals;
@@ -58,12 +59,13 @@ use mqtt_cluster::node::api::{ClusterHandle, ClusterRequest};
 use mqtt_cluster::node::network::NetworkStatus;
 use mqtt_frontend::client_log::ClientLog;
 use mqtt_frontend::listener::ListenerState;
-use mqtt_frontend::worker::WorkerHandle;
+use mqtt_frontend::worker::{WorkerHandle, WorkerSettings};
 use mqtt_model::cluster_version::ExactVersion;
 use mqtt_runtime::clock::Clock;
 use mqtt_runtime::log_rate::LogRate;
 use mqtt_runtime::memory::MemoryUse;
 use mqtt_runtime::spans::SpanCounts;
+use mqtt_shard::space::quota::Quotas;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::timeout;
@@ -114,6 +116,10 @@ pub struct AdminState {
     pub monitor: Arc<Monitor>,
     /// The `sessions.absence_seconds_max` that is in force.
     pub absence_seconds_max: Arc<AtomicU32>,
+    /// The settings of the workers that are in force.
+    pub settings: watch::Receiver<WorkerSettings>,
+    /// The quotas of this node's configuration.
+    pub quotas: watch::Receiver<Quotas>,
     /// The limits of clients that are in force.
     pub limits: Box<dyn Fn() -> ClientLimits + Send + Sync>,
 }

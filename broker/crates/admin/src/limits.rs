@@ -25,9 +25,9 @@ pub const RESTORE_BODY_BYTES_MAX: u64 = 24 << 20;
 pub const ADMIN_CONNECTIONS_PER_ADDRESS_MAX: usize = 32;
 /// After so long without the head of a request, an admin connection is idle.
 pub const ADMIN_IDLE: Duration = Duration::from_millis(100);
-/// How long the head of an admin request may take to arrive.
-pub const ADMIN_HEAD: Duration = Duration::from_secs(1);
-/// How long one admin connection may last, from accept to the last byte of the answer.
+/// How long the head of an admin request may take to arrive. A browser on a busy machine connects seconds before it asks.
+pub const ADMIN_HEAD: Duration = Duration::from_secs(10);
+/// How long one admin connection may last, from the head of the request to the last byte of the answer.
 pub const ADMIN_EXCHANGE: Duration = Duration::from_secs(10);
 /// How long an admin request waits for the cluster.
 pub const ADMIN_REQUEST_WAIT: Duration = Duration::from_secs(5);
@@ -55,6 +55,22 @@ pub const QUEUE_ANSWER_BYTES_MAX: usize = 1 << 20;
 pub const QUEUE_METRICS_WAIT: Duration = Duration::from_secs(1);
 /// Bytes of the status of a bridge. A larger retained message on its topic is not read.
 pub(crate) const BRIDGE_STATUS_BYTES_MAX: usize = 16 << 10;
+/// Retained messages that are read for the names of bridges with one prefix, up to the first dot. That is the share of a namespace.
+pub(crate) const BRIDGE_TOPICS_PER_PREFIX_MAX: usize = 1_000;
+/// The same for all names.
+pub(crate) const BRIDGE_TOPICS_MAX: usize = 200_000;
+/// Bytes of the messages that one request searches in queues, from the newest back.
+pub(crate) const SEARCH_BYTES_MAX: u64 = 64 << 20;
+/// It goes back by about so many at a time. Each partition gets one such step.
+pub(crate) const SEARCH_STEP_BYTES: u64 = 512 << 10;
+/// Partitions that it searches at the same time.
+pub(crate) const SEARCH_CONCURRENCY: usize = 4;
+/// Subscribers that a flow names.
+pub(crate) const FLOW_SUBSCRIBERS_MAX: usize = 20;
+/// Partitions whose new messages one trace reads, for their ids.
+pub(crate) const TRACED_PARTITIONS_MAX: usize = 16;
+/// Pages that each of its requests reads of one. It skips the rest.
+pub(crate) const TRACED_PAGES_MAX: usize = 4;
 /// A node is unhealthy if its cluster thread has not run for this long.
 pub const HEARTBEAT_SILENCE_MAX: Duration = Duration::from_secs(30);
 

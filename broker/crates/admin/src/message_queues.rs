@@ -1,13 +1,16 @@
 //! `/api/v1/message-queues`: declares, shows and deletes message queues. The cluster answers for one partition at a time; these
 //! modules ask all of them and merge the answers.
 
-mod access;
+pub(super) mod access;
 pub(super) mod bridges;
 pub(super) mod changes;
 mod declaration;
 mod description;
+pub(super) mod flow;
 pub(super) mod position;
 pub(super) mod replay;
+mod search;
+pub(super) mod traced;
 
 use std::sync::Arc;
 

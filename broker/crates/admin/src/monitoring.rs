@@ -5,6 +5,7 @@
 
 mod actions;
 mod changes;
+mod consumers;
 mod copies;
 mod events;
 mod facts;
@@ -19,6 +20,7 @@ mod trends;
 mod unfit;
 mod verdict;
 mod watch;
+mod wording;
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -37,6 +39,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use self::consumers::ConsumerVerdict;
 pub(super) use self::events::AdminRequest;
 use self::facts::NodeFacts;
 use self::history::{Held, Period, Samples};
@@ -72,6 +75,7 @@ struct Memory {
     journal: Journal,
     samples: Samples,
     trends: Trends,
+    consumers: Arc<ConsumerVerdict>,
     /// The errors of the last reload.
     reload_errors: Vec<String>,
 }
@@ -80,8 +84,8 @@ impl Monitor {
     /// For the node of this name, which starts now.
     pub fn new(name: &str, clock: Clock) -> Arc<Monitor> {
         let journal = Journal::new(name, clock.wall_ms());
-        let memory =
-            Memory { journal, samples: Samples::new(name), trends: Trends::default(), reload_errors: Vec::new() };
+        let (trends, consumers, reload_errors) = Default::default();
+        let memory = Memory { journal, samples: Samples::new(name), trends, consumers, reload_errors };
         let monitor = Monitor { name: name.to_owned(), clock, memory: Mutex::new(memory) };
         let what = format!("{name} has started, version {}", env!("CARGO_PKG_VERSION"));
         monitor.record(Happening::new(EventKind::NodeStarted, Severity::Info, what));
@@ -97,6 +101,16 @@ impl Monitor {
     /// Notes a request that was denied, or was to change something.
     pub(super) fn audited(&self, request: &AdminRequest<'_>) {
         request.happening().into_iter().for_each(|happening| self.record(happening));
+    }
+
+    /// Notes that the cut of a backup was made. Whether the backup gets complete is known only to who takes it.
+    pub(super) fn backup_began(&self) {
+        self.record(Happening::new(EventKind::Backup, Severity::Info, "A backup has begun".to_owned()));
+    }
+
+    /// What this node has found about the consumers, a few seconds ago.
+    pub(super) fn consumer_verdict(&self) -> Arc<ConsumerVerdict> {
+        self.memory().consumers.clone()
     }
 
     /// The outlook of the store in this status.

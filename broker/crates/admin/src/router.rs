@@ -15,7 +15,7 @@ use super::audit::audit;
 use super::authorization::{authorize, authorize_console, authorize_metrics};
 use super::{
     Shared, backup, bans, clients, cluster, console, health, large_bodies, limits, message_queues, metrics, monitoring,
-    node, presence, publish, queue_limits, rebalance, recovery, refuse, restore, retained, sessions, settings,
+    node, presence, publish, queue_limits, quotas, rebalance, recovery, refuse, restore, retained, sessions, settings,
     subscriptions, topics, traces, users,
 };
 
@@ -52,7 +52,11 @@ pub(super) fn for_all(shared: Arc<Shared>) -> Router {
         .route("/message-queues/{name}/redrive", post(message_queues::changes::redrive))
         .route("/message-queues/{name}/groups/{group}/seek", post(message_queues::changes::seek))
         .route("/message-queues/{name}/groups/{group}/reject", post(message_queues::changes::reject))
+        .route("/flow", get(message_queues::flow::of_topic))
+        .route("/dead-letters", get(message_queues::flow::dead_letters))
         .route("/bridges", get(message_queues::bridges::list))
+        .route("/bridges/{name}", get(message_queues::bridges::describe))
+        .route("/quotas", get(quotas::list))
         .route("/replication", put(cluster::set_factor))
         .route("/recovery", get(recovery::plan).post(recovery::begin))
         .route("/backup", post(backup::cut))

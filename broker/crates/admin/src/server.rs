@@ -2,8 +2,8 @@
 //! and duration.
 //!
 //! A new connection replaces one of the address that has most, so that those who send or read slowly never block a health
-//! check. Deliberately absent: keep-alive. Requests are rare, and a single deadline for the whole exchange limits every kind of
-//! slow client.
+//! check. Deliberately absent: keep-alive. Requests are rare, and one deadline each for the head and for the rest limits every
+//! kind of slow client.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
@@ -22,6 +22,7 @@ use mqtt_frontend::listener::StepScheduler;
 use mqtt_runtime::descriptors::within_reserve;
 use mqtt_runtime::log_rate::LogRate;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -125,24 +126,24 @@ async fn exchange(
 ) {
     // A response is a single write, so delaying it has no use. If this fails, so will the write.
     let _ = stream.set_nodelay(true);
-    let hears = heard.clone();
+    let (head, mut has_head) = watch::channel(false);
     let service = service_fn(move |mut request: Request<Incoming>| {
-        hears.store(true, Ordering::Relaxed);
+        heard.store(true, Ordering::Relaxed);
+        head.send_replace(true);
         request.extensions_mut().insert(RequestAddress(address));
         TowerToHyperService::new(router.clone()).call(request)
     });
     let connection = http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(stream), service);
-    let mut connection = std::pin::pin!(scheduler.step_by_step(Some(address), connection));
-    let begun = Instant::now();
-    if let Ok(done) = timeout(ADMIN_HEAD, connection.as_mut()).await {
-        return note(done);
-    }
-    if !heard.load(Ordering::Relaxed) {
-        return tracing::debug!("an admin connection sent no request");
-    }
-    match timeout(ADMIN_EXCHANGE.saturating_sub(begun.elapsed()), connection).await {
-        Ok(done) => note(done),
-        Err(_) => tracing::debug!("an admin connection timed out"),
+    let deadline = async {
+        match timeout(ADMIN_HEAD, has_head.changed()).await {
+            Ok(_) => sleep(ADMIN_EXCHANGE).await,
+            Err(_) => tracing::debug!("an admin connection sent no request"),
+        }
+    };
+    tokio::select! {
+        biased;
+        done = scheduler.step_by_step(Some(address), connection) => note(done),
+        () = deadline => tracing::debug!("an admin connection timed out"),
     }
 }
 

@@ -16,6 +16,7 @@ use mqtt_model::protocol::parse_filter;
 use serde_json::json;
 
 use super::members::{List, Question, gather};
+use super::message_queues::traced::{self, Selection};
 use super::{Shared, refuse};
 
 pub(super) async fn read(
@@ -25,7 +26,7 @@ pub(super) async fn read(
     let asked = asked.ok().and_then(|Query(TraceQuery { client_id, filter, after })| {
         let plain = |filter: &String| parse_filter(filter).is_some_and(|parsed| parsed.share.is_none());
         let named = client_id.is_some() || filter.is_some();
-        // The cursor is JSON with the last number of each node.
+        // The cursor is JSON with the last number of each node, and the next offset of each partition that it reads.
         let after = serde_json::from_str::<BTreeMap<String, u64>>(after.as_deref().unwrap_or("{}")).ok()?;
         (named && filter.as_ref().is_none_or(plain)).then_some((TraceWanted { client_id, filter }, after))
     });
@@ -34,6 +35,7 @@ pub(super) async fn read(
         return refuse(StatusCode::BAD_REQUEST, what);
     };
     let by_time = List::by(|event: &Traced| format!("{:020}", event.at_ms));
+    let selection = Selection::new(wanted.filter.clone(), wanted.client_id.clone());
     let question = Question::Trace { wanted, after: after.clone() };
     let found = match gather(&shared, question, usize::MAX, by_time).await {
         Ok(found) => found,
@@ -48,6 +50,9 @@ pub(super) async fn read(
         for member in &names {
             event.what = event.what.replace(&format!("node {}", member.origin.node), &member.name);
         }
+    }
+    if let Ok(selection) = selection {
+        traced::complete(&shared, &selection, &mut events, &mut after).await;
     }
     Json(Trace { events, next: json!(after).to_string(), missing: found.missing }).into_response()
 }

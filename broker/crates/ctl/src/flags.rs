@@ -1,5 +1,6 @@
 //! The flags and subcommands of `ctl` and `recover`, as they were typed. All that is public here is public in `mqtt_broker::cli`.
 
+pub(crate) mod added;
 mod backup;
 mod bans;
 mod clients;
@@ -19,6 +20,7 @@ use std::path::PathBuf;
 use clap::{ArgMatches, Args, FromArgMatches, Subcommand};
 use serde::de::DeserializeOwned;
 
+use self::added::AddedQuestion;
 pub use self::backup::{BackupAction, BackupArguments};
 pub use self::bans::*;
 pub use self::clients::*;
@@ -31,7 +33,6 @@ pub use self::monitoring::*;
 #[doc(hidden)]
 pub use self::presence::PresenceArguments;
 pub use self::publish::*;
-pub(crate) use self::queue::Rejection;
 pub use self::queue::{DeclarationFlags, DeclareArguments, QueueQuestion, Replay};
 
 #[doc(hidden)]
@@ -79,7 +80,7 @@ struct CtlFlags {
 
 impl Args for CtlArguments {
     fn augment_args(command: clap::Command) -> clap::Command {
-        CtlFlags::augment_args(command).mut_subcommand("queue", |queue| queue.subcommand(Rejection::command()))
+        AddedQuestion::augment(CtlFlags::augment_args(command))
     }
 
     fn augment_args_for_update(command: clap::Command) -> clap::Command {
@@ -89,9 +90,9 @@ impl Args for CtlArguments {
 
 impl FromArgMatches for CtlArguments {
     fn from_arg_matches(matches: &ArgMatches) -> Result<CtlArguments, clap::Error> {
-        if let Some((question, output)) = Rejection::asked_by(matches).zip(matches.get_one("output").copied()) {
+        if let Some((question, output)) = AddedQuestion::asked_by(matches).zip(matches.get_one("output").copied()) {
             let broker = AdminAccess::from_arg_matches(matches)?;
-            return Ok(CtlArguments { question: Question::Queue(question), broker, output });
+            return Ok(CtlArguments { question, broker, output });
         }
         let CtlFlags { question, broker, output } = CtlFlags::from_arg_matches(matches)?;
         let question = RetainedDeletion::asked_by(matches).unwrap_or(question);

@@ -27,8 +27,10 @@ mod output;
 
 mod backup;
 mod bans;
+mod bridges;
 mod clients;
 mod drill;
+mod follow;
 mod import;
 mod monitoring;
 mod presence;
@@ -36,6 +38,7 @@ mod pub_sub;
 mod publish;
 mod queue;
 mod queue_limits;
+mod quotas;
 mod rebalance;
 mod recover;
 mod replay;
@@ -51,10 +54,12 @@ use std::time::Duration;
 
 use anyhow::Result;
 use mqtt_admin_api::cluster::{drain_node, finalize_cluster};
+use mqtt_admin_api::flow::FlowQuery;
 use mqtt_client::{Message, QoS};
 
 use self::admin_client::AdminClient;
 use self::choice::{first_that_answers, one_that_answers};
+use self::flags::added::{AddedQuestion, OwnSubcommand};
 use self::flags::{CtlArguments, Question};
 use self::locator::Locator;
 pub use self::locator::{LocalBroker, ReadConfig, host_and_port, reachable};
@@ -118,7 +123,10 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         Question::Groups { limit } => subscriptions::groups(asked, broker, *limit)?,
         Question::Retained { filter, limit } => topics::retained(asked, broker, filter, *limit)?,
         Question::Subscriptions { of, limit } => subscriptions::list(asked, broker, of, *limit)?,
-        Question::Why { client_id } => why::ask(asked, broker, client_id)?,
+        Question::Why { client_id } => match AddedQuestion::in_client_id(client_id) {
+            Some(question) => ask_added(asked, broker, question)?,
+            None => why::ask(asked, broker, client_id)?,
+        },
         Question::Trace { client_id, filter, seconds } => {
             return trace::follow(
                 asked.output,
@@ -155,4 +163,16 @@ fn ask_admin_api(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
         }
     };
     say(&text)
+}
+
+fn ask_added(asked: &CtlArguments, broker: &AdminClient, question: AddedQuestion) -> Result<String> {
+    match question {
+        AddedQuestion::Own(OwnSubcommand::Bridges) => bridges::list(asked, broker),
+        AddedQuestion::Own(OwnSubcommand::Quotas) => quotas::list(asked, broker),
+        AddedQuestion::Own(OwnSubcommand::Follow { topic, publisher, limit }) => {
+            follow::ask(asked, broker, &FlowQuery { topic, publisher, limit: Some(limit) })
+        }
+        AddedQuestion::Reject(rejection) => queue::reject(asked, broker, rejection),
+        AddedQuestion::Peek(arguments) => queue::peek(asked, broker, arguments),
+    }
 }

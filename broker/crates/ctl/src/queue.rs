@@ -1,8 +1,9 @@
 //! `mqtt-broker ctl queue`: declares, shows and changes message queues.
 
-mod tables;
+pub(crate) mod tables;
 
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use mqtt_admin_api::Verbatim;
@@ -17,9 +18,13 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::admin_client::{AdminClient, page_limit};
-use crate::flags::{CtlArguments, DeclarationFlags, DeclareArguments, QueueQuestion, Rejection, variant};
-use crate::output::answer;
+use crate::flags::added::{PeekArguments, Rejection, Selection};
+use crate::flags::{CtlArguments, DeclarationFlags, DeclareArguments, QueueQuestion, variant};
+use crate::output::{answer, counted};
 use crate::replay::OUTAGE_MAX;
+
+/// For how long `peek` looks for the messages of a topic or a publisher.
+const SEARCH_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Returns what is to be printed.
 pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &QueueQuestion) -> Result<String> {
@@ -36,8 +41,8 @@ pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &QueueQu
             answer(asked, &json!({ "deleted": name }), || format!("queue {name} is deleted\n"))
         }
         QueueQuestion::Peek { name, group, since, limit } => {
-            let [group, since] = [group, since].map(|text| text.clone().unwrap_or_default());
-            peek(asked, broker, checked(name)?, ReadQuery { group, since, ..ReadQuery::default() }, *limit)?
+            let (name, group, since) = (name.clone(), group.clone(), since.clone());
+            peek(asked, broker, PeekArguments { name, group, since, limit: *limit, selection: Selection::default() })?
         }
         QueueQuestion::Purge { name, group } => {
             let done = broker.verbatim(purge_message_queue(checked(name)?, &OfGroup { group: group.clone() }))?;
@@ -49,13 +54,21 @@ pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, question: &QueueQu
         }
         QueueQuestion::Seek { name, group, to, discard } => {
             ensure!(!group.is_empty(), "--group is empty; give the name of a group");
-            let queue = broker.verbatim(match Rejection::id_in(to) {
-                Some(id) => reject_message_queue_message(checked(name)?, group, &Reject { id: id.to_owned() }),
-                None => seek_message_queue_group(checked(name)?, group, &Seek { to: to.clone(), discard: *discard }),
-            })?;
+            let seek = Seek { to: to.clone(), discard: *discard };
+            let queue = broker.verbatim(seek_message_queue_group(checked(name)?, group, &seek))?;
             answer(asked, &queue.json, || tables::groups(&queue.groups))
         }
     })
+}
+
+pub(super) fn reject(
+    asked: &CtlArguments,
+    broker: &AdminClient,
+    Rejection { name, group, id }: Rejection,
+) -> Result<String> {
+    ensure!(!group.is_empty(), "--group is empty; give the name of a group");
+    let queue = broker.verbatim(reject_message_queue_message(checked(&name)?, &group, &Reject { id }))?;
+    Ok(answer(asked, &queue.json, || tables::groups(&queue.groups)))
 }
 
 /// The name of a queue, unless it is empty and would make the path of another operation.
@@ -110,19 +123,28 @@ fn declaration(flags: &DeclarationFlags) -> Result<Declaration> {
     })
 }
 
-fn peek(asked: &CtlArguments, broker: &AdminClient, name: &str, mut query: ReadQuery, limit: usize) -> Result<String> {
-    let (mut messages, mut json_messages, mut more) = (Vec::new(), Vec::new(), true);
-    while more && messages.len() < limit {
+pub(super) fn peek(asked: &CtlArguments, broker: &AdminClient, arguments: PeekArguments) -> Result<String> {
+    let PeekArguments { name, group, since, limit, selection } = arguments;
+    let (is_search, begun) = (selection != Selection::default(), Instant::now());
+    let [group, since, topic, publisher] =
+        [group, since, selection.topic, selection.publisher].map(Option::unwrap_or_default);
+    let mut query = ReadQuery { group, since, topic, publisher, ..ReadQuery::default() };
+    let (mut messages, mut json_messages, mut more, mut searched) = (Vec::new(), Vec::new(), true, 0);
+    while more && messages.len() < limit && !(is_search && begun.elapsed() >= SEARCH_TIME_MAX) {
         query.limit = page_limit(limit - messages.len());
-        let page = broker.for_messages().verbatim(read_message_queue(name, &query))?;
+        let page = broker.for_messages().verbatim(read_message_queue(checked(&name)?, &query))?;
         json_messages.extend_from_slice(page.json_items("messages"));
         messages.extend(page.answer.messages);
-        (query.after, more) = (page.answer.next, page.answer.more);
+        (query.after, more, searched) = (page.answer.next, page.answer.more, searched + page.answer.searched);
     }
-    if more {
-        note!("there may be more than {limit}; --limit shows more");
+    let extent = counted(searched, "message");
+    match (more, is_search) {
+        (true, _) if messages.len() >= limit => note!("there may be more than {limit}; --limit shows more"),
+        (true, _) => note!("the search has ended after {extent}, and newer ones remain; begin later with --since"),
+        (false, true) => note!("searched {extent}, up to the newest"),
+        (false, false) => {}
     }
-    let json = json!({ "messages": json_messages, "next": query.after, "more": more });
+    let json = json!({ "messages": json_messages, "next": query.after, "more": more, "searched": searched });
     Ok(answer(asked, &json, || tables::messages(&messages)))
 }
 

@@ -45,6 +45,14 @@ pub(super) fn show(asked: &CtlArguments, broker: &AdminClient) -> Result<()> {
     status.judge().and(said)
 }
 
+/// Each finding with its next step.
+pub(crate) fn findings<'f>(findings: impl IntoIterator<Item = &'f Finding>) -> String {
+    let lines = |Finding { severity, what, next_step, .. }: &Finding| {
+        format!("{}: {}\n  next step: {}\n", severity.name(), printable(what), printable(next_step))
+    };
+    findings.into_iter().map(lines).collect()
+}
+
 impl Status {
     /// Fails without a majority, or if something is critical.
     fn judge(&self) -> Result<()> {
@@ -83,13 +91,10 @@ impl Status {
 
     /// The verdict, or each finding with its next step; empty without a health.
     fn findings(&self) -> String {
-        let finding = |Finding { severity, what, next_step, .. }: &Finding| {
-            format!("{}: {}\n  next step: {}\n", severity.name(), printable(what), printable(next_step))
-        };
         match &self.health {
             None => String::new(),
             Some(health) if health.findings.is_empty() => format!("{}\n\n", printable(&health.summary)),
-            Some(health) => health.findings.iter().map(finding).collect::<String>() + "\n",
+            Some(health) => findings(&health.findings) + "\n",
         }
     }
 

@@ -15,7 +15,7 @@ use crate::admin_client::AdminClient;
 use crate::output::say;
 
 /// The keys of a bundle, which are paths below `/api/v1`. Their answers are not read, so a bundle also has those of unknown forms.
-const PATHS: [&str; 14] = [
+const PATHS: [&str; 16] = [
     "health",
     "events",
     "history",
@@ -26,6 +26,8 @@ const PATHS: [&str; 14] = [
     "limits",
     "queues",
     "message-queues",
+    "bridges",
+    "quotas",
     "reload",
     "recovery",
     "groups",

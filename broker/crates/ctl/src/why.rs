@@ -3,6 +3,7 @@
 use anyhow::Result;
 use mqtt_admin_api::bans::{Ban, BanKind, list_bans};
 use mqtt_admin_api::clients::{ClientRefusal, KnownClient, LastDisconnect, describe_client_by_path};
+use mqtt_admin_api::flow::{DeadLetterQuery, DeadLetters, find_dead_letters};
 use mqtt_admin_api::sessions::{SessionOfNode, WaitsFor};
 use mqtt_admin_api::{Paging, Verbatim};
 use mqtt_runtime::terminal::printable;
@@ -12,7 +13,9 @@ use crate::admin_client::{AdminClient, is_final};
 use crate::bans::is_within;
 use crate::clients::nodes_of;
 use crate::flags::CtlArguments;
+use crate::follow::extent;
 use crate::output::{answer, tell_missing};
+use crate::queue::tables::messages;
 use crate::table::{Cell as _, ago};
 
 /// Returns what is to be printed.
@@ -25,10 +28,27 @@ pub(super) fn ask(asked: &CtlArguments, broker: &AdminClient, client_id: &str) -
         // An older release has no bans.
         Err(error) => is_final(&error).then(Vec::new),
     };
+    let dead = broker.for_messages().ask(find_dead_letters(&DeadLetterQuery { publisher: client_id.to_owned() }));
     if let Some(fields) = json.as_object_mut() {
         fields.insert("bans".to_owned(), json!(bans));
+        fields.insert("dead_letters".to_owned(), json!(dead.as_ref().ok()));
     }
-    Ok(answer(asked, &json, || explain(&known, bans.as_deref())))
+    Ok(answer(asked, &json, || explain(&known, bans.as_deref()) + &dead_letters(dead)))
+}
+
+/// Empty where no queue has a dead letter, and for an older release.
+fn dead_letters(found: Result<DeadLetters>) -> String {
+    let found = match found {
+        Ok(found) if found.missing.is_empty() || !found.messages.is_empty() => found,
+        Err(error) if is_final(&error) => return String::new(),
+        _ => return "Whether it has dead letters is unknown.\n".to_owned(),
+    };
+    let (table, extent) = (messages(&found.messages), extent(&found.searched));
+    match found.messages.len() {
+        0 if found.searched.messages == 0 => String::new(),
+        0 => format!("It has no dead letter. The search has looked at {extent}.\n"),
+        _ => format!("\nThese messages of it are dead letters:\n{table}The search has looked at {extent}.\n"),
+    }
 }
 
 /// `bans` are those that name the client, if they are known.

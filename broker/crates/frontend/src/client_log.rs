@@ -8,8 +8,10 @@ mod disconnects;
 mod emqx_topics;
 mod refusals;
 mod slow_subscribers;
+mod stalled_clients;
 mod trace;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{BuildHasher as _, RandomState};
 use std::net::IpAddr;
@@ -37,6 +39,7 @@ use self::refusals::Refusals;
 #[doc(hidden)]
 pub use self::slow_subscribers::SlowSubscriber;
 use self::slow_subscribers::SlowSubscribers;
+pub use self::stalled_clients::StalledClients;
 use self::trace::Traces;
 pub use self::trace::{Trace, TraceWanted, Way};
 use crate::limits::{
@@ -206,8 +209,15 @@ pub struct ClientLog {
     disconnects: Mutex<Disconnects>,
     emqx_topics: Mutex<EmqxTopics>,
     slow_subscribers: Mutex<SlowSubscribers>,
+    /// By worker.
+    stalled_clients: Mutex<BTreeMap<u16, StalledClients>>,
     traces: Traces,
     hasher: RandomState,
+}
+
+/// What each worker of a node has found last.
+pub fn stalled_clients(log: &ClientLog) -> Vec<StalledClients> {
+    lock(&log.stalled_clients).values().cloned().collect()
 }
 
 #[derive(Debug)]
@@ -313,6 +323,11 @@ impl ClientLog {
     #[doc(hidden)]
     pub fn slow_subscriber(&self) -> Option<SlowSubscriber> {
         lock(&self.slow_subscribers).recent(Instant::now())
+    }
+
+    /// Replaces what a worker has found before.
+    pub(crate) fn note_stalled_clients(&self, worker: u16, found: StalledClients) {
+        lock(&self.stalled_clients).insert(worker, found);
     }
 
     /// Logs how many lines were omitted, if there was no later line to say so. To be called from time to time.

@@ -182,6 +182,20 @@ pub(crate) const PACED_STALL_MS: u64 = 500;
 pub(crate) const RECOUNT_MS: u64 = 500;
 /// Milliseconds of one tick of a worker's timer, which is the precision of keep-alive and time-outs.
 pub const TICK_MS: u64 = 100;
+/// The default of `consumer_stall_seconds`.
+pub(crate) const CONSUMER_STALL_SECONDS_DEFAULT: u32 = 60;
+/// Connections that a worker checks for a stall in one tick.
+pub(crate) const STALL_CHECKS_PER_TICK: u32 = 1_000;
+/// Ticks between two passes over all of them.
+pub(crate) const STALL_PASS_PAUSE_TICKS: u32 = 10;
+/// A silent client with fewer messages in flight is taken for a device that sleeps.
+pub(crate) const STALLED_IN_FLIGHT_MIN: usize = 10;
+/// A client that gets the same oldest message on so many connections in a row is awake.
+pub(crate) const STALLED_CONNECTIONS_MIN: u32 = 3;
+/// Clients whose resends a worker follows. At the limit, further ones are not followed until others are forgotten.
+pub(crate) const RESENDS_TRACKED_MAX: usize = 1_000;
+/// Stalled clients that a worker names.
+pub(crate) const STALLED_NAMED_MAX: usize = 5;
 /// Milliseconds that clients stay connected to a node that has lost the majority, in case it regains it (K3), unless the cluster
 /// thread names another time.
 pub const CUT_OFF_MS: u64 = 1_600;

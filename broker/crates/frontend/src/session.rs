@@ -355,6 +355,11 @@ impl Session {
         self.window.in_flight() as usize + self.extras.group_leases.as_ref().map_or(0, |leases| leases.in_flight())
     }
 
+    /// The number of the oldest unacknowledged message, unless that is of a message queue.
+    pub(crate) fn oldest_in_flight(&self) -> Option<u64> {
+        (self.window.in_flight() > 0).then(|| self.window.sent_to() + 1 - self.window.span())
+    }
+
     /// The messages that wait, and those that are kept until the client acknowledges them.
     pub(crate) fn held_messages(&self) -> impl Iterator<Item = &Message> {
         let waiting = self.backlog().messages();

@@ -11,6 +11,11 @@ use crate::config::file;
 /// The whole file.
 #[derive(Debug, Default, Deserialize)]
 pub(in crate::config) struct File {
+    /// How long the oldest message of a group, a bridge or a connected client may stay unfinished before health reports
+    /// [a stall](../operating/monitoring.md#consumers). Raise it for groups whose workers run only now and then. 0 reports no stalls.
+    /// Default: `60`.
+    /// Reload: yes.
+    pub consumer_stall_seconds: Option<u32>,
     /// The percentage of a store's room, or of a quota, below which no queue loses a message [when that is full](../sizing.md#when-the-disk-fills).
     /// Lower it, down to 0, to have the largest queues drop their oldest messages for longer before new ones are refused. The default is
     /// also the highest value. Give every broker the same.
@@ -39,7 +44,13 @@ impl Released for file::File {
     fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         skipping(
             deserializer,
-            &["drop_floor_percent", "tcp_keepalive_seconds", "trusted_proxies", "wait_for_slow_subscribers"],
+            &[
+                "consumer_stall_seconds",
+                "drop_floor_percent",
+                "tcp_keepalive_seconds",
+                "trusted_proxies",
+                "wait_for_slow_subscribers",
+            ],
         )
     }
 }

@@ -4,9 +4,9 @@
  * @typedef {number | null} Figure Null while it is unknown.
  *
  * @typedef {{ kind: string, severity: string, what: string, next_step: string, node: string | null, client_id: string | null,
- *   queue: string | null }} Finding
+ *   queue: string | null, group: string | null, bridge: string | null }} Finding
  * @typedef {{ status: string, summary: string, node: string, by_majority: boolean, findings: Finding[], missing: string[],
- *   totals: { clients: Figure, sessions: Figure, queued_messages: Figure, retained_messages: Figure },
+ *   totals: { clients: Figure, sessions: Figure, queued_messages: Figure, retained_messages: Figure, message_queue_backlog: Figure },
  *   nodes: { name: string, state: string }[] }} Health
  * @typedef {"clients" | "received_per_second" | "sent_per_second" | "dropped_per_second" | "refused_per_second"
  *   | "bytes_received_per_second" | "bytes_sent_per_second" | "queued_messages"} Measure

@@ -75,6 +75,9 @@ export async function watchHealth() {
 export const stateBadge = (state, name = words(state)) =>
   badge(state === "active" ? "ok" : state === "unreachable" ? "critical" : state === "unknown" ? "unknown" : "warning", name);
 
+/** @param {Finding} found About a group or a bridge. */
+export const consumerBadge = ({ kind }) => badge("warning", words(kind.replace("consumer_", "")));
+
 function draw() {
   const [worst, ...others] = health?.findings ?? [];
   // Without a majority the status is unknown, and its finding is critical.
@@ -98,14 +101,15 @@ function draw() {
 
 /** @param {Finding} found */
 function finding(found) {
-  const { kind, severity, what, node, client_id, queue } = found;
-  return h("li", { "data-key": JSON.stringify([kind, node, client_id, queue]) },
+  const { kind, severity, what, node, client_id, queue, group, bridge } = found;
+  return h("li", { "data-key": JSON.stringify([kind, node, client_id, queue, group, bridge]) },
     h("p", {}, h("strong", { class: `severity ${severity}` }, words(severity)), " ", text(what, 600)), nextStep(found));
 }
 
 /** @param {Finding} found */
-function nextStep({ kind, next_step, node, client_id, queue }) {
-  const target = queue ? link(address("message-queue", { name: queue }), "Open the queue")
+function nextStep({ kind, next_step, node, client_id, queue, bridge }) {
+  const target = bridge ? link("#bridges", "See the bridges")
+    : queue ? link(address("message-queue", { name: queue }), "Open the queue")
     : client_id ? link(address("client", { id: client_id }), "Open the client")
     : kind === "backlog_growing" ? link("#queues", "See the queues")
     : node && link("#nodes", "See the nodes");

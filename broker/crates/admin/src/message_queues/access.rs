@@ -8,7 +8,7 @@ use mqtt_admin_api::message_queues::MessageQueue;
 use mqtt_cluster::node::api::{ClusterRequest, QueueError, QueueRequest};
 use mqtt_model::cluster_version::ExactVersion;
 use mqtt_shard::message_queue::{
-    Catalog, Change, DeclaredQueue, MessagePage, PartitionId, PartitionStatus, Query, QueryAnswer,
+    Catalog, Change, DeclaredQueue, MessagePage, PartitionId, PartitionStatus, Query, QueryAnswer, message_status,
 };
 use mqtt_shard::space::QueueName;
 use mqtt_shard::{Outcome, Refusal};
@@ -22,7 +22,7 @@ use crate::Shared;
 use crate::limits::{ADMIN_REQUEST_WAIT, QUEUE_PARTITION_WAIT, QUEUE_REQUEST_WAIT};
 
 /// The access of one request to the queues.
-pub(super) struct Access<'s> {
+pub(crate) struct Access<'s> {
     shared: &'s Shared,
     begun: Instant,
     /// The declarations when the request began.
@@ -31,10 +31,10 @@ pub(super) struct Access<'s> {
 
 /// Why there is no answer from a partition, in words.
 #[derive(Debug)]
-pub(super) struct Unanswered(pub String);
+pub(crate) struct Unanswered(pub String);
 
 impl<'s> Access<'s> {
-    pub(super) async fn open(shared: &'s Shared) -> Result<Access<'s>, Failure> {
+    pub(crate) async fn open(shared: &'s Shared) -> Result<Access<'s>, Failure> {
         let mut access = Access { shared, begun: Instant::now(), catalog: Catalog::default() };
         match access.ask(ADMIN_REQUEST_WAIT, QueueRequest::Catalog).await.unwrap_or(Err(QueueError::Unavailable)) {
             Ok(catalog) => access.catalog = catalog,
@@ -49,7 +49,7 @@ impl<'s> Access<'s> {
         self.begun.elapsed()
     }
 
-    pub(super) fn times(&self) -> Times {
+    pub(crate) fn times(&self) -> Times {
         Times::of(&self.shared.node.clock)
     }
 
@@ -84,7 +84,16 @@ impl<'s> Access<'s> {
     }
 
     pub(super) async fn describe(&self, queue: &DeclaredQueue) -> MessageQueue {
-        describe(queue, self.statuses(queue).await, self.times(), self.fills_store(queue))
+        let mut described = describe(queue, self.statuses(queue).await, self.times(), self.fills_store(queue));
+        let (node, name) = (&self.shared.node, &described.name);
+        let quotas = node.quotas.borrow().clone();
+        let quota = quotas.iter().find(|quota| quota.queue_prefixes.iter().any(|prefix| name.starts_with(prefix)));
+        described.quota = quota.map(|quota| quota.name.clone());
+        let verdict = node.monitor.consumer_verdict();
+        for group in &mut described.groups {
+            (group.bridge, group.finding) = (verdict.bridge_of(name, &group.name), verdict.of_group(name, &group.name));
+        }
+        described
     }
 
     /// Whether this node's store is at its limit, with this queue among the largest. A partition that drops for it cannot tell.
@@ -96,19 +105,32 @@ impl<'s> Access<'s> {
     }
 
     /// The status of every partition, by index.
-    pub(super) async fn statuses(&self, queue: &DeclaredQueue) -> Result<Vec<PartitionStatus>, Unanswered> {
+    pub(crate) async fn statuses(&self, queue: &DeclaredQueue) -> Result<Vec<PartitionStatus>, Unanswered> {
         join_all(partitions(queue).map(|partition| self.status(partition))).await.into_iter().collect()
     }
 
     pub(super) async fn status(&self, partition: PartitionId) -> Result<PartitionStatus, Unanswered> {
-        match self.query(partition, Query::Status).await? {
+        self.ask_status(partition, Query::Status).await
+    }
+
+    /// The same, but the groups count only the message at an offset.
+    pub(super) async fn message_status(
+        &self,
+        partition: PartitionId,
+        offset: u64,
+    ) -> Result<PartitionStatus, Unanswered> {
+        self.ask_status(partition, message_status::query(offset)).await
+    }
+
+    async fn ask_status(&self, partition: PartitionId, query: Query) -> Result<PartitionStatus, Unanswered> {
+        match self.query(partition, query).await? {
             QueryAnswer::Status(status) => Ok(status),
             _ => Err(Unanswered::absent(partition)),
         }
     }
 
     /// Asks a [`Query::Read`].
-    pub(super) async fn read(&self, partition: PartitionId, read: Query) -> Result<MessagePage, Unanswered> {
+    pub(crate) async fn read(&self, partition: PartitionId, read: Query) -> Result<MessagePage, Unanswered> {
         match self.query(partition, read).await? {
             QueryAnswer::Page(page) => Ok(page),
             _ => Err(Unanswered::absent(partition)),

@@ -115,8 +115,12 @@ pub(crate) async fn reject(
 async fn has_running_bridge(shared: &Shared, queue: &str, group: &str) -> Result<bool, Failure> {
     let bridges =
         reported(shared).await.map_err(|_| Failure::unavailable("the statuses of the bridges cannot be read"))?;
-    let mut statuses = bridges.into_iter().map(|bridge| bridge.status);
-    Ok(statuses.any(|status| status.queue == queue && status.group == group && status.state != BridgeState::Stopped))
+    let mut statuses = bridges.bridges.into_iter().map(|bridge| bridge.status);
+    // One of the omitted ones may be its bridge.
+    let is_omitted = bridges.omitted.iter().any(|prefix| queue.starts_with(prefix));
+    Ok(is_omitted
+        || statuses
+            .any(|status| status.queue == queue && status.group == group && status.state != BridgeState::Stopped))
 }
 
 /// Makes up to one change in each partition; returns the number of messages.

@@ -41,6 +41,7 @@ pub(super) fn describe(
         refused: sum(|partition| partition.refused),
         dropped: sum(|partition| partition.dropped),
         expired: sum(|partition| partition.expired),
+        quota: None,
         groups,
     }
 }
@@ -61,6 +62,7 @@ fn group_figures(name: &str, partitions: Option<&[PartitionStatus]>, times: Time
         failed: sum(|part| part.failed),
         dead_lettered: sum(|part| part.dead_lettered),
         discarded: sum(|part| part.discarded),
+        ..GroupFigures::default()
     }
 }
 

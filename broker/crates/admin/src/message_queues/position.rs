@@ -195,8 +195,16 @@ impl Times {
         Times { cluster_ms, wall_ahead_ms: if is_small { 0 } else { wall_ms.wrapping_sub(cluster_ms) as i64 } }
     }
 
-    pub(super) fn age_seconds(self, cluster_ms: u64) -> u64 {
+    pub(crate) fn age_seconds(self, cluster_ms: u64) -> u64 {
         self.cluster_ms.saturating_sub(cluster_ms) / 1000
+    }
+
+    pub(super) fn now_ms(self) -> u64 {
+        self.wall_at_ms(self.cluster_ms)
+    }
+
+    pub(super) fn cluster_at_ms(self, wall_ms: u64) -> u64 {
+        wall_ms.saturating_add_signed(self.wall_ahead_ms.saturating_neg())
     }
 
     pub(crate) fn wall_at_ms(self, cluster_ms: u64) -> u64 {

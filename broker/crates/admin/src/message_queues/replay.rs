@@ -15,6 +15,7 @@ use mqtt_shard::message_queue::{DeclaredQueue, MessagePage, Origin, PartitionId,
 
 use super::access::{Access, partitions};
 use super::position::{Cursor, Position, Times};
+use super::search::Selection;
 use super::{Failure, Parameters, group_of};
 use crate::limits::{ADMIN_PAGE_MAX, QUEUE_ANSWER_BYTES_MAX, QUEUE_WORK_TIME};
 use crate::{Name, Shared};
@@ -41,8 +42,11 @@ pub(crate) async fn read(
     let access = Access::open(&shared).await?;
     let (queue, starts, is_exact) = begin(&access, &name, &wanted).await?;
     let group = (!wanted.group.is_empty()).then(|| group_of(queue, &wanted.group)).transpose()?;
+    let given = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
+    let selection = Selection::new(given(&wanted.topic), given(&wanted.publisher))?;
     // Twice a partition's share, so that one read is usually enough and little is read in vain.
     let count = limit.min(2 * limit.div_ceil(starts.len().max(1))) as u32;
+    let count = if selection.is_all() { count } else { u32::MAX };
     let read = |from| Query::Read { from, group: group.clone(), count };
 
     let pages = partitions(queue).zip(&starts).map(|(partition, start)| access.read(partition, read(*start)));
@@ -54,10 +58,11 @@ pub(crate) async fn read(
         }
         readers.push(Reader::new(partition, page));
     }
-    let messages = merge(&access, &mut readers, limit, read).await;
+    let (messages, searched) = merge(&access, &mut readers, &selection, limit, read).await;
     let times = access.times();
     Ok(Json(QueuedMessages {
-        messages: messages.into_iter().map(|message| shown(message, times)).collect(),
+        messages: messages.into_iter().map(|message| shown(message, times, usize::MAX)).collect(),
+        searched,
         next: Cursor::new(&access, queue, readers.iter().map(Reader::offset).collect()).to_string(),
         more: readers.iter().any(|reader| reader.offset() < reader.end),
     }))
@@ -97,14 +102,15 @@ fn check_kept(partition: PartitionId, offset: u64, page: &MessagePage) -> Result
 }
 
 /// Takes the oldest messages from the readers. It ends early rather than pass a partition whose next message it does not know; the next
-/// request then meets the reason.
+/// request then meets the reason. Returns those that are selected, and the number of all.
 async fn merge(
     access: &Access<'_>,
     readers: &mut [Reader],
+    selection: &Selection,
     limit: usize,
     read: impl Fn(Start) -> Query,
-) -> Vec<QueuedMessage> {
-    let (mut merged, mut bytes) = (Vec::new(), 0);
+) -> (Vec<QueuedMessage>, u64) {
+    let (mut merged, mut bytes, mut searched) = (Vec::new(), 0, 0);
     while merged.len() < limit && bytes < QUEUE_ANSWER_BYTES_MAX {
         if let Some(reader) = readers.iter_mut().find(|reader| reader.messages.is_empty() && reader.next < reader.end) {
             if access.elapsed() >= QUEUE_WORK_TIME {
@@ -121,10 +127,13 @@ async fn merge(
         let heads = readers.iter_mut().filter_map(|reader| Some((reader.messages.front()?.stored_at_ms, reader)));
         let oldest = heads.min_by_key(|(at_ms, _)| *at_ms).and_then(|(_, reader)| reader.messages.pop_front());
         let Some(oldest) = oldest else { break };
-        bytes += oldest.message.size();
-        merged.push(oldest);
+        searched += 1;
+        if selection.has(&oldest) {
+            bytes += oldest.message.size();
+            merged.push(oldest);
+        }
     }
-    merged
+    (merged, searched)
 }
 
 impl Reader {
@@ -138,7 +147,7 @@ impl Reader {
     }
 }
 
-fn shown(queued: QueuedMessage, times: Times) -> api::QueuedMessage {
+pub(super) fn shown(queued: QueuedMessage, times: Times, payload_bytes_max: usize) -> api::QueuedMessage {
     let Origin { id, stored_at_ms } = queued.origin();
     let reason = queued.reason().map(str::to_owned);
     let QueuedMessage { message, failed_in, .. } = queued;
@@ -146,10 +155,11 @@ fn shown(queued: QueuedMessage, times: Times) -> api::QueuedMessage {
         id: id.to_string(),
         stored_at_ms,
         topic: message.topic.to_string(),
+        publisher: message.publisher.to_string(),
         qos: message.qos as u8,
         retain: message.retain,
         expires_at_ms: message.expires_at_ms.map(|at_ms| times.wall_at_ms(at_ms)),
-        payload: Payload::of(&message.payload, usize::MAX),
+        payload: Payload::of(&message.payload, payload_bytes_max),
         failed_in: failed_in.map(|(queue, group)| FailedIn {
             queue: queue.to_string(),
             group: group.to_string(),

@@ -3,9 +3,7 @@
 use std::fmt;
 
 use mqtt_admin_api::bridges::{Bridge, State};
-use mqtt_cluster::control::status::Status;
 use mqtt_cluster::node::api::{ClusterRequest, QueueRequest};
-use mqtt_model::identity::ShardId;
 use mqtt_shard::message_queue::{GroupStatus, PartitionStatus};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _, MetricEncoder};
@@ -16,6 +14,7 @@ use prometheus_client::registry::Registry;
 use tokio::time::timeout;
 
 use crate::Shared;
+use crate::cluster::leads_first_shard;
 use crate::limits::QUEUE_METRICS_WAIT;
 use crate::members::ask_cluster;
 use crate::message_queues::bridges::reported;
@@ -74,17 +73,13 @@ pub(super) async fn registry(shared: &Shared) -> Registry {
     let leads = |queue: &str| partitions.iter().any(|led| led.partition.index == 0 && *led.queue == *queue);
     let mut bridges = Vec::new();
     if shows_inbound || !partitions.is_empty() {
-        bridges = timeout(QUEUE_METRICS_WAIT, reported(shared)).await.ok().and_then(Result::ok).unwrap_or_default();
+        bridges =
+            timeout(QUEUE_METRICS_WAIT, reported(shared)).await.ok().and_then(Result::ok).unwrap_or_default().bridges;
         bridges.retain(|Bridge { status, .. }| if status.is_inbound() { shows_inbound } else { leads(&status.queue) });
     }
     let mut registry = Registry::with_prefix("mqtt_message_queue");
     registry.register_collector(Box::new(Led { partitions, bridges, now_ms: shared.node.clock.cluster_ms() }));
     registry
-}
-
-fn leads_first_shard(status: &Status) -> bool {
-    let own = status.members.iter().find(|member| member.name == status.name);
-    status.leaders.get(&ShardId(0)).is_some_and(|(leader, _)| own.is_some_and(|own| own.origin.node == *leader))
 }
 
 impl Collector for Led {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use mqtt_admin_api::monitoring;
+use mqtt_admin_api::monitoring::{self, Finding};
 use mqtt_admin_api::node::{Fault, Outlook};
 use mqtt_cluster::control::status::{Stage, Status};
 use mqtt_cluster::node::network::UnfitMember;
@@ -74,6 +74,9 @@ pub(super) struct NodeFacts {
     pub emqx_publisher: Option<String>,
     pub slow_subscriber: Option<SlowSubscriber>,
     pub faults: Vec<Fault>,
+    /// About the groups and bridges of the cluster, and about its own clients.
+    pub consumers: Vec<Finding>,
+    pub message_queue_backlog: Option<u64>,
 }
 
 /// See [`Health`].
@@ -187,6 +190,8 @@ impl NodeFacts {
             emqx_publisher: node.client_log.emqx_client(EmqxPrefix::Delayed),
             slow_subscriber: node.client_log.slow_subscriber(),
             faults,
+            consumers: memory.consumers.for_health(),
+            message_queue_backlog: memory.consumers.backlog,
         }
     }
 }

@@ -48,6 +48,22 @@ pub(super) const PROBE_LOSS_SHOWN_MS: u64 = 3_600_000;
 pub(super) const GROWTH_MESSAGES: u64 = 100;
 /// Or so many in one.
 pub(super) const GROWTH_AT_ONCE_MESSAGES: u64 = 1_000;
+/// How often a node judges the consumers, unless `consumer_stall_seconds` is shorter than four times that.
+pub(super) const CONSUMER_INTERVAL: Duration = Duration::from_secs(5);
+/// A bridge is down once it has not been running at so many looks in a row. A restart or a failover takes less.
+pub(super) const BRIDGE_DOWN_LOOKS: u32 = 3;
+/// The share of the messages that a consumer gives up is that of this last time.
+pub(super) const REJECTIONS_WINDOW_MS: u64 = 60_000;
+/// The window is longer while it has fewer messages than this.
+pub(super) const REJECTIONS_WINDOW_MESSAGES: u64 = 20;
+/// It is never longer than this.
+pub(super) const REJECTIONS_WINDOW_MAX_MS: u64 = 900_000;
+/// A consumer is rejecting if it has given up so many messages in the window.
+pub(super) const REJECTIONS_MIN: u64 = 3;
+/// They must also be this share of all that it has finished.
+pub(super) const REJECTIONS_PERCENT_MIN: u64 = 10;
+/// Findings about consumers that health lists. One more counts the others.
+pub(super) const CONSUMER_FINDINGS_MAX: usize = 100;
 /// A client id is fought over if one node has seen it taken over so often within a minute.
 pub(super) const FIGHT_TAKEOVERS: u64 = 4;
 /// The newest refusals, among which a node looks for that.

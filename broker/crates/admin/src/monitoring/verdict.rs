@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use mqtt_admin_api::monitoring::Severity::{Critical, Warning};
 use mqtt_admin_api::monitoring::{Finding, Health, HealthStatus, NodeHealth, NodeState, Totals};
 
+use super::consumers::subject;
 use super::facts::{ClusterFacts, Facts, MemberFacts, NodeFacts};
 use super::limits::{CLIENTS_WAITING_MIN, LEADERLESS_CRITICAL_MS};
 use super::trends::recent_growth;
@@ -16,13 +17,13 @@ use super::unfit::NODE_UNSTABLE;
 
 pub(super) fn judge(facts: &Facts) -> Health {
     // A node that drains or starts has an old view, but may reach one that has not.
-    let mut own_first = facts.nodes.get(&facts.node).into_iter().chain(facts.nodes.values());
-    let cluster = own_first.find_map(|node| node.cluster.as_ref());
+    let cluster = own_first(facts).find_map(|node| node.cluster.as_ref());
     let totals = cluster.map(|cluster| totals(facts, cluster)).unwrap_or_default();
     let (nodes, mut findings) = match cluster {
         Some(cluster) => with_majority(facts, cluster),
         None => without_majority(facts),
     };
+    findings.extend(of_consumers(facts));
     findings.extend(facts.nodes.iter().flat_map(|(name, node)| of_node::findings(name, node)));
     of_store::escalate(&mut findings, nodes.len());
     findings.extend(cluster.iter().flat_map(|cluster| &cluster.quotas).filter_map(of_quota::finding));
@@ -45,6 +46,16 @@ pub(super) fn judge(facts: &Facts) -> Health {
     };
     let (node, missing) = (facts.node.clone(), facts.missing.clone());
     Health { status, summary, node, by_majority: cluster.is_some(), totals, nodes, findings, missing }
+}
+
+fn own_first(facts: &Facts) -> impl Iterator<Item = &NodeFacts> {
+    facts.nodes.get(&facts.node).into_iter().chain(facts.nodes.values())
+}
+
+/// A node that has just started has not seen a stall yet, so the findings of all count.
+fn of_consumers(facts: &Facts) -> impl Iterator<Item = Finding> {
+    let mut told = BTreeSet::new();
+    own_first(facts).flat_map(|node| &node.consumers).filter(move |finding| told.insert(subject(finding))).cloned()
 }
 
 fn waiting_clients(facts: &Facts) -> Option<Finding> {
@@ -74,6 +85,7 @@ fn totals(facts: &Facts, cluster: &ClusterFacts) -> Totals {
         sessions: has_all_shards.then(|| sum(|node| node.sessions)),
         queued_messages: has_all_shards.then(|| sum(|node| node.queued_messages)),
         retained_messages: has_all_shards.then(|| sum(|node| node.retained_messages)),
+        message_queue_backlog: own_first(facts).find_map(|node| node.message_queue_backlog),
     }
 }
 

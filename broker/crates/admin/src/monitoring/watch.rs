@@ -17,7 +17,7 @@ use super::copies::copy_samples;
 use super::history::Levels;
 use super::limits::{FIGHT_REFUSALS_MAX, LOOK_INTERVAL, SAMPLE_MS};
 use super::trends::Takeovers;
-use super::{MemberQuestion, ask_all, events};
+use super::{MemberQuestion, ask_all, consumers, events};
 use crate::Shared;
 use crate::cluster::has_contact;
 use crate::members::{List, Question, ask_cluster, gather};
@@ -29,7 +29,8 @@ pub(crate) async fn watch(shared: Arc<Shared>) {
         exchange_events(&shared),
         take_samples(&shared),
         copy_samples(&shared),
-        follow_trends(&shared)
+        follow_trends(&shared),
+        consumers::watch(&shared)
     );
 }
 

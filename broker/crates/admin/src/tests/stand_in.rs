@@ -230,6 +230,8 @@ pub(super) fn state(cluster: ClusterHandle, workers: Vec<WorkerHandle>, token: O
         reload,
         probe: Arc::default(),
         absence_seconds_max: Arc::default(),
+        settings: tokio::sync::watch::channel(Default::default()).1,
+        quotas: tokio::sync::watch::channel(Default::default()).1,
         limits: Box::new(ClientLimits::default),
     }
 }

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Arg, ArgMatches, Args, Command, FromArgMatches as _, Subcommand};
+use clap::{Arg, ArgMatches, Args, Subcommand};
 
 use super::{at_least_one, confirmation};
 
@@ -69,41 +69,6 @@ pub enum QueueQuestion {
         #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
         discard: Option<bool>,
     },
-}
-
-/// `mqtt-broker ctl queue reject`. The exported [`QueueQuestion`] has no room for it, so it is a seek to a position that no command line
-/// can have.
-#[derive(Args)]
-pub(crate) struct Rejection {
-    /// Name of the queue
-    name: String,
-    /// The group
-    #[arg(long)]
-    group: String,
-    /// The id of the message, as `queue peek` and the errors of bridges show it
-    #[arg(long)]
-    id: String,
-}
-
-impl Rejection {
-    const MARK: char = '\0';
-
-    pub(super) fn command() -> Command {
-        let about = "Move one message that a group has not finished to its dead-letter queue";
-        Rejection::augment_args(Command::new("reject")).about(about).long_about(None)
-    }
-
-    /// The question that the arguments of `ctl` ask, if it is this one.
-    pub(super) fn asked_by(ctl: &ArgMatches) -> Option<QueueQuestion> {
-        let matches = ctl.subcommand_matches("queue")?.subcommand_matches("reject")?;
-        let Rejection { name, group, id } = Rejection::from_arg_matches(matches).ok()?;
-        Some(QueueQuestion::Seek { name, group, to: format!("{}{id}", Rejection::MARK), discard: None })
-    }
-
-    /// The id of the message, if the position of a seek stands for a rejection.
-    pub(crate) fn id_in(position: &str) -> Option<&str> {
-        position.strip_prefix(Rejection::MARK)
-    }
 }
 
 /// The arguments of `mqtt-broker ctl queue declare`.

@@ -5,19 +5,22 @@ use mqtt_runtime::progress::size;
 use mqtt_runtime::terminal::printable;
 
 use crate::replay::payload;
+use crate::status::findings;
 use crate::table::{Cell as _, ago, beginning, duration};
 
 /// All about one queue.
 pub(super) fn describe(queue: &MessageQueue) -> String {
     let declared = &queue.declaration;
     let keep = declared.keep.clone().unwrap_or_default();
-    let limit = either(declared.messages_max.map(|count| format!("{count} messages")), declared.bytes_max, "the disk");
+    let room = queue.quota.as_ref().map_or("the disk".to_owned(), |quota| format!("the quota {quota}"));
+    let limit = either(declared.messages_max.map(|count| format!("{count} messages")), declared.bytes_max, &room);
     let holds = queue.bytes.map(|bytes| {
         let [messages, refused, dropped] = [queue.messages, queue.refused, queue.dropped].map(|count| count.text());
         format!("{messages} messages, {}; {refused} were refused, {dropped} dropped", size(bytes))
     });
     let lines = [
         ("not ready", queue.reason.text()),
+        ("full", if queue.full == Some(true) { "yes".to_owned() } else { String::new() }),
         ("owner", declared.owner.text()),
         ("stores", stores(declared)),
         ("partitions", declared.partitions.text()),
@@ -35,14 +38,18 @@ pub(super) fn describe(queue: &MessageQueue) -> String {
 }
 
 pub(super) fn queues(queues: &[MessageQueue]) -> String {
-    table!(queues, |queue| [
+    let table = table!(queues, |queue| [
         ("QUEUE", queue.name),
         ("READY", queue.ready),
         ("BACKLOG", queue.backlog),
         ("OLDEST", queue.oldest_age_seconds.map(duration)),
         ("MEMBERS", queue.members),
-        ("FULL IN", queue.seconds_until_full.map(duration)),
-    ])
+        (
+            "FULL IN",
+            if queue.full == Some(true) { Some("now".to_owned()) } else { queue.seconds_until_full.map(duration) }
+        ),
+    ]);
+    table + &findings(queues.iter().flat_map(|queue| &queue.groups).filter_map(|group| group.finding.as_ref()))
 }
 
 pub(super) fn groups(groups: &[GroupFigures]) -> String {
@@ -60,7 +67,7 @@ pub(super) fn groups(groups: &[GroupFigures]) -> String {
 }
 
 /// A table, and below it the reason of each dead letter that has one.
-pub(super) fn messages(messages: &[QueuedMessage]) -> String {
+pub(crate) fn messages(messages: &[QueuedMessage]) -> String {
     let reason = |message: &QueuedMessage| {
         Some(format!("{}: {}\n", message.id, printable(message.failed_in.as_ref()?.reason.as_ref()?)))
     };
@@ -69,6 +76,7 @@ pub(super) fn messages(messages: &[QueuedMessage]) -> String {
         ("AGO", ago(message.stored_at_ms)),
         ("TOPIC", message.topic),
         ("FAILED IN", message.failed_in.as_ref().map(|place| format!("{}/{}", place.queue, place.group))),
+        ("PUBLISHER", message.publisher),
         ("PAYLOAD", beginning(&payload(message), false)),
     ]);
     std::iter::once(all).chain(messages.iter().filter_map(reason)).collect()

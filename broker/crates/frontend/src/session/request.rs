@@ -20,6 +20,8 @@ pub(crate) struct Opening {
     pub keep_alive_seconds: u16,
     /// The broker has lowered the Keep Alive and must tell the client ([MQTT-3.1.2-21]).
     pub keep_alive_lowered: bool,
+    /// The shard discards an earlier session.
+    pub clean_start: bool,
 }
 
 /// Refuses a CONNECT that asks for something the broker does not offer.
@@ -76,7 +78,7 @@ pub(crate) fn opening(connect: &Connect<'_>, client_id: ClientId, limits: &Clien
             .map_or(0, |maximum| limits.topic_aliases_max.min(maximum as u16)),
     };
     let keep_alive_seconds = if keep_alive_lowered { bound } else { asked };
-    Opening { params, keep_alive_seconds, keep_alive_lowered }
+    Opening { params, keep_alive_seconds, keep_alive_lowered, clean_start: connect.clean_start }
 }
 
 /// The will, for the shard to store.

@@ -166,6 +166,7 @@ impl Core {
         self.check_laggards();
         self.check_leases();
         self.check_readers();
+        self.check_stalls();
         self.connections.follow_send_buffers();
         self.connections.renew_rates();
         self.shed_connections();

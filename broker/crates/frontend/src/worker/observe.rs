@@ -8,6 +8,7 @@ pub(super) mod clients;
 pub(super) mod counters;
 pub(super) mod events;
 pub(super) mod spans;
+mod stalls;
 pub(super) mod topics;
 mod traces;
 
@@ -24,6 +25,7 @@ use mqtt_runtime::spans::{Parent, Spans};
 use tokio::time::Instant;
 
 use self::spans::MessageSpans;
+use self::stalls::Stalls;
 use self::topics::TopicRecorder;
 use self::traces::FollowedTrace;
 use super::{Counters, PublishedCounters};
@@ -43,6 +45,7 @@ pub(crate) struct Observers {
     pub topics: TopicRecorder,
     /// The topics of wills by slot, of connections that do not store theirs.
     will_topics: BTreeMap<u32, Box<str>>,
+    pub stalls: Stalls,
     /// The latest `$SYS` messages.
     last_report: Vec<Message>,
     /// How long clients have waited for PUBACK and PUBREC.
@@ -66,6 +69,7 @@ impl Observers {
             users: FairShare::default(),
             topics: TopicRecorder::new(),
             will_topics: BTreeMap::new(),
+            stalls: Stalls::default(),
             last_report: Vec::new(),
             receipt_times: Latencies::default(),
             start: Instant::now(),

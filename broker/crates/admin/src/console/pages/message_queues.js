@@ -1,26 +1,27 @@
 // Declared message queues: their list, and the page of one with its groups and messages.
 
-import { address, parameter, topicLink } from "../address.js";
+import { address, clientLink, parameter, topicLink } from "../address.js";
 import { ask } from "../requests.js";
 import { confirm } from "../dialog.js";
 import { h, text } from "../dom.js";
 import { ago, count, duration, number, size } from "../format.js";
+import { consumerBadge } from "../health.js";
 import { live, read } from "../live.js";
 import { opener, openMessage } from "../message.js";
 import { badge, button, card, facts, heading, link } from "../parts.js";
 import { list, table } from "../table.js";
 
-/** @import { Figure, Message } from "../answers.js" */
+/** @import { Figure, Finding, Message } from "../answers.js" */
 /** @import { Column, List } from "../table.js" */
 
 /**
  * @typedef {{ name: string, backlog: Figure, waiting: Figure, in_flight: Figure, members: Figure, oldest_age_seconds: Figure,
- *   dead_lettered: Figure }} Group
+ *   dead_lettered: Figure, bridge: string | null, finding: Finding | null }} Group
  * @typedef {{ filters: string[], dead_letters: boolean, messages_max: Figure, bytes_max: Figure, overflow: string }} Declaration
  * @typedef {{ name: string, declaration: Declaration, ready: boolean, reason: string | null, backlog: Figure, messages: Figure,
  *   bytes: Figure, oldest_age_seconds: Figure, members: Figure, seconds_until_full: Figure, refused: Figure, dropped: Figure,
- *   groups: Group[] }} Queue
- * @typedef {Message & { id: string, stored_at_ms: number, failed_in: { queue: string, group: string, reason?: string } | null }} Stored
+ *   full: boolean | null, quota: string | null, groups: Group[] }} Queue
+ * @typedef {Message & { id: string, stored_at_ms: number, publisher: string, failed_in: { queue: string, group: string, reason?: string } | null }} Stored
  */
 
 /** A queue that is full sooner is shown as a warning. */
@@ -32,12 +33,24 @@ const pathOf = (name) => `message-queues/${encodeURIComponent(name)}`;
 /** @param {Figure} seconds */
 const age = (seconds) => (seconds === null ? "" : duration(seconds));
 /** @param {Queue} queue */
-const readiness = (queue) => (queue.ready ? badge("ok", "Ready") : [badge("critical", "Not ready"), h("small", {}, queue.reason)]);
+export function queueState({ ready, reason, full, groups }) {
+  if (!ready) return [badge("critical", "Not ready"), h("small", {}, reason)];
+  const finding = groups.find((group) => group.finding)?.finding;
+  return full ? badge("warning", "Full") : finding ? consumerBadge(finding) : badge("ok", "Ready");
+}
+/** @param {Group} group */
+export const readers = ({ bridge, members }) => (bridge ? h("a", { href: "#bridges" }, "Bridge ", text(bridge)) : count(members, "member"));
 /** @param {Queue} queue */
 const stores = (queue) => text(queue.declaration.filters.join(", ") || "Dead letters", 300);
 /** @param {Queue} queue */
 const untilFull = ({ seconds_until_full: seconds }) =>
   seconds !== null && h("span", { class: seconds < FULL_SOON_SECONDS ? "bad" : "" }, seconds > YEAR_SECONDS ? "over a year" : duration(seconds));
+
+/** @param {Queue} queue */
+function members(queue) {
+  const bridges = queue.groups.filter((group) => group.bridge).length;
+  return [number(queue.members), bridges > 0 && h("small", {}, `and ${count(bridges, "bridge")}`)];
+}
 
 /** @type {List<Queue>} */
 const QUEUES = {
@@ -46,10 +59,10 @@ const QUEUES = {
   empty: () => "There is no message queue. Declare one with mqtt-broker ctl queue declare, or with an MqttQueue.",
   columns: [
     { name: "Queue", cell: ({ name }) => h("a", { href: address("message-queue", { name }) }, text(name)), by: (queue) => queue.name },
-    { name: "State", cell: readiness },
+    { name: "State", cell: queueState },
     { name: "Backlog", cell: (queue) => number(queue.backlog), kind: "number", by: (queue) => queue.backlog ?? -1 },
     { name: "Oldest", cell: (queue) => age(queue.oldest_age_seconds), kind: "number", by: (queue) => queue.oldest_age_seconds ?? -1 },
-    { name: "Members", cell: (queue) => number(queue.members), kind: "number", by: (queue) => queue.members ?? -1 },
+    { name: "Members", cell: members, kind: "number", by: (queue) => queue.members ?? -1 },
     { name: "Full in", cell: untilFull, kind: "number" },
     { name: "Stores", cell: stores, kind: "long" },
   ],
@@ -76,6 +89,7 @@ export function messageQueuePage() {
       { name: "Topic", cell: (message) => [topicLink(message.topic), message.failed_in && h("small", {}, `Failed in group ${message.failed_in.group} of ${message.failed_in.queue}`),
         message.failed_in?.reason && h("small", {}, text(message.failed_in.reason, 300))] },
       { name: "Payload", cell: (message) => opener(message, () => openMessage({ ...message, at_ms: message.stored_at_ms }, [["Id", message.id]])), kind: "long" },
+      { name: "Publisher", cell: (message) => clientLink(message.publisher) },
       { name: "Size", cell: (message) => size(message.payload_bytes), kind: "number" },
       { name: "Stored", cell: (message) => ago(message.stored_at_ms), kind: "number" },
     ],
@@ -93,11 +107,11 @@ function describe(queue) {
   const limit = [messages_max && count(messages_max, "message"), bytes_max && size(bytes_max)].filter(Boolean).join(" or ");
   /** @type {Column<Group>[]} */
   const columns = [
-    { name: "Group", cell: (group) => text(group.name) },
+    { name: "Group", cell: (group) => [text(group.name), " ", group.finding && consumerBadge(group.finding)] },
     { name: "Waiting", cell: (group) => number(group.waiting), kind: "number" },
     { name: "In flight", cell: (group) => number(group.in_flight), kind: "number" },
     { name: "Oldest", cell: (group) => age(group.oldest_age_seconds), kind: "number" },
-    { name: "Members", cell: (group) => number(group.members), kind: "number" },
+    { name: "Read by", cell: readers, kind: "number" },
     { name: "Dead letters", cell: (group) => number(group.dead_lettered), kind: "number" },
     {
       name: "Actions",
@@ -112,10 +126,10 @@ function describe(queue) {
     dead_letters && button("Redrive", () => redrive(queue)), button("Purge", () => purge(name, queue.messages), { class: "danger" }));
   return [
     card("Queue", actions, facts([
-      ["State", readiness(queue)],
+      ["State", queueState(queue)],
       ["Stores", stores(queue)],
       ["Holds", queue.bytes === null ? "unknown" : `${count(queue.messages, "message")}, ${size(queue.bytes)}`],
-      ["Limit", `${limit || "The disk"}, then ${overflow.replace("_", " ")}`],
+      ["Limit", `${limit || (queue.quota ? `The quota ${queue.quota}` : "The disk")}, then ${overflow.replace("_", " ")}`],
       ["Full in", untilFull(queue)],
       ["At the limit", `${number(queue.refused)} refused, ${number(queue.dropped)} dropped`],
     ])),

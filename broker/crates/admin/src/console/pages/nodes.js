@@ -74,7 +74,7 @@ function nodeList() {
 }
 
 /** @param {Space | undefined} space */
-function store(space) {
+export function store(space) {
   if (!space) return "In memory";
   if (!space.size_bytes) return [`${size(space.used_bytes)} used`, h("small", {}, "Size unknown")];
   return [

@@ -11,6 +11,7 @@ import { excerpt, from, table } from "../table.js";
 import { eventList } from "./events.js";
 import { sessionState } from "./queues.js";
 import { refusalList } from "./refusals.js";
+import { resourceCards } from "./resources.js";
 
 /** @import { Client, Figure, History, Point, Session } from "../answers.js" */
 /** @import { Column, Page } from "../table.js" */
@@ -21,7 +22,7 @@ const PERIODS = [["", "Last hour"], ["900", "Last 15 minutes"], ["21600", "Last 
 /** @type {import("../chart.js").Chart[]} */
 const CHARTS = [
   { title: "Messages per second", series: [["received_per_second", "In"], ["sent_per_second", "Out"]], format: rate },
-  { title: "Queued messages", series: [["queued_messages", "Queued"]], format: number },
+  { title: "Queued in sessions", series: [["queued_messages", "Queued"]], format: number },
   { title: "Clients", series: [["clients", "Connected"]], format: number },
   { title: "Bytes per second", series: [["bytes_received_per_second", "In"], ["bytes_sent_per_second", "Out"]], format: size, bytes: true },
   { title: "Problems per second", series: [["dropped_per_second", "Dropped"], ["refused_per_second", "Refused"]], format: rate, alarming: true },
@@ -46,6 +47,7 @@ export function overviewPage() {
     h("div", { class: "columns" },
       card("Busiest clients", link("#clients?sort=received_per_second", "All clients"), busiestClients()),
       card("Busiest topics", link("#topics", "All topics"), busiestTopics())),
+    resourceCards(),
     historyCard(),
     h("div", { class: "columns" },
       card("Fullest queues", link("#queues", "All queues"), fullestQueues()),
@@ -69,12 +71,15 @@ function totals(point) {
   const tile = (name, href, figure, remark) =>
     h("a", { class: "tile", href }, h("span", {}, name), " ",
       h("strong", { class: figure === "unknown" ? "quiet" : "" }, health === undefined ? "…" : figure), " ", h("small", {}, remark));
-  const sessions = health?.totals.sessions;
+  const { sessions, queued_messages: inSessions, message_queue_backlog: inQueues } = health?.totals ?? {};
+  const queued = typeof inSessions === "number" && typeof inQueues === "number" ? inSessions + inQueues : null;
+  const places = inQueues ? `${number(inSessions)} in sessions, ${number(inQueues)} in message queues`
+    : typeof sessions === "number" ? `in ${count(sessions, "session")}` : "messages";
   return [
     tile("Clients", "#clients", number(health?.totals.clients), health?.by_majority && health.missing.length ? "connected, incomplete" : "connected"),
     tile("Messages in", "#clients?sort=received_per_second", flow(point?.received_per_second), `per second${partly}`),
     tile("Messages out", "#clients?sort=sent_per_second", flow(point?.sent_per_second), `per second${partly}`),
-    tile("Queued", "#queues", number(health?.totals.queued_messages), typeof sessions === "number" ? `in ${count(sessions, "session")}` : "messages"),
+    tile("Queued", inQueues ? "#message-queues" : "#queues", number(queued), places),
     tile("Retained", "#retained", number(health?.totals.retained_messages), "messages"),
   ];
 }

@@ -1,21 +1,21 @@
 // The topic tree or the results of a search, beside the chosen topic.
 
-import { address, clientLink, parameter, remember } from "../address.js";
+import { address, parameter, remember } from "../address.js";
 import { h, text } from "../dom.js";
 import { count, rate } from "../format.js";
-import { failed, live, read, restMs } from "../live.js";
+import { live, read, restMs } from "../live.js";
 import { messageView } from "../message.js";
 import { badge, button, card, form, heading, input, missing, quiet, search } from "../parts.js";
 import { ask } from "../requests.js";
-import { pager, table } from "../table.js";
+import { pager } from "../table.js";
+import { topicFlow } from "./flow.js";
 import { deleteRetained } from "./retained.js";
 import { forgetValues, historyCard, noteValue } from "./topic_history.js";
 import { topicTree, walk } from "./topic_tree.js";
 
-/** @import { Found, Subscription, Topic } from "../answers.js" */
+/** @import { Found, Topic } from "../answers.js" */
 
 const FOUND_ROWS = 100;
-const SUBSCRIBERS_SHOWN = 10;
 /** A topic with a larger retained message is read less often, since each answer has all of it. */
 const SMALL_BYTES_MAX = 64 << 10;
 
@@ -26,10 +26,10 @@ export function topicsPage() {
     tree.redraw();
     results.redraw();
     tree.reveal(topic);
-    subscribers.refresh();
+    flow.refresh();
     details.refresh().then(() => details.element.firstElementChild?.scrollIntoView({ block: "nearest" }));
   };
-  const [tree, results, details, subscribers] = [topicTree(choose), searchResults(choose), topicDetails(), topicSubscribers()];
+  const [tree, results, details, flow] = [topicTree(choose), searchResults(choose), topicDetails(), topicFlow()];
   const arrange = () => {
     const topic = parameter("topic");
     tree.element.hidden = Boolean(parameter("search"));
@@ -44,7 +44,8 @@ export function topicsPage() {
   return [
     heading("Topics", "Topics with a retained or a recent message, and their latest values.", form(() => choose(wanted.value), wanted, h("button", {}, "Go"))),
     h("div", { class: "columns explorer" },
-      card("Topic tree", searchField, tree.element, results.element), h("div", { class: "stack" }, details.element, subscribers.element)),
+      card("Topic tree", searchField, tree.element, results.element), details.element),
+    flow.element,
   ];
 }
 
@@ -94,27 +95,9 @@ function topicDetails() {
     else if (!found.missing.length) forgetValues(found.topic);
     return found;
   };
-  const invitation = () => card("Topic", null, h("p", { class: "empty" }, "Choose a topic to see its value, history and subscribers."));
+  const invitation = () => card("Topic", null, h("p", { class: "empty" }, "Choose a topic to see its value, history and receivers."));
   const view = live(load, (found) => (found ? describe(found, () => view.redraw()) : invitation()), { seconds: () => (isLarge ? 5 : 1) });
   return view;
-}
-
-function topicSubscribers() {
-  /** @returns {Promise<{ subscriptions: Subscription[], next: string | null, missing: string[] } | Error | null>} */
-  const load = async () => {
-    const topic = parameter("topic");
-    return topic ? read("subscriptions", { topic, limit: SUBSCRIBERS_SHOWN }).catch((error) => error) : null;
-  };
-  /** @type {import("../table.js").Column<Subscription>[]} */
-  const columns = [
-    { name: "Client", cell: (one) => [clientLink(one.client_id), !one.connected && quiet(" (offline)")] },
-    { name: "Topic filter", cell: (one) => one.filter && text(one.filter) },
-    { name: "QoS", cell: (one) => String(one.qos), kind: "number" },
-  ];
-  return live(load, (subscribers) => subscribers && card("Subscribers", null, subscribers instanceof Error ? failed(subscribers) : [
-    ...table(columns, { ...subscribers, rows: subscribers.subscriptions }, (one) => `${one.client_id} ${one.filter}`, "Nobody subscribes to this topic."),
-    subscribers.next && quiet(`These are the first ${SUBSCRIBERS_SHOWN}.`),
-  ]));
 }
 
 /**

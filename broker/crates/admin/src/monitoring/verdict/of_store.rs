@@ -9,6 +9,7 @@ use mqtt_runtime::progress::size;
 
 use crate::monitoring::facts::{NodeFacts, Store};
 use crate::monitoring::limits::FILL_WARNING_PERCENT;
+use crate::monitoring::wording::duration;
 
 const UNAVAILABLE: &str = "storage_unavailable";
 
@@ -108,14 +109,4 @@ fn largest_of(holders: &[LargeHolder]) -> String {
     let (plural, names) =
         (HolderKind::plural(holders.iter().map(|holder| holder.kind)), Vec::from_iter(holders.iter().map(describe)));
     if names.is_empty() { String::new() } else { format!(" Largest {plural}: {}.", names.join(", ")) }
-}
-
-fn duration(seconds: u64) -> String {
-    match seconds {
-        0..2 => "a second".to_owned(),
-        2..120 => format!("{seconds} seconds"),
-        120..7_200 => format!("{} minutes", seconds / 60),
-        7_200..172_800 => format!("{} hours", seconds / 3_600),
-        _ => format!("{} days", seconds / 86_400),
-    }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use mqtt_model::identity::NodeIncarnation;
-use mqtt_shard::message_queue::{PartitionId, PartitionStatus, Query, QueryAnswer, QueueCommand};
+use mqtt_shard::message_queue::{PartitionId, PartitionStatus, Query, QueryAnswer, QueueCommand, message_status};
 use mqtt_shard::{Command, Shard};
 use tokio::time::{Instant, timeout};
 
@@ -83,6 +83,10 @@ impl Leader {
 
 impl Handle {
     async fn answer_query(&self, id: PartitionId, query: Query) -> Option<QueryAnswer> {
+        if let Some(offset) = message_status::offset_in(&query) {
+            let status = self.with(|leader| leader.read(|shard| message_status::answer(shard, id, offset)))?;
+            return Some(status.map_or(QueryAnswer::NotFound, QueryAnswer::Status));
+        }
         let Query::Read { from, group, count } = query else {
             self.await_routes().await;
             return Some(

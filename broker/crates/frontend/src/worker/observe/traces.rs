@@ -255,7 +255,8 @@ impl Core {
             }
         }
         for Partition { id, shard, .. } in matching.partitions(qos) {
-            places.push(format!("partition {} of a message queue in shard {}", id.index, shard.0));
+            // The admin server puts the name of the queue in place of its id.
+            places.push(format!("partition {} of queue #{} in shard {}", id.index, id.queue.0, shard.0));
         }
         places.extend(matching.shared().map(|group| format!("one of {}", group.subscription())));
         let named = slots.iter().take(TRACE_NAMES_MAX).filter_map(|slot| self.connections.session_at(*slot));

@@ -25,7 +25,8 @@ impl Core {
         let Some(deliveries) = session.hold_back(deliveries) else { return };
         let mut deliveries = session.admit_deliveries(deliveries);
         if let Some(retained_reads) = &mut session.retained_reads {
-            deliveries = retained_reads.postponed.sort(deliveries, bounds, session.params.receive_maximum);
+            let version = *self.exact_version.borrow();
+            deliveries = retained_reads.postponed.sort(deliveries, bounds, session.params.receive_maximum, version);
             // Other messages may have waited for these.
             self.connections.mark_dirty(key.slot);
         }
@@ -45,6 +46,9 @@ impl Core {
         };
         let granted = extras.token.as_ref().and_then(|token| token.login.granted.as_deref());
         let (mut for_other_members, mut is_member) = (Vec::new(), false);
+        if let Some(first) = deliveries.first().filter(|first| first.dup) {
+            self.observers.stalls.note_resend(&session.params.client_id, session.params.epoch, first.seq, now);
+        }
         for delivery in deliveries {
             let Delivery { qos, retain, dup, .. } = *delivery;
             let (packet_id, version) = (Delivery::packet_id(delivery.seq), session.params.version);

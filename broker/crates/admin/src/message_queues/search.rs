@@ -1,0 +1,99 @@
+//! Searches a partition for some of its messages, from the newest back. It reads one page at a time, so a leader serves its clients
+//! in between.
+
+use mqtt_admin_api::flow::Searched;
+use mqtt_model::protocol::parse_filter;
+use mqtt_model::trie::levels::matches;
+use mqtt_shard::message_queue::{PartitionId, Query, QueuedMessage, Start};
+
+use super::Failure;
+use super::access::{Access, Unanswered};
+use crate::limits::{QUEUE_WORK_TIME, SEARCH_STEP_BYTES};
+
+/// Which messages are wanted.
+pub(crate) struct Selection {
+    filter: Option<String>,
+    publisher: Option<String>,
+}
+
+/// How much of a partition may be searched and returned.
+#[derive(Clone, Copy)]
+pub(super) struct Budget {
+    pub searched_bytes: u64,
+    pub found: usize,
+}
+
+#[derive(Default)]
+pub(super) struct Found {
+    /// The newest first.
+    pub messages: Vec<QueuedMessage>,
+    pub searched: Searched,
+}
+
+impl Selection {
+    pub(crate) fn new(filter: Option<String>, publisher: Option<String>) -> Result<Selection, Failure> {
+        match filter {
+            Some(filter) if parse_filter(&filter).is_none_or(|parsed| parsed.share.is_some()) => {
+                Err(Failure::wrong(format!("topic: {filter:?}: write a topic, or a topic filter such as plant/+/temp")))
+            }
+            filter => Ok(Selection { filter, publisher }),
+        }
+    }
+
+    pub(super) fn is_all(&self) -> bool {
+        self.filter.is_none() && self.publisher.is_none()
+    }
+
+    pub(super) fn has(&self, QueuedMessage { message, .. }: &QueuedMessage) -> bool {
+        self.filter.as_ref().is_none_or(|filter| matches(filter.as_bytes(), message.topic.as_bytes()))
+            && self.publisher.as_ref().is_none_or(|publisher| **publisher == *message.publisher)
+    }
+}
+
+/// The newest wanted messages of a partition. A partition is only read forwards, so the search goes back in steps.
+pub(super) async fn newest(
+    access: &Access<'_>,
+    partition: PartitionId,
+    budget: Budget,
+    is_wanted: impl Fn(&QueuedMessage) -> bool,
+) -> Result<Found, Unanswered> {
+    let status = access.status(partition).await?;
+    let mut step = (SEARCH_STEP_BYTES / (status.bytes / status.messages().max(1)).max(1)).max(1);
+    let (mut found, mut end, mut bytes) = (Found::default(), status.end, 0);
+    while end > status.first && found.messages.len() < budget.found {
+        if end < status.end && (bytes >= budget.searched_bytes || access.elapsed() >= QUEUE_WORK_TIME) {
+            break;
+        }
+        let from = end.saturating_sub(step).max(status.first);
+        let (mut next, mut of_step, mut oldest_ms) = (from, Vec::new(), None);
+        while next < end {
+            let count = u32::try_from(end - next).unwrap_or(u32::MAX);
+            let page = access.read(partition, Query::Read { from: Start::Offset(next), group: None, count }).await?;
+            next = if page.next > next { page.next } else { end };
+            for message in page.messages.into_iter().filter(|message| message.id.offset < end) {
+                (found.searched.messages, bytes) = (found.searched.messages + 1, bytes + message.message.size() as u64);
+                oldest_ms.get_or_insert(message.stored_at_ms);
+                of_step.extend(is_wanted(&message).then_some(message));
+            }
+            of_step.drain(..of_step.len().saturating_sub(budget.found - found.messages.len() + 1));
+        }
+        found.messages.extend(of_step.into_iter().rev());
+        found.searched.back_to_ms = oldest_ms.or(found.searched.back_to_ms);
+        // Finished messages may have left long gaps.
+        (end, step) = (from, if oldest_ms.is_some() { step } else { step.saturating_mul(2) });
+    }
+    found.searched.complete = end <= status.first && found.messages.len() <= budget.found;
+    if let Some(left_out) = found.messages.get(budget.found) {
+        found.searched.back_to_ms = Some(left_out.stored_at_ms);
+    }
+    found.searched.back_to_ms.take_if(|_| found.searched.complete);
+    found.messages.truncate(budget.found);
+    Ok(found)
+}
+
+impl Found {
+    /// Whether the search has seen every message that was stored at this time or later.
+    pub(super) fn covers(&self, stored_at_ms: u64) -> bool {
+        self.searched.complete || self.searched.back_to_ms.is_some_and(|back_to_ms| back_to_ms < stored_at_ms)
+    }
+}
