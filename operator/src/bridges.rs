@@ -19,8 +19,9 @@ mod tell;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::{StreamExt, stream};
+use http::StatusCode;
 use kube::ResourceExt;
-use mqtt_admin_api::bridges::{Bridge, list_bridges};
+use mqtt_admin_api::bridges::{Bridge, BridgeList, get_bridge, list_bridges};
 use mqtt_model::cluster_version::ClusterVersion;
 
 pub(crate) use self::names::is_of_bridge;
@@ -32,7 +33,7 @@ use self::{
 use crate::{
     api::{BridgeResource, MqttBroker},
     broker::{names::Names, observe::Observed, status::Outcome},
-    broker_client::cluster_version,
+    broker_client::{BrokerError, cluster_version},
     controller::Context,
     kubernetes::{readiness::Verdict, watched::fingerprint},
 };
@@ -80,13 +81,16 @@ pub(crate) async fn look_after(
     let round = &Round { broker, observed, cluster_id, frozen, context };
     let (names, reports) = (&names, &reports);
     let states = stream::iter(judged).map(|(bridge, admitted)| async move {
-        let (verdict, report) = match admitted.and_then(|()| reports.as_ref().map_err(Verdict::clone)) {
+        let name = BridgeNames::of(&bridge, names, cluster_id).in_broker;
+        let report = match admitted.and_then(|()| reports.as_ref().map_err(Verdict::clone)) {
+            Ok(reports) => Box::pin(report_of(&name, reports, observed, context)).await,
+            Err(verdict) => Err(verdict),
+        };
+        let (verdict, report) = match report {
             Err(verdict) => (verdict, None),
-            Ok(reports) => {
-                let name = BridgeNames::of(&bridge, names, cluster_id).in_broker;
-                let report = reports.iter().find(|report| report.name == name);
-                // On the heap, because a reconcile needs much of a thread's stack.
-                (Box::pin(round.look_after(&bridge, report)).await.unwrap_or_else(|verdict| verdict), report.cloned())
+            // On the heap, because a reconcile needs much of a thread's stack.
+            Ok(report) => {
+                (Box::pin(round.look_after(&bridge, report.as_ref())).await.unwrap_or_else(|verdict| verdict), report)
             }
         };
         BridgeState { bridge, verdict, report }
@@ -155,7 +159,7 @@ async fn sweep(
 }
 
 /// What the bridges have reported. Older brokers have no program for a bridge in their image, so nothing is made for them.
-async fn list(broker: &Names, observed: &Observed, context: &Context) -> Result<Vec<Bridge>, Verdict> {
+async fn list(broker: &Names, observed: &Observed, context: &Context) -> Result<BridgeList, Verdict> {
     let cluster = observed.known_cluster().map_err(Verdict::unknown)?;
     if !cluster_version(cluster.cluster_version).has_pages() {
         let (name, version) = (&broker.broker, cluster.cluster_version);
@@ -167,7 +171,25 @@ async fn list(broker: &Names, observed: &Observed, context: &Context) -> Result<
     }
     let (address, token) = observed.serving_broker().ok_or_else(|| Verdict::unknown("no broker is ready"))?;
     let list = context.brokers.patient().ask(address, &token, &list_bridges()).await;
-    list.map(|list| list.bridges).map_err(|error| Verdict::unknown(&error.words()))
+    list.map_err(|error| Verdict::unknown(&error.words()))
+}
+
+/// What one bridge has reported. It is read by its name if the list may have omitted it.
+async fn report_of(
+    name: &str,
+    list: &BridgeList,
+    observed: &Observed,
+    context: &Context,
+) -> Result<Option<Bridge>, Verdict> {
+    let listed = list.bridges.iter().find(|report| report.name == name);
+    if listed.is_some() || !list.omitted.iter().any(|prefix| name.starts_with(prefix)) {
+        return Ok(listed.cloned());
+    }
+    let (address, token) = observed.serving_broker().ok_or_else(|| Verdict::unknown("no broker is ready"))?;
+    match context.brokers.patient().ask(address, &token, &get_bridge(name)).await {
+        Err(BrokerError::Refused(_, StatusCode::NOT_FOUND, _)) => Ok(None),
+        answer => answer.map(Some).map_err(|error| Verdict::unknown(&error.words())),
+    }
 }
 
 /// Why no object may change, if that is so.

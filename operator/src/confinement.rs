@@ -4,6 +4,7 @@
 //! because only they see client ids, groups and subscriptions, and the rights that a user has from elsewhere.
 
 mod filters;
+pub(crate) mod shares;
 
 use std::collections::BTreeSet;
 

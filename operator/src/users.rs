@@ -13,6 +13,7 @@ mod hashes;
 mod judge;
 pub(crate) mod password_hash;
 mod password_secrets;
+mod room;
 mod rotation;
 mod service_accounts;
 mod tell;
@@ -38,7 +39,7 @@ pub(crate) use self::{
 };
 use crate::{
     api::MqttUser,
-    broker::{observe::Observed, reconcile::Error, validate::ValidBroker},
+    broker::{build::stored_rules, observe::Observed, reconcile::Error, validate::ValidBroker},
     confinement,
     controller::Context,
     users::password_hash::SaltKey,
@@ -86,7 +87,8 @@ pub(crate) async fn look_after(
     salt_key: &str,
     context: &Context,
 ) -> Result<Verdicts, Error> {
-    let judged = judge::judge(broker, &context.caches.mqtt_users.of_broker(&broker.names));
+    let judged =
+        judge::judge(broker, &context.caches.mqtt_users.of_broker(&broker.names), &stored_rules(&observed.users));
     let budget = &WriteBudget::default();
     let can_confine = confinement::brokers_have(ClusterVersion::has_confinements, observed);
     let logins = stream::iter(judged).map(|(user, verdict)| async move {

@@ -8,6 +8,7 @@ use super::names::BridgeNames;
 use crate::{
     api::{BridgeResource, MqttBroker},
     broker::names::Names,
+    confinement::shares::{Shares, Shortage, used_up},
     kubernetes::readiness::Verdict,
     settings::Settings,
     users::{self, Refusal},
@@ -23,22 +24,32 @@ pub(super) fn judge(
     settings: &Settings,
 ) -> Vec<(Arc<BridgeResource>, Result<(), Verdict>)> {
     let host = Names::of(broker);
-    let (mut readers, mut count) = (BTreeMap::new(), 0);
+    let (mut readers, mut shares) = (BTreeMap::new(), Shares::new(BRIDGES_MAX, &broker.spec.auth));
+    // One that has reported keeps its place, whatever the shares are now.
+    let has_run = |bridge: &BridgeResource| bridge.status.as_ref().is_some_and(|status| status.target.is_some());
+    for bridge in bridges.iter().filter(|bridge| has_run(bridge)) {
+        shares.add(&bridge.namespace().unwrap_or_default(), 1);
+    }
     let mut verdict = |bridge: &BridgeResource| {
         let namespace = bridge.namespace().unwrap_or_default();
         admit(broker, &namespace, settings)?;
         let BridgeNames { resource, queue, group, .. } = BridgeNames::of(bridge, &host, None);
-        let source = (!bridge.spec.is_inbound()).then_some((namespace, queue, group));
+        let source = (!bridge.spec.is_inbound()).then_some((namespace.clone(), queue, group));
         if let Some(other) = source.as_ref().and_then(|source| readers.get(source)) {
             let message = format!("MqttBridge {other} reads this group: give the queue a group for each bridge");
             return Err(Verdict::no("GroupTaken", message));
         }
-        if count >= BRIDGES_MAX {
-            let message = format!("{} has {BRIDGES_MAX} bridges already: delete one", host.broker);
-            return Err(Verdict::no("TooManyBridges", message));
+        if !has_run(bridge) {
+            shares.admit(&namespace, 1).map_err(|shortage| {
+                let lack = match shortage {
+                    Shortage::Bound => format!("{} has {BRIDGES_MAX} bridges already", host.broker),
+                    Shortage::Share => used_up(&namespace, "bridges", &host.broker),
+                };
+                Verdict::no("TooManyBridges", format!("{lack}: delete one"))
+            })?;
+            shares.add(&namespace, 1);
         }
         readers.extend(source.map(|source| (source, resource)));
-        count += 1;
         Ok(())
     };
     bridges.iter().map(|bridge| (bridge.clone(), verdict(bridge))).collect()
@@ -85,6 +96,23 @@ mod tests {
         let own = (0..=BRIDGES_MAX).map(|number| bridge("ns", &format!("b{number}")));
         let bridges: Vec<_> = std::iter::once(bridge("stranger", "a")).chain(own).collect();
         assert_eq!(refusals(&bridges, &settings()), ["NamespaceNotAllowed", "TooManyBridges"]);
+    }
+
+    #[test]
+    fn a_confined_namespace_gets_its_share_and_keeps_the_bridges_that_have_run() {
+        let broker = broker("{auth: {confinedNamespaces: [{name: lab, topicPrefixes: [lab/]}]}}");
+        for (has_run, expected) in [(0, 4), (98, 2)] {
+            let of_lab = (0..100).map(|number| {
+                let mut bridge = Arc::unwrap_or_clone(bridge("lab", &format!("b{number}")));
+                bridge.status = (number < has_run).then(|| serde_json::from_value(json!({"target": "db"})).unwrap());
+                Arc::new(bridge)
+            });
+            let judged = judge(&broker, &Vec::from_iter(of_lab.chain([bridge("ns", "own")])), &settings());
+            assert_eq!(
+                (judged.iter().filter(|(_, verdict)| verdict.is_err()).count(), judged[100].1.is_ok()),
+                (expected, true)
+            );
+        }
     }
 
     #[test]

@@ -21,10 +21,7 @@ use crate::{
     api::{BRIDGE_CONTAINER, BridgeResource, CA_KEY, MqttBroker, MqttQueue, MqttUser, Side},
     broker::{image, names::Names, observe::Observed},
     controller::Context,
-    kubernetes::{
-        readiness::{self, Verdict},
-        watched::named_broker,
-    },
+    kubernetes::{readiness::Verdict, watched::named_broker},
 };
 
 /// A round with brokers that have answered.
@@ -72,9 +69,7 @@ impl Round<'_> {
             has_broker_ca: broker_ca.is_some(),
             metrics_address: settings.listen_on.at(METRICS_PORT),
         });
-        if !was_ready(bridge) {
-            check_secrets(children, &config.secret_files).await?;
-        }
+        check_secrets(children, &config.secret_files).await?;
         let deployment = self.run(children, &Program { spec, names, config, broker_ca }).await?;
 
         match state::of_program(&deployment, report, side.is_inbound()) {
@@ -196,13 +191,8 @@ fn name_in_broker(queue: &MqttQueue) -> Result<&str, Verdict> {
     })
 }
 
-/// Whether the bridge ran with its present spec in the last round.
-fn was_ready(bridge: &BridgeResource) -> bool {
-    let ready = bridge.status.as_ref().and_then(|status| readiness::ready(&status.conditions));
-    ready.is_some_and(|ready| ready.status == "True" && ready.observed_generation == bridge.metadata.generation)
-}
-
-/// A pod would wait for a missing Secret without a word, after it has replaced one that works.
+/// A pod would wait for a missing Secret without a word, after it has replaced one that works. So does the next pod of a bridge
+/// that runs.
 async fn check_secrets(children: &Children<'_>, files: &[SecretFile]) -> Result<(), Verdict> {
     for SecretFile { secret: name, key, .. } in files {
         let secret = children.api::<Secret>().get_opt(name).await;

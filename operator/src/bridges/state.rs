@@ -6,14 +6,17 @@ use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{Condition, Time},
 };
 use kube::{Resource, ResourceExt};
-use mqtt_admin_api::bridges::{Bridge, State};
+use mqtt_admin_api::{
+    bridges::{Bridge, State},
+    monitoring::BRIDGE_DOWN,
+};
 
 use super::connection::Connection;
 use crate::{
     api::{BRIDGE_CONTAINER, MqttQueue, MqttUser},
     broker::status::one_line,
     confinement::NARROWED,
-    kubernetes::readiness::{self, Verdict},
+    kubernetes::readiness::{self, CONSUMER_REASONS, Verdict},
 };
 
 /// A pod that takes longer than this to start and connect, or to end, is hindered.
@@ -47,6 +50,8 @@ fn of_child<K: Resource<DynamicType = ()>>(
     match ready.filter(|ready| ready.observed_generation == child.meta().generation) {
         None => Err(Verdict::not_yet("Pending", format!("{subject} is new or has changed"))),
         Some(ready) if ready.status == "True" => Ok(()),
+        // The queue stores, and the trouble may be that of another group.
+        Some(ready) if CONSUMER_REASONS.iter().any(|(_, reason)| *reason == ready.reason) => Ok(()),
         Some(ready) if PASSING.contains(&ready.reason.as_str()) => {
             Err(Verdict::not_yet("Pending", format!("{subject}: {}", ready.message)))
         }
@@ -62,7 +67,12 @@ pub(super) fn of_program(deployment: &Deployment, report: Option<&Bridge>, is_in
     let rollout =
         deployment.status.as_ref().filter(|status| status.observed_generation == deployment.metadata.generation)?;
     let is_up = [rollout.replicas, rollout.updated_replicas, rollout.ready_replicas] == [Some(1); 3];
-    let status = &report.filter(|_| is_up)?.status;
+    let Bridge { status, finding, .. } = report.filter(|_| is_up)?;
+    // The state is newer than a finding that the bridge is down.
+    let finding = finding.as_ref().filter(|finding| status.state == State::Running && finding.kind != BRIDGE_DOWN);
+    if let Some(verdict) = finding.and_then(Verdict::of_consumer) {
+        return Some(verdict);
+    }
     let error =
         one_line(status.error.as_deref().or(status.last_error.as_deref()).unwrap_or("the bridge names no cause"));
     match status.state {
@@ -70,6 +80,10 @@ pub(super) fn of_program(deployment: &Deployment, report: Option<&Bridge>, is_in
             Some(Verdict::yes("Running", "the bridge reads from the other side, and publishes"))
         }
         State::Waiting if is_inbound => Some(Verdict::no("Waiting", format!("no messages arrive: {error}"))),
+        State::Running if status.written == Some(0) => Some(Verdict::yes(
+            "Running",
+            "the bridge reads its queue and can connect to its target, but has written nothing yet",
+        )),
         State::Running => Some(Verdict::yes("Running", "the bridge reads its queue, and its target answers")),
         State::Waiting => Some(Verdict::no("Waiting", format!("the messages wait in the queue: {error}"))),
         State::Gap => Some(Verdict::no("Gap", format!("the bridge writes nothing more: {error}"))),

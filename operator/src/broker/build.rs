@@ -40,7 +40,8 @@ pub(crate) use self::{
     config_map::{CONFIG_DIR, CONFIG_FILE, names_in_database},
     pod_patch::drop_deletions,
     user_files::{
-        BYTES_MAX as USERS_BYTES_MAX, PREVIOUS_SEPARATOR, StoredUser, stored_users, stores_confinements, users_sha256,
+        BYTES_MAX as USERS_BYTES_MAX, PREVIOUS_SEPARATOR, StoredUser, stored_rules, stored_users, stores_confinements,
+        users_sha256,
     },
     users::{BINDING_TYPE, binding_data},
 };

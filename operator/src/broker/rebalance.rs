@@ -4,6 +4,7 @@
 
 use http::StatusCode;
 use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::core::v1::Pod;
 use kube::Resource;
 use mqtt_admin_api::rebalance::{self, Balance, RebalanceRun, RebalanceSettings, RunState};
 
@@ -33,6 +34,13 @@ enum Decision {
     Wait,
     Begin,
     Stop,
+}
+
+/// When the last pod has started, and when the last has become ready. One that is short of CPU becomes ready again and again.
+#[derive(Clone, Copy)]
+struct NewestPods {
+    started: Option<Timestamp>,
+    ready: Option<Timestamp>,
 }
 
 /// Begins or stops a rebalance, and returns whether to look again soon. A failure leaves the cluster healthy, so it is only an Event.
@@ -68,8 +76,9 @@ async fn act(
 ) -> Result<(Decision, Option<Event>), BrokerError> {
     let (address, token) = observed.brokers().first().copied().zip(observed.token()).ok_or(BrokerError::NobodyToAsk)?;
     let balance = context.brokers.ask(address, &token, &rebalance::get_rebalance()).await?;
-    let newest_pod = observed.pods.iter().filter_map(|(_, pod)| ready_since(pod)).max();
-    let decision = decide(spec, may_move, &balance, newest_pod, observed.at);
+    let newest = |time: fn(&Pod) -> Option<Timestamp>| observed.pods.iter().filter_map(|(_, pod)| time(pod)).max();
+    let pods = NewestPods { started: newest(started_at), ready: newest(ready_since) };
+    let decision = decide(spec, may_move, &balance, pods, observed.at);
     let event = match decision {
         Decision::Begin => {
             context.brokers.send(address, &token, &rebalance::begin_rebalance(&settings(&spec.rebalance))).await?;
@@ -95,14 +104,14 @@ fn is_settled(observed: &Observed, outcome: &Outcome, status: &MqttBrokerStatus)
         && shards.is_ok_and(|shards| shards.under_replicated == 0 && shards.without_leader == 0)
 }
 
-/// `newest_pod` is when the last pod has become ready.
-fn decide(
-    spec: &MqttBrokerSpec,
-    may_move: bool,
-    balance: &Balance,
-    newest_pod: Option<Timestamp>,
-    now: Timestamp,
-) -> Decision {
+/// When the broker of a pod has last started.
+fn started_at(pod: &Pod) -> Option<Timestamp> {
+    let containers = pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten());
+    let started = containers.filter_map(|container| container.state.as_ref()?.running.as_ref()?.started_at.as_ref());
+    started.chain(&pod.metadata.creation_timestamp).map(|time| time.0).max()
+}
+
+fn decide(spec: &MqttBrokerSpec, may_move: bool, balance: &Balance, pods: NewestPods, now: Timestamp) -> Decision {
     let wanted = settings(&spec.rebalance);
     if let Some(run) = &balance.run {
         let is_outdated = run.settings.automatic && run.settings != wanted;
@@ -114,7 +123,7 @@ fn decide(
                 false => Decision::Rest,
             };
         };
-        let has_changed = is_outdated || newest_pod > Some(ended) || run.before.len() != balance.nodes.len();
+        let has_changed = is_outdated || pods.started > Some(ended) || run.before.len() != balance.nodes.len();
         if !has_changed
             && (matches!(run.state, RunState::Failed | RunState::Unknown) || now.duration_since(ended) < PAUSE)
         {
@@ -129,7 +138,7 @@ fn decide(
     }
     // A load balancer that does not know the new pods yet would look like a sticky one.
     let wait = SignedDuration::from_secs(spec.seconds_until_available().max(READY_SECONDS_MIN).into());
-    if newest_pod.is_some_and(|since| now.duration_since(since) < wait) { Decision::Wait } else { Decision::Begin }
+    if pods.ready.is_some_and(|since| now.duration_since(since) < wait) { Decision::Wait } else { Decision::Begin }
 }
 
 fn settings(rebalance: &Rebalance) -> RebalanceSettings {

@@ -133,7 +133,7 @@ async fn carry_out(
 
     let (resources, failures) = objects::apply(prepared, &files, valid, observed, context).await?;
     observed.users_wait =
-        users::tell(&users, observed, files.users_sha256.as_deref().unwrap_or_default(), context).await;
+        users::tell(&users, broker, observed, files.users_sha256.as_deref().unwrap_or_default(), context).await;
     users::count(&users, valid, observed, context).await;
     objects::patch_claims(&plan, valid, context).await?;
     report::record_changes(broker, valid, &plan, renews_certificates, observed, context).await;

@@ -3,6 +3,9 @@
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
+use mqtt_admin_api::monitoring::{BRIDGE_DOWN, CONSUMER_REJECTING, CONSUMER_STALLED, Finding};
+
+use crate::broker::status::one_line;
 use crate::{api::condition::READY, broker::status::whole_seconds};
 
 /// The time of the oldest message is computed from its age, some time after a broker has told that. Nearer times are the same.
@@ -21,7 +24,17 @@ pub(crate) struct Verdict {
     pub passes: bool,
 }
 
+/// The reason for each kind of the brokers' findings about a consumer.
+pub(crate) const CONSUMER_REASONS: [(&str, &str); 3] =
+    [(CONSUMER_STALLED, "Stalled"), (CONSUMER_REJECTING, "Rejecting"), (BRIDGE_DOWN, "BridgeDown")];
+
 impl Verdict {
+    /// Repeats what the brokers have found about a group or a bridge.
+    pub(crate) fn of_consumer(finding: &Finding) -> Option<Self> {
+        let (_, reason) = CONSUMER_REASONS.into_iter().find(|(kind, _)| *kind == finding.kind)?;
+        Some(Self::no(reason, one_line(&format!("{} {}", finding.what, finding.next_step))))
+    }
+
     pub(crate) fn yes(reason: &'static str, message: impl Into<String>) -> Self {
         Self { ready: Some(true), ..Self::no(reason, message) }
     }

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use kube::ResourceExt;
 use mqtt_admin_api::{
-    message_queues::{self, Declaration, GroupDeclaration, MessageQueue},
+    message_queues::{self, Declaration, GroupDeclaration, GroupFigures, MessageQueue},
+    monitoring::{BRIDGE_DOWN, CONSUMER_STALLED},
     settings::OverflowPolicy,
 };
 use mqtt_model::cluster_version::ClusterVersion;
@@ -14,13 +15,19 @@ use super::{Held, confined};
 use crate::{
     api::{Auth, Group, Keep, MqttQueue, MqttQueueSpec, OWNER_ANNOTATION, Order, Overflow},
     broker::names::Names,
-    confinement::{self, Confinement},
+    confinement::{
+        self, Confinement,
+        shares::{Shares, Shortage, used_up},
+    },
     kubernetes::readiness::Verdict,
     users::{self, Refusal},
 };
 
 /// The only filter of a queue that is to store nothing new. A queue needs one, and keeps its messages when they change.
 const SUSPENDED_FILTER: &str = "$suspended";
+
+/// The most queues that the brokers take.
+const QUEUES_MAX: usize = 128;
 
 /// The number that the brokers show for a prefetch that is left out.
 const UNSET_PREFETCH: i32 = 32;
@@ -62,22 +69,33 @@ impl Verdict {
     /// That of a queue which is declared as its resource says.
     fn of(held: &MessageQueue) -> Self {
         match held.ready {
-            true if held.full == Some(true) => Self::full(&held.declaration),
-            true => Self::yes(STORING, "the queue stores every matching message"),
+            true if held.full == Some(true) => Self::full(held),
+            true => (held.groups.iter().filter_map(Self::of_group).min_by_key(|verdict| verdict.ready))
+                .unwrap_or_else(|| Self::yes(STORING, "the queue stores every matching message")),
             false => Self::not_yet("PartitionsNotReady", held.reason.as_deref().unwrap_or("a partition is not ready")),
         }
     }
 
+    /// The queue stays ready while a group only lacks its workers or its bridge, whose deployment may be waiting for that.
+    fn of_group(group: &GroupFigures) -> Option<Self> {
+        let finding = group.finding.as_ref()?;
+        let is_absent = finding.kind == BRIDGE_DOWN
+            || (finding.kind == CONSUMER_STALLED && group.members == Some(0) && group.bridge.is_none());
+        Some(Self { ready: Some(is_absent), ..Self::of_consumer(finding)? })
+    }
+
     /// A queue that drops its oldest messages still stores every new one, and may be meant to be full.
-    fn full(declaration: &Declaration) -> Self {
+    fn full(MessageQueue { declaration, quota, .. }: &MessageQueue) -> Self {
         let (ready, effect) = match declaration.overflow {
             Some(OverflowPolicy::DropOldest) => (true, "its oldest messages are dropped"),
             Some(OverflowPolicy::DropNewest) => (false, "new messages are dropped"),
             _ => (false, "new messages are refused"),
         };
-        let room = match declaration.messages_max.or(declaration.bytes_max) {
-            Some(_) => "raise messagesMax, bytesMax or the size of the brokers' stores",
-            None => "enlarge the brokers' stores",
+        let room = match (declaration.messages_max.or(declaration.bytes_max), quota) {
+            (Some(_), None) => "raise messagesMax, bytesMax or the size of the brokers' stores",
+            (None, None) => "enlarge the brokers' stores",
+            (Some(_), Some(_)) => "raise messagesMax, bytesMax or the namespace's storedBytesMax",
+            (None, Some(_)) => "have the namespace's storedBytesMax raised, or the brokers' stores if that has room",
         };
         let message =
             format!("a partition of the queue is full, and {effect}: add members to its groups, purge it, or {room}");
@@ -169,6 +187,9 @@ impl Host<'_> {
                 format!("filters[{index}]: {filter:?} is no topic filter that a user could be allowed: correct it");
             return Err(Verdict::no("Invalid", message));
         }
+        if own.is_none() {
+            self.check_share(&namespace, held)?;
+        }
         let mut declaration = self.declaration(queue, &namespace, held);
         if let Some(confinement) = Confinement::of(self.auth, own.map_or(&namespace, |own| self.author(own))) {
             declaration = confined::confine(&confinement, declaration, own)?;
@@ -177,6 +198,19 @@ impl Host<'_> {
             self.check_group(index, group, &namespace, own, held)?;
         }
         Ok(declaration)
+    }
+
+    /// Fails if a new queue would take what is reserved for other namespaces. The brokers refuse one beyond their bound.
+    fn check_share(&self, namespace: &str, held: &Held) -> Result<(), Verdict> {
+        let mut shares = Shares::new(QUEUES_MAX, self.auth);
+        held.values().for_each(|queue| shares.add(self.author(queue), 1));
+        match shares.admit(namespace, 1) {
+            Err(Shortage::Share) => Err(Verdict::no(
+                "TooManyQueues",
+                format!("{}: delete one", used_up(namespace, "queues", &self.names.broker)),
+            )),
+            Ok(()) | Err(Shortage::Bound) => Ok(()),
+        }
     }
 
     fn name_taken(&self, namespace: &str, other: &MessageQueue) -> Verdict {

@@ -15,7 +15,7 @@ use crate::{
     controller::Context,
     kubernetes::{
         event::Event,
-        readiness::{self, Verdict},
+        readiness::{self, CONSUMER_REASONS, Verdict},
     },
 };
 
@@ -88,6 +88,9 @@ async fn publish(QueueState { queue, verdict, .. }: QueueState, status: MqttQueu
     if context.write_status(&*queue, &status).await && is_news {
         let event = match verdict.ready {
             _ if verdict.reason == FULL => Event::warning("QueueFull", verdict.message),
+            _ if CONSUMER_REASONS.iter().any(|(_, reason)| *reason == verdict.reason) => {
+                Event::warning("ConsumerFailing", format!("{}: {}", verdict.reason, verdict.message))
+            }
             Some(true) => Event::normal("QueueReady", verdict.message),
             _ => Event::warning("QueueNotReady", format!("{}: {}", verdict.reason, verdict.message)),
         };

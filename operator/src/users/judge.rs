@@ -1,15 +1,18 @@
 //! Which users a broker knows. Pure: everybody who may write an `MqttUser` anywhere can name any broker.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use kube::ResourceExt;
 use mqtt_model::cluster_version::ClusterVersion;
 
 use crate::{
-    api::{Auth, MqttUser, MqttUserSpec, PasswordSecret, UserFrom},
-    broker::{apply::ApplyError, build::USERS_BYTES_MAX, names::Names, validate::ValidBroker},
+    api::{Auth, MqttUser, MqttUserSpec, UserFrom},
+    broker::{apply::ApplyError, names::Names, validate::ValidBroker},
     confinement::Confinement,
-    users::{confined::confine, password_hash::GIVEN_HASH_BYTES_MAX},
+    users::{Verdicts, confined::confine, room},
 };
 
 /// The most users of one broker.
@@ -18,7 +21,7 @@ pub(super) const USERS_MAX: usize = 10_000;
 const RULES_BYTES_MAX: usize = 130_000;
 const NAME_BYTES_MAX: usize = 128;
 /// The most bytes of a hash that the operator computes.
-const HASH_BYTES_MAX: usize = 128;
+pub(super) const HASH_BYTES_MAX: usize = 128;
 /// What stands around names, hash and rules in the files.
 const FRAME_BYTES: usize = 16;
 
@@ -38,6 +41,8 @@ pub(crate) struct Account {
     pub rules: String,
     /// Says why they allow less than the resource does.
     pub narrowing: Option<String>,
+    /// Says why they are those that the brokers had before.
+    pub refused_edit: Option<Refusal>,
 }
 
 impl Account {
@@ -122,32 +127,25 @@ impl Refusal {
     }
 }
 
-/// Decides about each user; passwords are still missing. Of two with the same name, the older one has it.
-pub(super) fn judge(broker: &ValidBroker, users: &[Arc<MqttUser>]) -> Vec<(Arc<MqttUser>, Result<Account, Refusal>)> {
+/// Decides about each user; passwords are still missing. Of two with the same name, the older one has it. `stored` has the rules
+/// that the brokers have, by user name.
+pub(super) fn judge(broker: &ValidBroker, users: &[Arc<MqttUser>], stored: &BTreeMap<&str, &str>) -> Verdicts {
     let mut users: Vec<_> = users.to_vec();
     users.sort_by_cached_key(|user| (user.creation_timestamp().map(|time| time.0), user.uid()));
     let mut names = BTreeSet::from([broker.names.broker.clone()]);
-    let mut bytes = 0;
     let confinements = Confinement::all(&broker.spec.auth);
     let verdict = |user: &MqttUser| -> Result<Account, Refusal> {
         let account = confine(&confinements, user, account(broker, user)?)?;
-        let has_hash = user.spec.password.as_ref().is_some_and(PasswordSecret::is_hashed);
-        let needed = account.bytes() + if has_hash { GIVEN_HASH_BYTES_MAX - HASH_BYTES_MAX } else { 0 };
-        let needed = needed + user.spec.previous_password_seconds.map_or(0, |_| super::rotation::PREVIOUS_BYTES_MAX);
-        if names.len() > USERS_MAX || bytes + needed > USERS_BYTES_MAX {
-            let message =
-                format!("{} has no room for more users: give some of them to another broker", broker.names.broker);
-            return Err(Refusal::new("TooManyUsers", message));
-        }
         if !names.insert(account.name.clone()) {
             let message = format!("{} has a user {} already: set another username", broker.names.broker, account.name);
             return Err(Refusal::new("UsernameTaken", message));
         }
-        bytes += needed;
         Ok(account)
     };
     let verdicts: Vec<_> = users.iter().map(|user| &**user).map(verdict).collect();
-    users.into_iter().zip(verdicts).collect()
+    let mut verdicts = users.into_iter().zip(verdicts).collect();
+    room::fit(broker, &mut verdicts, stored);
+    verdicts
 }
 
 /// Whether a broker takes users of a namespace, who may then be given any topic unless it is confined.
@@ -289,6 +287,10 @@ mod tests {
 
     use super::*;
     use crate::fixtures::{user, valid};
+
+    fn judge(broker: &ValidBroker, users: &[Arc<MqttUser>]) -> Verdicts {
+        super::judge(broker, users, &BTreeMap::new())
+    }
 
     /// The reason or the rules of each user.
     fn verdicts(broker: &str, users: &[Arc<MqttUser>]) -> Vec<String> {

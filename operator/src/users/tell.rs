@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{
     Api, ResourceExt,
@@ -11,9 +11,9 @@ use kube::{
 };
 use serde_json::json;
 
-use super::{Account, CONCURRENCY, Refusal, Verdicts, WRITES_MAX, certificates};
+use super::{Account, CONCURRENCY, Refusal, Verdicts, WRITES_MAX, certificates, room::TOO_MANY_USERS};
 use crate::{
-    api::{Binding, MqttUser, MqttUserStatus, condition},
+    api::{Binding, MqttBroker, MqttUser, MqttUserStatus, condition},
     broker::{
         names::{Names, OPERATOR},
         observe::Observed,
@@ -25,9 +25,19 @@ use crate::{
     kubernetes::api_error,
 };
 
+/// For so long a broker must be unavailable before its users stop being ready.
+const OUTAGE_MIN: SignedDuration = SignedDuration::from_secs(30);
+
 /// Says what became of each user; returns whether some are still to be told to a broker.
-pub(crate) async fn tell(verdicts: &Verdicts, observed: &Observed, users_sha256: &str, context: &Context) -> bool {
+pub(crate) async fn tell(
+    verdicts: &Verdicts,
+    broker: &MqttBroker,
+    observed: &Observed,
+    users_sha256: &str,
+    context: &Context,
+) -> bool {
     let waits = waiting(observed, users_sha256);
+    let is_outage = observed.reloads.is_empty() && has_long_outage(broker, (context.now)());
     // Until the hash is known, what was said of a user stays.
     let is_provisional =
         |verdict: &Result<Account, Refusal>| verdict.as_ref().is_ok_and(|account| account.is_provisional);
@@ -36,8 +46,9 @@ pub(crate) async fn tell(verdicts: &Verdicts, observed: &Observed, users_sha256:
         let state = match (verdict, &waits) {
             (Err(refusal), _) => Err(refusal.clone()),
             (Ok(account), _) if account.is_provisional => Err(Refusal::hashing()),
+            (Ok(Account { refused_edit: Some(refusal), .. }), _) => Err(refusal.clone()),
             // The brokers know this one, and wait for another.
-            (Ok(_), Some(waits)) if !is_known(user) => Err(waits.clone()),
+            (Ok(_), Some(waits)) if is_outage || !is_known(user) => Err(waits.clone()),
             (Ok(account), _) => certificates::lack(user, context).map_or(Ok(account.narrowing.clone()), Err),
         };
         let binding = verdict.as_ref().is_ok_and(|account| account.is_made).then(|| user.name_any());
@@ -53,11 +64,20 @@ pub(crate) async fn tell(verdicts: &Verdicts, observed: &Observed, users_sha256:
         && verdicts.iter().any(|(user, verdict)| verdict.is_ok() && !is_provisional(verdict) && !is_known(user))
 }
 
+/// Whether the broker has been unavailable for longer than a restart, which is not worth a write for each user.
+fn has_long_outage(broker: &MqttBroker, now: Timestamp) -> bool {
+    let available = broker.status.as_ref().and_then(|status| status.condition(condition::AVAILABLE));
+    available.is_some_and(|one| one.status == "False" && now.duration_since(one.last_transition_time.0) >= OUTAGE_MIN)
+}
+
+/// Whether the status is that of the user as it is.
+pub(super) fn is_unedited(user: &MqttUser) -> bool {
+    user.status.as_ref().is_some_and(|status| status.observed_generation == user.metadata.generation)
+}
+
 /// Whether the status says that the brokers know the user as it is.
 fn is_known(user: &MqttUser) -> bool {
-    user.status
-        .as_ref()
-        .is_some_and(|status| is_ready(status) && status.observed_generation == user.metadata.generation)
+    was_ready(user) && is_unedited(user)
 }
 
 /// Whether the status says that the brokers know the user, as it is or as it was.
@@ -68,7 +88,8 @@ pub(super) fn was_ready(user: &MqttUser) -> bool {
 /// Whether the status says that the hash under the user's name is its own: it was ready, or only waits for brokers to read a change.
 pub(super) fn has_stored_hash(user: &MqttUser) -> bool {
     let mut conditions = user.status.iter().flat_map(|status| &status.conditions);
-    let waits = conditions.any(|one| ["NoBrokerReady", "ReloadFailed", "Spreading"].contains(&one.reason.as_str()));
+    let reasons = ["NoBrokerReady", "ReloadFailed", "Spreading", TOO_MANY_USERS];
+    let waits = conditions.any(|one| reasons.contains(&one.reason.as_str()));
     was_ready(user) || waits && user.metadata.generation > Some(1)
 }
 

@@ -111,26 +111,31 @@ fn names_in(secret: Option<&Secret>) -> BTreeSet<&str> {
 
 /// The users with a password in these Secrets, by name.
 pub(crate) fn stored_users(secrets: &[Option<Arc<Secret>>]) -> BTreeMap<&str, StoredUser<'_>> {
-    let mut users = BTreeMap::new();
+    let (mut users, rules) = (BTreeMap::new(), stored_rules(secrets));
     for secret in secrets.iter().map(Option::as_deref) {
         let hashes = file(secret, PASSWORDS_KEY).lines().filter_map(|line| line.split_once(':'));
         users.extend(hashes.map(|(name, fields)| {
             let (hash, previous) = fields.split_once(PREVIOUS_SEPARATOR).unwrap_or((fields, ""));
             let previous = previous.split_once(':').and_then(|(until, hash)| Some((until.parse().ok()?, hash)));
-            (name, StoredUser { hash, previous, rules: "" })
+            (name, StoredUser { hash, previous, rules: rules.get(name).copied().unwrap_or_default() })
         }));
+    }
+    users
+}
+
+/// The rules of all users in these Secrets, by name.
+pub(crate) fn stored_rules(secrets: &[Option<Arc<Secret>>]) -> BTreeMap<&str, &str> {
+    let mut rules = BTreeMap::new();
+    for secret in secrets.iter().map(Option::as_deref) {
         let acls = file(secret, ACLS_KEY);
         // From the end, since the rules of a user reach to the beginning of the next one.
         let mut end = acls.len();
         for start in acls.rmatch_indices("\nuser ").map(|(at, _)| at + 1).chain([0]) {
-            let section = acls[start..end].strip_prefix("user ").and_then(|section| section.split_once('\n'));
-            if let Some((user, rules)) = section.and_then(|(name, rules)| Some((users.get_mut(name)?, rules))) {
-                user.rules = rules;
-            }
+            rules.extend(acls[start..end].strip_prefix("user ").and_then(|section| section.split_once('\n')));
             end = start;
         }
     }
-    users
+    rules
 }
 
 /// Whether the access control list in these Secrets has a confinement.

@@ -47,6 +47,15 @@ pub(crate) fn warnings(broker: &MqttBroker, observed: &Observed, plan: &Plan, se
              namespaces away with its `from`",
         );
     }
+    let has_memory =
+        [&spec.resources.requests, &spec.resources.limits].iter().any(|amounts| amounts.contains_key("memory"));
+    if plan.record.default_resources && !spec.resources.is_empty() && !has_memory {
+        warn(
+            "NoMemoryLimit",
+            "resources replaces all defaults and names no memory, so a broker takes that of its whole node for its own: set \
+             resources.limits.memory",
+        );
+    }
     if plan.record.stays_open {
         warn(
             "StaysOpen",

@@ -228,6 +228,20 @@ async fn it_is_ready_only_while_it_runs_and_unknown_while_nobody_knows() {
 }
 
 #[tokio::test]
+async fn a_running_bridge_is_not_ready_while_the_brokers_have_a_finding_about_it() {
+    let mut stage = Stage::with_bridge().await;
+    for (kind, ready, reason, words) in [
+        ("consumer_rejecting", "False", "Rejecting", "It fails. Mend it."),
+        ("consumer_stalled", "False", "Stalled", "It fails. Mend it."),
+        ("bridge_down", "True", "Running", "has written nothing yet"),
+    ] {
+        let finding = format!("{{kind: {kind}, what: It fails., next_step: Mend it.}}");
+        stage.hear(&format!("{{name: readings, state: running, target: db/t, written: 0, finding: {finding}}}")).await;
+        stage.bridge_says("ns/readings", ready, reason, words);
+    }
+}
+
+#[tokio::test]
 async fn a_change_restarts_the_pod_and_the_report_of_the_old_one_does_not_count() {
     let mut stage = Stage::with_bridge().await;
     let before = stage.template();

@@ -236,3 +236,19 @@ async fn older_brokers_get_no_confinement_and_no_resource_of_its_namespace() {
     }
     assert_eq!(stage.declared("team.jobs")["filters"], json!(["t/#"]));
 }
+
+#[tokio::test]
+async fn a_namespace_gets_its_share_of_the_queues_and_leaves_the_others_theirs() {
+    let mut stage = Stage::confined().await;
+    (0..100).for_each(|number| stage.queue(&format!("team/q{number:03}"), "{filters: [t/#]}"));
+    for _ in 0..10 {
+        stage.round().await;
+    }
+    let names = (0..100).map(|number| format!("team/mqttqueues/q{number:03}"));
+    let refused: Vec<_> =
+        names.filter(|name| stage.object(name)["status"]["conditions"][0]["reason"] != "Storing").collect();
+    assert_eq!(refused.len(), 100 - 85, "a sixth of 128 stays for the shop, and a sixth for all others");
+    stage.is(&refused[0], "False", "TooManyQueues", "namespace team has used up its share");
+    stage.queue("ns/late", "{filters: [late]}");
+    assert_eq!(stage.round().await, ["put late"]);
+}

@@ -23,6 +23,8 @@ pub(super) struct Catalog {
     oldest_age_seconds: i64,
     is_full: bool,
     refused: u64,
+    /// The kind of the finding about every group, and the number of its members.
+    finding: Option<(&'static str, u64)>,
     /// The answer to every declaration.
     refusal: Option<StatusCode>,
     requests: Vec<String>,
@@ -34,7 +36,11 @@ impl Catalog {
     fn view(&self, name: &str) -> Value {
         let (declaration, members) = (&self.declarations[name], self.backlog.map(|_| 2));
         let groups = declaration["groups"].as_array().unwrap().iter();
-        let groups = groups.map(|group| json!({"name": group["name"], "backlog": self.backlog, "members": members}));
+        let finding = self.finding.map(|(kind, _)| json!({"kind": kind, "what": "It fails."}));
+        let members = self.finding.map(|(_, members)| members).or(members);
+        let groups = groups.map(
+            |group| json!({"name": group["name"], "backlog": self.backlog, "members": members, "finding": finding}),
+        );
         json!({
             "name": name, "declaration": declaration, "ready": self.backlog.is_some(), "full": self.is_full, "refused": self.refused,
             "reason": self.backlog.is_none().then_some("partition 1 has no leader"), "backlog": self.backlog, "members": members,
@@ -466,4 +472,21 @@ async fn a_full_queue_says_what_happens_to_messages_until_it_has_room() {
     stage.catalog.lock().unwrap().is_full = false;
     stage.round().await;
     stage.says("ns/jobs", "True", "Storing", "");
+}
+
+#[tokio::test]
+async fn a_queue_repeats_the_finding_about_a_group_and_stays_ready_for_workers_that_are_yet_to_start() {
+    let mut stage = Stage::with_catalog().await;
+    stage.queue("ns/jobs", JOBS);
+    stage.round().await;
+    for (kind, members, ready, reason) in [
+        ("consumer_stalled", 0, "True", "Stalled"),
+        ("consumer_rejecting", 2, "False", "Rejecting"),
+        ("consumer_stalled", 2, "False", "Stalled"),
+        ("bridge_down", 0, "True", "BridgeDown"),
+    ] {
+        stage.catalog.lock().unwrap().finding = Some((kind, members));
+        stage.round().await;
+        stage.says("ns/jobs", ready, reason, "It fails.");
+    }
 }

@@ -86,9 +86,12 @@ async fn the_threshold_and_the_last_rebalance_decide() {
 
 #[tokio::test]
 async fn a_new_pod_allows_another_attempt_once_the_service_knows_it() {
-    for (ready_seconds, expected) in [(4, ""), (5, "POST"), (61, "")] {
+    // In the last row, the readiness of an old pod has flapped.
+    for (age_seconds, ready_seconds, expected) in [(9, 4, ""), (9, 5, "POST"), (70, 61, ""), (3600, 5, "")] {
         let mut stage = edited(ON, UNEVEN, run("failed", 1, true)).await;
         let mut pod = json!(*stage.context.caches.pods.state()[0]);
+        pod["metadata"]["creationTimestamp"] =
+            json!((now() - jiff::SignedDuration::from_secs(age_seconds)).to_string());
         let since = now() - jiff::SignedDuration::from_secs(ready_seconds);
         pod["status"]["conditions"][0]["lastTransitionTime"] = json!(since.to_string());
         put(&mut stage.writers.pods, &Arc::new(serde_json::from_value::<Pod>(pod).unwrap()));
