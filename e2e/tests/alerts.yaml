@@ -316,3 +316,13 @@ tests:
       - { expr: *firing, eval_time: 18m, exp_samples: [] }
       - { expr: *firing, eval_time: 21m, exp_samples: [{ labels: '{alertname="MqttBridgeDown", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }] }
       - { expr: *firing, eval_time: 28m, exp_samples: [] }
+
+  - name: a group stalls, which two brokers report, and recovers
+    interval: 1m
+    input_series:
+      - *leading
+      - { series: 'mqtt_broker_consumer_findings{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-0", kind="consumer_stalled", queue="q", group="g"}', values: 1x9 stale }
+      - { series: 'mqtt_broker_consumer_findings{namespace="a", mqttbroker_dev_broker="mqtt", pod="mqtt-1", kind="consumer_stalled", queue="q", group="g"}', values: 1x9 stale }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 2m, exp_samples: [{ labels: '{alertname="MqttConsumerFailing", namespace="a", mqttbroker_dev_broker="mqtt"}', value: 1 }] }
+      - *none

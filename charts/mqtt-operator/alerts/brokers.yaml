@@ -212,6 +212,18 @@ groups:
           summary: "queue {{ $labels.queue }} of {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }} is full and drops messages"
           description: "Their publishers got no error. Add members, or raise the queue's limits or persistence.size."
           runbook_url: "$DOCS/operating/monitoring.html#mqttmessagequeuedrops"
+      # Every broker judges all groups and bridges, and its own clients.
+      - alert: MqttConsumerFailing
+        expr: max by (namespace, mqttbroker_dev_broker, kind, queue, group, bridge) (mqtt_broker_consumer_findings) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            {{ $labels.kind }} in {{ $labels.namespace }}/{{ $labels.mqttbroker_dev_broker }}
+            {{- if $labels.bridge }}: bridge {{ $labels.bridge }}
+            {{- else if $labels.queue }}: group {{ $labels.group }} of queue {{ $labels.queue }}{{ end }}
+          description: "`kubectl mqtt status` has the backlog, the cause and the next step."
+          runbook_url: "$DOCS/operating/monitoring.html#mqttconsumerfailing"
       - alert: MqttDeadLetters
         expr: |
           sum by (namespace, mqttbroker_dev_broker, queue, group) (
