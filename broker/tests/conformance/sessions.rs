@@ -72,6 +72,25 @@ fn a_session_expires_when_it_said() {
     assert!(!scene.open(&connect(None)).1);
 }
 
+/// Live messages that have waited for the retained ones of their subscription stay behind them.
+#[test]
+fn a_resend_keeps_retained_messages_before_the_live_ones_that_waited_for_them() {
+    for scene in Scene::both() {
+        let (kept, live) = (scene.name("a/kept"), scene.name("a/live"));
+        scene.client("pub").publishes(3, &kept, &[], "retained");
+        let (mut client, _) = scene.open(&scene.kept("c"));
+        let version = client.version;
+        let packets =
+            [subscribe(version, 1, &[], &[(&scene.name("a/+"), 1)]), publish(version, 0x32, &live, 2, &[], "live")];
+        client.send(&packets.concat());
+        let sent = (0..4).map(|_| client.next()).filter(|packet| packet.first >> 4 == 3).collect::<Vec<_>>();
+        let sent = Vec::from_iter(sent.iter().map(|packet| packet.message(version)).map(|one| (one.id, one.payload)));
+        assert_eq!(Vec::from_iter(sent.iter().map(|(_, payload)| &payload[..])), [&b"retained"[..], b"live"]);
+        let (mut client, _) = scene.open(&scene.kept("c"));
+        assert_eq!(Vec::from_iter((0..2).map(|_| client.message()).map(|one| (one.id, one.payload))), sent);
+    }
+}
+
 /// 5.0: MQTT-3.3.1-1, MQTT-4.3.2-3, MQTT-4.3.3-3, MQTT-4.3.3-5, MQTT-4.3.3-6, MQTT-4.4.0-1, MQTT-4.6.0-1.
 /// 3.1.1: MQTT-3.3.1-1, MQTT-4.3.2-1, MQTT-4.3.3-1, MQTT-4.4.0-1, MQTT-4.6.0-1.
 ///
